@@ -43,7 +43,11 @@ impl Setting for PublicUrl {
                                     such as https://auth.example.com";
 
     fn parse(text: &str) -> Option<Self> {
-        normal_form(&http_url(text).filter(|url| !has_path(url))?).map(Self)
+        let url = http_url(text)?;
+        if has_path(&url) {
+            return None;
+        }
+        normal_form(&url).map(Self)
     }
 }
 
@@ -56,13 +60,17 @@ impl Setting for Issuer {
                                     spaces, of at most 200 characters";
 
     fn parse(text: &str) -> Option<Self> {
-        let issuer = match text.contains("://") {
-            true => normal_form(&http_url(text)?)?,
-            false => text.trim_end_matches('/').to_owned(),
+        let issuer = if text.contains("://") {
+            normal_form(&http_url(text)?)?
+        } else {
+            text.trim_end_matches('/').to_owned()
         };
-        let is_odd = |c: char| c.is_control() || c.is_whitespace() || matches!(c, '?' | '#');
-        ((1..=200).contains(&issuer.chars().count()) && !issuer.contains(is_odd))
-            .then_some(Self(issuer))
+
+        if issuer.contains(|c: char| c.is_control() || c.is_whitespace() || matches!(c, '?' | '#'))
+        {
+            return None;
+        }
+        (1..=200).contains(&issuer.chars().count()).then_some(Self(issuer))
     }
 }
 
@@ -79,7 +87,8 @@ impl Setting for ProxyUrl {
     fn parse(text: &str) -> Option<Self> {
         let url = http_url(text).filter(|url| url.scheme() == "http" && !has_path(url))?;
         // The HTTP client would silently ignore a proxy URL that it cannot parse.
-        url.as_str().parse::<hyper::Uri>().is_ok().then(|| Self(url.as_str().into()))
+        url.as_str().parse::<hyper::Uri>().ok()?;
+        Some(Self(url.as_str().into()))
     }
 }
 
@@ -92,12 +101,15 @@ impl Setting for Hosts {
                                     separated by commas, such as corp.example,10.0.0.0/8";
 
     fn parse(text: &str) -> Option<Self> {
-        let host = |text: &str| {
-            let is_address = text.parse::<IpNet>().is_ok() || text.parse::<IpAddr>().is_ok();
-            (is_address || is_host_name(text)).then(|| text.to_ascii_lowercase())
-        };
-        let named = text.split(',').map(str::trim).filter(|text| !text.is_empty());
-        named.map(host).collect::<Option<_>>().map(Self)
+        let mut hosts = Vec::new();
+        for host in text.split(',').map(str::trim).filter(|host| !host.is_empty()) {
+            let is_address = host.parse::<IpNet>().is_ok() || host.parse::<IpAddr>().is_ok();
+            if !is_address && !is_host_name(host) {
+                return None;
+            }
+            hosts.push(host.to_ascii_lowercase());
+        }
+        Some(Self(hosts))
     }
 }
 
@@ -109,7 +121,10 @@ impl Setting for PrivateHosts {
     fn parse(text: &str) -> Option<Self> {
         match text.trim() {
             "*" => Some(Self::All),
-            list => Some(Self::listed(Hosts::parse(list)?.0.iter().map(String::as_str))),
+            list => {
+                let Hosts(hosts) = Hosts::parse(list)?;
+                Some(Self::listed(hosts.iter().map(String::as_str)))
+            }
         }
     }
 }

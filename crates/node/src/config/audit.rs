@@ -19,22 +19,26 @@ impl Setting for ArchiveUrl {
         if text == "none" {
             return Some(Self(None));
         }
+
         let url = Url::parse(text).ok()?;
-        let is_bucket =
-            |name: &str| name.bytes().all(|it| it.is_ascii_alphanumeric() || b"-._".contains(&it));
-        let is_place = match (url.scheme(), url.host_str()) {
+        let is_location = match (url.scheme(), url.host_str()) {
             // Checking the whole authority also rejects userinfo and ports.
-            ("s3", Some(_)) => is_bucket(url.authority()),
+            ("s3", Some(_)) => is_bucket_name(url.authority()),
             // The parser would read `file:archive` as `/archive`.
             ("file", None) => text.starts_with("file:/") && url.path() != "/",
             _ => false,
         };
         let is_plain =
             url.query().is_none() && url.fragment().is_none() && !url.path().contains("//");
+
         let url = url.as_str().trim_end_matches('/');
-        (is_place && is_plain && url.len() <= limits::ARCHIVE_URL_MAX_CHARS)
+        (is_location && is_plain && url.len() <= limits::ARCHIVE_URL_MAX_CHARS)
             .then(|| Self(Some(url.to_owned())))
     }
+}
+
+fn is_bucket_name(name: &str) -> bool {
+    name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte))
 }
 
 /// Matches exactly the strings that parse as a [`Retention`].

@@ -21,15 +21,22 @@ impl Setting for ListedNodes {
     const QUOTED: bool = false;
 
     fn parse(text: &str) -> Option<Self> {
-        let tables = ValueDeserializer::parse(text.trim()).and_then(Vec::<NodeTable>::deserialize);
-        let nodes: Vec<_> =
-            tables.ok()?.into_iter().map(NodeTable::check).collect::<Option<_>>()?;
-        let ids = BTreeSet::from_iter(nodes.iter().map(|node| node.id));
-        let addresses = BTreeSet::from_iter(nodes.iter().map(|node| &node.address));
+        let tables =
+            ValueDeserializer::parse(text.trim()).and_then(Vec::<NodeTable>::deserialize).ok()?;
+        let nodes: Vec<_> = tables.into_iter().map(NodeTable::check).collect::<Option<_>>()?;
+        if nodes.is_empty() {
+            return Some(Self(nodes));
+        }
+
+        let ids: BTreeSet<_> = nodes.iter().map(|node| node.id).collect();
+        let addresses: BTreeSet<_> = nodes.iter().map(|node| &node.address).collect();
+        if ids.len() < nodes.len() || addresses.len() < nodes.len() {
+            return None;
+        }
+
         let voters = nodes.iter().filter(|node| node.voter).count();
         let fits = (1..=LISTED_VOTERS_MAX).contains(&voters) && nodes.len() <= LISTED_NODES_MAX;
-        let are_unique = ids.len().min(addresses.len()) == nodes.len();
-        (nodes.is_empty() || fits && are_unique).then_some(Self(nodes))
+        fits.then_some(Self(nodes))
     }
 }
 
@@ -45,9 +52,14 @@ struct NodeTable {
 
 impl NodeTable {
     fn check(self) -> Option<ListedNode> {
+        if self.id == 0 {
+            return None;
+        }
+
+        let HostPort(address) = HostPort::parse(&self.address)?;
         Some(ListedNode {
-            id: Some(self.id).filter(|id| *id > 0)?,
-            address: HostPort::parse(&self.address)?.0,
+            id: self.id,
+            address,
             certificate: PathBuf::parse(&self.certificate_file)?,
             voter: self.voter.unwrap_or(true),
         })

@@ -18,6 +18,7 @@ use toml::{
 use super::{
     SAMPLE_PLANS,
     key::{Key, KeyDefault, Origin, Values},
+    plans::{OfferedPlans, PlanName},
     schema::{Config, KEYS},
     setting::Setting,
 };
@@ -78,11 +79,14 @@ impl Sources {
     /// Returns the environment variables that use `_` where a configuration key needs `__`, each
     /// with its correct name.
     pub fn misnamed_variables(&self) -> Vec<(&str, String)> {
-        let correct = |name: &str| {
-            let mut known = KEYS.iter().map(Key::env_name);
-            known.find(|known| !name.contains("__") && known.replace("__", "_") == name)
-        };
-        self.env.iter().filter_map(|(name, _)| Some((name.as_str(), correct(name)?))).collect()
+        let mut misnamed = Vec::new();
+        for (name, _) in self.env.iter().filter(|(name, _)| !name.contains("__")) {
+            let mut candidates = KEYS.iter().map(Key::env_name);
+            if let Some(correct) = candidates.find(|correct| correct.replace("__", "_") == *name) {
+                misnamed.push((name.as_str(), correct));
+            }
+        }
+        misnamed
     }
 
     /// Reads and merges the sources.
@@ -102,6 +106,7 @@ impl Sources {
             values.flag(flag);
         }
         values.derive(self.profile);
+
         let config = Config::read(&mut values);
         if let Some(config) = &config {
             values.check_plans(config, self.profile);
@@ -110,13 +115,10 @@ impl Sources {
         if values.problems.is_empty() {
             values.problems.append(&mut values.consequences);
         }
+
         match config {
             Some(config) if values.problems.is_empty() => {
-                let origin = |key: &'static Key| {
-                    let LayeredValue { text, origin } = values.given.remove(key.name)?;
-                    Some((key, text, origin))
-                };
-                Ok(Resolved { config, origins: KEYS.iter().filter_map(origin).collect() })
+                Ok(Resolved { config, origins: values.into_origins() })
             }
             _ => Err(ConfigError { problems: values.problems }),
         }
@@ -151,6 +153,16 @@ impl Layers {
         Self { given: given.collect(), problems: Vec::new(), consequences: Vec::new() }
     }
 
+    /// Returns each value with its source, in the order of [`KEYS`].
+    fn into_origins(mut self) -> Vec<(&'static Key, String, Origin)> {
+        KEYS.iter()
+            .filter_map(|key| {
+                let LayeredValue { text, origin } = self.given.remove(key.name)?;
+                Some((key, text, origin))
+            })
+            .collect()
+    }
+
     fn set(&mut self, key: &'static Key, text: &str, origin: Origin) {
         self.given.insert(key.name, LayeredValue { text: text.to_owned(), origin });
     }
@@ -166,33 +178,35 @@ impl Layers {
                 ));
             }
         };
-        let at = |offset: usize| Origin::File(path.to_owned(), line_of(&text, offset));
+
+        let origin_at = |offset: usize| Origin::File(path.to_owned(), line_of(&text, offset));
         match DeTable::parse(&text) {
-            Ok(table) => self.table("", table.get_ref(), &at),
+            Ok(table) => self.table("", table.get_ref(), &origin_at),
             Err(error) => {
-                let origin = at(error.span().map_or(0, |span| span.start));
-                let why = error.message();
-                self.problems.push(format!("{origin}: this is not valid TOML: {why}"));
+                let origin = origin_at(error.span().map_or(0, |span| span.start));
+                let message = error.message();
+                self.problems.push(format!("{origin}: this is not valid TOML: {message}"));
             }
         }
     }
 
-    fn table(&mut self, section: &str, table: &DeTable<'_>, at: &dyn Fn(usize) -> Origin) {
+    fn table(&mut self, section: &str, table: &DeTable<'_>, origin_at: &dyn Fn(usize) -> Origin) {
         for (name, value) in table {
-            let origin = at(name.span().start);
+            let origin = origin_at(name.span().start);
             let full = format!("{section}{}", name.get_ref());
             let Some(key) = find(&full) else {
                 match value.get_ref() {
                     DeValue::Table(inner) if section.is_empty() && is_section(&full) => {
-                        self.table(&format!("{full}."), inner, at);
+                        self.table(&format!("{full}."), inner, origin_at);
                     }
                     _ => self.unknown_key(&full, &origin, nearest_key(&full)),
                 }
                 continue;
             };
+
             match toml_text(key, value) {
                 Ok(text) => self.set(key, &text, origin),
-                Err(found) => self.bad_value(key, &origin, &found),
+                Err(actual) => self.bad_value(key, &origin, &actual),
             }
         }
     }
@@ -201,12 +215,13 @@ impl Layers {
         if !(name.starts_with("AUTHRAI_") && name.contains("__")) {
             return;
         }
+
         let origin = Origin::Env(name.to_owned());
         match KEYS.iter().find(|key| key.env_name() == name) {
             Some(key) => self.set(key, value, origin),
             None => {
-                let known: Vec<String> = KEYS.iter().map(Key::env_name).collect();
-                self.unknown_key(name, &origin, nearest(name, known.iter().map(String::as_str)));
+                let names: Vec<String> = KEYS.iter().map(Key::env_name).collect();
+                self.unknown_key(name, &origin, nearest(name, names.iter().map(String::as_str)));
             }
         }
     }
@@ -221,70 +236,85 @@ impl Layers {
 
     fn unknown_key(&mut self, name: &str, origin: &Origin, nearest: Option<&str>) {
         let hint = match nearest {
-            Some(known) => format!("did you mean `{known}`?"),
+            Some(suggestion) => format!("did you mean `{suggestion}`?"),
             None => "`authrai config reference` lists them all".to_owned(),
         };
         self.problems.push(format!("{origin}: there is no configuration key `{name}`; {hint}"));
     }
 
-    /// Records an error for the invalid value `found`, redacting it if it may be secret.
-    fn bad_value(&mut self, key: &Key, origin: &Origin, found: &str) {
-        let has_user = found.split_once("://").is_some_and(|(_, rest)| rest.contains('@'));
-        let found = if key.secret || has_user { "set to something else" } else { found };
-        let (name, expected) = (key.name, key.expectation());
-        let problem = format!("{origin}: `{name}` is {found}, but it must be {expected}");
+    /// Records an error for the invalid value `actual`, redacting it if it may be secret.
+    fn bad_value(&mut self, key: &Key, origin: &Origin, actual: &str) {
+        let has_user = actual.split_once("://").is_some_and(|(_, rest)| rest.contains('@'));
+        let actual = if key.secret || has_user { "set to something else" } else { actual };
+        let name = key.name;
+        let expected = key.expectation();
+        let problem = format!("{origin}: `{name}` is {actual}, but it must be {expected}");
+
         match origin {
             Origin::From(_) | Origin::DevDefault => self.consequences.push(problem),
             _ => self.problems.push(problem),
         }
     }
 
-    /// Sets the defaults that depend on the command or on other keys.
-    fn derive(&mut self, profile: Profile) {
-        if matches!(profile, Profile::Dev | Profile::Demo) {
-            self.initial("data_dir", ".authrai".to_owned(), Origin::DevDefault);
-            let listen = self.text("listen").to_owned();
-            self.initial("metrics.listen", listen, Origin::DevDefault);
-            self.initial("webhooks.private_hosts", "*".to_owned(), Origin::DevDefault);
-            self.initial("oauth.private_hosts", "*".to_owned(), Origin::DevDefault);
-            self.initial("oauth.any_client_document", "true".to_owned(), Origin::DevDefault);
-            self.initial("oauth.root_organization", "first".to_owned(), Origin::DevDefault);
-            self.initial("server.drain_ms", "300".to_owned(), Origin::DevDefault);
+    fn set_dev_defaults(&mut self, profile: Profile) {
+        self.set_default("data_dir", ".authrai".to_owned(), Origin::DevDefault);
+        let listen = self.text("listen").to_owned();
+        self.set_default("metrics.listen", listen, Origin::DevDefault);
+        self.set_default("webhooks.private_hosts", "*".to_owned(), Origin::DevDefault);
+        self.set_default("oauth.private_hosts", "*".to_owned(), Origin::DevDefault);
+        self.set_default("oauth.any_client_document", "true".to_owned(), Origin::DevDefault);
+        self.set_default("oauth.root_organization", "first".to_owned(), Origin::DevDefault);
+        self.set_default("server.drain_ms", "300".to_owned(), Origin::DevDefault);
 
-            let plan = self.text("dev.plan").to_owned();
-            if profile == Profile::Demo || !plan.is_empty() {
-                self.initial("plans.offered", SAMPLE_PLANS.to_owned(), Origin::DevDefault);
-            }
-            if !plan.is_empty() {
-                self.initial("plans.default", plan, Origin::DevDefault);
-            }
+        let plan = self.text("dev.plan").to_owned();
+        if profile == Profile::Demo || !plan.is_empty() {
+            self.set_default("plans.offered", SAMPLE_PLANS.to_owned(), Origin::DevDefault);
+        }
+        if !plan.is_empty() {
+            self.set_default("plans.default", plan, Origin::DevDefault);
+        }
 
-            if self.text("dev.tls") == "true" {
-                let dir = Path::new(self.text("data_dir")).join("tls");
-                let file = |name: &str| dir.join(name).to_string_lossy().into_owned();
-                self.initial("tls.certificate_file", file("certificate.pem"), Origin::DevDefault);
-                self.initial("tls.key_file", file("key.pem"), Origin::DevDefault);
-            }
-        } else {
-            for key in ["dev.api_key", "dev.plan", "dev.tls"] {
-                if let Some(given) = self.given.get(key)
-                    && given.origin != Origin::Default
-                {
-                    let why = "is for `authrai dev` only; remove it";
-                    self.problems.push(format!("{}: `{key}` {why}", given.origin));
-                }
+        if self.text("dev.tls") == "true" {
+            let dir = Path::new(self.text("data_dir")).join("tls");
+            for (key, file) in
+                [("tls.certificate_file", "certificate.pem"), ("tls.key_file", "key.pem")]
+            {
+                let path = dir.join(file).to_string_lossy().into_owned();
+                self.set_default(key, path, Origin::DevDefault);
             }
         }
+    }
+
+    fn reject_dev_keys(&mut self) {
+        for key in ["dev.api_key", "dev.plan", "dev.tls"] {
+            if let Some(given) = self.given.get(key)
+                && given.origin != Origin::Default
+            {
+                let problem = "is for `authrai dev` only; remove it";
+                self.problems.push(format!("{}: `{key}` {problem}", given.origin));
+            }
+        }
+    }
+
+    /// Sets the defaults that depend on the command or on other keys.
+    fn derive(&mut self, profile: Profile) {
+        match profile {
+            Profile::Dev | Profile::Demo => self.set_dev_defaults(profile),
+            Profile::Serve => self.reject_dev_keys(),
+        }
+
         // `read` reports an invalid `listen`.
         let listen = SocketAddr::parse(self.text("listen"));
         let has_tls = !self.text("tls.certificate_file").is_empty();
         let url = listen.map_or_else(|| "http://".to_owned(), |listen| local_url(listen, has_tls));
-        self.initial("public_url", url, Origin::From("listen"));
+        self.set_default("public_url", url, Origin::From("listen"));
+
         let issuer = self.text("public_url").trim_end_matches('/').to_owned();
-        self.initial("tokens.issuer", issuer, Origin::From("public_url"));
+        self.set_default("tokens.issuer", issuer, Origin::From("public_url"));
+
         let key_file = Path::new(self.text("data_dir")).join("secrets.key");
         let key_file = key_file.to_string_lossy().into_owned();
-        self.initial("secrets.key_file", key_file, Origin::From("data_dir"));
+        self.set_default("secrets.key_file", key_file, Origin::From("data_dir"));
     }
 
     fn text(&self, name: &str) -> &str {
@@ -292,7 +322,7 @@ impl Layers {
     }
 
     /// Sets a key's default.
-    fn initial(&mut self, name: &'static str, text: String, origin: Origin) {
+    fn set_default(&mut self, name: &'static str, text: String, origin: Origin) {
         let untouched = self.given.get(name).is_none_or(|given| given.origin == Origin::Default);
         if untouched {
             self.given.insert(name, LayeredValue { text, origin });
@@ -302,7 +332,7 @@ impl Layers {
     /// Checks that `founding.members` agrees with the `[peers]` section.
     fn check_founding(&mut self, config: &Config) {
         let Some(given) = self.given.get("founding.members") else { return };
-        let why = match config.listed_self() {
+        let problem = match config.listed_self() {
             _ if config.founding.members.0.is_empty() => return,
             _ if config.peers.listen.is_none() => {
                 "needs `peers.listen` and this node's certificate; set them too".to_owned()
@@ -312,22 +342,34 @@ impl Layers {
             ),
             Some(_) | None => return,
         };
-        self.problems.push(format!("{}: `founding.members` {why}", given.origin));
+
+        self.problems.push(format!("{}: `founding.members` {problem}", given.origin));
     }
 
     /// Checks that the plans referenced by other keys exist in `plans.offered`.
     fn check_plans(&mut self, config: &Config, profile: Profile) {
-        let default = Some(&config.plans.default);
-        let dev = config.dev.plan.as_ref().filter(|_| profile != Profile::Serve);
+        let dev_plan = if profile == Profile::Serve { None } else { config.dev.plan.as_ref() };
+        if let Some(plan) = dev_plan {
+            self.check_plan(config, "dev.plan", plan);
+        }
+
         // Under `authrai dev`, `plans.default` is derived from `dev.plan`, so avoid reporting the
         // same error twice.
-        let named = [("dev.plan", dev), ("plans.default", default.filter(|_| default != dev))];
-        for (name, plan) in named {
-            let is_offered = |name: &str| config.plans.offered.0.iter().any(|it| it.name == name);
-            let Some(plan) = plan.filter(|plan| !is_offered(&plan.0)) else { continue };
-            if let (Some(key), Some(given)) = (find(name), self.given.get(name)) {
-                self.bad_value(key, &given.origin.clone(), &format!("{:?}", plan.0));
-            }
+        if dev_plan != Some(&config.plans.default) {
+            self.check_plan(config, "plans.default", &config.plans.default);
+        }
+    }
+
+    fn check_plan(&mut self, config: &Config, key_name: &str, PlanName(name): &PlanName) {
+        let OfferedPlans(offered) = &config.plans.offered;
+        if offered.iter().any(|plan| plan.name == *name) {
+            return;
+        }
+
+        if let Some(key) = find(key_name)
+            && let Some(given) = self.given.get(key_name)
+        {
+            self.bad_value(key, &given.origin.clone(), &format!("{name:?}"));
         }
     }
 }
@@ -341,6 +383,7 @@ impl Values for Layers {
             .iter()
             .all(|range| given.text.parse::<u64>().is_ok_and(|number| range.contains(&number)));
         let value = if in_range { T::parse(&given.text) } else { None };
+
         if value.is_none() {
             self.bad_value(key, &given.origin.clone(), &format!("{:?}", given.text));
         }
@@ -348,8 +391,12 @@ impl Values for Layers {
     }
 
     fn explicit(&self) -> Vec<(&'static str, Origin)> {
-        let all = self.given.iter().map(|(name, given)| (*name, given.origin.clone()));
-        all.filter(|(_, it)| matches!(it, Origin::File(..) | Origin::Env(_) | Origin::Flag(_)))
+        self.given
+            .iter()
+            .filter(|(_, given)| {
+                matches!(given.origin, Origin::File(..) | Origin::Env(_) | Origin::Flag(_))
+            })
+            .map(|(name, given)| (*name, given.origin.clone()))
             .collect()
     }
 }
@@ -360,9 +407,9 @@ fn find(name: &str) -> Option<&'static Key> {
 
 /// Returns the key most similar to `name`, or else a key with the same name in another section.
 fn nearest_key(name: &str) -> Option<&'static str> {
-    let mut known = KEYS.iter().map(|key| key.name);
-    nearest(name, known.clone())
-        .or_else(|| known.find(|known| known.rsplit('.').next() == name.rsplit('.').next()))
+    let mut keys = KEYS.iter().map(|key| key.name);
+    nearest(name, keys.clone())
+        .or_else(|| keys.find(|key| key.rsplit('.').next() == name.rsplit('.').next()))
 }
 
 fn is_section(name: &str) -> bool {
@@ -376,7 +423,7 @@ fn toml_text(key: &Key, value: &Spanned<DeValue<'_>>) -> Result<String, String> 
         DeValue::Integer(number) if !key.quoted && number.radix() == 10 => {
             Ok(number.as_str().to_owned())
         }
-        DeValue::Boolean(truth) if !key.quoted => Ok(truth.to_string()),
+        DeValue::Boolean(flag) if !key.quoted => Ok(flag.to_string()),
         // Convert to an inline array, the form that flags and environment variables use.
         DeValue::Array(_) if !key.quoted => {
             let array = toml::Value::deserialize(ValueDeserializer::from(value.clone()));
@@ -385,7 +432,7 @@ fn toml_text(key: &Key, value: &Spanned<DeValue<'_>>) -> Result<String, String> 
         DeValue::String(text) => Err(format!("the string {text:?}")),
         DeValue::Integer(number) => Err(format!("the integer {}", number.as_str())),
         DeValue::Float(number) => Err(format!("the float {}", number.as_str())),
-        DeValue::Boolean(truth) => Err(format!("the boolean {truth}")),
+        DeValue::Boolean(flag) => Err(format!("the boolean {flag}")),
         DeValue::Datetime(time) => Err(format!("the date {time}")),
         DeValue::Array(_) => Err("an array".to_owned()),
         DeValue::Table(_) => Err("a table".to_owned()),

@@ -46,13 +46,20 @@ impl Setting for OfferedPlans {
     const QUOTED: bool = false;
 
     fn parse(text: &str) -> Option<Self> {
-        let tables = ValueDeserializer::parse(text.trim()).and_then(Vec::<PlanTable>::deserialize);
-        let ranked = tables.ok()?.into_iter().zip(0..=u16::MAX);
-        let plans: Vec<Plan> =
-            ranked.map(|(table, rank)| table.into_plan(rank)).collect::<Option<_>>()?;
-        let is_new = |at: usize| plans[..at].iter().all(|other| other.name != plans[at].name);
-        let fit = (1..=limits::PLANS_MAX).contains(&plans.len()) && (0..plans.len()).all(is_new);
-        fit.then_some(Self(plans))
+        let tables =
+            ValueDeserializer::parse(text.trim()).and_then(Vec::<PlanTable>::deserialize).ok()?;
+        if !(1..=limits::PLANS_MAX).contains(&tables.len()) {
+            return None;
+        }
+
+        let mut plans: Vec<Plan> = Vec::new();
+        for (table, rank) in tables.into_iter().zip(0..) {
+            if plans.iter().any(|plan| plan.name == table.name) {
+                return None;
+            }
+            plans.push(table.into_plan(rank)?);
+        }
+        Some(Self(plans))
     }
 }
 
@@ -89,12 +96,14 @@ impl PlanTable {
             webhooks,
             requests_per_second,
         } = self;
+
         let is_valid = PlanName::parse(&name).is_some()
             && (1..=limits::NAME_MAX_CHARS).contains(&price.chars().count())
             && price.trim() == price
             && !price.chars().any(char::is_control)
             && agents.max(tokens_per_month).max(webhooks) <= Some(limits::PLAN_LIMIT_MAX)
             && (1..=limits::REQUESTS_PER_SECOND_MAX).contains(&requests_per_second);
+
         let limits = PlanLimits { agents, tokens_per_month, webhooks, requests_per_second };
         is_valid.then_some(Plan {
             name,
@@ -115,9 +124,9 @@ impl Setting for PlanName {
     const EXPECTED: &'static str = "the name of a plan in `plans.offered`";
 
     fn parse(text: &str) -> Option<Self> {
-        let fits = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || matches!(c, '-' | '_');
-        let is_name = (1..=limits::PLAN_NAME_MAX_BYTES).contains(&text.len());
-        (is_name && text.chars().all(fits)).then(|| Self(text.to_owned()))
+        let is_valid = (1..=limits::PLAN_NAME_MAX_BYTES).contains(&text.len())
+            && text.chars().all(|c| matches!(c, 'a'..='z' | '0'..='9' | '-' | '_'));
+        is_valid.then(|| Self(text.to_owned()))
     }
 }
 

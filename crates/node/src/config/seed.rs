@@ -27,26 +27,46 @@ impl Config {
     /// Returns a warning for each explicitly set key that differs from the cluster's setting.
     pub fn ignored_keys(&self, state: &State) -> Vec<String> {
         let State { audit, plans, .. } = state;
-        let retention = [self.audit.retention, audit.retention].map(|it| it.to_string());
-        let urls = [self.archive_url(), audit.archive_url.as_deref()];
-        let urls = urls.map(|url| url.unwrap_or("none").to_owned());
-        let offered = [&self.plans.offered, &OfferedPlans::from(plans)].map(ToString::to_string);
-        let default = [self.plans.default.0.as_str(), plans.default_name()].map(str::to_owned);
         let settings = [
-            ("audit.retention", "--audit-retention", retention),
-            ("audit.archive_url", "--archive-url", urls),
-            ("plans.offered", "--plans", offered),
-            ("plans.default", "--default-plan", default),
+            (
+                "audit.retention",
+                "--audit-retention",
+                self.audit.retention.to_string(),
+                audit.retention.to_string(),
+            ),
+            (
+                "audit.archive_url",
+                "--archive-url",
+                self.archive_url().unwrap_or("none").to_owned(),
+                audit.archive_url.as_deref().unwrap_or("none").to_owned(),
+            ),
+            (
+                "plans.offered",
+                "--plans",
+                self.plans.offered.to_string(),
+                OfferedPlans::from(plans).to_string(),
+            ),
+            (
+                "plans.default",
+                "--default-plan",
+                self.plans.default.0.clone(),
+                plans.default_name().to_owned(),
+            ),
         ];
-        let warnings = settings.into_iter().filter_map(|(key, flag, [own, actual])| {
-            let origin = self.origin(key).filter(|_| own != actual)?;
-            Some(format!(
-                "{origin}: `{key}` is {own:?}, which differs from the cluster's {actual:?} and is \
-                 ignored: the key only seeds a new cluster. Remove it, or change the cluster with \
-                 `authrai cluster update-settings {flag} VALUE`"
-            ))
-        });
-        warnings.collect()
+
+        let mut warnings = Vec::new();
+        for (key, flag, configured, actual) in settings {
+            if configured != actual
+                && let Some(origin) = self.origin(key)
+            {
+                warnings.push(format!(
+                    "{origin}: `{key}` is {configured:?}, which differs from the cluster's \
+                     {actual:?} and is ignored: the key only seeds a new cluster. Remove it, or \
+                     change the cluster with `authrai cluster update-settings {flag} VALUE`"
+                ));
+            }
+        }
+        warnings
     }
 
     fn archive_url(&self) -> Option<&str> {

@@ -27,10 +27,14 @@ pub trait Setting: Sized {
     fn parse(text: &str) -> Option<Self>;
 }
 
-/// Parses a comma-separated list of up to `most` items.
-fn list<T>(text: &str, most: usize, item: impl Fn(&str) -> Option<T>) -> Option<Vec<T>> {
-    let items = text.split(',').filter(|_| !text.is_empty()).map(str::trim).map(item);
-    items.collect::<Option<Vec<T>>>().filter(|items| items.len() <= most)
+/// Parses a comma-separated list of up to `max_items` items.
+fn list<T>(text: &str, max_items: usize, parse: impl Fn(&str) -> Option<T>) -> Option<Vec<T>> {
+    if text.is_empty() {
+        return Some(Vec::new());
+    }
+
+    let items: Vec<T> = text.split(',').map(str::trim).map(parse).collect::<Option<_>>()?;
+    (items.len() <= max_items).then_some(items)
 }
 
 impl Setting for u64 {
@@ -60,8 +64,10 @@ impl Setting for RetrySchedule {
         "up to 32 whole numbers of seconds, 30 days at most, separated by commas, such as `5,300`";
 
     fn parse(text: &str) -> Option<Self> {
-        let step = |text: &str| text.parse().ok().filter(|s| *s <= WEBHOOK_RETRY_STEP_MAX_S);
-        list(text.trim(), WEBHOOK_RETRY_STEPS_MAX, step).map(Self)
+        let delays = list(text.trim(), WEBHOOK_RETRY_STEPS_MAX, |step| {
+            step.parse().ok().filter(|delay_s| *delay_s <= WEBHOOK_RETRY_STEP_MAX_S)
+        })?;
+        Some(Self(delays))
     }
 }
 
@@ -153,9 +159,10 @@ impl Setting for Networks {
                                     10.0.0.0/8,192.0.2.7";
 
     fn parse(text: &str) -> Option<Self> {
-        let network =
-            |text: &str| text.parse().ok().or_else(|| text.parse::<IpAddr>().ok().map(IpNet::from));
-        list(text.trim(), TRUSTED_PROXIES_MAX, network).map(Self)
+        let networks = list(text.trim(), TRUSTED_PROXIES_MAX, |item| {
+            item.parse().ok().or_else(|| item.parse::<IpAddr>().ok().map(IpNet::from))
+        })?;
+        Some(Self(networks))
     }
 }
 

@@ -13,13 +13,16 @@ const HIDDEN: &str = "(hidden)";
 
 /// Renders the configuration as TOML, with each value's source in a comment.
 pub fn as_toml(resolved: &Resolved) -> String {
-    let (mut out, mut current) = (String::new(), "");
+    let mut out = String::new();
+    let mut current_section = "";
+
     for (key, text, origin) in &resolved.origins {
         let (section, name) = key.name.split_once('.').unwrap_or(("", key.name));
-        if section != current {
+        if section != current_section {
             let _ = write!(out, "\n[{section}]\n");
-            current = section;
+            current_section = section;
         }
+
         let line = match text.as_str() {
             "" => format!("# {name} is not set"),
             text => format!("{name} = {}", literal(key, text)),
@@ -31,20 +34,18 @@ pub fn as_toml(resolved: &Resolved) -> String {
 
 /// Returns the configuration as JSON: `{"key": {"value": …, "from": "…"}}`.
 pub fn as_json(resolved: &Resolved) -> String {
-    let object: serde_json::Map<String, serde_json::Value> = resolved
-        .origins
-        .iter()
-        .map(|(key, text, origin)| {
-            let value = match text.parse::<u64>() {
-                _ if text.is_empty() => serde_json::Value::Null,
-                _ if key.secret => HIDDEN.into(),
-                Ok(number) if !key.quoted => number.into(),
-                _ => text.as_str().into(),
-            };
-            let entry = serde_json::json!({"value": value, "from": origin.to_string()});
-            (key.name.to_owned(), entry)
-        })
-        .collect();
+    let mut object = serde_json::Map::new();
+    for (key, text, origin) in &resolved.origins {
+        let value = match text.parse::<u64>() {
+            _ if text.is_empty() => serde_json::Value::Null,
+            _ if key.secret => HIDDEN.into(),
+            Ok(number) if !key.quoted => number.into(),
+            _ => text.as_str().into(),
+        };
+        let entry = serde_json::json!({"value": value, "from": origin.to_string()});
+        object.insert(key.name.to_owned(), entry);
+    }
+
     format!("{:#}\n", serde_json::Value::Object(object))
 }
 
@@ -57,6 +58,7 @@ pub fn reference() -> String {
             out.push_str(line.trim_start());
             out.push('\n');
         }
+
         let initial = match key.initial {
             KeyDefault::Text("") => "not set".to_owned(),
             KeyDefault::Text(text) => format!("`{}`", literal(key, text)),
