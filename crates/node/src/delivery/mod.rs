@@ -24,7 +24,7 @@ use authrai_sys::{
     descriptors,
     secrets::{KeyFile, OpenError},
 };
-use reqwest::{Method, RequestBuilder, Response, StatusCode, header};
+use reqwest::{Method, Response, StatusCode, header};
 use tokio::time::Instant;
 use url::Position;
 use zeroize::Zeroizing;
@@ -76,12 +76,15 @@ impl Destination {
     ///
     /// If the key file cannot decrypt it.
     pub fn open(keys: &KeyFile, webhook: &Webhook, at: Millis) -> Result<Self, OpenError> {
-        let signing = webhook.secrets_at(at).filter(|_| !webhook.format.is_chat());
-        let open = |sealed| SigningSecret::open(keys, webhook.tenant, webhook.id, sealed);
-        Ok(Self {
-            url: open_url(keys, webhook)?,
-            secrets: signing.map(open).collect::<Result<_, _>>()?,
-        })
+        let url = open_url(keys, webhook)?;
+
+        let mut secrets = Vec::new();
+        if !webhook.format.is_chat() {
+            for sealed in webhook.secrets_at(at) {
+                secrets.push(SigningSecret::open(keys, webhook.tenant, webhook.id, sealed)?);
+            }
+        }
+        Ok(Self { url, secrets })
     }
 
     /// Addresses the message with this `webhook-id`, sent at `at`.
@@ -104,7 +107,7 @@ pub struct Deliverer {
 
 /// Tracks the targets whose connections may be kept alive.
 struct KeepAliveTargets {
-    most: usize,
+    capacity: usize,
     targets: Mutex<HashMap<String, Target>>,
 }
 
@@ -122,8 +125,8 @@ struct KeepPermit<'a> {
 }
 
 impl KeepAliveTargets {
-    fn new(most: usize) -> Self {
-        Self { most, targets: Mutex::default() }
+    fn new(capacity: usize) -> Self {
+        Self { capacity, targets: Mutex::default() }
     }
 
     fn targets(&self) -> MutexGuard<'_, HashMap<String, Target>> {
@@ -136,15 +139,16 @@ impl KeepAliveTargets {
     fn keep(&self, target: String) -> Option<KeepPermit<'_>> {
         let now = Instant::now();
         let mut targets = self.targets();
-        if targets.get(&target).is_some_and(|known| known.is_in_use) {
+        if targets.get(&target).is_some_and(|entry| entry.is_in_use) {
             return None;
         }
-        if targets.len() >= self.most && !targets.contains_key(&target) {
-            targets.retain(|_, known| known.is_in_use || known.until > now);
-            if targets.len() >= self.most {
+        if targets.len() >= self.capacity && !targets.contains_key(&target) {
+            targets.retain(|_, entry| entry.is_in_use || entry.until > now);
+            if targets.len() >= self.capacity {
                 return None;
             }
         }
+
         // The HTTP client only sweeps idle connections every `IDLE_FOR`, so one may stay open twice
         // that long.
         let longest = Duration::from_secs(limits::WEBHOOK_TIMEOUT_S) + 2 * IDLE_FOR;
@@ -155,8 +159,8 @@ impl KeepAliveTargets {
 
 impl Drop for KeepPermit<'_> {
     fn drop(&mut self) {
-        if let Some(known) = self.kept.targets().get_mut(&self.target) {
-            known.is_in_use = false;
+        if let Some(entry) = self.kept.targets().get_mut(&self.target) {
+            entry.is_in_use = false;
         }
     }
 }
@@ -170,12 +174,12 @@ impl Deliverer {
     fn with_timeout(guard: Guard, network: &Network, timeout: Duration) -> Self {
         let private_hosts = guard.private_hosts().clone();
         let guard = Arc::new(guard);
-        let client = |kept_for| Client::new(&guard, network, timeout, kept_for);
         let kept =
             KeepAliveTargets::new(descriptors::at_most(limits::WEBHOOK_IDLE_CONNECTIONS_MAX));
+
         Self {
-            pooled: client(Some(IDLE_FOR)),
-            unpooled: client(None),
+            pooled: Client::new(&guard, network, timeout, Some(IDLE_FOR)),
+            unpooled: Client::new(&guard, network, timeout, None),
             kept: Arc::new(kept),
             private_hosts,
             timeout,
@@ -188,46 +192,57 @@ impl Deliverer {
     }
 
     /// Makes one delivery attempt.
-    pub async fn post(&self, parcel: OutgoingMessage<'_>) -> DeliveryResult {
+    pub async fn post(&self, message: OutgoingMessage<'_>) -> DeliveryResult {
         let began = Instant::now();
-        let (status, fault, body, retry_after) = match self.exchange(parcel).await {
-            Ok((status, body, retry_after)) => {
-                let fault = (!(200..300).contains(&status)).then_some(DeliveryError::Status);
-                (Some(status), fault, body, retry_after)
-            }
-            Err(fault) => (None, Some(fault), String::new(), None),
-        };
+        let result = self.exchange(message).await;
         let latency_ms = u32::try_from(began.elapsed().as_millis()).unwrap_or(u32::MAX);
-        DeliveryResult { status, fault, latency_ms, body, retry_after }
+
+        match result {
+            Ok((status, body, retry_after)) => {
+                let is_success = (200..300).contains(&status);
+                let fault = if is_success { None } else { Some(DeliveryError::Status) };
+                DeliveryResult { status: Some(status), fault, latency_ms, body, retry_after }
+            }
+            Err(fault) => DeliveryResult {
+                status: None,
+                fault: Some(fault),
+                latency_ms,
+                body: String::new(),
+                retry_after: None,
+            },
+        }
     }
 
     async fn exchange(
         &self,
-        parcel: OutgoingMessage<'_>,
+        message: OutgoingMessage<'_>,
     ) -> Result<(u16, String, Option<Duration>), DeliveryError> {
         // IP literals are never resolved, so the guard would not see them.
         let url =
-            check_url(parcel.url, &self.private_hosts).map_err(|_| DeliveryError::Forbidden)?;
+            check_url(message.url, &self.private_hosts).map_err(|_| DeliveryError::Forbidden)?;
         let keep = self.kept.keep(url.origin().ascii_serialization());
         let client = if keep.is_some() { &self.pooled } else { &self.unpooled };
         let deadline = Instant::now() + self.timeout;
-        let signature = signature(parcel.secrets, parcel.id, parcel.timestamp_s, &parcel.body);
-        let fill = |request: RequestBuilder| {
+
+        let signature = signature(message.secrets, message.id, message.timestamp_s, &message.body);
+        let sending = client.send(Method::POST, &url, |request| {
             let request =
-                request.header(header::CONTENT_TYPE, "application/json").body(parcel.body);
-            match parcel.secrets {
+                request.header(header::CONTENT_TYPE, "application/json").body(message.body);
+            match message.secrets {
                 [] => request,
                 _ => request
-                    .header("webhook-id", parcel.id)
-                    .header("webhook-timestamp", parcel.timestamp_s)
+                    .header("webhook-id", message.id)
+                    .header("webhook-timestamp", message.timestamp_s)
                     .header("webhook-signature", signature),
             }
-        };
-        let response = client.send(Method::POST, &url, fill).await.map_err(fault::stored)?;
-        let (status, retry_after) = (response.status().as_u16(), retry_after(&response));
-        let soon = Instant::now() + Duration::from_millis(limits::WEBHOOK_BODY_WAIT_MS);
-        let mut body = beginning(response, deadline.min(soon)).await;
-        if parcel.secrets.is_empty() {
+        });
+        let response = sending.await.map_err(fault::stored)?;
+
+        let status = response.status().as_u16();
+        let retry_after = retry_after(&response);
+        let body_deadline = Instant::now() + Duration::from_millis(limits::WEBHOOK_BODY_WAIT_MS);
+        let mut body = beginning(response, deadline.min(body_deadline)).await;
+        if message.secrets.is_empty() {
             body = redacted(&String::from_utf8_lossy(&body), &url[Position::BeforePath..]).into();
         }
         Ok((status, excerpt(&body), retry_after))
@@ -236,11 +251,16 @@ impl Deliverer {
 
 /// Returns how long to wait after a 429 (RFC 6585, section 4).
 fn retry_after(response: &Response) -> Option<Duration> {
-    let given = response.headers().get(header::RETRY_AFTER);
-    let seconds = given.and_then(|it| it.to_str().ok()?.trim().parse().ok());
-    let seconds = seconds.unwrap_or(limits::CHAT_RETRY_AFTER_DEFAULT_S);
-    let wait = Duration::from_secs(seconds.min(limits::CHAT_RETRY_AFTER_MAX_S));
-    (response.status() == StatusCode::TOO_MANY_REQUESTS).then_some(wait)
+    if response.status() != StatusCode::TOO_MANY_REQUESTS {
+        return None;
+    }
+
+    let seconds = response
+        .headers()
+        .get(header::RETRY_AFTER)
+        .and_then(|value| value.to_str().ok()?.trim().parse().ok())
+        .unwrap_or(limits::CHAT_RETRY_AFTER_DEFAULT_S);
+    Some(Duration::from_secs(seconds.min(limits::CHAT_RETRY_AFTER_MAX_S)))
 }
 
 /// Removes a URL's secret path and query from a response. Error pages echo them, in any encoding,
@@ -253,17 +273,18 @@ fn redacted(body: &str, secret: &str) -> String {
 
 /// Reads a body until it ends, fails, reaches the size limit, or `deadline` passes.
 async fn beginning(mut response: Response, deadline: Instant) -> Vec<u8> {
-    let mut read = Vec::new();
+    let mut body = Vec::new();
     let reading = async {
-        while read.len() < authrai_core::limits::WEBHOOK_BODY_KEPT_BYTES
+        while body.len() < authrai_core::limits::WEBHOOK_BODY_KEPT_BYTES
             && let Ok(Some(chunk)) = response.chunk().await
         {
-            read.extend_from_slice(&chunk);
+            body.extend_from_slice(&chunk);
         }
     };
+
     // On timeout, use whatever has arrived.
     let _ = tokio::time::timeout_at(deadline, reading).await;
-    read
+    body
 }
 
 /// Returns the start of a body as a string of at most

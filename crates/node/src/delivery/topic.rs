@@ -68,9 +68,13 @@ pub fn is_for(
 }
 
 impl Event {
-    /// Returns the approval that the event cancels. Such an event has little more than its ID.
+    /// Looks up the approval that the event cancels, since the event has little more than its ID.
     fn canceled<'a>(&self, state: &'a State, tenant: Tenant) -> Option<&'a Approval> {
-        let id = self.data.approval_id.as_ref().filter(|_| self.event == "approval.canceled")?;
+        if self.event != "approval.canceled" {
+            return None;
+        }
+
+        let id = self.data.approval_id.as_ref()?;
         state.approvals.find(tenant, id.parse().ok()?).map(AsRef::as_ref)
     }
 
@@ -114,11 +118,17 @@ impl Event {
             return Some(current.into_iter().collect());
         };
 
-        // The target may have changed hands since the event, or within the same millisecond.
+        // The target may have moved to another resource since the event. If both happened in the
+        // same millisecond, the event could concern either resource.
         let at = rfc3339::parse_ms(&self.at)?;
-        let before = change.former.filter(|_| at <= change.at);
-        let after = current.filter(|_| at >= change.at);
-        Some(before.into_iter().chain(after).collect())
+        let mut resources = Vec::new();
+        if at <= change.at {
+            resources.extend(change.former);
+        }
+        if at >= change.at {
+            resources.extend(current);
+        }
+        Some(resources)
     }
 }
 

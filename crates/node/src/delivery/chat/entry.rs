@@ -55,24 +55,28 @@ impl Entry {
         let name = event["event"].as_str().unwrap_or_default().to_owned();
         let id = event["data"]["approval_id"].as_str().and_then(|id| id.parse().ok());
         let approval = id.and_then(|id| state.approvals.find(webhook.tenant, id));
-        let waiting = approval.filter(|_| name == APPROVAL_REQUESTED);
+        let waiting = if name == APPROVAL_REQUESTED { approval } else { None };
+
         // A waiting approval lists its arguments in the details.
         if let Some(data) = event["data"].as_object_mut()
             && (!webhook.include_arguments || waiting.is_some())
         {
             data.remove("arguments");
         }
+
         let mut names = Map::new();
         collect_names(state, &Reader::administrator(webhook.tenant), &event, &mut names);
-        let template = event_type(&name).map_or("{actor} caused {event}", |it| it.sentence.text);
+        let template =
+            event_type(&name).map_or("{actor} caused {event}", |kind| kind.sentence.text);
+
         let is_open = waiting.is_some() || name == APPROVAL_REVIEWED;
         let label = if is_open { "Review the request" } else { "See the request" };
         Self {
             text: sentence::fill(template, &event, &names.into()).to_string(),
             details: waiting
-                .map(|it| details(state, it, &event, webhook.include_arguments))
+                .map(|approval| details(state, approval, &event, webhook.include_arguments))
                 .unwrap_or_default(),
-            link: approval.map(|it| Link { label, url: it.url.clone() }),
+            link: approval.map(|approval| Link { label, url: approval.url.clone() }),
             event: name,
         }
     }
@@ -82,11 +86,20 @@ impl Entry {
 fn collect_names(state: &State, reader: &Reader, value: &Value, names: &mut Map<String, Value>) {
     match value {
         Value::String(key) => {
-            let name = reader.find(state, key).and_then(Object::name);
-            names.extend(name.map(|name| (key.clone(), name.into())));
+            if let Some(name) = reader.find(state, key).and_then(Object::name) {
+                names.insert(key.clone(), name.into());
+            }
         }
-        Value::Array(all) => all.iter().for_each(|it| collect_names(state, reader, it, names)),
-        Value::Object(all) => all.values().for_each(|it| collect_names(state, reader, it, names)),
+        Value::Array(items) => {
+            for item in items {
+                collect_names(state, reader, item, names);
+            }
+        }
+        Value::Object(fields) => {
+            for field in fields.values() {
+                collect_names(state, reader, field, names);
+            }
+        }
         Value::Null | Value::Bool(_) | Value::Number(_) => {}
     }
 }
@@ -104,42 +117,59 @@ fn details(
     if target != ANY_TARGET && state.resources.at(approval.tenant, target).is_none() {
         facts.push("Not a registered resource".to_owned());
     }
-    let agent = state.agents.get(&approval.agent);
-    facts.extend(agent.map(|it| format!("Agent {}, owned by {}", it.id, word(&it.owner))));
-    let call = approval.call.as_ref().filter(|_| include_arguments);
+    if let Some(agent) = state.agents.get(&approval.agent) {
+        facts.push(format!("Agent {}, owned by {}", agent.id, word(&agent.owner)));
+    }
+
     let mut lines = vec![facts.join(" · ")];
     if let Some(missing) = event["data"]["waiting_for"].as_str() {
         lines.push(format!("Needs {}", shortened(&line(missing), DESCRIPTION_MAX_CHARS)));
     }
-    lines.extend(call.and_then(|_| summary(state, approval)).map(headline));
-    lines.extend(approval.intent.iter().map(|it| format!("The agent says: {}", quoted(it))));
-    lines.extend(call.and_then(|it| it.arguments.as_deref()).into_iter().flat_map(arguments));
+    if include_arguments && let Some(parts) = summary(state, approval) {
+        lines.push(headline(parts));
+    }
+    if let Some(intent) = &approval.intent {
+        lines.push(format!("The agent says: {}", quoted(intent)));
+    }
+    if include_arguments
+        && let Some(call) = &approval.call
+        && let Some(json) = &call.arguments
+    {
+        lines.extend(arguments(json));
+    }
     lines
 }
 
 /// Joins a call's headline, marking the values that the agent chose.
 fn headline(parts: Vec<SummaryPart>) -> String {
-    let marked = |SummaryPart { kind, text }| match kind {
-        SummaryPartKind::Value => format!("“{}”", text.replace(['“', '”'], "\"")),
-        SummaryPartKind::Omitted => String::new(),
-        SummaryPartKind::Text
-        | SummaryPartKind::Tool
-        | SummaryPartKind::Missing
-        | SummaryPartKind::Resource => text,
-    };
-    parts.into_iter().map(marked).collect()
+    parts
+        .into_iter()
+        .map(|SummaryPart { kind, text }| match kind {
+            SummaryPartKind::Value => format!("“{}”", text.replace(['“', '”'], "\"")),
+            SummaryPartKind::Omitted => String::new(),
+            SummaryPartKind::Text
+            | SummaryPartKind::Tool
+            | SummaryPartKind::Missing
+            | SummaryPartKind::Resource => text,
+        })
+        .collect()
 }
 
 /// Returns a line per top-level argument, with the value as JSON.
 fn arguments(json: &str) -> Vec<String> {
     let arguments = Verbatim::parse(json).unwrap_or(Verbatim::Null);
-    let all = arguments.members();
+    let members = arguments.members();
 
-    let short = |text: &str| shortened(text, CALL_SUMMARY_VALUE_MAX_CHARS);
-    let shown = all.iter().take(CHAT_ARGUMENTS_MAX);
-    let shown = shown.map(|(name, value)| {
-        format!("• {}: {}", word(&short(name)), line(&short(&value.to_string())))
-    });
-    let more = all.len().saturating_sub(CHAT_ARGUMENTS_MAX);
-    shown.chain((more > 0).then(|| format!("And {}", counted(more, "more argument")))).collect()
+    let mut lines = Vec::new();
+    for (name, value) in members.iter().take(CHAT_ARGUMENTS_MAX) {
+        let name = shortened(name, CALL_SUMMARY_VALUE_MAX_CHARS);
+        let value = shortened(&value.to_string(), CALL_SUMMARY_VALUE_MAX_CHARS);
+        lines.push(format!("• {}: {}", word(&name), line(&value)));
+    }
+
+    let more = members.len().saturating_sub(CHAT_ARGUMENTS_MAX);
+    if more > 0 {
+        lines.push(format!("And {}", counted(more, "more argument")));
+    }
+    lines
 }

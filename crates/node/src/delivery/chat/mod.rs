@@ -30,12 +30,16 @@ pub fn message(webhook: &Webhook, public_url: &str, mut entries: Vec<Entry>) -> 
         let rest = entries.split_off(CHAT_ENTRIES_MAX);
         entries.push(remainder(&rest, public_url, is_test));
     }
+
     let detailed = entries.iter().filter(|entry| !entry.details.is_empty()).count();
-    let details = (CHAT_LINES_MAX - entries.len()) / detailed.max(1);
+    let details_max = (CHAT_LINES_MAX - entries.len()) / detailed.max(1);
     for entry in &mut entries {
-        entry.details.truncate(details);
-        entry.text.insert_str(0, if is_test { "Test mode: " } else { "" });
+        entry.details.truncate(details_max);
+        if is_test {
+            entry.text.insert_str(0, "Test mode: ");
+        }
     }
+
     let payload = match webhook.format {
         WebhookFormat::Teams => payload::teams(&entries),
         WebhookFormat::Slack | WebhookFormat::Standard => payload::slack(&entries),
@@ -46,13 +50,18 @@ pub fn message(webhook: &Webhook, public_url: &str, mut entries: Vec<Entry>) -> 
 /// Counts `rest` by event name, and links to where they can be seen.
 fn remainder(rest: &[Entry], public_url: &str, is_test: bool) -> Entry {
     let mut counts = BTreeMap::<&str, usize>::new();
-    rest.iter().for_each(|entry| *counts.entry(&entry.event).or_default() += 1);
-    let (label, page) = match counts.contains_key(APPROVAL_REQUESTED) {
-        true => ("Open the approval queue", "approvals"),
-        false => ("Open the audit log", "audit"),
+    for entry in rest {
+        *counts.entry(&entry.event).or_default() += 1;
+    }
+
+    let (label, page) = if counts.contains_key(APPROVAL_REQUESTED) {
+        ("Open the approval queue", "approvals")
+    } else {
+        ("Open the audit log", "audit")
     };
     let counts: Vec<_> = counts.iter().map(|(name, count)| format!("{count} {name}")).collect();
     let query = if is_test { "?env=test" } else { "" };
+
     Entry {
         text: format!("And {}: {}", counted(rest.len(), "more event"), counts.join(", ")),
         link: Some(Link { label, url: format!("{public_url}/dashboard/{page}{query}") }),

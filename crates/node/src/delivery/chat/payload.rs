@@ -9,27 +9,38 @@ use crate::limits::CHAT_LINE_MAX_BYTES;
 const SECTION_MAX_BYTES: usize = 3_000;
 /// The length beyond which Slack truncates a message's plain text.
 const PLAIN_TEXT_MAX_BYTES: usize = 4_000;
-/// The shortest that a sentence is cut to make room for its link.
+/// A sentence is never cut below this length to make room for its link.
 const SENTENCE_MIN_BYTES: usize = 40;
 /// An invisible character that does not allow a line break.
 const WORD_JOINER: char = '\u{2060}';
 
 /// Returns a payload for an incoming webhook (<https://docs.slack.dev/reference/block-kit>).
 pub(super) fn slack(entries: &[Entry]) -> Value {
-    let line = |text: &String| cut(escaped(&defanged(text)), CHAT_LINE_MAX_BYTES);
-    let blocks = entries.iter().flat_map(|entry| {
-        let lines: Vec<_> = [&entry.text].into_iter().chain(&entry.details).map(line).collect();
+    let mut blocks = Vec::new();
+    for entry in entries {
+        let lines: Vec<_> = std::iter::once(&entry.text)
+            .chain(&entry.details)
+            .map(|line| cut(escaped(&defanged(line)), CHAT_LINE_MAX_BYTES))
+            .collect();
         let text = cut(lines.join("\n"), SECTION_MAX_BYTES);
+        blocks.push(json!({
+            "type": "section",
+            "text": {"type": "plain_text", "text": text, "emoji": false},
+        }));
+
         // A button would show a warning unless the Slack app also handles interactions.
-        let link = entry.link.iter().map(|Link { label, url }| {
-            json!({"type": "mrkdwn", "text": format!("<{}|{label}>", escaped(url)), "verbatim": true})
-        });
-        let texts = [json!({"type": "plain_text", "text": text, "emoji": false})].into_iter();
-        texts.chain(link).map(|text| json!({"type": "section", "text": text}))
-    });
+        if let Some(Link { label, url }) = &entry.link {
+            let link = format!("<{}|{label}>", escaped(url));
+            blocks.push(json!({
+                "type": "section",
+                "text": {"type": "mrkdwn", "text": link, "verbatim": true},
+            }));
+        }
+    }
+
     json!({
         "text": plain_text(entries),
-        "blocks": blocks.collect::<Vec<_>>(),
+        "blocks": blocks,
         "mrkdwn": false,
         "unfurl_links": false,
         "unfurl_media": false,
@@ -45,8 +56,8 @@ fn plain_text(entries: &[Entry]) -> String {
     for entry in entries {
         let url = entry.link.as_ref().map(|link| escaped(&link.url));
         let room = share.saturating_sub(url.as_ref().map_or(0, String::len) + "\n\n".len());
-        let most_bytes = room.clamp(SENTENCE_MIN_BYTES, CHAT_LINE_MAX_BYTES);
-        lines.push(cut(escaped(&defanged(&entry.text)), most_bytes));
+        let max_bytes = room.clamp(SENTENCE_MIN_BYTES, CHAT_LINE_MAX_BYTES);
+        lines.push(cut(escaped(&defanged(&entry.text)), max_bytes));
         lines.extend(url);
     }
     lines.join("\n")
@@ -63,22 +74,16 @@ fn fallback_text(entries: &[Entry]) -> String {
 /// Returns a payload for the workflow trigger "When a Teams webhook request is received". Unlike a
 /// `TextBlock`, a `TextRun` is not Markdown.
 pub(super) fn teams(entries: &[Entry]) -> Value {
-    let block = |text: &String, is_first: bool| {
-        let run = json!({
-            "type": "TextRun",
-            "text": cut_as_json(defanged(text)),
-            "isSubtle": !is_first,
-        });
-        let spacing = if is_first { "Medium" } else { "None" };
-        json!({"type": "RichTextBlock", "inlines": [run], "spacing": spacing})
-    };
-    let body = entries.iter().flat_map(|entry| {
-        let link = entry.link.iter().map(|Link { label, url }| {
-            json!({"type": "ActionSet", "actions": [{"type": "Action.OpenUrl", "title": label, "url": url}]})
-        });
-        let details = entry.details.iter().map(|it| block(it, false));
-        [block(&entry.text, true)].into_iter().chain(details).chain(link)
-    });
+    let mut body = Vec::new();
+    for entry in entries {
+        body.push(teams_text_block(&entry.text, true));
+        body.extend(entry.details.iter().map(|detail| teams_text_block(detail, false)));
+        if let Some(Link { label, url }) = &entry.link {
+            let action = json!({"type": "Action.OpenUrl", "title": label, "url": url});
+            body.push(json!({"type": "ActionSet", "actions": [action]}));
+        }
+    }
+
     json!({
         "type": "message",
         "attachments": [{
@@ -88,18 +93,28 @@ pub(super) fn teams(entries: &[Entry]) -> Value {
                 "type": "AdaptiveCard",
                 "version": "1.4",
                 "fallbackText": fallback_text(entries),
-                "body": body.collect::<Vec<_>>(),
+                "body": body,
             },
         }],
     })
 }
 
+fn teams_text_block(text: &str, is_first: bool) -> Value {
+    let run = json!({
+        "type": "TextRun",
+        "text": cut_as_json(defanged(text)),
+        "isSubtle": !is_first,
+    });
+    let spacing = if is_first { "Medium" } else { "None" };
+    json!({"type": "RichTextBlock", "inlines": [run], "spacing": spacing})
+}
+
 /// Breaks up everything that a client could turn into a mention, a link or a template function.
 fn defanged(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
-    for (place, c) in text.char_indices() {
+    for (index, c) in text.char_indices() {
         out.push(c);
-        if matches!(c, '@' | '<' | ']' | '{') || text[place..].starts_with("://") {
+        if matches!(c, '@' | '<' | ']' | '{') || text[index..].starts_with("://") {
             out.push(WORD_JOINER);
         }
     }
@@ -114,17 +129,18 @@ fn escaped(text: &str) -> String {
 /// Like [`cut`], but counts the bytes that JSON escapes add.
 fn cut_as_json(text: String) -> String {
     let mut bytes = 0;
-    let end = text.char_indices().find(|(_, c)| {
+    for (index, c) in text.char_indices() {
         bytes += c.len_utf8() + usize::from(matches!(c, '"' | '\\'));
-        bytes > CHAT_LINE_MAX_BYTES
-    });
-    let most_bytes = end.map_or(text.len(), |(place, _)| place);
-    cut(text, most_bytes)
+        if bytes > CHAT_LINE_MAX_BYTES {
+            return cut(text, index);
+        }
+    }
+    text
 }
 
-fn cut(mut text: String, most_bytes: usize) -> String {
-    if text.len() > most_bytes {
-        text.truncate(text.floor_char_boundary(most_bytes - '…'.len_utf8()));
+fn cut(mut text: String, max_bytes: usize) -> String {
+    if text.len() > max_bytes {
+        text.truncate(text.floor_char_boundary(max_bytes - '…'.len_utf8()));
         text.push('…');
     }
     text

@@ -17,22 +17,22 @@ pub fn explain_rejection(format: WebhookFormat, status: u16, body: &str) -> Stri
         WebhookFormat::Teams => "Teams",
         WebhookFormat::Standard => "The endpoint",
     };
-    let Some(error) = own_error(body) else {
+    let Some(error) = parse_error(body) else {
         return format!("{chat} responded with status {status} instead of 2xx.");
     };
 
     let shown = quoted(&shortened(&error, ERROR_MAX_CHARS));
     let sentence = format!("{chat} responded with status {status}: {shown}.");
-    match slack_fix(&error).filter(|_| format == WebhookFormat::Slack) {
-        Some(fix) => format!("{sentence} {fix}"),
-        None => sentence,
+    match slack_fix(&error) {
+        Some(fix) if format == WebhookFormat::Slack => format!("{sentence} {fix}"),
+        _ => sentence,
     }
 }
 
 /// Returns the error in a response: Slack's bare code, or the code and message in JSON from Teams.
-fn own_error(body: &str) -> Option<String> {
+fn parse_error(body: &str) -> Option<String> {
     let body = body.trim();
-    // A page of HTML comes from a proxy or a wrong URL, and its start says nothing.
+    // An HTML page comes from a proxy or a wrong URL, and an excerpt of it would not help.
     if body.is_empty() || body.starts_with('<') {
         return None;
     }
