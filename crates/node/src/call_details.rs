@@ -19,7 +19,9 @@ impl<'a> Defaults<'a> {
             && let Ok(arguments) = serde_json::from_str::<Value>(json)
         {
             for default in signature.assumed_defaults(&arguments) {
-                defaults.extend(Verbatim::parse(default.value).map(|value| (default.path, value)));
+                if let Some(value) = Verbatim::parse(default.value) {
+                    defaults.push((default.path, value));
+                }
             }
         }
         Self(defaults)
@@ -31,7 +33,7 @@ impl<'a> Defaults<'a> {
 
     /// Returns the value that is assumed at `path`, which may be part of an assumed object.
     pub(crate) fn at(&self, path: &str) -> Option<&Verbatim<'a>> {
-        self.iter().find_map(|(own, value)| match path.strip_prefix(own)? {
+        self.iter().find_map(|(prefix, value)| match path.strip_prefix(prefix)? {
             "" => Some(value),
             rest => argument_at(value, rest.strip_prefix(PATH_SEPARATOR)?),
         })

@@ -65,9 +65,12 @@ impl SummaryPartKind {
 
 /// Returns the headline of the approval's call, if it has one.
 pub fn summary(state: &State, approval: &Approval) -> Option<Vec<SummaryPart>> {
-    let (call, target) = (approval.call.as_deref()?, &approval.target_service);
+    let call = approval.call.as_deref()?;
+    let target = &approval.target_service;
     let resource = state.resources.at(approval.tenant, target).map(AsRef::as_ref);
-    let (mut parts, omitted) = action(call, resource.and_then(|it| it.tool(&call.tool)));
+    let tool = resource.and_then(|resource| resource.tool(&call.tool));
+
+    let (mut parts, omitted) = action(call, tool);
     parts.extend(place(resource, target));
     parts.extend(omitted);
     Some(parts)
@@ -78,6 +81,7 @@ fn action(call: &Call, tool: Option<&Tool>) -> (Vec<SummaryPart>, Option<Summary
     let arguments = parse_arguments(call);
     let mut parts = Vec::new();
     let mut shown = Vec::new();
+
     if let Some(tool) = tool
         && let Some(template) = tool.summary_parts()
     {
@@ -132,9 +136,12 @@ fn count_others(object: &Verbatim<'_>, shown: &[&str]) -> usize {
             continue;
         }
 
-        let nested = shown.iter().filter_map(|path| path.split_once(PATH_SEPARATOR));
-        let inner: Vec<_> =
-            nested.filter(|(first, _)| *first == name).map(|(_, rest)| rest).collect();
+        let inner: Vec<_> = shown
+            .iter()
+            .filter_map(|path| path.split_once(PATH_SEPARATOR))
+            .filter(|(first, _)| *first == name)
+            .map(|(_, rest)| rest)
+            .collect();
         count += if inner.is_empty() { 1 } else { count_others(member, &inner) };
     }
     count
@@ -143,9 +150,10 @@ fn count_others(object: &Verbatim<'_>, shown: &[&str]) -> usize {
 /// Names the resource. The agent chooses the target, so it may imitate a resource's name.
 fn place(resource: Option<&ProtectedResource>, target: &str) -> [SummaryPart; 2] {
     match resource {
-        Some(it) => {
-            [SummaryPartKind::Text.with(" at "), SummaryPartKind::Resource.with(line(&it.name))]
-        }
+        Some(resource) => [
+            SummaryPartKind::Text.with(" at "),
+            SummaryPartKind::Resource.with(line(&resource.name)),
+        ],
         None => [
             SummaryPartKind::Text.with(" at the unregistered resource "),
             SummaryPartKind::Value.with(truncated(&address(target))),
@@ -171,7 +179,7 @@ fn value(argument: &Verbatim<'_>) -> String {
 
     let json = argument.to_string();
     if matches!(argument, Verbatim::Number(_)) && json.len() > CALL_SUMMARY_VALUE_MAX_CHARS {
-        // Zeros could push the exponent out of sight, and pass off 1.000…e9 as 1.
+        // Truncating could hide the exponent, so that 1.000…e9 would look like 1.
         return format!("a number of {} characters", json.len());
     }
     truncated(&line(&start(&json)))

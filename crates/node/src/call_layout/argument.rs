@@ -28,7 +28,8 @@ pub enum ArgumentKind {
     Sent,
     /// A declared default that the call omits.
     Assumed,
-    /// Something that the other rows cannot show. Its path is a label, which no argument can have.
+    /// A remark about the call, such as the order of an object's members. Its path is a label that
+    /// cannot collide with an argument's path.
     Note,
 }
 
@@ -42,6 +43,7 @@ impl Argument {
             Verbatim::String(text) => (text.split('\n').count(), text.chars().count()),
             other => (1, other.to_string().chars().count()),
         };
+
         Self { path, text: text::value(value), amount, lines, characters, kind: ArgumentKind::Sent }
     }
 

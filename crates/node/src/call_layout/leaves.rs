@@ -33,8 +33,8 @@ const TELLING_NAMES: [&str; 16] = [
 /// An object with at most this many characters of paths and values stays together, as written.
 const SMALL_OBJECT_MAX_CHARS: usize = 200;
 
-/// Why an argument matters, most important first. The agent cannot multiply the arguments of the
-/// first four, except through lists.
+/// Why an argument matters, most important first. An agent cannot flood the first four tiers with
+/// extra arguments, except through lists.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Tier {
     /// The tool's summary, units or audit arguments name it.
@@ -82,9 +82,9 @@ pub struct Flattened<'a> {
 
 /// Where a value is within the arguments.
 struct Place<'a> {
-    /// As it is shown.
+    /// The path as displayed.
     path: String,
-    /// As a tool's declaration refers to it, if it can.
+    /// The path in the syntax of tool declarations, if that syntax can express it.
     declared_path: Option<String>,
     property: Property<'a>,
     rank: Rank,
@@ -108,7 +108,7 @@ impl<'a> Flattened<'a> {
     }
 
     fn add(&mut self, value: &'a Verbatim<'a>, place: Place<'a>) {
-        // Every leaf repeats its parent's path, so what is behind a long path stays JSON.
+        // Every leaf repeats its parent's path, so values under a long path are left as JSON.
         let can_expand = place.path.len() <= ARGUMENT_PATH_MAX_BYTES;
 
         match value {
@@ -122,8 +122,10 @@ impl<'a> Flattened<'a> {
                 }
             }
             _ => {
-                let declared = self.tool.zip(place.declared_path.as_ref());
-                let unit = declared.and_then(|(tool, path)| tool.units.get(path));
+                let unit = match (self.tool, &place.declared_path) {
+                    (Some(tool), Some(path)) => tool.units.get(path),
+                    _ => None,
+                };
                 let argument = Argument::new(place.path, value, unit);
                 self.leaves.push(Leaf { argument, rank: place.rank });
             }
@@ -175,7 +177,7 @@ impl<'a> Flattened<'a> {
             return Tier::Featured;
         }
         if TELLING_NAMES.iter().any(|telling| telling.eq_ignore_ascii_case(name)) {
-            // A telling name alone makes no parent declared, or `to.to.cc…` would multiply.
+            // Check the parent's declaration, or an agent could flood this tier with `to.to.cc…`.
             let is_declared = parent.path.is_empty() || !matches!(parent.property.ty(), Type::Dyn);
             return if is_declared { Tier::Telling } else { Tier::UndeclaredTelling };
         }

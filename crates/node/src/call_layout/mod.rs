@@ -71,8 +71,8 @@ impl Layout {
         for default in tool.map(|tool| assumed(call, tool)).unwrap_or_default() {
             let last_short = arguments.iter().rposition(|argument| !argument.is_long());
             let after_short = last_short.map_or(0, |index| index + 1);
-            arguments
-                .insert(if default.is_long() { arguments.len() } else { after_short }, default);
+            let position = if default.is_long() { arguments.len() } else { after_short };
+            arguments.insert(position, default);
         }
         arguments.extend(notes);
         Self { arguments, count }

@@ -8,9 +8,9 @@ use authrai_token::verbatim::Verbatim;
 
 use crate::{call_summary::string_argument, limits::ARGUMENT_LINE_MAX_CHARS};
 
-/// Every space at a multiple of this in a run is escaped.
+/// In a run of spaces, one in this many is escaped so that the run stays visible.
 const SPACE_RUN_MAX: usize = 32;
-/// Further line breaks in a row are escaped.
+/// Consecutive line breaks beyond this many are escaped.
 const LINE_BREAK_RUN_MAX: usize = 2;
 
 /// The notation that a text is escaped for.
@@ -55,7 +55,7 @@ pub fn value(value: &Verbatim<'_>) -> String {
             return one_line;
         }
 
-        // Only a line break tells a block from an unquoted string with backslashes.
+        // A block without a line break could be mistaken for an unquoted string with backslashes.
         let block = escaped(text, Notation::Block);
         return if block.contains('\n') { block } else { one_line };
     }
@@ -106,14 +106,16 @@ fn push_escape(out: &mut String, c: char) {
 
 /// Marks the characters that pass for Latin letters in a word that also has real ones.
 fn disguised(chars: &[char]) -> Vec<bool> {
-    let is_in_word = |c: &char| c.is_alphanumeric() || resembles_latin(*c);
-
     let mut marks = Vec::with_capacity(chars.len());
-    for word in chars.chunk_by(|left, right| is_in_word(left) && is_in_word(right)) {
+    for word in chars.chunk_by(|&left, &right| is_word_char(left) && is_word_char(right)) {
         let has_latin = word.iter().any(char::is_ascii_alphabetic);
         marks.extend(word.iter().map(|c| has_latin && resembles_latin(*c)));
     }
     marks
+}
+
+fn is_word_char(c: char) -> bool {
+    c.is_alphanumeric() || resembles_latin(c)
 }
 
 /// Combining accents, Greek, Cyrillic, Armenian, Cherokee, letterlike symbols, Roman numerals and
