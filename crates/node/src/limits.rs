@@ -225,7 +225,7 @@ pub const REPLAY_GROUP_MAX_EXAMPLES: usize = 3;
 pub const STATS_GROUPS_MAX_BYTES: usize = 8 * 1024 * 1024;
 /// Maximum events that a list of calls covers. A longer period is cut at its start.
 pub const ACTIVITY_SCAN_MAX_EVENTS: u64 = 10_000_000;
-/// Maximum held calls whose outcome a list of calls is looking for at one time.
+/// Maximum held calls that an activity scan tracks while it looks for their outcomes.
 pub const ACTIVITY_UNSETTLED_MAX: usize = 200_000;
 /// Maximum offset in a list of calls.
 pub const ACTIVITY_OFFSET_MAX: usize = 10_000;
@@ -263,7 +263,7 @@ pub const TOKEN_BATCHES_IN_FLIGHT: usize = 2;
 pub const TOKEN_BATCH_MAX_BYTES: usize = 24 * 1024;
 /// Maximum token requests across all in-flight batches.
 pub const TOKENS_IN_FLIGHT_MAX: usize = 512;
-/// The token rate per worker thread that verifications cannot take away.
+/// The token rate per worker thread that is guaranteed, however many verifications arrive.
 pub const TOKENS_PER_THREAD_SECOND_MIN: u64 = 500;
 /// How often a node measures its load while token requests are queued.
 pub const LOAD_MEASURED_EVERY_MS: u64 = 20;
@@ -319,7 +319,7 @@ pub const CHAT_INTERVAL_MS: u64 = 1_000;
 pub const CHAT_EVENTS_MAX: usize = 200;
 /// Maximum events that a chat message spells out. The rest are counted.
 pub const CHAT_ENTRIES_MAX: usize = 10;
-/// Maximum lines in a chat message. Its approvals share those that the events leave.
+/// Maximum lines in a chat message. Each event takes one, and approval details share the rest.
 pub const CHAT_LINES_MAX: usize = 36;
 /// Maximum length of a line in a chat message. Keeps a full message within the 28 kB of Teams.
 pub const CHAT_LINE_MAX_BYTES: usize = 500;
@@ -337,7 +337,7 @@ pub const CALL_SUMMARY_VALUE_MAX_CHARS: usize = 60;
 pub const ARGUMENT_LINE_MAX_CHARS: usize = 80;
 /// Maximum length of a path whose members or items get rows of their own.
 pub const ARGUMENT_PATH_MAX_BYTES: usize = 160;
-/// Maximum values in a list whose items rank with scalars.
+/// Maximum values in a short list. The items of longer lists are displayed after other arguments.
 pub const ARGUMENT_LIST_SHORT_MAX: usize = 10;
 /// Maximum rows for a call's values. A call with more is shown as an excerpt, and as JSON.
 pub const ARGUMENT_ROWS_MAX: usize = 500;
@@ -354,7 +354,7 @@ pub const LISTED_FORECAST_STEPS_MAX: u64 = 20_000;
 const _: () =
     assert!(authrai_net::limits::URL_MAX_BYTES <= authrai_core::limits::WEBHOOK_URL_MAX_BYTES);
 
-/// The most voters in `founding.members`.
+/// Maximum voters in `founding.members`.
 pub const LISTED_VOTERS_MAX: usize = 9;
-/// The most nodes in `founding.members`.
+/// Maximum nodes in `founding.members`.
 pub const LISTED_NODES_MAX: usize = 256;

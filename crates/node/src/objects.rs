@@ -11,7 +11,7 @@ use authrai_core::{
     api_key::ApiKey,
     collections::{Record, Table},
     dns_domain::DnsDomain,
-    id::Tenant,
+    id::{OrgId, Tenant},
     identity_provider::IdentityProvider,
     operator_key::OperatorKey,
     organization::Organization,
@@ -47,8 +47,9 @@ impl<'a> Object<'a> {
         fn get<'a, R: Record<Id: FromStr>>(table: &'a Table<R>, id: &str) -> Option<&'a R> {
             table.get(&id.parse().ok()?).map(AsRef::as_ref)
         }
-        let found = get(&state.agents, id).map(Self::Agent);
-        found
+
+        get(&state.agents, id)
+            .map(Self::Agent)
             .or_else(|| get(&state.people, id).map(Self::Person))
             .or_else(|| get(&state.api_keys, id).map(Self::ApiKey))
             .or_else(|| get(&state.policies, id).map(Self::Policy))
@@ -66,45 +67,51 @@ impl<'a> Object<'a> {
         if state.resources.count(&tenant) == 0 {
             return None;
         }
-        let named = |name: &str| state.resources.with_identifier(tenant, name);
-        named(url).or_else(|| named(&resource_key(url)?)).map(|it| Self::Resource(it))
+
+        let resources = &state.resources;
+        let resource = resources
+            .with_identifier(tenant, url)
+            .or_else(|| resources.with_identifier(tenant, &resource_key(url)?))?;
+        Some(Self::Resource(resource))
     }
 
     /// Returns the ID, with its prefix.
     pub fn id(self) -> String {
-        self.identify().1.to_string()
+        let (_, id) = self.identify();
+        id.to_string()
     }
 
     /// Returns the ID's bytes, which sort objects of all kinds by creation time.
     pub fn ulid(self) -> [u8; 16] {
-        self.identify().0
+        let (ulid, _) = self.identify();
+        ulid
     }
 
     fn identify(self) -> ([u8; 16], &'a dyn Display) {
         match self {
-            Self::Agent(it) => (it.id.0, &it.id),
-            Self::Person(it) => (it.id.0, &it.id),
-            Self::ApiKey(it) => (it.id.0, &it.id),
-            Self::Policy(it) => (it.id.0, &it.id),
-            Self::Resource(it) => (it.id.0, &it.id),
-            Self::Webhook(it) => (it.id.0, &it.id),
-            Self::Domain(it) => (it.id.0, &it.id),
-            Self::IdentityProvider(it) => (it.id.0, &it.id),
-            Self::TrustedIssuer(it) => (it.id.0, &it.id),
-            Self::Organization(it) => (it.id.0, &it.id),
-            Self::OperatorKey(it) => (it.id.0, &it.id),
+            Self::Agent(agent) => (agent.id.0, &agent.id),
+            Self::Person(person) => (person.id.0, &person.id),
+            Self::ApiKey(key) => (key.id.0, &key.id),
+            Self::Policy(policy) => (policy.id.0, &policy.id),
+            Self::Resource(resource) => (resource.id.0, &resource.id),
+            Self::Webhook(webhook) => (webhook.id.0, &webhook.id),
+            Self::Domain(domain) => (domain.id.0, &domain.id),
+            Self::IdentityProvider(provider) => (provider.id.0, &provider.id),
+            Self::TrustedIssuer(issuer) => (issuer.id.0, &issuer.id),
+            Self::Organization(organization) => (organization.id.0, &organization.id),
+            Self::OperatorKey(key) => (key.id.0, &key.id),
         }
     }
 
     /// Returns the email address or URL, without URL parts that may be secret.
     pub fn address(self) -> Option<Cow<'a, str>> {
         match self {
-            Self::Agent(it) => it.client.metadata_url.as_deref().map(Cow::from),
-            Self::Person(it) => it.email.as_deref().map(Cow::from),
-            Self::Resource(it) => Some(Cow::from(&*it.identifier)),
-            Self::Webhook(it) => Some(origin_only(&it.url).into()),
-            Self::IdentityProvider(it) => Some(Cow::from(&it.issuer)),
-            Self::TrustedIssuer(it) => Some(Cow::from(&it.issuer)),
+            Self::Agent(agent) => agent.client.metadata_url.as_deref().map(Cow::from),
+            Self::Person(person) => person.email.as_deref().map(Cow::from),
+            Self::Resource(resource) => Some(Cow::from(&*resource.identifier)),
+            Self::Webhook(webhook) => Some(origin_only(&webhook.url).into()),
+            Self::IdentityProvider(provider) => Some(Cow::from(&provider.issuer)),
+            Self::TrustedIssuer(issuer) => Some(Cow::from(&issuer.issuer)),
             Self::ApiKey(_)
             | Self::Policy(_)
             | Self::Domain(_)
@@ -116,20 +123,20 @@ impl<'a> Object<'a> {
     /// Returns the current name. A webhook's defaults to its URL's host, and a person may have none.
     pub fn name(self) -> Option<Cow<'a, str>> {
         let name: &str = match self {
-            Self::Agent(it) => &it.name,
-            Self::Person(it) => it.name.as_ref()?,
-            Self::ApiKey(it) => &it.name,
-            Self::Policy(it) => &it.name,
-            Self::Resource(it) => &it.name,
+            Self::Agent(agent) => &agent.name,
+            Self::Person(person) => person.name.as_ref()?,
+            Self::ApiKey(key) => &key.name,
+            Self::Policy(policy) => &policy.name,
+            Self::Resource(resource) => &resource.name,
             Self::Webhook(Webhook { name: Some(name), .. }) => name,
-            Self::Webhook(it) => {
-                return Some(Url::parse(&it.url).ok()?.host_str()?.to_owned().into());
+            Self::Webhook(webhook) => {
+                return Some(Url::parse(&webhook.url).ok()?.host_str()?.to_owned().into());
             }
-            Self::Domain(it) => &it.name,
-            Self::IdentityProvider(it) => &it.settings.name,
-            Self::TrustedIssuer(it) => &it.name,
-            Self::Organization(it) => &it.name,
-            Self::OperatorKey(it) => &it.name,
+            Self::Domain(domain) => &domain.name,
+            Self::IdentityProvider(provider) => &provider.settings.name,
+            Self::TrustedIssuer(issuer) => &issuer.name,
+            Self::Organization(organization) => &organization.name,
+            Self::OperatorKey(key) => &key.name,
         };
         Some(name.into())
     }
@@ -137,8 +144,10 @@ impl<'a> Object<'a> {
     /// Returns the name for a caller who can read the whole object. A person without a name falls
     /// back to their email address.
     pub fn label(self) -> Option<Cow<'a, str>> {
-        let email = || if let Self::Person(it) = self { it.email.as_deref() } else { None };
-        self.name().or_else(|| email().map(Cow::from))
+        match self {
+            Self::Person(person) if person.name.is_none() => person.email.as_deref().map(Cow::from),
+            _ => self.name(),
+        }
     }
 }
 
@@ -169,35 +178,47 @@ impl Reader {
         tenant == self.tenant && self.permissions.contains(permission)
     }
 
+    /// Whether the caller has `permission` in `org`, in whichever environment they act in.
+    fn has_in_org(&self, permission: Permission, org: OrgId) -> bool {
+        self.has(permission, Tenant { org, ..self.tenant })
+    }
+
     /// Whether the caller can see `object`. Everyone can read themselves and their organization.
     pub fn can_read(&self, object: Object<'_>) -> bool {
-        let in_org = |needed, org| self.has(needed, Tenant { org, ..self.tenant });
         match object {
-            Object::Agent(it) => self.has(Permission::AgentsRead, it.tenant),
-            Object::Person(it) => {
-                in_org(Permission::PeopleRead, it.org) || self.party == Some(Party::Person(it.id))
+            Object::Agent(agent) => self.has(Permission::AgentsRead, agent.tenant),
+            Object::Person(person) => {
+                self.has_in_org(Permission::PeopleRead, person.org)
+                    || self.party == Some(Party::Person(person.id))
             }
-            Object::ApiKey(it) => {
-                it.is_seen_from(self.tenant) && self.permissions.contains(Permission::ApiKeysRead)
-                    || self.party == Some(Party::ApiKey(it.id))
+            Object::ApiKey(key) => {
+                key.is_seen_from(self.tenant) && self.permissions.contains(Permission::ApiKeysRead)
+                    || self.party == Some(Party::ApiKey(key.id))
             }
-            Object::Policy(it) => self.has(Permission::PoliciesRead, it.tenant),
-            Object::Resource(it) => self.has(Permission::ResourcesRead, it.tenant),
-            Object::Webhook(it) => self.has(Permission::WebhooksRead, it.tenant),
-            Object::Domain(it) => in_org(Permission::DomainsRead, it.org),
-            Object::IdentityProvider(it) => in_org(Permission::IdentityProvidersRead, it.org),
-            Object::TrustedIssuer(it) => self.has(Permission::TrustedIssuersRead, it.tenant),
-            Object::Organization(it) => self.is_operator() || it.id == self.tenant.org,
+            Object::Policy(policy) => self.has(Permission::PoliciesRead, policy.tenant),
+            Object::Resource(resource) => self.has(Permission::ResourcesRead, resource.tenant),
+            Object::Webhook(webhook) => self.has(Permission::WebhooksRead, webhook.tenant),
+            Object::Domain(domain) => self.has_in_org(Permission::DomainsRead, domain.org),
+            Object::IdentityProvider(provider) => {
+                self.has_in_org(Permission::IdentityProvidersRead, provider.org)
+            }
+            Object::TrustedIssuer(issuer) => {
+                self.has(Permission::TrustedIssuersRead, issuer.tenant)
+            }
+            Object::Organization(organization) => {
+                self.is_operator() || organization.id == self.tenant.org
+            }
             Object::OperatorKey(_) => self.is_operator(),
         }
     }
 
     /// Looks up an object by ID or a resource by URL, if the caller can read it.
     pub fn find<'a>(&self, state: &'a State, key: &str) -> Option<Object<'a>> {
-        let found = match key.contains(':') {
-            true => Object::with_url(state, self.tenant, key),
-            false => Object::with_id(state, key),
+        let object = if key.contains(':') {
+            Object::with_url(state, self.tenant, key)?
+        } else {
+            Object::with_id(state, key)?
         };
-        found.filter(|object| self.can_read(*object))
+        self.can_read(object).then_some(object)
     }
 }

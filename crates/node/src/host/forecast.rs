@@ -24,17 +24,23 @@ impl Forecast {
     pub fn new(growths: &[Growth], free_bytes: u64) -> Self {
         // The total rate is constant until the next source levels off.
         let mut growths = growths.to_vec();
-        growths.sort_by(|one, other| one.lasts_s.total_cmp(&other.lasts_s));
-        let all: f64 = growths.iter().map(|growth| growth.bytes_per_s).sum();
-        let (mut rate, mut free) = (all, free_bytes as f64);
-        let full_in_s = growths.iter().filter(|growth| growth.bytes_per_s > 0.0).find_map(|next| {
+        growths.sort_by(|left, right| left.lasts_s.total_cmp(&right.lasts_s));
+        let mut rate: f64 = growths.iter().map(|growth| growth.bytes_per_s).sum();
+        let bytes_per_day = (rate * 86_400.0) as u64;
+
+        let mut free = free_bytes as f64;
+        for next in growths.iter().filter(|growth| growth.bytes_per_s > 0.0) {
             // Use `max`, because rounding in earlier subtractions can leave `rate` below this
             // source's own rate.
             let full_in_s = free / rate.max(next.bytes_per_s);
-            (rate, free) = (rate - next.bytes_per_s, free - next.bytes_per_s * next.lasts_s);
-            (full_in_s <= next.lasts_s).then_some(full_in_s as u64)
-        });
-        Self { bytes_per_day: (all * 86_400.0) as u64, full_in_s }
+            if full_in_s <= next.lasts_s {
+                return Self { bytes_per_day, full_in_s: Some(full_in_s as u64) };
+            }
+
+            rate -= next.bytes_per_s;
+            free -= next.bytes_per_s * next.lasts_s;
+        }
+        Self { bytes_per_day, full_in_s: None }
     }
 }
 

@@ -8,7 +8,7 @@ pub mod forecast;
 
 use std::{
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{Arc, Weak},
     thread,
     time::{Duration, Instant},
 };
@@ -71,31 +71,16 @@ impl Host {
         growths: impl Fn() -> Option<Vec<Growth>> + Send + 'static,
     ) -> Self {
         let files = [config.tls.certificate_file.clone(), config.peers.certificate_file.clone()];
-        let (data_dir, every) =
-            (config.data_dir.clone(), Duration::from_secs(HOST_MEASURED_EVERY_S));
-        let host = Self(Arc::new(ArcSwap::from_pointee(measure(&data_dir, &files))));
-        let status = Arc::downgrade(&host.0);
-        let work = move || {
-            let (mut known, mut due) = (None, Instant::now());
-            while let Some(status) = status.upgrade() {
-                if Instant::now() >= due
-                    && let Some(all) = growths()
-                {
-                    let pause_ms = GROWTH_PAUSE_PER_CHAIN_MS * all.len() as u64;
-                    (known, due) = (Some(all), Instant::now() + Duration::from_millis(pause_ms));
-                }
-                let mut host = measure(&data_dir, &files);
-                host.disk_forecast =
-                    known.as_ref().map(|all| Forecast::new(all, host.disk_free_bytes));
-                status.store(Arc::new(host));
-                drop(status);
-                thread::sleep(every);
-            }
-        };
-        if let Err(error) = thread::Builder::new().name("host".into()).spawn(work) {
+        let data_dir = config.data_dir.clone();
+        let status = Arc::new(ArcSwap::from_pointee(measure(&data_dir, &files)));
+
+        let weak_status = Arc::downgrade(&status);
+        let thread = thread::Builder::new().name("host".into());
+        if let Err(error) = thread.spawn(move || monitor(&weak_status, &data_dir, &files, growths))
+        {
             tracing::error!(%error, "free disk space is not being monitored: restart the node");
         }
-        host
+        Self(status)
     }
 
     /// Returns the latest measurement.
@@ -105,18 +90,49 @@ impl Host {
     }
 }
 
+/// Updates `status` periodically, until it is dropped.
+fn monitor(
+    status: &Weak<ArcSwap<HostStatus>>,
+    data_dir: &Path,
+    certificates: &[Option<PathBuf>; 2],
+    measure_growths: impl Fn() -> Option<Vec<Growth>>,
+) {
+    let mut latest_growths = None;
+    let mut growths_due_at = Instant::now();
+
+    while let Some(status) = status.upgrade() {
+        if Instant::now() >= growths_due_at
+            && let Some(growths) = measure_growths()
+        {
+            let pause_ms = GROWTH_PAUSE_PER_CHAIN_MS * growths.len() as u64;
+            growths_due_at = Instant::now() + Duration::from_millis(pause_ms);
+            latest_growths = Some(growths);
+        }
+
+        let mut host = measure(data_dir, certificates);
+        if let Some(growths) = &latest_growths {
+            host.disk_forecast = Some(Forecast::new(growths, host.disk_free_bytes));
+        }
+        status.store(Arc::new(host));
+
+        drop(status);
+        thread::sleep(Duration::from_secs(HOST_MEASURED_EVERY_S));
+    }
+}
+
 fn measure(data_dir: &Path, certificates: &[Option<PathBuf>; 2]) -> HostStatus {
     let disk = statvfs(data_dir).ok();
-    let bytes = |blocks: Option<u64>| {
-        let size = disk.as_ref().map_or(0, |disk| disk.f_frsize);
-        blocks.unwrap_or_default().saturating_mul(size)
-    };
     let certificates = CERTIFICATES.into_iter().zip(certificates).filter_map(|(of, file)| {
         Some(Certificate { of, expires_at_s: expires_at_s(file.as_deref()?)? })
     });
+
     HostStatus {
-        disk_free_bytes: bytes(disk.as_ref().map(|disk| disk.f_bavail)),
-        disk_total_bytes: bytes(disk.as_ref().map(|disk| disk.f_blocks)),
+        disk_free_bytes: disk
+            .as_ref()
+            .map_or(0, |disk| disk.f_bavail.saturating_mul(disk.f_frsize)),
+        disk_total_bytes: disk
+            .as_ref()
+            .map_or(0, |disk| disk.f_blocks.saturating_mul(disk.f_frsize)),
         disk_forecast: None,
         memory_bytes: memory_bytes(),
         open_files_max: process::getrlimit(process::Resource::Nofile).current.unwrap_or(u64::MAX),

@@ -55,11 +55,12 @@ impl AuthMachine {
         let decision = self.state.decide(at, command)?;
         for event in &decision.events {
             // Check first, so that the event that turns the setting off still has the address.
-            let is_recorded =
-                |_: &_| self.state.organizations.settings(event.chain).record_client_address;
-            let actor = (&command.actor, command.client_address.filter(is_recorded));
+            let records_address = command.client_address.is_some()
+                && self.state.organizations.settings(event.chain).record_client_address;
+            let address = if records_address { command.client_address } else { None };
+
             self.state.apply(event);
-            records.extend(self.link(at, actor, &command.request_id, event));
+            records.extend(self.link(at, (&command.actor, address), &command.request_id, event));
         }
         Ok(decision.reply.unwrap_or_else(Outcome::Refused))
     }
@@ -89,13 +90,16 @@ impl AuthMachine {
         let marked = test_version::marked(&self.state, request_id);
         #[cfg(feature = "skewed-clock")]
         let request_id = marked.as_deref().unwrap_or(request_id);
+
         // Return early for unaudited events, so that they never create a chain.
         event.fact.name()?;
+
         let head = &mut self.state.chain_mut(event.chain).head;
         let mut linked = chain::link(head, at, actor, request_id, event)?;
         linked.tags.extend(tags::of_grant(&self.state, &event.fact));
         let (author, _) = actor;
         self.state.count_event(*author, event, linked.bytes.len() as u64);
+
         Some(Record {
             chain: event.chain.chain_key(),
             seq: linked.seq,
@@ -247,9 +251,10 @@ impl Machine for AuthMachine {
 
     fn adopt(&mut self, key: &[u8], _seq: u64, record: &[u8]) {
         // The journal may still hold the chain of an organization that was just removed.
-        let tenant = Tenant::of_chain_key(key);
-        let tenant = tenant.filter(|tenant| !self.state.organizations.is_removed(tenant.org));
-        if let (Some(tenant), Ok((hash, _))) = (tenant, chain::split(record)) {
+        if let Some(tenant) = Tenant::of_chain_key(key)
+            && !self.state.organizations.is_removed(tenant.org)
+            && let Ok((hash, _)) = chain::split(record)
+        {
             self.state.chain_mut(tenant).head.push(hash);
         }
     }
@@ -259,20 +264,21 @@ impl Machine for AuthMachine {
     fn checker(&self, key: &[u8]) -> Checker {
         let ends = self.chain(key);
         let mut head = ends.pruned.clone();
+
         Box::new(move |record| {
-            let again =
-                chain::split(record).map(|(_, text)| chain::append(&mut head, text.as_bytes()));
-            again.is_ok_and(|again| again == record)
-                && (head.seq < ends.head.seq || head == ends.head)
+            let Ok((_, text)) = chain::split(record) else { return false };
+            let rebuilt = chain::append(&mut head, text.as_bytes());
+            rebuilt == record && (head.seq < ends.head.seq || head == ends.head)
         })
     }
 
     fn follows(previous: Option<&[u8]>, record: &[u8]) -> bool {
-        let hash = |record| chain::split(record).map(|(hash, _)| hash);
-        match previous.map_or(Ok(Head::START.hash), hash) {
-            Ok(previous) => chain::check(&previous, record).is_ok(),
-            Err(_) => false,
-        }
+        let previous_hash = match previous.map(chain::split) {
+            None => Head::START.hash,
+            Some(Ok((hash, _))) => hash,
+            Some(Err(_)) => return false,
+        };
+        chain::check(&previous_hash, record).is_ok()
     }
 
     fn remnant(record: &[u8], is_last: bool) -> &[u8] {
@@ -303,8 +309,11 @@ fn is_request(command: &Command) -> bool {
 }
 
 fn retained_ranges(state: &State) -> Vec<RetainedRange> {
-    let chains = state.chains.iter();
-    chains.map(|(tenant, it)| (tenant.chain_key(), it.first_seq()..=it.head.seq)).collect()
+    state
+        .chains
+        .iter()
+        .map(|(tenant, chain)| (tenant.chain_key(), chain.first_seq()..=chain.head.seq))
+        .collect()
 }
 
 fn read_snapshot(from: &mut dyn io::Read) -> Result<State, Undecodable> {

@@ -55,6 +55,7 @@ impl Requests {
         if !attempt.is_open(&self.views().load().state) {
             return Ok(());
         }
+
         let is_test = tenant.environment == Environment::Test;
         let lane = Lane { is_agent: true, is_test, ..Lane::default() };
         self.propose(RequestContext { lane, ..context }, attempt).await.map(drop)

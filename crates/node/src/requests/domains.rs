@@ -47,6 +47,7 @@ impl Requests {
             let view = self.actors.node.views.load_full();
             let not_found = CommandError::Refused(Rejection::NotFound(ResourceKind::Domain(())));
             let domain = view.state.domains.find(context.org, id).ok_or(not_found)?;
+
             match self.actors.node.look_up(context.clone(), domain).await {
                 Err(LookupError::Command(CommandError::Refused(Rejection::DomainCheckStale(
                     (),

@@ -39,7 +39,8 @@ impl Requests {
         context: RequestContext,
         NewPerson { org, name, email, roles }: NewPerson,
     ) -> ProposalResult<WithSecret<Person>> {
-        let (id, secret) = (PersonId::from_ulid(mint::ulid()), Secret::mint(KeyKind::SignInLink));
+        let id = PersonId::from_ulid(mint::ulid());
+        let secret = Secret::mint(KeyKind::SignInLink);
         let create = CreatePerson { id, org, name, email, roles, link_hash: secret.hash() };
         self.propose_with_secret(context, create, &secret).await
     }

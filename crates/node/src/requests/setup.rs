@@ -4,7 +4,7 @@
 //! itself. The core accepts such keys only while the cluster holds nothing that they could be used
 //! to take over.
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
 use authrai_core::{
     Actor, Permissions, Role,
@@ -13,7 +13,7 @@ use authrai_core::{
     id::{Environment, OperatorKeyId, OrgId},
     operator_key::ReplaceOperatorKey,
     organization::CreateOrganization,
-    person::{Person, PersonStatus},
+    person::PersonStatus,
 };
 use authrai_sys::{
     mint,
@@ -39,6 +39,7 @@ pub async fn first_operator_key(
     if !requests.views().load().state.operator_keys.is_empty() {
         return Ok(None);
     }
+
     let secret = Secret::mint(KeyKind::Operator);
     show(&secret).map_err(CommandError::Failed)?;
     hashed_operator_key(requests, &KeyHash::of(&secret)).await?;
@@ -108,6 +109,7 @@ pub async fn development(requests: &Requests, setup: DevSetup<'_>) -> Result<Org
             offer_missing_plan(requests, secret, plan, plans).await?;
         }
     }
+
     let existing = requests.views().load().state.organizations.values().next().cloned();
     let organization = match existing {
         Some(organization) => organization,
@@ -120,7 +122,10 @@ pub async fn development(requests: &Requests, setup: DevSetup<'_>) -> Result<Org
             when_ready(requests.propose(context(), create)).await?
         }
     };
-    if let Some(plan) = plan.filter(|plan| organization.plan != *plan) {
+
+    if let Some(plan) = plan
+        && organization.plan != plan
+    {
         let change = ChangePlan { org: organization.id, plan: plan.to_owned() };
         when_ready(requests.propose(context(), change)).await?;
     }
@@ -130,17 +135,17 @@ pub async fn development(requests: &Requests, setup: DevSetup<'_>) -> Result<Org
     Ok(organization.id)
 }
 
-/// Adds the `configured` plans that a development node lacks, if `wanted` is one of them. A node
+/// Adds the `configured` plans that a development node lacks, if `name` is one of them. A node
 /// that first started without `--plan` has none of the sample plans.
 async fn offer_missing_plan(
     requests: &Requests,
     operator_key: &Secret,
-    wanted: &str,
+    name: &str,
     configured: SetPlans,
 ) -> Result<(), CommandError> {
     let view = requests.views().load_full();
     let current = &view.state.plans;
-    if current.offered(wanted).is_some() {
+    if current.offered(name).is_some() {
         return Ok(());
     }
 
@@ -149,7 +154,7 @@ async fn offer_missing_plan(
         return Ok(());
     };
 
-    let mut plans = configured.0;
+    let SetPlans(mut plans) = configured;
     plans.retain(|plan| current.offered(&plan.name).is_none());
     plans.extend(current.all_offered().into_iter().map(|plan| Plan::clone(plan)));
     for (plan, rank) in plans.iter_mut().zip(0..) {
@@ -188,18 +193,22 @@ const DEV_ADMINISTRATOR: &str = "Development administrator";
 /// undoes such a change.
 pub async fn development_link(requests: &Requests, org: OrgId) -> Result<Secret, CommandError> {
     let view = requests.views().load_full();
-    let is_administrator = |it: &&Arc<Person>| {
-        it.link.is_none()
-            && it.name.as_deref() == Some(DEV_ADMINISTRATOR)
-            && it.roles.contains(&Role::Admin)
-            && view.state.can_act(it)
-    };
-    let known = view.state.people.list(&(org, PersonStatus::Active)).find(is_administrator);
-    let with_link = match known.map(|person| person.id) {
+    let existing = view.state.people.list(&(org, PersonStatus::Active)).find(|person| {
+        person.link.is_none()
+            && person.name.as_deref() == Some(DEV_ADMINISTRATOR)
+            && person.roles.contains(&Role::Admin)
+            && view.state.can_act(person)
+    });
+
+    let with_link = match existing.map(|person| person.id) {
         Some(id) => when_ready(requests.create_sign_in_link(context(), id)).await?,
         None => {
-            let (name, roles) = (DEV_ADMINISTRATOR.into(), [Role::Admin].into());
-            let new = NewPerson { org, name, email: None, roles };
+            let new = NewPerson {
+                org,
+                name: DEV_ADMINISTRATOR.into(),
+                email: None,
+                roles: [Role::Admin].into(),
+            };
             when_ready(requests.create_person(context(), new)).await?
         }
     };
@@ -219,6 +228,8 @@ fn context_of(actor: Actor) -> RequestContext {
 async fn when_ready<T>(
     proposal: impl Future<Output = ProposalResult<T>>,
 ) -> Result<T, CommandError> {
-    let result = tokio::time::timeout(READY_WITHIN, proposal).await;
-    result.map_err(|_| CommandError::NoQuorum)?.map(|completed| completed.value)
+    let completed = tokio::time::timeout(READY_WITHIN, proposal)
+        .await
+        .map_err(|_| CommandError::NoQuorum)??;
+    Ok(completed.value)
 }

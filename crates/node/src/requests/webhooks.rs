@@ -13,7 +13,7 @@ use authrai_core::{
 use authrai_net::outbound;
 use authrai_protocol::webhook::{Message, SigningSecret, TEST_NAME, open_url, seal_url};
 use authrai_sys::{clock, mint};
-use serde_json::json;
+use serde_json::Map;
 use sha2::{Digest, Sha256};
 
 use super::{Requests, WebhookWithSecret, WithSecret};
@@ -59,30 +59,30 @@ impl Requests {
     ) -> Result<(CreateWebhook, Option<SigningSecret>), CommandError> {
         let NewWebhook { name, url, format, include_arguments, events, selector, description } =
             new;
-        let (id, key) = (WebhookId::from_ulid(mint::ulid()), self.actors.node.key_file.active()?);
+        let id = WebhookId::from_ulid(mint::ulid());
+        let key = self.actors.node.key_file.active()?;
+
         let secret = (!format.is_chat()).then(SigningSecret::mint);
         let (sealed, url) = match &secret {
             Some(secret) => (secret.seal(&key, tenant, id, 1), url),
             None => (seal_url(&url, &key, tenant, id, 1), origin_only(&url)),
         };
-        let sealed_secret = sealed.sealed;
-        Ok((
-            CreateWebhook {
-                id,
-                name,
-                url,
-                format,
-                include_arguments,
-                events,
-                selector,
-                description,
-                sealed_secret,
-            },
-            secret,
-        ))
+
+        let create = CreateWebhook {
+            id,
+            name,
+            url,
+            format,
+            include_arguments,
+            events,
+            selector,
+            description,
+            sealed_secret: sealed.sealed,
+        };
+        Ok((create, secret))
     }
 
-    /// Returns the command that gives an endpoint this URL, which is a no-op if it has it already.
+    /// Returns the command that changes an endpoint's URL. It is a no-op if the URL is the same.
     ///
     /// # Errors
     ///
@@ -92,18 +92,21 @@ impl Requests {
         webhook: &Webhook,
         url: String,
     ) -> Result<UpdateWebhook, CommandError> {
-        let (&Webhook { tenant, id, .. }, keys) = (webhook, &self.actors.node.key_file);
-        let nothing = UpdateWebhook { id, ..UpdateWebhook::default() };
+        let Webhook { tenant, id, .. } = *webhook;
+        let keys = &self.actors.node.key_file;
+        let no_change = UpdateWebhook { id, ..UpdateWebhook::default() };
         if !webhook.format.is_chat() {
-            return Ok(UpdateWebhook { url: Some(url), ..nothing });
+            return Ok(UpdateWebhook { url: Some(url), ..no_change });
         }
+
         // Compare hashes, so that the time taken reveals nothing about the secret.
         if open_url(keys, webhook).is_ok_and(|old| Sha256::digest(&*old) == Sha256::digest(&url)) {
-            return Ok(nothing);
+            return Ok(no_change);
         }
-        let sealed =
-            seal_url(&url, &keys.active()?, tenant, id, webhook.secret.version.saturating_add(1));
-        Ok(UpdateWebhook { url: Some(origin_only(&url)), sealed_url: Some(sealed), ..nothing })
+
+        let version = webhook.secret.version.saturating_add(1);
+        let sealed = seal_url(&url, &keys.active()?, tenant, id, version);
+        Ok(UpdateWebhook { url: Some(origin_only(&url)), sealed_url: Some(sealed), ..no_change })
     }
 
     /// Creates an endpoint, and returns it with its signing secret unless it is a chat.
@@ -117,15 +120,13 @@ impl Requests {
         tenant: Tenant,
         new: NewWebhook,
     ) -> ProposalResult<WebhookWithSecret> {
-        match self.webhook_creation(tenant, new)? {
-            (create, Some(secret)) => {
-                self.propose_with_signing_secret(context, create, &secret).await
-            }
-            (create, None) => Ok(self
-                .propose(context, create)
-                .await?
-                .map(|value| WithSecret { value, secret: None })),
+        let (create, secret) = self.webhook_creation(tenant, new)?;
+        if let Some(secret) = secret {
+            return self.propose_with_signing_secret(context, create, &secret).await;
         }
+
+        let completed = self.propose(context, create).await?;
+        Ok(completed.map(|value| WithSecret { value, secret: None }))
     }
 
     /// Rotates an endpoint's signing secret. For `grace_s` seconds, messages are signed with both
@@ -140,7 +141,8 @@ impl Requests {
         webhook: &Webhook,
         grace_s: u64,
     ) -> ProposalResult<WebhookWithSecret> {
-        let (id, version) = (webhook.id, webhook.secret.version.saturating_add(1));
+        let id = webhook.id;
+        let version = webhook.secret.version.saturating_add(1);
         let new = SigningSecret::mint();
         let secret = new.seal(&self.actors.node.key_file.active()?, webhook.tenant, id, version);
         let rotate = RotateWebhookSecret { id, secret, grace_s };
@@ -173,22 +175,23 @@ impl Requests {
     pub async fn test_webhook(&self, webhook: &Webhook) -> Result<DeliveryResult, CommandError> {
         let Webhook { tenant, id, .. } = *webhook;
         let _permit = self.webhook_tests.enter(tenant.org)?;
+
         let at = clock::now_ms();
         let key_file = &self.actors.node.key_file;
         key_file.active()?;
-        let destination = Destination::open(key_file, webhook, at);
-        let destination = destination.map_err(|error| CommandError::Failed(error.to_string()))?;
+        let destination = Destination::open(key_file, webhook, at)
+            .map_err(|error| CommandError::Failed(error.to_string()))?;
+
         let event = EventId::from_ulid(mint::ulid());
-        let data = [
-            ("webhook_id".to_owned(), json!(id.to_string())),
-            ("message".to_owned(), json!("This is a test. Nothing has happened.")),
-        ];
-        let data = data.into_iter().collect();
-        let message = Message::new(tenant, event, TEST_NAME.to_owned(), &rfc3339::millis(at), data);
-        let body = match webhook.format.is_chat() {
-            true => chat::message(webhook, &self.actors.node.public_url, vec![chat::Entry::test()]),
-            false => message.body,
+        let body = if webhook.format.is_chat() {
+            chat::message(webhook, &self.actors.node.public_url, vec![chat::Entry::test()])
+        } else {
+            let mut data = Map::new();
+            data.insert("webhook_id".into(), id.to_string().into());
+            data.insert("message".into(), "This is a test. Nothing has happened.".into());
+            Message::new(tenant, event, TEST_NAME.to_owned(), &rfc3339::millis(at), data).body
         };
+
         Ok(self.actors.node.deliverer.post(destination.message(&event.to_string(), at, body)).await)
     }
 }
