@@ -85,7 +85,7 @@ impl UsageCounts {
         }
     }
 
-    /// Drops the counts that last only a day, if that day has ended by `at`.
+    /// Resets the daily counters if their day has ended by `at`.
     pub(crate) fn forget_past_day(&mut self, at: Millis) {
         if self.all_events.take_if(|all| all.day != at / DAY_MS).is_some() {
             self.writer_events = OrdMap::new();

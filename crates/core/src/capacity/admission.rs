@@ -114,7 +114,7 @@ impl Write {
         let org = Pool { used: org_used, limit: self.allowance.limit(share), ..cluster };
         match org.check(ShareOwner::Organization).and_then(|()| self.check_writer(org, held)) {
             Ok(()) => Ok(org),
-            // Every share is tiny by now, so the requester is not the cause.
+            // The cluster is nearly full, so blame it rather than the requester.
             Err(_) if cluster.used >= cluster.limit / 10 * 9 => {
                 Err(cluster.exceeded(ShareOwner::Cluster))
             }

@@ -31,7 +31,7 @@ impl Budget {
             }
             Self::Approvals(by) => requester_share(quota, by),
             Self::SignIns(_) | Self::Consents(_) => quota / 64,
-            // Calls are what agents are for, so they get most of the quota. The rest is left for
+            // Calls are the main workload, so they get most of the quota. The rest is reserved for
             // tokens and administration.
             Self::Calls(Requester::Person(_)) => quota / 4,
             Self::Calls(Requester::Agent(_) | Requester::Delegate(_)) => quota / 2,

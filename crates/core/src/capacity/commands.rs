@@ -12,7 +12,7 @@ use crate::{
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReportHardware {
     pub hardware: Hardware,
-    /// A node that still has a report, but is no longer a voter.
+    /// A former voter whose report should be removed.
     pub departed: Option<u64>,
 }
 
@@ -38,8 +38,8 @@ impl Decide for ReportHardware {
     }
 }
 
-/// Overrides the derived capacity. `None` keeps a limit as it is, and `Some(None)` derives it
-/// again.
+/// Overrides the derived capacity. `None` leaves a limit unchanged; `Some(None)` removes its
+/// override.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetCapacity {
     pub memory_bytes: Option<Option<u64>>,

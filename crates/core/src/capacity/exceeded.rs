@@ -1,11 +1,11 @@
-//! Why a write does not fit.
+//! Errors for writes that exceed capacity.
 
 use serde::{Deserialize, Serialize};
 
 use crate::codec::stored_tags;
 
 stored_tags! {
-    /// Something that writes consume.
+    /// A limited resource that writes consume.
     pub enum CapacityKind {
         /// The cluster's memory for records.
         1 => Memory = "memory",
@@ -28,7 +28,7 @@ stored_tags! {
     }
 }
 
-/// The cluster is full, or someone's share is.
+/// A write exceeded the cluster's capacity or a share of it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CapacityExceeded {
     pub kind: CapacityKind,

@@ -66,7 +66,7 @@ impl State {
             + within.tenants(&self.withdrawals.bytes)
     }
 
-    /// Returns the memory of the records that requests leave behind.
+    /// Returns the memory used by records that requests create.
     pub(super) fn request_memory(&self, within: Within) -> u64 {
         let small_records = within.tenants(&self.nonces.of_tenant)
             + within.tenants(&self.denials.of_tenant)
@@ -81,8 +81,8 @@ impl State {
             + within.orgs(self.approvals.bytes_per_org()) * limits::MEMORY_PER_STORED_BYTE
     }
 
-    /// Returns the memory that `writer`'s requests hold. Approvals have a smaller share of their
-    /// own.
+    /// Returns the memory used by `writer`'s requests. Excludes approvals, which have a separate,
+    /// smaller limit.
     pub(super) fn writer_memory(&self, writer: Writer) -> u64 {
         let nonces = match writer {
             Writer::Agent(agent) => self.nonces.of_agent.get(&agent),

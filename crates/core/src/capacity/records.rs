@@ -61,8 +61,8 @@ impl Capacity {
         self.overrides.disk_bytes_per_day.or(smallest.map(|bytes| bytes / days))
     }
 
-    /// Whether so many disks are almost full that filling them would lose the quorum. A minority of
-    /// full disks must not stop a cluster that can do without them.
+    /// Whether enough disks are nearly full to threaten the quorum. A minority of full disks must
+    /// not block writes.
     pub fn are_disks_full(&self) -> bool {
         let low = self.voters.values().filter(|voter| voter.is_disk_low).count();
         low > 0 && 2 * low >= self.voters.len()

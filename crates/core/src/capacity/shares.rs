@@ -105,13 +105,14 @@ pub(crate) fn check_writer(
 }
 
 impl SecretHolders {
-    /// Returns the set if it is small enough to store. Nothing is ever dropped from it, so a thief
-    /// cannot overflow it to hide.
+    /// Returns the set if it is small enough to store. It is never truncated, because an attacker
+    /// could then hide by overflowing it.
     pub(crate) fn bounded(self) -> Result<Self, Rejection> {
         self.at_most(limits::SECRET_HOLDERS_MAX)
     }
 
-    /// Like [`Self::bounded`], for an object whose holders other callers inherit. Leaves them room.
+    /// Like [`Self::bounded`], but with a lower limit that leaves room for the callers who inherit
+    /// these holders.
     pub(crate) fn bounded_for_sharing(self) -> Result<Self, Rejection> {
         self.at_most(limits::SHARED_SECRET_HOLDERS_MAX)
     }

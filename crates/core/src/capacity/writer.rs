@@ -34,7 +34,7 @@ impl Writer {
     }
 }
 
-/// A counter per writer. What a pair uses also counts for its agent and its person.
+/// A counter per writer. On-behalf-of usage also counts toward both the agent and the person.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct WriterCounts(Counts<Writer>);
 

@@ -78,7 +78,8 @@ pub const PURGE_RETRY_S: std::ops::RangeInclusive<u64> = 1..=3_600;
 pub const ORGANIZATIONS_MAX: usize = 100_000;
 /// Maximum API keys per organization.
 pub const API_KEYS_PER_ORGANIZATION_MAX: usize = 1_000;
-/// Further keys that an operator can create, so that a thief cannot keep a responder out.
+/// Extra API keys reserved for operators, so that an attacker cannot block incident response by
+/// exhausting the limit.
 pub const API_KEYS_OPERATOR_RESERVE: usize = 16;
 /// Maximum length of a chain of API keys, each created by the previous one.
 pub const API_KEY_GENERATIONS_MAX: usize = 8;
@@ -175,14 +176,14 @@ pub const APPROVALS_PER_TENANT_MAX: usize = 100_000;
 pub const OPEN_APPROVALS_PER_REQUESTER_MAX: u64 = 100;
 /// Maximum open approvals an agent can request on behalf of all people combined.
 pub const OPEN_APPROVALS_PER_DELEGATE_MAX: u64 = 500;
-/// Maximum eviction candidates examined per limit when making room for a new approval. That many
-/// of the smallest approvals must make room for the largest.
+/// Maximum eviction candidates examined per limit when making room for a new approval. Evicting
+/// this many minimum-size approvals must free enough space for a maximum-size one.
 pub const APPROVALS_EVICTED_MAX: usize =
     (2 * REVIEWED_ARGUMENTS_MAX_BYTES / ITEM_INDEX_BYTES) as usize;
 /// Maximum open approvals per environment that are rechecked after a revocation. Only approvals
 /// tied to a person or subject token need rechecking.
 pub const APPROVALS_RECHECKED_MAX: usize = 1_000;
-/// Maximum denied approvals searched for the one that a call repeats.
+/// Maximum denied approvals searched when matching a retried call.
 pub const DENIED_APPROVALS_SEARCHED_MAX: usize = 200;
 /// Maximum number of times an approval's single-use token can be replaced.
 pub const APPROVAL_REPLACEMENTS_MAX: usize = 20;
@@ -204,7 +205,7 @@ pub const REVIEWED_ARGUMENTS_MAX_BYTES: u64 = 64 * 1024;
 pub const AUDITED_ARGUMENTS_MAX: usize = 8;
 /// The length at which a recorded argument is truncated.
 pub const AUDITED_ARGUMENT_MAX_BYTES: usize = 128;
-/// Maximum length of the path of a recorded argument, or of one with a unit.
+/// Maximum length of an argument path in `audit_arguments` or `units`.
 pub const ARGUMENT_NAME_MAX_BYTES: usize = 64;
 /// Maximum tools per resource.
 pub const TOOLS_MAX: usize = 500;
@@ -488,7 +489,7 @@ pub const WEBHOOK_FAILING_MAX_S: u64 = 5 * 86_400;
 pub const WEBHOOK_PAST_FILTERS_MAX: usize = 16;
 /// Maximum resources in an endpoint's filter.
 pub const WEBHOOK_RESOURCES_MAX: usize = 64;
-/// Maximum approver groups in an endpoint's filter. Its previous filters must fit its record too.
+/// Maximum approver groups in an endpoint's filter. The record must also fit its previous filters.
 pub const WEBHOOK_GROUPS_MAX: usize = 10;
 /// Maximum completed events beyond an endpoint's position that its outbox remembers.
 pub const WEBHOOK_AHEAD_KEPT_MAX: usize = 256;

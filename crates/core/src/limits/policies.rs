@@ -4,10 +4,10 @@ use authrai_token::json::JSON_INTEGER_MAX;
 
 /// Maximum policies per environment.
 pub const POLICIES_PER_TENANT_MAX: usize = 1_000;
-/// Policies beyond [`POLICIES_PER_TENANT_MAX`] that an environment can create in an emergency:
-/// those that only deny, without conditions.
+/// Extra policies allowed beyond [`POLICIES_PER_TENANT_MAX`] in an emergency. They may contain only
+/// deny rules without conditions.
 pub const EMERGENCY_POLICIES_MAX: usize = 100;
-/// Steps beyond [`POLICY_STEPS_PER_TENANT_MAX`] that such policies can take.
+/// Extra steps allowed beyond [`POLICY_STEPS_PER_TENANT_MAX`] for emergency policies.
 pub const EMERGENCY_POLICY_STEPS_MAX: u64 = 50_000;
 /// Maximum encoded size of a policy.
 pub const POLICY_MAX_BYTES: usize = 64 * 1024;
@@ -53,8 +53,8 @@ pub const CONDITION_DEPTH_MAX: usize = 16;
 /// read, multiplied by loop iterations. A regular expression costs one step per byte read per 16
 /// automaton states.
 pub const CONDITION_STEPS_MAX: u64 = 20_000;
-/// The size of a call's arguments, as JSON, for which the cost of a condition is computed when it
-/// is saved.
+/// The JSON size of a call's arguments that is assumed when estimating a condition's cost at save
+/// time.
 pub const NOMINAL_ARGUMENTS_BYTES: u64 = 2 * 1024;
 /// Maximum steps that a condition or a cost may take on the actual arguments. That is enough for
 /// the costliest accepted regular expression to search 64 KiB.
@@ -70,8 +70,8 @@ pub const FINDINGS_MAX: usize = 1_000;
 /// Maximum work spent looking for errors in one change or configuration, in steps of about ten
 /// nanoseconds.
 pub const CHECK_STEPS_MAX: usize = 300_000_000;
-/// Maximum work per request for each part of a check that can only find warnings, in the same
-/// steps.
+/// Maximum work per request for each warning-only pass of a check, in the same unit as
+/// [`CHECK_STEPS_MAX`].
 pub const CHECK_ADVICE_STEPS_MAX: usize = 30_000_000;
 /// Base cost of a rule, excluding its patterns and condition.
 pub const RULE_STEPS: u64 = 1;

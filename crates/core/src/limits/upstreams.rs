@@ -10,13 +10,13 @@ pub const ACCOUNT_SEALED_MAX_BYTES: usize = 32 * 1024;
 pub const ACCOUNT_LINK_TTL_S: u64 = 600;
 /// How often ticks look for accounts whose grant ended with its person, agent or resource.
 pub const ACCOUNT_SWEEP_S: u64 = 1_800;
-/// How long one node has the sole right to refresh an account.
+/// How long a node's exclusive claim to refresh an account lasts.
 pub const REFRESH_CLAIM_S: u64 = 30;
-/// Minimum time between an account's refreshes that an upstream's 401 forces.
+/// Minimum interval between an account's refreshes triggered by upstream 401 responses.
 pub const FORCED_REFRESH_INTERVAL_S: u64 = 10;
 /// Minimum time from storing an account's tokens to their scheduled refresh.
 pub const REFRESH_INTERVAL_MIN_MS: u64 = 250;
-/// How often the one-second wait doubles while refreshes keep failing.
+/// Maximum number of times the one-second backoff doubles while refreshes keep failing.
 pub const REFRESH_BACKOFF_DOUBLINGS_MAX: u8 = 6;
-/// Maximum wait that an upstream can ask for after a failed refresh.
+/// Maximum retry delay that an upstream can request after a failed refresh.
 pub const REFRESH_BACKOFF_MAX_S: u64 = 300;
