@@ -189,7 +189,7 @@ fn has_scope(resource: &ProtectedResource, name: &str) -> bool {
     resource.scopes.iter().any(|scope| scope.name == name)
 }
 
-/// Checks that the name refers to this resource alone, wherever a name, an ID or a URL is accepted.
+/// Checks that the name is unambiguous wherever the API accepts a name, ID or URL.
 fn check_name(state: &State, resource: &ProtectedResource) -> Result<(), Rejection> {
     text::name("name", &resource.name)?;
 
@@ -261,8 +261,8 @@ pub struct UpdateResource {
     pub person_claims: Option<BTreeSet<PersonClaim>>,
     pub tools: Option<Option<Vec<Tool>>>,
     pub allowed_people: Option<AllowedPeople>,
-    /// Different settings revoke the resource's tokens, grants and approvals. The same settings
-    /// without a client secret keep the stored one.
+    /// Changing the settings revokes the resource's tokens, grants and approvals. If they are
+    /// unchanged, omitting the client secret keeps the stored one.
     pub upstream: Option<Option<Arc<Upstream>>>,
 }
 
@@ -376,7 +376,7 @@ fn replace_upstream(
         None => SecretHolders::default(),
     };
 
-    // Rotating the client secret redirects nothing, so it signs nobody out.
+    // Rotating only the client secret changes no endpoint, so existing grants stay valid.
     if old.map(|old| &old.settings) != new.as_ref().map(|new| &new.settings) {
         resource.moves = resource.moves.wrapping_add(1);
     }

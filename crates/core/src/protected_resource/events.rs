@@ -105,8 +105,8 @@ impl ProtectedResourceEvent {
         }
     }
 
-    /// Makes pending evaluations and checks stale, and revokes what was decided for a URL that
-    /// gained or lost its resource.
+    /// Invalidates pending evaluations and checks, and revokes earlier tokens and approvals for any
+    /// URL that gained or lost its resource.
     fn invalidate_decisions(&self, state: &mut State, tenant: Tenant) {
         state.policies.advance_epoch(tenant);
 

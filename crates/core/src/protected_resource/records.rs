@@ -74,8 +74,8 @@ pub struct ProtectedResource {
     pub tools: Option<Vec<Tool>>,
     /// The people on whose behalf agents can get its tokens.
     pub allowed_people: AllowedPeople,
-    /// How often its identifier or its upstream's settings have changed.
-    /// Each change revokes its grants.
+    /// The number of times its identifier or upstream settings have changed. Each change revokes
+    /// its grants.
     pub moves: u32,
     /// When the resource was created.
     pub created_at: Millis,

@@ -1,8 +1,8 @@
 //! Targets whose earlier tokens and approvals are revoked.
 //!
-//! Creating, moving or deleting a resource changes which rules protect its URL, so nothing that was
-//! decided before may be used there afterward. One record revokes all of it, however much there is:
-//! tokens and approvals carry the policy epoch in which they were decided.
+//! Creating, moving or deleting a resource changes which rules protect its URL, which invalidates
+//! earlier decisions for that URL. Tokens and approvals carry their policy epoch, so a single
+//! record can revoke any number of them.
 
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ use crate::{
 /// The latest revocation at a target.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TargetRevocation {
-    /// The first policy epoch whose decisions hold.
+    /// Decisions made before this policy epoch are revoked.
     pub policy_epoch: u64,
     pub at: Millis,
     /// The resource that was last at the target before `at`.
@@ -28,14 +28,14 @@ pub struct TargetRevocation {
 }
 
 impl Expires for TargetRevocation {
-    /// Returns a time by which everything that it revoked has expired.
+    /// Returns a time by which all the revoked tokens and approvals have expired.
     fn expires_at(&self) -> Millis {
         let lifetime_s = limits::APPROVAL_TTL_MAX_S.max(limits::TTL_MAX_S);
         self.at.saturating_add((lifetime_s + 2 * limits::EXPIRY_MARGIN_S) * 1000)
     }
 }
 
-/// The revocations that may still affect something.
+/// Revocations that may still apply to an unexpired token or approval.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct RevokedTargets {
     /// By tenant and normalized URL.

@@ -67,7 +67,7 @@ impl Tool {
         }))
     }
 
-    /// Returns the tool as events show it. A hash stands for the schema, which may be large.
+    /// Returns the tool's event data. The schema may be large, so only its hash is included.
     pub(super) fn to_json(&self) -> Value {
         let Self { name, scope, title, signature, units, summary, audit_arguments, hidden } = self;
         let schema_hash =
@@ -154,7 +154,7 @@ impl Tool {
     /// Checks that the tool has an argument at `path`, and returns its type.
     fn check_path(&self, field: &str, path: &str) -> Result<Type<'_>, Rejection> {
         let ty = path::check_form(path).and_then(|()| match &self.signature {
-            // Nothing may stand in the way of hiding a tool whose schema has changed.
+            // Hiding a tool must always succeed, even if its schema has changed.
             Some(signature) if !self.hidden => path::declared_type(signature, path),
             Some(_) | None => Ok(Type::Dyn),
         });
@@ -199,7 +199,7 @@ pub fn fit_signatures(tools: &mut [Tool]) {
     let signature_bytes: usize = signatures.iter().map(codec::encoded_len).sum();
     let mut room = limits::TOOLS_MAX_BYTES.saturating_sub(total - signature_bytes);
 
-    // Each signature gets an equal share of what the smaller ones have left.
+    // Go from smallest to largest, splitting the remaining space evenly each time.
     signatures.sort_by_cached_key(|signature| signature.bytes());
     let count = signatures.len();
     for (index, signature) in signatures.into_iter().enumerate() {
@@ -211,7 +211,7 @@ pub fn fit_signatures(tools: &mut [Tool]) {
     }
 }
 
-/// Validates a list of tools. `is_scope` tells whether the resource has a scope.
+/// Validates a list of tools. `is_scope` returns whether the resource defines a given scope.
 pub(super) fn check(tools: &[Tool], is_scope: impl Fn(&String) -> bool) -> Result<(), Rejection> {
     if tools.len() > limits::TOOLS_MAX {
         return Err(invalid("tools", format!("must have at most {} tools", limits::TOOLS_MAX)));

@@ -97,7 +97,8 @@ impl Decide for ClaimCallback {
     }
 }
 
-/// Stores an account's first tokens after [`ClaimCallback`], and starts its grant's code.
+/// Stores an account's first tokens after [`ClaimCallback`], and issues the grant's authorization
+/// code.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LinkAccount {
     pub grant: GrantId,
@@ -123,8 +124,8 @@ impl Decide for LinkAccount {
     }
 }
 
-/// Claims the sole right to refresh an account. A no-op unless that is its [`NextStep`], so the
-/// node must check [`Account::is_claimed_by`] on the reply.
+/// Claims the exclusive right to refresh an account. A no-op unless the account's [`NextStep`] is a
+/// refresh, so the node must check [`Account::is_claimed_by`] on the reply.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClaimRefresh {
     pub request: ReleaseRequest,
@@ -168,8 +169,10 @@ stored_enum! {
     }
 }
 
-/// Stores a refresh's result, unless its claim or grant is gone. The upstream may have rotated the
-/// refresh token, so this depends on no quota, gateway secret or caller's token.
+/// Stores the result of a refresh, unless its claim or grant is gone.
+///
+/// The upstream may have rotated the refresh token, so the result must not be lost. This command
+/// therefore checks no quota, gateway secret or caller token.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FinishRefresh {
     pub grant: GrantId,
@@ -212,8 +215,8 @@ impl Decide for DisconnectAccount {
     }
 }
 
-/// Records that a gateway gets the access token in the reply. It may be due for a refresh already:
-/// otherwise, a short-lived token might never be released.
+/// Records the release of the account's access token to a gateway. Succeeds even if the token is
+/// due for a refresh, since a short-lived token might otherwise never be released.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReleaseUpstreamToken(pub ReleaseRequest);
 

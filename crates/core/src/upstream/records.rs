@@ -1,4 +1,4 @@
-//! The account on a grant, and when it is refreshed.
+//! A grant's upstream account and its refresh schedule.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,18 +7,18 @@ use crate::{Hash, Millis, Rejection, id::SessionId, key_file::Sealed, limits, te
 /// Random bytes that identify one refresh attempt.
 pub type ClaimId = [u8; 16];
 
-/// The account that a consent starts with.
+/// The initial account data, supplied at consent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewAccount {
     /// The digest of the upstream settings that the person consented to.
     pub upstream: Hash,
-    /// The person's API key, or what the callback needs.
+    /// The person's API key, or the data needed to complete the OAuth callback.
     pub sealed: Sealed,
     /// SHA-256 of the `state` that the callback must present. `None` links the account at once.
     pub state_hash: Option<Hash>,
 }
 
-/// What an upstream's token endpoint returned.
+/// The response from an upstream's token endpoint.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AccountTokens {
     /// The tokens, and the client that they were issued to.
@@ -36,11 +36,11 @@ pub struct PendingLink {
     pub state_hash: Option<Hash>,
 }
 
-/// One node's sole right to call the token endpoint.
+/// A node's exclusive claim to call the token endpoint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 struct RefreshClaim {
     id: ClaimId,
-    /// When another node may take over. Until one does, the claim stands.
+    /// When another node may take over. The claim remains valid until one does.
     expires_at: Millis,
 }
 
@@ -52,14 +52,14 @@ pub struct Account {
     /// Encrypted for [`crate::key_file::SecretOwner::Account`].
     pub sealed: Sealed,
     pub pending: Option<PendingLink>,
-    /// Counts the stored access tokens; 0 while pending.
+    /// The number of access tokens stored so far; 0 while pending.
     pub generation: u64,
     /// When the access token is due for a refresh, if ever.
     pub refresh_at: Option<Millis>,
     claim: Option<RefreshClaim>,
     /// The earliest time for another attempt after a failed refresh.
     retry_at: Millis,
-    /// Counts the failed refreshes since the last success.
+    /// The number of failed refreshes since the last success.
     failures: u8,
     /// The earliest time at which an upstream's 401 can force another refresh.
     forceable_at: Millis,
@@ -72,7 +72,7 @@ pub struct Account {
 pub enum NextStep {
     Release,
     Refresh,
-    /// Another attempt has the claim, until this time at most.
+    /// Another attempt holds the claim, which expires at this time.
     Wait(Millis),
     /// The last refresh failed, and none may start before this time.
     BackOff(Millis),
@@ -171,7 +171,7 @@ impl Account {
     }
 }
 
-/// All accounts are due at the same times, so that they share ticks.
+/// Aligns sweep times across accounts, so that one tick can handle many.
 fn next_sweep(at: Millis) -> Millis {
     let period_ms = limits::ACCOUNT_SWEEP_S * 1000;
     (at - at % period_ms).saturating_add(period_ms)

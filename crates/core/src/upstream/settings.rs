@@ -16,7 +16,8 @@ use crate::{
     text::{self, invalid},
 };
 
-/// Authorization parameters that nodes set, or that would override those or expose a secret.
+/// Authorization parameters that cannot be configured, because they conflict with those set by
+/// nodes or could expose a secret.
 const RESERVED_PARAMETERS: [&str; 12] = [
     "client_id",
     "client_secret",
@@ -70,7 +71,7 @@ pub struct OAuthSettings {
     pub token_endpoint_auth_method: Option<AuthMethod>,
 }
 
-/// Everything about an upstream that is not secret.
+/// An upstream's non-secret settings.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpstreamSettings {
     /// The only URL for which a gateway gets people's tokens.

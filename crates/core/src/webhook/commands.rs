@@ -153,7 +153,8 @@ fn check_format(webhook: &Webhook) -> Result<(), Rejection> {
     Ok(())
 }
 
-/// Arguments come from approvals, and the audit log has only some of them.
+/// Checks that the caller may read call arguments. Messages take them from approvals, which reveal
+/// more than the audit log.
 fn check_can_read_arguments(caller: Caller<'_>, webhook: &Webhook) -> Result<(), Rejection> {
     if !webhook.include_arguments || caller.has(Permission::ApprovalsRead) {
         return Ok(());

@@ -30,7 +30,7 @@ stored_tags! {
 }
 
 stored_tags! {
-    /// What an endpoint receives.
+    /// The format of an endpoint's messages.
     #[derive(Default)]
     pub enum WebhookFormat {
         /// One signed JSON message per event (Standard Webhooks 1.0).
@@ -44,7 +44,7 @@ stored_tags! {
 }
 
 impl WebhookFormat {
-    /// Whether people read the messages. Such an endpoint's URL is its secret.
+    /// Whether this is a chat format. A chat endpoint's URL is its secret.
     pub const fn is_chat(self) -> bool {
         matches!(self, Self::Slack | Self::Teams)
     }

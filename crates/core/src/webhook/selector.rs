@@ -42,7 +42,7 @@ pub struct Topic {
 pub enum Deciders {
     /// Only the person the agent acts for.
     Subject,
-    /// Reviewers, and perhaps the subject too. These are all the groups that the requirements name.
+    /// Reviewers, and possibly the subject too. Holds every group named in the requirements.
     Reviewers(BTreeSet<String>),
 }
 
@@ -64,7 +64,8 @@ impl Selector {
         selects_resource && selects_deciders
     }
 
-    /// Returns a selector for everything that either one selects, within the limits of its lists.
+    /// Returns a selector that matches everything either one does. A list that exceeds its limit is
+    /// widened to match everything.
     pub(super) fn union(&self, other: &Self) -> Self {
         Self {
             resources: either(

@@ -25,7 +25,7 @@ impl Signature {
     }
 }
 
-/// `values` are all the values that the call has at `path`.
+/// Collects the defaults below `path`. `values` holds every value that the call has at that path.
 fn collect<'a>(
     ty: Type<'a>,
     path: &str,

@@ -10,8 +10,8 @@ use crate::limits;
 /// Maximum nesting of a default, so that an exported schema stays within a request's depth limit.
 const DEPTH_MAX: usize = 4;
 
-/// Returns `value` in RFC 8785 form, unless it is `null`, longer than `max_bytes`, or holds a
-/// number that a call could not.
+/// Returns `value` in RFC 8785 form, unless it is `null`, exceeds `max_bytes` or contains a number
+/// that is invalid in a call.
 pub(super) fn text(value: &Value, max_bytes: usize) -> Option<String> {
     if value.is_null() {
         return None;

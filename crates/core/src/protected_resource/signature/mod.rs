@@ -79,8 +79,7 @@ impl Signature {
         Self { nodes: reduce::reduce(&self.to_schema(), max_bytes).into() }
     }
 
-    /// Returns the size that counts toward the limits on signatures. It is at least the stored
-    /// size.
+    /// Returns the size charged against signature limits, an upper bound on the stored size.
     pub(super) fn bytes(&self) -> usize {
         self.nodes.iter().map(Node::bytes).sum()
     }

@@ -7,13 +7,13 @@ use serde_json::{Map, Value};
 
 use super::{ObjectType, Signature, Type};
 
-/// A name in a call's arguments that a closed object does not list. It displays as a message for
-/// the caller, which never includes a value.
+/// An argument name that is not declared by its closed object. Displays as an error message for the
+/// caller, without any argument values.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct UnlistedName {
     /// The argument's path, such as `items[2].cnets`. Each name is escaped and truncated.
     pub path: String,
-    /// The most similar name that the same object lists, in the same form.
+    /// The closest name declared by the same object, formatted like `path`.
     pub nearest: Option<String>,
 }
 

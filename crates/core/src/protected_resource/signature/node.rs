@@ -4,9 +4,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::codec::{stored_enum, stored_tags};
 
-/// What a node counts toward a signature's size, in addition to its strings.
+/// Bytes charged per node, in addition to its strings.
 pub const NODE_BYTES: usize = 12;
-/// What a default or an enum value counts toward a signature's size, in addition to its text.
+/// Bytes charged per default or enum value, in addition to its text.
 const VALUE_BYTES: usize = 2;
 
 stored_tags! {
@@ -24,7 +24,7 @@ stored_tags! {
 }
 
 stored_enum! {
-    /// What a tool uses in place of an omitted argument.
+    /// The value that a tool uses for an omitted argument.
     #[derive(Debug, Clone, PartialEq, Eq, Hash)]
     pub enum DeclaredDefault {
         /// JSON text in RFC 8785 form. Never `null`.

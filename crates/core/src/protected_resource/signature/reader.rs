@@ -19,12 +19,12 @@ use super::{
 };
 use crate::limits;
 
-/// The steps that every schema gets. They are few, because one request can have thousands of
+/// The base step budget per schema. Kept small because one request can contain thousands of
 /// schemas.
 const BASE_STEPS: usize = 64;
 /// The additional steps per JSON value in the schema.
 const STEPS_PER_VALUE: usize = 16;
-/// The additional steps per reference, which is enough to read a model of a dozen fields again.
+/// The additional steps per reference: enough to reread a definition with a dozen fields.
 const STEPS_PER_REFERENCE: usize = 128;
 /// Maximum nesting of the references and combinations that describe one value.
 const NESTING_MAX: usize = 32;
@@ -82,7 +82,8 @@ impl<'a> Reader<'a> {
             let defaults = self.defaults.find([source]);
             Shape {
                 default: defaults.own.then_some(DeclaredDefault::Unknown(())),
-                // A misspelled member cannot be found here, so its absence must not decide a rule.
+                // Misspelled members cannot be detected here, so rules must not rely on a member
+                // being absent.
                 has_unlisted_defaults: defaults.nested || self.allowance == 0,
                 ..Shape::of(Types::ALL)
             }
@@ -150,7 +151,7 @@ impl<'a> Reader<'a> {
             return Some(own_shape);
         }
 
-        // A default beside a reference overrides that of its target.
+        // A default declared next to a reference overrides the target's default.
         let own_default = own_shape.default.clone();
         let mut shapes = vec![own_shape];
         shapes.extend(self.each(&others, nesting)?);
@@ -158,7 +159,7 @@ impl<'a> Reader<'a> {
         Some(Shape { default: own_default.or(shape.default), ..shape })
     }
 
-    /// Resolves a JSON Pointer into the schema, unless it leads back to where it came from.
+    /// Resolves a JSON Pointer into the schema, unless it forms a cycle.
     fn follow(&mut self, reference: &str, trail: usize) -> Option<Source<'a>> {
         let target = resolve(self.root, reference)?;
 
@@ -259,7 +260,7 @@ fn enum_values(schema: &Value) -> Option<&[Value]> {
     (1..=limits::ENUM_VALUES_MAX).contains(&values.len()).then_some(values)
 }
 
-/// Returns what describes every item of an array. A tuple's positions become alternatives.
+/// Returns the schema for an array's items. A tuple becomes a union of its positions.
 fn item(schema: &Value, trail: usize) -> Option<Source<'_>> {
     let mut alternatives: Vec<_> =
         ITEMS.iter().flat_map(|keyword| subschemas(&schema[keyword], trail)).collect();
@@ -278,7 +279,8 @@ fn subschemas(value: &Value, trail: usize) -> impl Iterator<Item = Source<'_>> {
     one_or_many(value).iter().map(move |schema| Source::Schema { schema, trail })
 }
 
-/// Returns the steps that one value of the schema pays for. A long default costs more to read.
+/// Returns the steps that one JSON value adds to the budget. A long default adds more, because it
+/// takes longer to read.
 fn steps_for(value: &Value) -> usize {
     let reference = if value["$ref"].is_string() { STEPS_PER_REFERENCE } else { 0 };
     STEPS_PER_VALUE + reference + value.as_str().map_or(0, str::len) / 2

@@ -1,4 +1,4 @@
-//! Builds a signature level by level, so that the deepest levels are the ones that do not fit.
+//! Builds a signature breadth-first, so that size limits truncate the deepest levels.
 
 use std::collections::VecDeque;
 
@@ -38,7 +38,7 @@ pub(super) fn reduce(schema: &Value, max_bytes: usize) -> Vec<Node> {
         let available = if depth < limits::SIGNATURE_DEPTH_MAX { room } else { 0 };
         let Some(children) = children(&mut reader, &shape, available) else {
             nodes[index].has_unlisted_defaults |= reader.defaults.find(shape.children()).any();
-            // An object that cannot list its names must not reject them.
+            // The properties were dropped, so the object must accept any name.
             if nodes[index].kind == Kind::ClosedObject {
                 nodes[index].kind = Kind::OpenObject;
             }

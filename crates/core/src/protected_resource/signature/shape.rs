@@ -76,7 +76,7 @@ impl Types {
     }
 }
 
-/// What a schema says about unlisted names. If schemas apply together, the greatest wins.
+/// Whether a schema allows unlisted names. If several schemas apply, the greatest variant wins.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Openness {
     /// Open, unless another schema for the same value closes it.
@@ -126,7 +126,7 @@ impl<'a> Shape<'a> {
         }
     }
 
-    /// Returns the work that it takes to build or combine this shape.
+    /// Returns the cost of building or combining this shape, in steps.
     pub fn steps(&self) -> usize {
         let default = self.default.as_ref().and_then(DeclaredDefault::json).map_or(0, str::len);
         let allowed = self.allowed.as_ref().map_or(0, Vec::len);
@@ -221,7 +221,7 @@ impl<'a> Shape<'a> {
         for (name, alternatives) in properties {
             let mut sources = alternatives.sources;
             if alternatives.unclosed < unclosed {
-                // An alternative admits the name without listing it, and so with any value.
+                // Some alternative allows this name without declaring it, so any value is valid.
                 sources.push(Source::Anything);
             } else if sources.len() < total {
                 sources.push(Source::Nothing);
@@ -231,7 +231,7 @@ impl<'a> Shape<'a> {
     }
 }
 
-/// The schemas that the alternatives of a union have for one property.
+/// One property's schemas across the alternatives of a union.
 #[derive(Default)]
 struct Alternatives<'a> {
     sources: Vec<Source<'a>>,

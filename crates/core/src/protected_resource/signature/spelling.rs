@@ -1,4 +1,4 @@
-//! Suggests the declared name that a misspelled one stands for.
+//! Suggests corrections for misspelled argument names.
 
 use super::ObjectType;
 
