@@ -74,8 +74,8 @@ fn orphaned_by<'a>(state: &'a State, at: Millis, events: &[Event]) -> Vec<&'a Ar
 }
 
 impl State {
-    /// Whether no resource was created, moved or deleted at the approval's target since the
-    /// request.
+    /// Whether the approval's target is unchanged: no resource has been created, moved or deleted
+    /// there since the request.
     pub(super) fn target_holds(&self, approval: &Approval) -> bool {
         let Approval { tenant, target_service, policy_epoch, .. } = approval;
         !self.revoked_targets.revokes(*tenant, target_service, *policy_epoch)

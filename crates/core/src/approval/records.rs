@@ -25,7 +25,7 @@ use crate::{
 pub struct Requirement {
     /// Who must approve.
     pub approvers: Approvers,
-    /// The rules that ask for it, at their positions when the request was made. Never empty.
+    /// The rules that impose this requirement, by their positions at request time. Never empty.
     pub rules: Vec<RuleRef>,
 }
 
@@ -49,8 +49,8 @@ pub struct Review {
 /// Identifies who the agent is acting for. An approval is bound to it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApprovalSource {
-    /// The token to exchange, unless it comes straight from a grant; or the delegated token with
-    /// which the call is made.
+    /// The subject token of an exchange, unless it was issued directly from a grant. For a call,
+    /// the caller's token if it is delegated.
     pub parent: Option<TokenId>,
     /// The person the agent acts on behalf of.
     pub on_behalf_of: Option<OnBehalfOf>,
@@ -88,7 +88,7 @@ pub struct Approval {
     pub single_use: bool,
     /// Who must approve, according to the rules. Never empty, and all must be met.
     pub requirements: Vec<Requirement>,
-    /// Why one of the rules could not be evaluated, if that is why it requires the approval.
+    /// The evaluation error, if a rule requires approval only because it failed to evaluate.
     pub error: Option<Arc<EvaluationError>>,
     /// The requesters' secret holders, none of whom may review the request.
     pub requesters: SecretHolders,
@@ -148,7 +148,7 @@ impl Approval {
         }
     }
 
-    /// Returns whether the agent asks on behalf of `party`.
+    /// Returns whether the request was made on behalf of `party`.
     pub fn is_on_behalf_of(&self, party: Party) -> bool {
         let on_behalf_of = self.source.as_ref().and_then(|source| source.on_behalf_of);
         on_behalf_of.is_some_and(|on_behalf_of| party == Party::Person(on_behalf_of.person))

@@ -199,8 +199,8 @@ impl State {
         Sha256::digest(codec::encode(&(digest, identities, declaration)))
     }
 
-    /// Whether the approval is void: its agent or tool has changed or, while it is open, the access
-    /// behind it has ended or it has lost a review that it needs.
+    /// Whether the approval is void because its agent or tool has changed. An open approval is also
+    /// void if the underlying access was revoked or a required review is no longer valid.
     pub fn is_approval_stale(&self, approval: &Approval, at: Millis) -> bool {
         let status = approval.status_at(at);
         !self.is_approval_context_same(approval)

@@ -1,4 +1,4 @@
-//! What an approval requires, and how much of that its reviews provide.
+//! Approval requirements, and progress toward meeting them.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Tells a caller in advance whether their review would count, and what they review.
+//! Previews whether a caller's review would count, and for which requirements.
 
 use super::{
     Approval, Approve,

@@ -25,9 +25,11 @@ pub(super) enum Ineligible {
 }
 
 impl Approval {
-    /// Returns a secret holder that `holders` shares with the author of one of `reviews`. The
-    /// subject is not a reviewer. A sign-in link is overlooked only if `allow_local` is true, and
-    /// every requirement that the other review counts for has it too.
+    /// Returns a secret holder that `holders` shares with the author of one of `reviews`, ignoring
+    /// confirmations by the subject.
+    ///
+    /// Sign-in link issuers are exempt only if `allow_local` is set both here and on every
+    /// requirement that the other review counts for.
     pub(super) fn reviewer_among(
         &self,
         reviews: &[Review],
@@ -203,7 +205,7 @@ impl State {
         })
     }
 
-    /// Checks a person, or an API key if there is none, against `rule`.
+    /// Checks a reviewer against `rule`. `person` is `None` for an API key.
     pub(super) fn eligibility(
         &self,
         rule: &Reviewers,
@@ -220,7 +222,8 @@ impl State {
             })
             .ok_or(Ineligible::NotInGroups)?;
 
-        // Every provider can assert any group name, so only a chosen one replaces the permission.
+        // Any provider can assert any group name, so membership replaces the permission only if the
+        // provider is trusted for approvals.
         let provider = self.provider_of(member);
         if has_permission || provider.is_some_and(|provider| provider.settings.groups_can_approve) {
             Ok(())

@@ -53,7 +53,7 @@ pub struct Attempts {
 }
 
 impl Attempts {
-    /// Returns the attempt, unless its minute has passed.
+    /// Looks up an attempt that has not expired at `at`.
     pub(super) fn get(&self, id: &AttemptId, at: Millis) -> Option<&Attempt> {
         self.admitted.get(id).filter(|attempt| at < attempt.until)
     }

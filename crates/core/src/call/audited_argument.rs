@@ -44,7 +44,8 @@ impl AuditedArgument {
         Self::pick_within(arguments, "", &paths)
     }
 
-    /// Picks from the object at `parents`, which is empty or ends in a separator.
+    /// Picks arguments from a nested object. `parents` is its path with a trailing separator, or
+    /// empty at the top level.
     fn pick_within(object: &str, parents: &str, paths: &[&str]) -> Vec<Self> {
         let mut picked = Vec::new();
         if paths.is_empty() {
@@ -94,7 +95,8 @@ impl AuditedArgument {
         Self { name: name.to_owned(), form, text }
     }
 
-    /// Returns the most that the argument adds to an event. Control characters take six bytes.
+    /// Returns an upper bound on the argument's size in an event. An escaped control character
+    /// takes six bytes.
     pub(super) fn json_bytes(&self) -> usize {
         let escapes =
             self.text.bytes().filter(|byte| *byte < b' ' || b"\"\\".contains(byte)).count();

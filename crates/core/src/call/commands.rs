@@ -19,8 +19,8 @@ use crate::{
     token::{Checked, DenialReason, Granted, Granting, Rejected, RequestRef},
 };
 
-/// Admits or denies a call, or requests the approval that it needs. Nothing is signed, so the core
-/// decides all of it, including which approval the call consumes.
+/// Admits or denies a call, or requests approval for it. No token needs signing, so the core makes
+/// the whole decision, including which approval to consume.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DecideCall {
     pub request: CallRequest,
@@ -41,7 +41,7 @@ impl Decide for DecideCall {
 
         let granting =
             Granting { request: RequestRef::Call(request), agent, evaluation, id: id.0, caller };
-        // The token comes first: a retry must not outlive a revocation.
+        // Check the token first, so that a retry fails once the token is revoked.
         let checked = granting.check_source(state, at)?;
 
         let (attempt, digest) = self.attempt(agent.tenant, &checked);
@@ -82,7 +82,7 @@ impl Decide for DecideCall {
     }
 }
 
-/// Returns the part of a call that no policy can admit.
+/// Returns why the call must be denied regardless of the policies, if it must.
 fn rejected(state: &State, granting: &Granting<'_>, checked: &Checked<'_>) -> Option<Rejected> {
     if let Some(part) = granting.request.rejected_by_resource(state, granting.agent.tenant) {
         return Some(part);

@@ -1,4 +1,4 @@
-//! What events record about a call, whichever entry point it used.
+//! The call data recorded in events, common to both entry points.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! A call, as requests, approvals and tokens hold it.
+//! The representation of a call in requests, approvals and tokens.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::AuditedArgument;
 use crate::{Hash, Rejection, limits, text::invalid};
 
-/// A tool call. Only the node that received it has all of it: see [`Call::for_log`].
+/// A tool call. Only the receiving node has the full data; see [`Call::for_log`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Call {
     pub tool: String,
@@ -24,7 +24,7 @@ pub struct Call {
     pub salt: [u8; 16],
     /// The length of the arguments as compact JSON.
     pub bytes: u64,
-    /// [`ToolCall::arguments`]. The log has them only if a reviewer must see them.
+    /// [`ToolCall::arguments`]. Written to the log only if a reviewer needs to see them.
     pub arguments: Option<Arc<str>>,
     /// The arguments that events show.
     pub audited: Vec<AuditedArgument>,

@@ -105,8 +105,8 @@ impl TryFrom<Stored> for ApprovalRules {
 }
 
 impl Policies {
-    /// Returns why a request that matches `rules` cannot be approved, if so: too many rules match,
-    /// or one needs the subject's confirmation and the request has no person.
+    /// Returns a denial reason if a request that matches `rules` can never be approved: either too
+    /// many rules match, or one needs the subject's confirmation and the request has no person.
     pub fn unapprovable(&self, rules: &ApprovalRules, has_person: bool) -> Option<DenialReason> {
         if rules.is_truncated() {
             return Some(DenialReason::NotAllowed(Rejected::ApprovalRules));

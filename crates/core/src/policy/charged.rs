@@ -11,7 +11,7 @@ use crate::{
     id::{PersonId, Tenant},
 };
 
-/// What a request would add to one counter of a budget.
+/// A request's projected charge to one budget counter.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BudgetCharge {
     pub rule: RuleRef,

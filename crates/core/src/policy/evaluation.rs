@@ -26,8 +26,8 @@ stored_enum! {
 }
 
 impl PolicyDecision {
-    /// Returns the deciding rule, or `None` for the default effect. Of several rules that require
-    /// approval, this is the first.
+    /// Returns the deciding rule, or `None` for the default effect. If several rules require
+    /// approval, returns the first.
     pub fn rule(self) -> Option<RuleRef> {
         match self {
             Self::Allow(rule) | Self::Deny(rule) => rule,
@@ -36,7 +36,7 @@ impl PolicyDecision {
     }
 }
 
-/// What a request costs in one throttle.
+/// A request's cost against one throttle.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Charge {
     pub rule: RuleRef,
@@ -65,23 +65,23 @@ pub struct PolicyResult {
     /// Set if `decision` rests on an evaluation error: the request is denied, or needs approval,
     /// because of a rule that could not be evaluated.
     pub error: Option<Arc<EvaluationError>>,
-    /// The errors of the other rules that apply only because they could not be evaluated:
-    /// throttles, and further approval rules.
+    /// Errors from throttles and additional approval rules that apply only because they failed to
+    /// evaluate.
     pub other_errors: Vec<Arc<EvaluationError>>,
 }
 
 impl PolicyResult {
-    /// Returns a result in which every rule could be evaluated.
+    /// Creates a result without evaluation errors.
     pub const fn new(throttles: Vec<Charge>, decision: PolicyDecision) -> Self {
         Self { throttles, decision, error: None, other_errors: Vec::new() }
     }
 
-    /// Returns all evaluation errors, starting with the one on which the decision rests.
+    /// Returns all evaluation errors, starting with the one that caused the decision.
     pub fn errors(&self) -> impl Iterator<Item = &Arc<EvaluationError>> {
         self.error.iter().chain(&self.other_errors)
     }
 
-    /// Returns why `rule` could not be evaluated, if that is why it applies.
+    /// Returns the evaluation error that caused `rule` to apply, if any.
     pub fn error_of(&self, rule: RuleRef) -> Option<&Arc<EvaluationError>> {
         self.errors().find(|error| error.rule == rule)
     }
@@ -101,7 +101,7 @@ impl PolicyResult {
                 PolicyDecision::Allow(_) | PolicyDecision::RequireApproval(_),
             ) => self.error_of(rule?),
             (DenialReason::Throttled(by), _) => self.error_of(by.rule),
-            // The call is too large to review, but only the error made it need a review.
+            // The call is too large to review, but it only needed a review because of the error.
             (DenialReason::NotAllowed(part), _) => {
                 if part == Rejected::Arguments {
                     self.error.as_ref()
@@ -139,8 +139,8 @@ pub struct Evaluation {
 }
 
 impl Evaluation {
-    /// Denies the call, whatever the policies decided, because of an argument that its tool does
-    /// not declare. Every resource write advances the policy epoch, so that fences this check too.
+    /// Overrides the policy decision with a denial, because the call has an undeclared argument.
+    /// Every resource write advances the policy epoch, which also invalidates this result.
     pub fn deny_unlisted_name(&mut self) {
         self.has_unlisted_name = true;
         self.result = PolicyResult::new(Vec::new(), PolicyDecision::Deny(None));

@@ -38,7 +38,7 @@ pub struct Allow {
 /// Parameters of [`Effect::Throttle`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Throttle {
-    /// Identifies the throttle within its policy, so that edits keep what was spent.
+    /// Identifies the throttle within its policy, so that its counters survive edits.
     pub name: Option<String>,
     /// For a call rule: a CEL expression for what a call costs. `None` means 1.
     pub cost: Option<String>,
@@ -172,7 +172,8 @@ pub struct Rule {
     pub tools: Option<Vec<String>>,
     /// Tool names to which the rule does not apply.
     pub except_tools: Option<Vec<String>>,
-    /// For a call rule: scopes whose tools are exempt. Only a tool that its resource lists has one.
+    /// For a call rule: scopes whose tools are exempt. Tools that the resource does not list have
+    /// no scope.
     pub except_scopes: Option<Vec<String>>,
     /// The resources at which the token would be valid, or the call would run.
     pub resources: Option<Vec<ResourceId>>,
@@ -263,8 +264,8 @@ impl CheckedRules {
         codec::encoded_len(self)
     }
 
-    /// Returns whether the rules are a short denial without conditions. Quotas keep a reserve for
-    /// those, so that one can be saved when nothing else can.
+    /// Returns whether the rules are a short deny list without conditions. Quotas reserve room for
+    /// such policies, so they can be saved even at the limit.
     pub fn is_emergency_denial(&self) -> bool {
         self.is_short_denial() && self.rules.iter().all(|rule| rule.condition.is_none())
     }

@@ -25,8 +25,8 @@ stored_tags! {
 }
 
 impl Period {
-    /// Returns the longest that the period can last. A zone that crosses the date line repeats a
-    /// day.
+    /// Returns the period's maximum length, allowing for a repeated day when a time zone moves
+    /// across the date line.
     pub const fn max_ms(self) -> Millis {
         let days = match self {
             Self::Day => 1,
@@ -109,8 +109,8 @@ impl Schedule {
     }
 }
 
-/// Two consecutive periods of a calendar. A node cannot know on which side of midnight the leader
-/// will stamp its command, so it sends both, and the core picks one by the stamp.
+/// Two consecutive calendar periods. The leader may timestamp a command on either side of midnight,
+/// so the node sends both and the core picks the one that contains the timestamp.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Periods {
     pub starts_at: Millis,

@@ -77,8 +77,8 @@ impl CallRequest {
 }
 
 impl ApprovalSource {
-    /// Identifies the caller of a call made with the token `bearer`. An undelegated token is left
-    /// out, so that the caller stays the same when it gets a new one.
+    /// Identifies the caller behind the token `bearer`. An undelegated token's id is omitted, so
+    /// that the identity survives a token refresh.
     pub(crate) fn of_bearer(bearer: TokenId, chain: &DelegationChain) -> Option<Self> {
         let parent = (!chain.ancestors.is_empty()).then_some(bearer);
         let on_behalf_of = chain.on_behalf_of;
@@ -107,13 +107,13 @@ impl State {
         })
     }
 
-    /// Returns whether approval `id` is for this very call and caller.
+    /// Returns whether approval `id` matches both this call and its caller.
     pub(crate) fn is_approval_of(&self, request: &CallRequest, id: ApprovalId) -> bool {
         let approval = self.approval_for(request.bearer, id);
         approval.is_some_and(|approval| approval.has_call(&request.call))
     }
 
-    /// Searches `tenant`'s most recently denied approvals for this call's.
+    /// Finds this call among `tenant`'s most recently denied approvals.
     pub fn denied_approval_of(&self, tenant: Tenant, request: &CallRequest) -> Option<ApprovalId> {
         self.approvals
             .list(&(tenant, ApprovalStatus::Denied))

@@ -45,7 +45,8 @@ pub(super) struct StoredToken {
 }
 
 impl StoredToken {
-    /// Whether `state` has the token's agent and, if the token is listed, could accept it.
+    /// Whether the token is consistent with `state`. Its agent must exist, and a listed token must
+    /// be unrevoked and have a known signing key.
     fn fits(&self, state: &State) -> bool {
         if self.agent as usize >= state.agents.len() {
             return false;
@@ -80,8 +81,7 @@ impl TokenBlock {
         self.tokens.iter().filter(|token| token.revoked).count()
     }
 
-    /// Whether the block is non-empty and `state` has its tokens' agents, and the signing keys of
-    /// the listed ones.
+    /// Whether the block is non-empty, well formed and consistent with `state`.
     pub(crate) fn fits(&self, state: &State) -> bool {
         (1..=SNAPSHOT_BLOCK_TOKENS).contains(&self.tokens.len())
             && self.fingerprints.len() == self.tokens.len() * FINGERPRINT_BYTES

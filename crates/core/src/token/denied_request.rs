@@ -32,7 +32,7 @@ pub struct Denial {
     /// How the token was requested.
     pub provenance: Arc<Provenance>,
     pub reason: DenialReason,
-    /// Why the rule could not be evaluated, if that is why it denies or throttles the request.
+    /// The evaluation error that caused the request to be denied or throttled, if any.
     pub error: Option<Arc<EvaluationError>>,
     pub request: RequestId,
     pub at: Millis,

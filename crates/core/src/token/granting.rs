@@ -213,7 +213,7 @@ impl Granting<'_> {
         };
         let earlier_events = facts.len() as u64;
 
-        // A call was charged when its first token was issued.
+        // Replacing a call's token is free: the call was charged when the first one was issued.
         let is_paid = approval
             .as_ref()
             .is_some_and(|approval| approval.call.is_some() && !approval.replaced.is_empty());

@@ -11,7 +11,7 @@ use crate::{
     limits,
 };
 
-/// The bytes that tokens hold.
+/// Memory used by tokens, in bytes.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct TokenMemory {
     pub(crate) of_org: Counts<OrgId>,
@@ -31,8 +31,8 @@ impl TokenMemory {
 }
 
 impl TokenCharge {
-    /// Estimates a token's memory. Its access counts in full even if it is shared, because replicas
-    /// differ in what they share.
+    /// Estimates a token's memory. A shared `TokenAccess` is counted in full, because sharing can
+    /// differ between replicas.
     pub(super) fn new(
         access: &TokenAccess,
         intent: Option<&str>,

@@ -55,8 +55,8 @@ pub struct TokenAccess {
     pub target_service: Arc<str>,
     /// The granted scopes.
     pub scope: Arc<[String]>,
-    /// The secret holders behind the requests for the token and its ancestors. They cannot approve
-    /// its calls. The provenance also has whoever approved those requests.
+    /// The secret holders who requested the token or its ancestors. They cannot approve its calls.
+    /// The provenance also includes anyone who approved those requests.
     pub requesters: SecretHolders,
     /// Whether the requester can read the token again, by replaying its `Idempotency-Key`.
     pub is_replayable: bool,

@@ -1,4 +1,4 @@
-//! Denials that no policy can prevent.
+//! Denials that apply regardless of the policies.
 
 use crate::codec::stored_tags;
 

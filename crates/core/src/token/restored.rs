@@ -28,8 +28,8 @@ pub(crate) struct RestoredTokens<I> {
     /// Accesses by index, with reference counts.
     accesses: Vec<(Arc<TokenAccess>, u64)>,
     records: TreeBuilder<TokenId, TokenRecord>,
-    /// The memory of tokens on behalf of people. The rest is summed per agent first, which is
-    /// faster.
+    /// Memory used by on-behalf-of tokens. For speed, other tokens are summed per agent and added
+    /// at the end.
     memory: TokenMemory,
     /// Whether the last block was partial, so no more may follow.
     has_ended: bool,

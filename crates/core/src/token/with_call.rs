@@ -53,7 +53,7 @@ impl RequestRef<'_> {
         Ok(())
     }
 
-    /// Returns the part of the call that its resource's list of tools rules out.
+    /// Checks the call against its resource's tool list, and returns the rejected part, if any.
     pub fn rejected_by_resource(self, state: &State, tenant: Tenant) -> Option<Rejected> {
         let call = self.call()?;
         let resource = state.resources.at(tenant, self.target_service())?;
@@ -67,8 +67,8 @@ impl RequestRef<'_> {
         }
     }
 
-    /// Returns an argument of the call that its tool does not declare. Only the node that received
-    /// the call can tell, and the work grows with the arguments.
+    /// Finds an argument that the call's tool does not declare. Works only on the node that
+    /// received the call, and takes time linear in the arguments.
     pub fn unlisted_name(self, state: &State, tenant: Tenant) -> Option<UnlistedName> {
         let call = self.call()?;
         let resource = state.resources.at(tenant, self.target_service())?;
