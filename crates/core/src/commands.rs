@@ -75,8 +75,8 @@ pub struct Command {
     pub idempotency: Option<IdempotencyClaim>,
     /// The API key's or agent's credential, unless the action already contains it.
     pub credential: Option<Credential>,
-    /// The policy epoch in which a node checked the command's result against the tenant's rules. In
-    /// any other epoch, the command is rejected as stale if it would change something.
+    /// The policy epoch at which a node validated the command against the tenant's rules. If the
+    /// epoch has changed, the command is rejected as stale unless it is a no-op.
     pub checked_in: Option<u64>,
     /// The client's address, if one of the organization's environments records it.
     pub client_address: Option<IpAddr>,

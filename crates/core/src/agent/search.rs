@@ -119,8 +119,10 @@ impl Agents {
         (**self).search(&lists, limits::SEARCHED_MAX_ITEMS, span, conditions.matcher())
     }
 
-    /// Returns a page of the tenant's matching agents. Any order but newest first covers only the
-    /// newest [`limits::SEARCHED_MAX_ITEMS`], and ends at a cursor whose agent no longer exists.
+    /// Returns a page of the tenant's matching agents.
+    ///
+    /// Unless sorted newest first, only the newest [`limits::SEARCHED_MAX_ITEMS`] agents are
+    /// considered, and the page is empty if the cursor's agent no longer exists.
     pub fn search(
         &self,
         tenant: Tenant,

@@ -125,7 +125,7 @@ impl CreateApiKey {
         Ok(())
     }
 
-    /// Ensures that the new key does not outlive the key that its creator's access came from.
+    /// Ensures that the new key expires by `limit`, the expiry inherited from its creator.
     fn check_expiry(&self, at: Millis, limit: Millis) -> Result<(), Rejection> {
         let time = rfc3339::seconds(limit / 1000);
         if limit <= at {
@@ -353,7 +353,7 @@ impl Decide for AdoptApiKey {
         let owner = state.api_keys.owner(old.id);
         let works = state.key_works(old, at);
 
-        // An adopter whose access came from the same key has the same expiry, and extends nothing.
+        // If the adopter inherited its expiry from the same key, there is nothing to extend.
         let extends = old.expires_at == old.creators.expires_at
             && outlives(adopter.expires_at, old.expires_at);
         if old.is_adopted && !extends {

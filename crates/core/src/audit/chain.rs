@@ -158,8 +158,8 @@ pub fn stored_hash(record: &[u8]) -> Option<Hash> {
     parts(record).map(|(hash, ..)| *hash)
 }
 
-/// Returns a record's hashes if other events depend on them: proofs need its subtree roots, and the
-/// event after a gap needs the last hash in it. Otherwise the result is empty.
+/// Returns the hashes to keep when a record's text is dropped, or nothing if none are needed.
+/// Proofs need its subtree roots, and the event after a gap needs the preceding hash.
 pub fn remnant(record: &[u8], is_last: bool) -> &[u8] {
     match parts(record) {
         Some((_, roots, text)) if is_last || !roots.is_empty() => {

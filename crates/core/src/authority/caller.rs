@@ -85,7 +85,7 @@ impl Actor {
     }
 }
 
-/// How often a caller can read its response.
+/// Whether a caller's response can be replayed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Response {
     ShownOnce,

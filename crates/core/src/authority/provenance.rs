@@ -9,12 +9,12 @@ use crate::{
 };
 
 impl State {
-    /// Returns the key, and everyone through whom it has its access.
+    /// Returns the key and every party that its access derives from.
     pub fn holders_of_key(&self, key: &ApiKey) -> SecretHolders {
         self.holders_behind_key(key).with(Party::ApiKey(key.id))
     }
 
-    /// Returns the session's person, and everyone through whom they have their access.
+    /// Returns the session's person and every party that their access derives from.
     pub fn holders_of_session(&self, session: &Session) -> SecretHolders {
         session
             .link_issuers
@@ -117,9 +117,10 @@ impl Caller<'_> {
         self.holders_of_change(state, at.saturating_add(replay_ms))
     }
 
-    /// Returns a credential's holders after the caller turns it back on at `at`. It may have been
-    /// off because it leaked, so containing the caller must turn it off again. Its expiry is
-    /// unchanged.
+    /// Returns a credential's holders after the caller re-enables it at `at`.
+    ///
+    /// The credential may have been disabled because it leaked, so containing the caller must
+    /// disable it again. Its expiry is unchanged.
     pub(crate) fn holders_of_revived(
         self,
         state: &State,

@@ -78,7 +78,7 @@ impl Sponsor {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Leak {
     pub party: Party,
-    /// What the party did before this time is still trusted.
+    /// The start of the compromise. The party's earlier actions are still trusted.
     pub since: Millis,
 }
 
@@ -95,8 +95,8 @@ pub struct SecretHolders {
     direct: BTreeSet<Party>,
     /// Parties included only because they issued a sign-in link.
     link_issuers: BTreeSet<Party>,
-    /// Every party that the credential derives from, with the last time at which stealing that
-    /// party's credential would have led to this one.
+    /// Maps each party that the credential derives from to the end of its exposure window.
+    /// Compromising the party after that time does not expose this credential.
     provenance: BTreeMap<Party, Millis>,
     /// The earliest expiry of the API keys that the credential derives from.
     pub(crate) expires_at: Option<Millis>,
@@ -120,7 +120,7 @@ impl SecretHolders {
         self.and_parties_of(other).and_provenance_of(other)
     }
 
-    /// Adds only the part of `other` that decides independence.
+    /// Adds the parties of `other`, but not its provenance or expiry.
     pub(crate) fn and_parties_of(mut self, other: &Self) -> Self {
         self.direct.extend(&other.direct);
         self.link_issuers.extend(&other.link_issuers);
@@ -143,13 +143,13 @@ impl SecretHolders {
         other.provenance.iter().all(|(&party, &since)| Leak { party, since }.reaches(self))
     }
 
-    /// Keeps only the provenance that `other` has too.
+    /// Keeps only the provenance shared with `other`.
     pub(crate) fn with_only_sources_of(mut self, other: &Self) -> Self {
         self.provenance.retain(|party, _| other.provenance.contains_key(party));
         self
     }
 
-    /// Records that a theft after `end` does not lead to the credential.
+    /// Caps every party's exposure window at `end`.
     pub(crate) fn exposed_until(mut self, end: Millis) -> Self {
         for until in self.provenance.values_mut() {
             *until = (*until).min(end);

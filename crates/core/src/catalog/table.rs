@@ -9,7 +9,7 @@ use super::{
     shapes::{self, Shape},
 };
 
-/// Everything that readers of the audit log know about one event name.
+/// The catalog entry for one audit event name.
 #[derive(Debug)]
 pub struct EventType {
     pub name: &'static str,
@@ -42,8 +42,8 @@ macro_rules! event_types {
     };
 }
 
-/// Starts a sentence with who made a call: the client that the person consented to, unless it
-/// delegated its token, and for whom.
+/// Starts a sentence with the caller and the person it acts for. Names the client that the person
+/// consented to, unless the token was delegated.
 macro_rules! caller {
     ($rest:literal) => {
         concat!(

@@ -40,8 +40,8 @@ stored_enum! {
     }
 }
 
-/// Makes all of these changes to the caller's tenant, in order, or none. Each needs the same
-/// permissions as on its own.
+/// Applies these changes to the caller's tenant atomically and in order. Each requires the same
+/// permissions as the standalone command.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApplyChanges {
     /// Must match the tenant.

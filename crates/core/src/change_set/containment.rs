@@ -15,9 +15,9 @@ stored_enum! {
     /// One step of a containment.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
     pub enum Suspension {
-        /// Rejects writes by the keys and people that the leak reaches, for the next minute.
+        /// Blocks writes for one minute from the keys and people affected by the leak.
         1 => Quarantine(Leak),
-        // Credentials sort before the tokens that they could replace.
+        // Credentials sort before tokens, so that they cannot be used to replace revoked ones.
         2 => DisableApiKey(ApiKeyId),
         3 => RemoveSignInLink(PersonId),
         4 => EndSession((PersonId, SessionId)),

@@ -1,4 +1,4 @@
-//! Decides commands one after another, each on the state that the previous one left.
+//! Decides a sequence of commands, applying each to a private copy of the state.
 
 use super::{ApplyChanges, Change, Precondition};
 use crate::{
@@ -46,8 +46,8 @@ impl Draft {
         Ok(audit_bytes(&events))
     }
 
-    /// Returns the permissions that `action` needs and `held` lacks. Some changes need more than
-    /// their row in the command table says, so this tries them out.
+    /// Returns the permissions that `action` needs and `held` lacks. Uses dry runs, because some
+    /// changes need more than the command table declares.
     pub fn missing(&self, tenant: Tenant, action: &Action, held: Permissions) -> Vec<Permission> {
         if !self.is_forbidden(tenant, action, held) {
             return Vec::new();
@@ -193,7 +193,7 @@ impl Decide for ApplyChanges {
 }
 
 impl Change {
-    /// Returns the command that makes this change on its own.
+    /// Converts this change into a standalone command.
     pub fn to_action(&self) -> Action {
         match self.clone() {
             Self::UpdateSettings(command) => command.into(),

@@ -4,8 +4,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::id::{AgentId, WebhookId};
 
-/// What a plan assumed about a tenant. It differs once a policy changes or an object is added, so
-/// two concurrent applies cannot both create the same agent.
+/// The tenant state that a plan was based on. Changing a policy or adding an object invalidates it,
+/// so two concurrent applies cannot both create the same agent.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Precondition {
     /// The number of agents that are not revoked, and the newest. `None` if the changes create no

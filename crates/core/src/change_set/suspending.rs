@@ -53,8 +53,8 @@ impl Decide for Contain {
 
             match effect(&draft.state, at, tenant, suspension) {
                 Some(Effect::Command(action)) => {
-                    // An administrator acts only in the live environment, and an operator in
-                    // neither.
+                    // The caller may lack access to this environment: an administrator acts only in
+                    // the live one, and an operator in neither.
                     let key = administrator(tenant);
                     match draft.run(&action, Caller::ApiKey(&key, Response::ShownOnce)) {
                         Ok(events) => all_events.extend(events),
@@ -89,7 +89,7 @@ fn keep_off(state: &State, tenant: Tenant, suspension: Suspension) -> Option<Eve
 
 enum Effect {
     Command(Box<Action>),
-    /// A change that no other command lets an administrator make.
+    /// A change that has no equivalent administrator command.
     Event(Box<Event>),
 }
 

@@ -48,7 +48,7 @@ pub struct Consent {
     pub on_approval: Vec<String>,
     /// The lifetime of the grant.
     pub ttl_s: Seconds,
-    /// SHA-256 of the code. A pending grant gets another when its account is linked.
+    /// SHA-256 of the code. A pending grant gets a new code when its account is linked.
     pub code_hash: Hash,
     /// The redirect URIs in the client's metadata document, if the node has fetched one.
     pub document_redirects: Vec<String>,

@@ -117,8 +117,8 @@ impl State {
         at < grant.ends_at() && !grant.is_pending() && self.grant_holds(grant)
     }
 
-    /// Returns what a tick does with a grant that is due. Revoking a person, agent or resource does
-    /// not touch its grants, so those with an account are checked periodically.
+    /// Returns the tick event for a grant that is due. Revoking a person, agent or resource does
+    /// not touch its grants, so grants with an account are checked periodically.
     pub(crate) fn sweep_grant(&self, grant: &Grant, at: Millis) -> GrantEvent {
         match &grant.account {
             Some(account) if at < grant.removed_at() && self.grant_holds(grant) => {

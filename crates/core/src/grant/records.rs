@@ -80,9 +80,9 @@ pub struct Grant {
     pub person: PersonId,
     /// The person's epoch at consent time.
     pub epoch: u64,
-    /// The parties who saw the sign-in link for the session in which the person consented. Its
-    /// provenance also has whoever readmitted the person, assigned their roles or chose the
-    /// client's redirect URIs.
+    /// The parties who saw the sign-in link for the consenting session. The provenance also
+    /// includes anyone who readmitted the person, assigned their roles or set the client's redirect
+    /// URIs.
     pub link_issuers: SecretHolders,
     /// That link's sponsors. Revoking any of them revokes the grant.
     pub sponsors: Vec<Sponsor>,

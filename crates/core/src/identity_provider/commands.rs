@@ -218,7 +218,7 @@ impl Decide for UpdateIdentityProvider {
         if new.settings.admit_more_than(&old.settings) {
             let author = caller.holders_of_change(state, at);
             new.keys_set_by = new.keys_set_by.and(&author).bounded_for_sharing()?;
-            // Whoever enables the provider vouches for it, as an adopter does for a key.
+            // Enabling a provider vouches for it, like adopting an API key.
             if new.settings.enabled && !old.settings.enabled {
                 new.keys_set_by.expires_at = author.expires_at;
             }
@@ -275,7 +275,8 @@ impl IdentityProvider {
         &self,
         author: &SecretHolders,
     ) -> Result<IdentityProviderEvent, Rejection> {
-        // The account leaves no record to carry an expiry, so the provider's own must cover it.
+        // No record of the account remains to hold the author's expiry, so the provider's access
+        // must not outlast the author's.
         if outlives(self.keys_set_by.expires_at, author.expires_at) {
             return Err(Rejection::forbidden(
                 "your access comes from an API key that expires, so you cannot unblock an account. An \

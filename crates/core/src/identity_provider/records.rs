@@ -129,12 +129,12 @@ pub struct IdentityProvider {
     pub scim_secret_hash: Option<Hash>,
     /// The parties who have seen the SCIM secret. SCIM can never reactivate them.
     pub scim_secret_set_by: SecretHolders,
-    /// The parties who chose the issuer, added keys or made the provider admit more.
+    /// The parties who chose the issuer, added keys or widened the provider's access.
     pub keys_set_by: SecretHolders,
     /// The parties who have seen the client secret.
     pub client_secret_set_by: SecretHolders,
-    /// The parties who lifted a block on an account that has no person. Nothing identifies such an
-    /// account afterward, so everyone who joins later counts as readmitted by them.
+    /// The parties who unblocked an account without a person record. Such an account cannot be
+    /// identified later, so they count as having readmitted everyone who joins afterward.
     pub unblocked_by: SecretHolders,
     /// Incremented on every settings change.
     pub revision: u64,

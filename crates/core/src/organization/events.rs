@@ -37,7 +37,8 @@ events! {
     bookkeeping {
         /// A containment started, made progress or finished.
         QuarantinesChanged(Arc<Organization>);
-        /// A containment found the object already paused or disabled, and no apply may turn it on.
+        /// A containment found the object already paused or disabled. An apply must not re-enable
+        /// it.
         KeptOff(ObjectKey, Fingerprint);
         /// The purge is postponed until this time, waiting for expiring records or the archive.
         PurgePostponed(OrgId, Millis);

@@ -197,9 +197,10 @@ fn find<'a>(
     state.scim_users.of(caller.provider()?.id, id).ok_or(Rejection::NotFound(KIND))
 }
 
-/// Checks that no other user has `user`'s keys or link. If the link belongs to a deleted user, to a
-/// deleted provider's user, or to an inactive user that the new `user` replaces, returns the event
-/// that removes it.
+/// Checks that no other user has `user`'s keys or link.
+///
+/// Returns an event that removes the link's previous owner if that user is deleted, belongs to a
+/// deleted provider, or is inactive and being replaced.
 fn make_room(state: &State, user: &ScimUser) -> Result<Option<Fact>, Rejection> {
     let users = &state.scim_users;
     let replaced = user
@@ -295,8 +296,8 @@ fn sync_status(
         // Without an `externalId`, the request may refer to a new owner of the email address.
         ScimStatus::Active if user.external_id.is_none() => None,
         ScimStatus::Active => {
-            // Keep the earlier provenance, or suspending someone until the next sync would clear
-            // it.
+            // Keep the earlier provenance. Otherwise suspending someone until the next sync would
+            // clear it.
             let author = set_by.clone().exposed_until(at);
             let holders = person.readmitted_by.clone().and_provenance_of(&author);
             Arc::make_mut(&mut person).readmitted_by = holders.bounded().ok()?;

@@ -13,20 +13,20 @@ use crate::{
     id::Tenant,
 };
 
-/// The most terms that are remembered per object. No object has that many at once.
+/// Maximum terms remembered per object. No object has this many at once.
 pub(super) const TERMS_MAX: usize = 2_048;
 
-/// The memory that a record takes without its terms.
+/// Memory per record, excluding its terms.
 const RECORD_BYTES: u64 = 200;
 
-/// The size of each of a tenant's two pools for agents.
+/// Capacity of each of a tenant's two agent pools.
 const AGENT_POOL_MAX_BYTES: u64 = 4 * 1024 * 1024;
 
-/// The size of each of its other pools.
+/// Capacity of each of a tenant's other pools.
 const POOL_MAX_BYTES: u64 = 1024 * 1024;
 
-/// A truncated hash. A collision can only cause a needless conflict, or be arranged by someone who
-/// may change the object anyway.
+/// A truncated hash. An accidental collision only causes a spurious conflict, and anyone able to
+/// craft one can already change the object.
 pub type Fingerprint = [u8; 8];
 
 pub(super) fn fingerprint(value: &impl Serialize) -> Fingerprint {
@@ -35,7 +35,7 @@ pub(super) fn fingerprint(value: &impl Serialize) -> Fingerprint {
 }
 
 stored_tags! {
-    /// A kind of object that files can describe. An agent includes its identities.
+    /// A kind of object that configuration files can describe. An agent includes its identities.
     pub enum ObjectKind {
         1 => Settings = "settings",
         2 => Agent = "agent",
@@ -70,8 +70,8 @@ pub(crate) struct Withdrawal {
     pub(super) updated_at: Millis,
 }
 
-/// Records compete for room only within a pool, so that short-lived agents displace neither the
-/// records of existing agents nor those of other objects.
+/// An eviction pool. Separate pools keep short-lived agents from evicting the records of existing
+/// agents or other objects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Pool {
     kind: ObjectKind,
@@ -129,7 +129,7 @@ impl TenantWithdrawals {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Withdrawals {
     tenants: OrdMap<Tenant, TenantWithdrawals>,
-    /// The memory that each tenant's records take.
+    /// Memory used per tenant.
     pub(crate) bytes: Counts<Tenant>,
 }
 

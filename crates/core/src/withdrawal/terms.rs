@@ -19,20 +19,21 @@ use crate::{
     webhook::{DisabledReason, Selector, Webhook},
 };
 
-/// The field of the permit that every object has.
+/// The field name for the permit that represents an object's existence.
 pub(super) const EXISTENCE: &str = "name";
 
-/// The field of the restriction that an active policy has, unless it only allows.
+/// The field name for the restriction imposed by an active policy, unless all its rules allow.
 pub(super) const IS_ACTIVE: &str = "is_active";
 
-/// An object on one side of a change. Each term maps to its field in the API.
+/// An object's terms before or after a change. Each term maps to its API field.
 pub(super) struct Terms {
     pub(super) object: ObjectKey,
     pub(super) name: String,
     pub(super) id: Option<String>,
     pub(super) permits: BTreeMap<Fingerprint, &'static str>,
     pub(super) restrictions: BTreeMap<Fingerprint, &'static str>,
-    /// The fields that grant no more than on the other side, although their terms may differ.
+    /// Fields that grant no more access than in the version being compared, even if their terms
+    /// differ.
     pub(super) no_wider: Vec<&'static str>,
 }
 
@@ -87,7 +88,7 @@ impl Terms {
             model_name,
             framework,
             metadata,
-            // `agent` adds these.
+            // Handled by the `agent` function.
             status: _,
             require_signature: _,
             public_key: _,
@@ -125,7 +126,8 @@ impl Terms {
         }
     }
 
-    /// Adds a tool, with the fields that decide what rules, reviewers and auditors see of a call.
+    /// Adds a tool's terms, including the fields that control how rules, reviewers and auditors see
+    /// its calls.
     fn add_tool(&mut self, tool: &Tool, other: Option<&Tool>) {
         let Tool { name, scope, hidden, signature, units, summary, audit_arguments, title: _ } =
             tool;
@@ -146,7 +148,7 @@ impl Terms {
         );
     }
 
-    /// Permits each item of a list. Having no list is a permit of its own.
+    /// Adds a permit for each list item. An absent list counts as a separate permit.
     fn permit_list(&mut self, field: &'static str, list: Option<&[String]>) {
         self.permit_if(field, list.is_none());
         self.permit(field, list.unwrap_or_default());

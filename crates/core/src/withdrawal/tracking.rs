@@ -139,7 +139,7 @@ impl Transition {
 
     fn of_webhook(state: &State, event: &WebhookEvent) -> Option<Self> {
         let (old, new) = match event {
-            // The reason is irrelevant here: a thief's endpoint can get itself disabled by failing.
+            // Ignore the reason: an attacker can get their endpoint disabled by making it fail.
             WebhookEvent::Enabled(new, _) => {
                 let disabled = Some((DisabledReason::Requested, new.updated_at));
                 let old = Arc::new(Webhook { disabled, ..Webhook::clone(new) });
@@ -157,7 +157,7 @@ impl Transition {
     }
 }
 
-/// Returns the permits that are gained and the restrictions that are lost between two sides.
+/// Returns the permits gained and the restrictions lost between `from` and `to`.
 fn loosened(from: Option<&Terms>, to: Option<&Terms>) -> BTreeMap<Fingerprint, &'static str> {
     let gained = to
         .into_iter()
@@ -251,7 +251,7 @@ impl State {
             && let Some(new) = &new
             && old.object != new.object
         {
-            // The record follows the object, and files may still have the old name.
+            // Carry the record over to the new name. Files may still use the old one.
             let inherited = self.withdrawn(event.chain, old.object).iter().copied().collect();
             self.revise(event.chain, new.object, false, &BTreeMap::new(), inherited);
             self.track(event, Some(old), None);
@@ -291,7 +291,8 @@ impl State {
                 withdrawn.remove(&removed.permit_to_be_on());
             }
 
-            // Files may adopt a new policy and edit its rules, unless it replaces one of theirs.
+            // Configuration files may adopt a new policy and edit its rules, unless it replaces a
+            // policy that they manage.
             let record = self.withdrawals.get(event.chain, object);
             if old.is_none() && !record.is_some_and(|record| record.is_gone) {
                 withdrawn.retain(|_, field| *field == IS_ACTIVE);
