@@ -41,6 +41,12 @@ fn has_standard_size(named: &NamedKey) -> bool {
 /// Returns whether there are at most `max` skipped keys, each with a short `kid` and a short
 /// reason.
 pub(super) fn are_bounded(skipped: &[SkippedKey], max: usize) -> bool {
-    let mut texts = skipped.iter().flat_map(|key| key.id.iter().chain([&key.reason]));
-    skipped.len() <= max && texts.all(|text| text.len() <= limits::JWK_ID_MAX_BYTES)
+    if skipped.len() > max {
+        return false;
+    }
+
+    skipped
+        .iter()
+        .flat_map(|key| key.id.iter().chain([&key.reason]))
+        .all(|text| text.len() <= limits::JWK_ID_MAX_BYTES)
 }

@@ -267,9 +267,9 @@ impl Approvals {
 
     /// Returns a requester's open approvals, those with a source first, then newest first.
     pub(super) fn open_of(&self, requester: Requester) -> impl Iterator<Item = &Arc<Approval>> {
-        let all =
-            (requester, false, ApprovalId([0; 16]))..=(requester, true, ApprovalId([u8::MAX; 16]));
-        self.open.range(all).rev().filter_map(|(.., id)| self.get(id))
+        let first = (requester, false, ApprovalId([0; 16]));
+        let last = (requester, true, ApprovalId([u8::MAX; 16]));
+        self.open.range(first..=last).rev().filter_map(|(.., id)| self.get(id))
     }
 
     /// Returns the open approvals with the same digest as `new`, oldest first. There is at most one

@@ -49,10 +49,9 @@ pub(crate) fn request(
         };
     }
 
-    let mut identical = state.approvals.open_like(&new);
-    if let Some(existing) =
-        identical.find(|existing| existing.status_at(at) == ApprovalStatus::Pending)
-    {
+    let identical =
+        state.approvals.open_like(&new).find(|open| open.status_at(at) == ApprovalStatus::Pending);
+    if let Some(existing) = identical {
         let requesters = new.requesters.and(&existing.requesters);
         if requesters == existing.requesters {
             return Ok(Decision::unchanged(pending(existing)));

@@ -251,9 +251,8 @@ impl State {
 
     /// Schedules a lookup for every domain, to detect any lost since the backup.
     fn recheck_domains(&mut self) {
-        for checked in
-            self.domains.clone().values().filter(|domain| domain.last_checked_at.is_some())
-        {
+        let domains = self.domains.clone();
+        for checked in domains.values().filter(|domain| domain.last_checked_at.is_some()) {
             let due = DnsDomain { last_checked_at: None, ..DnsDomain::clone(checked) };
             self.domains.insert(Arc::new(due));
         }

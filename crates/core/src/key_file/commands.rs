@@ -69,8 +69,8 @@ impl Decide for ResealSecrets {
     fn decide(&self, _state: &State, _at: Millis, _caller: Caller<'_>) -> Decided<()> {
         let Self(secrets) = self;
         let max = limits::RESEAL_BATCH_MAX;
-        if secrets.len() > max || secrets.iter().any(|secret| secret.new.len() != secret.old.len())
-        {
+        let changes_length = secrets.iter().any(|secret| secret.new.len() != secret.old.len());
+        if secrets.len() > max || changes_length {
             let message = format!("must have at most {max} ciphertexts of unchanged length");
             return Err(text::invalid("sealed", message));
         }

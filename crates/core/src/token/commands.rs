@@ -5,7 +5,8 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    LiveToken, RequestRef, SignedRequest, TokenDetails, TokenEvent, TokenFingerprint, TokenRequest,
+    LiveToken, RequestRef, SignedRequest, TokenDetails, TokenEvent, TokenFingerprint, TokenRecord,
+    TokenRequest,
     checked::Checked,
     granting::{Granted, Granting, check_ttl},
     signatures,
@@ -325,6 +326,27 @@ stored_enum! {
     }
 }
 
+impl TokenRef {
+    const fn id(&self) -> TokenId {
+        match self {
+            Self::Id(id) => *id,
+            Self::Text(fingerprint) => fingerprint.id,
+        }
+    }
+
+    /// Returns the record to revoke: the token's newest replacement, or else the token itself.
+    fn resolve<'a>(&self, state: &'a State) -> Option<&'a TokenRecord> {
+        match self {
+            Self::Id(id) => state
+                .approvals
+                .of_token(*id)
+                .and_then(|approval| state.tokens.get(&approval.token?))
+                .or_else(|| state.tokens.get(id)),
+            Self::Text(fingerprint) => state.revocation_target(fingerprint),
+        }
+    }
+}
+
 /// Revokes a token. An already revoked token keeps its original revocation time.
 ///
 /// Revoking any of an approval's tokens also revokes the newest one, and cancels the approval
@@ -343,25 +365,21 @@ impl Decide for RevokeToken {
         }
 
         let Self(reference) = self;
-        let (TokenRef::Id(id) | TokenRef::Text(TokenFingerprint { id, .. })) = *reference;
-        let approval = state.approvals.of_token(id);
-        let token = match reference {
-            TokenRef::Id(_) => approval
-                .and_then(|approval| state.tokens.get(&approval.token?))
-                .or_else(|| state.tokens.get(&id)),
-            TokenRef::Text(fingerprint) => state.revocation_target(fingerprint),
-        };
-        let token = token
+        let id = reference.id();
+        let token = reference
+            .resolve(state)
             .filter(|token| state.agents.tenant_of(token.live.agent) == Some(tenant))
             .ok_or(Rejection::NotFound(KIND))?;
         let record = &token.live;
 
-        // An agent can revoke its own tokens and their descendants, but never their ancestors.
+        // Snapshots omit an ended token's ancestors, so return before the check that reads them.
         let other_agent = caller.agent().filter(|agent| *agent != record.agent);
         if record.revoked || (other_agent.is_some() && state.has_ended(token, at / 1000)) {
             let at = state.tokens.revoked_at.get(&record.id).copied().unwrap_or(at);
             return Ok(Decision::unchanged(TokenRevoked { id, at }));
         }
+
+        // An agent can revoke its own tokens and their descendants, but never their ancestors.
         if let Some(agent) = other_agent
             && !token.ancestors().iter().any(|ancestor| ancestor.agent == agent)
         {
@@ -370,7 +388,7 @@ impl Decide for RevokeToken {
 
         let event = TokenEvent::Revoked(record.id, record.agent, at);
         let mut decision = Decision::one(tenant, event, TokenRevoked { id, at });
-        if let Some(approval) = approval
+        if let Some(approval) = state.approvals.of_token(id)
             && state.unconsumed_token(approval, at).is_some()
         {
             decision.events.push(approval::cancel(approval));

@@ -159,13 +159,12 @@ impl Exchange<'_> {
 
     /// Checks that the token covers every scope, or that its grant allows it with an approval.
     pub(super) fn check_scope(&self, requested: &[String]) -> Result<(), Rejection> {
-        match requested
-            .iter()
-            .find(|scope| !self.covers(scope) && !self.on_approval.contains(scope))
-        {
-            None => Ok(()),
-            Some(scope) => Err(invalid_scope("scope", scope, "exceeds the subject token's scope")),
+        for scope in requested {
+            if !self.covers(scope) && !self.on_approval.contains(scope) {
+                return Err(invalid_scope("scope", scope, "exceeds the subject token's scope"));
+            }
         }
+        Ok(())
     }
 
     /// Checks that the new token grants no more than the subject token plus

@@ -76,9 +76,10 @@ impl TokenRequest {
         let PolicyDecision::RequireApproval(rules) = evaluation.result.decision else {
             return false;
         };
-        rules.as_slice().iter().filter_map(|place| state.policies.rule(tenant, *place)).any(
-            |(rule, _)| matches!(&rule.effect, Effect::RequireApproval(terms) if terms.single_use),
-        )
+        rules.as_slice().iter().any(|place| {
+            let Some((rule, _)) = state.policies.rule(tenant, *place) else { return false };
+            matches!(&rule.effect, Effect::RequireApproval(terms) if terms.single_use)
+        })
     }
 
     /// Returns the requested lifetime, shortened if the token is bound to a call.

@@ -252,11 +252,8 @@ impl State {
     /// Counts the token's live descendants, up to `max`. Zero if the token was itself revoked
     /// through its context.
     pub fn count_derived(&self, id: TokenId, now: Seconds, max: usize) -> usize {
-        if self
-            .tokens
-            .get(&id)
-            .is_none_or(|token| self.context_status(token) == EffectiveStatus::Ended)
-        {
+        let Some(token) = self.tokens.get(&id) else { return 0 };
+        if self.context_status(token) == EffectiveStatus::Ended {
             return 0;
         }
 

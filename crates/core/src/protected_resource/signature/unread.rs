@@ -78,14 +78,14 @@ impl<'a> DefaultFinder<'a> {
         let mut pending: Vec<_> = schemas.into_iter().map(|schema| (schema, false)).collect();
 
         while let Some((schema, is_nested)) = pending.pop() {
-            if !schema.is_object() || is_nested && locations.nested {
+            if !schema.is_object() || (is_nested && locations.nested) {
                 continue;
             }
             self.steps = self.steps.checked_sub(1 + width(schema))?;
 
             locations.own |= !is_nested && has_default(schema);
             locations.nested |=
-                is_nested && has_default(schema) || schema[UNLISTED_DEFAULTS] == true;
+                (is_nested && has_default(schema)) || schema[UNLISTED_DEFAULTS] == true;
 
             for reference in REFERENCES.iter().filter_map(|keyword| schema[keyword].as_str()) {
                 let target = resolve(self.root, reference)?;
