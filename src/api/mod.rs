@@ -5,10 +5,12 @@
 //! (`authrai_http::freshness`). A handler converts a DTO from `authrai_wire` to a command, and the
 //! result to a DTO.
 //!
-//! Each module imports only those before it: `providers`, `upstreams`, `pages`, `oauth`, `scim`,
-//! `routes`, `openapi`, `layers`, `router`. [`check`] runs the routes' code without a node.
+//! Each module imports only those before it: `endpoint`, `providers`, `upstreams`, `pages`,
+//! `oauth`, `scim`, `routes`, `openapi`, `layers`, `router`. [`check`] runs the routes' code
+//! without a node.
 
 pub mod check;
+mod endpoint;
 mod layers;
 mod oauth;
 mod openapi;
@@ -19,10 +21,11 @@ mod routes;
 mod scim;
 mod upstreams;
 
+pub use endpoint::{Endpoint, Endpoints, Forwarding, Retry};
 pub use layers::{
     Api,
     before_routing::reject,
     forwarding::{ForwardedRequests, other_voters_stop},
 };
-pub use router::{document, of, route_table};
+pub use router::{document, endpoints, of, route_table};
 pub use routes::{audit::checkpoints::CheckpointRequests, cluster::archive::ArchiveQueries};

@@ -5,45 +5,57 @@ use std::sync::Arc;
 use authrai_http::{
     admission::rate::{AddressRates, limit_address},
     app::App,
-    extract::{body_limits::BodyLimits, unknown_parameters::Parameterless},
+    extract::unknown_parameters::Parameterless,
     metrics, problem,
     request::route::{self, Route},
 };
 use axum::middleware;
-use utoipa_axum::router::OpenApiRouter;
 
-use super::{layers::Api, oauth, openapi, pages, routes, scim};
+use super::{
+    endpoint::{Endpoints, Routes},
+    layers::Api,
+    oauth, openapi, pages, routes, scim,
+};
 
 /// Builds the API.
 pub fn of(app: &App) -> Api {
-    let (routes, description) = routes(app.address_rates.as_ref()).split_for_parts();
-    let document = openapi::complete(description);
+    let (routes, description, mut endpoints) = routes(app.address_rates.as_ref()).into_parts();
+    let document = openapi::complete(description, &endpoints);
+    endpoints.fit_body_limits(&document);
     let table = route::all(&document);
     metrics::register(&table);
-    let body_limits = BodyLimits::of(&document);
+
     let router = routes
         .merge(openapi::router(document, &app.public_url))
         .merge(pages::dashboard::router())
-        .merge(oauth::router())
-        .merge(scim::router())
-        .merge(pages::router())
         .fallback(|| async { problem::no_such_route() });
-    Api::new(app, router, Parameterless::of(table), body_limits)
+    Api::new(app, router, Parameterless::of(table), endpoints)
 }
 
 /// Returns the OpenAPI document without `servers`, which differs per cluster.
 pub fn document() -> serde_json::Value {
-    openapi::with_oauth(openapi::complete(routes(None).into_openapi()))
+    openapi::with_oauth(v1_document())
 }
 
 /// Returns every route in the OpenAPI document.
 pub fn route_table() -> Vec<Route> {
-    route::all(&openapi::complete(routes(None).into_openapi()))
+    route::all(&v1_document())
 }
 
-/// Builds the router for all routes in the OpenAPI document. Verification gets the per-address
-/// layer only if that rate limit is enabled.
-fn routes(address_rates: Option<&Arc<AddressRates>>) -> OpenApiRouter<App> {
+/// Returns what each route declares about itself.
+pub fn endpoints() -> Endpoints {
+    let (_, _, endpoints) = routes(None).into_parts();
+    endpoints
+}
+
+fn v1_document() -> serde_json::Value {
+    let (_, description, endpoints) = routes(None).into_parts();
+    openapi::complete(description, &endpoints)
+}
+
+/// Collects all routes except static files. Verification gets the per-address layer only if that
+/// rate limit is enabled.
+fn routes(address_rates: Option<&Arc<AddressRates>>) -> Routes {
     let verifying = routes::tokens::verify::router().merge(routes::tokens::forward_auth::router());
     let verify = match address_rates {
         Some(rates) => {
@@ -51,7 +63,8 @@ fn routes(address_rates: Option<&Arc<AddressRates>>) -> OpenApiRouter<App> {
         }
         None => verifying,
     };
-    openapi::described()
+
+    Routes::with_openapi(openapi::shared_components())
         .merge(routes::agents::router())
         .merge(routes::tokens::router())
         .merge(verify)
@@ -89,4 +102,7 @@ fn routes(address_rates: Option<&Arc<AddressRates>>) -> OpenApiRouter<App> {
         .merge(routes::search::router())
         .merge(routes::people::session::router())
         .merge(routes::health::router())
+        .merge(oauth::router())
+        .merge(scim::router())
+        .merge(pages::router())
 }

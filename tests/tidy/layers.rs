@@ -12,7 +12,14 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("src", &["limits", "api", "server", "commands"]),
     (
         "src/api",
-        &["providers", "upstreams", "pages", "oauth scim routes", "check openapi layers", "router"],
+        &[
+            "endpoint providers",
+            "upstreams",
+            "pages",
+            "oauth scim routes",
+            "check openapi layers",
+            "router",
+        ],
     ),
     ("cluster/src", &["base", "lease", "store", "peer", "node", "*"]),
     (CORE, &["codec limits rfc3339 short_text", "*", "snapshot verify"]),

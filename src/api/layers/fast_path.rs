@@ -5,10 +5,11 @@
 //! everything that changes state.
 
 use authrai_http::{
-    admission::purpose::Purpose, app::App, extract::body_limits::BodyLimits,
-    request::request_id::RequestId,
+    admission::purpose::Purpose,
+    app::App,
+    extract::body_limits::BodyLimit,
+    request::{client::Share, request_id::RequestId},
 };
-use authrai_token::json::Limits;
 use axum::{
     extract::Request,
     handler::Handler,
@@ -18,6 +19,7 @@ use axum::{
 
 use super::{request::around, trace};
 use crate::api::{
+    endpoint::Endpoints,
     oauth,
     routes::{
         people::session,
@@ -92,14 +94,18 @@ impl FastRoute {
 /// The fast path, with the body limits that the router would look up for each request.
 #[derive(Clone, Copy)]
 pub struct FastPath {
-    verify: Option<Limits>,
-    verify_batch: Option<Limits>,
+    verify: BodyLimit,
+    verify_batch: BodyLimit,
 }
 
 impl FastPath {
-    pub fn new(limits: &BodyLimits) -> Self {
-        let of = |path| limits.get(&Method::POST, path);
-        Self { verify: of(VERIFY), verify_batch: of(VERIFY_BATCH) }
+    pub fn new(endpoints: &Endpoints) -> Self {
+        let limit_of = |path| {
+            endpoints
+                .get(&Method::POST, path)
+                .map_or(BodyLimit::DEFAULT, |endpoint| endpoint.body_limit)
+        };
+        Self { verify: limit_of(VERIFY), verify_batch: limit_of(VERIFY_BATCH) }
     }
 
     /// Handles a request that [`FastRoute::of`] accepted.
@@ -112,7 +118,7 @@ impl FastPath {
         let id = RequestId::from_headers(request.headers());
         self.prepare(route, &mut request, &id);
         let handle = |request| route.handle(app.clone(), request);
-        let response = around(app, pattern, id, request, handle).await;
+        let response = around(app, pattern, Share::Common, id, request, handle).await;
         yield_before_responding().await;
         response
     }
@@ -120,18 +126,14 @@ impl FastPath {
     /// Adds the extensions that the handler reads.
     fn prepare(&self, route: FastRoute, request: &mut Request, id: &RequestId) {
         let extensions = request.extensions_mut();
-        let limits = match route {
-            FastRoute::Verify => self.verify,
-            FastRoute::VerifyBatch => self.verify_batch,
-            FastRoute::ForwardAuth | FastRoute::ForwardAuthBelow => None,
+        match route {
+            FastRoute::Verify => self.verify.attach(extensions),
+            FastRoute::VerifyBatch => self.verify_batch.attach(extensions),
+            FastRoute::ForwardAuth | FastRoute::ForwardAuthBelow => {}
             FastRoute::Introspect => {
                 extensions.insert(Purpose::Introspection);
                 extensions.insert(id.clone());
-                None
             }
-        };
-        if let Some(limits) = limits {
-            extensions.insert(limits);
         }
     }
 }

@@ -11,7 +11,7 @@ use authrai_http::{
     admission::{
         auth_failures::{FAILED, Proof},
         budget,
-        purpose::{self, Purpose},
+        purpose::{self, Purpose, Urgency},
     },
     app::App,
     auth::{access_token::CallShare, caller, credential::bearer},
@@ -29,7 +29,7 @@ use authrai_sys::log_limit::log_limited;
 use axum::{
     Router,
     body::{Body, Bytes, to_bytes},
-    extract::{Request, State},
+    extract::{MatchedPath, Request, State},
     http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Uri, header},
     middleware::Next,
     response::Response,
@@ -44,6 +44,7 @@ use super::{
 };
 use crate::{
     api::{
+        endpoint::{Endpoint, Endpoints, Forwarding, Retry},
         layers::error_format::{ErrorFormat, is_page},
         oauth,
         routes::people::session,
@@ -110,59 +111,67 @@ fn from_fields(headers: Vec<(String, Vec<u8>)>) -> Option<HeaderMap> {
     headers.into_iter().map(header).collect()
 }
 
-/// Routes that cannot be forwarded: the audit stream never ends, the clock is specific to this node,
-/// and a learner must not see upstream tokens.
-const NOT_FORWARDED: [&str; 3] = ["/v1/audit/stream", "/v1/cluster/clock", "/v1/upstream-tokens"];
+/// Returns the declaration that decides whether and how to forward `request`.
+fn endpoint_of(endpoints: &Endpoints, request: &Request) -> Endpoint {
+    let method = request.method();
+    let route = request.extensions().get::<MatchedPath>().map_or("", MatchedPath::as_str);
+    if let Some(endpoint) = endpoints.get(method, route) {
+        return *endpoint;
+    }
 
-/// Whether a learner handles a request locally: reads, verifications, and confirming its own clock.
-/// Pages, SCIM and requests with a key cookie are forwarded, because only voters have the key file.
-fn is_local(method: &Method, path: &str, has_key_cookie: bool) -> bool {
-    if has_key_cookie {
-        return NOT_FORWARDED.contains(&path);
+    // A write with the wrong method gets its 405 from the node that would handle the right one.
+    if !method.is_safe()
+        && let Some(sibling) = endpoints.first_non_get(route)
+    {
+        return sibling.with_urgency(Urgency::Ordinary);
     }
-    if is_page(path) || path.starts_with("/scim/") {
-        return false;
+
+    if is_for_voter(method, request.uri().path()) {
+        Endpoint::on_voter(Retry::Never)
+    } else {
+        Endpoint::READ
     }
-    method.is_safe()
-        || !["/v1/", "/o/", "/oauth/"].iter().any(|start| path.starts_with(start))
-        || path.ends_with("/oauth/introspect")
-        || path.starts_with("/v1/tokens/verify")
-        || path.starts_with("/v1/forward-auth")
-        || path == "/v1/cluster/clock"
-        || path == "/v1/upstream-tokens"
+}
+
+/// Whether to forward a request that matches no declared route. During an upgrade, a voter may
+/// have routes that this node lacks.
+fn is_for_voter(method: &Method, path: &str) -> bool {
+    let is_api = ["/v1/", "/o/", "/oauth/"].iter().any(|prefix| path.starts_with(prefix));
+    is_page(path) || path.starts_with("/scim/") || (is_api && !method.is_safe())
 }
 
 /// Learner middleware that forwards requests to a voter.
 pub async fn forward_writes(
-    State((app, forwarding)): State<(App, ForwardingLimits)>,
+    State((app, endpoints, forwarding)): State<(App, Arc<Endpoints>, ForwardingLimits)>,
     request: Request,
     next: Next,
 ) -> Response {
-    let id = RequestId::from_headers(request.headers());
-    let format = ErrorFormat::of(&request);
-    let failed = |problem: Problem| format.finish(problem, id.as_str());
     if session::only_deletes_cookie(&app, &request) {
         return next.run(request).await;
     }
-    let has_key_cookie = session::has_key_cookie(&app, &request);
-    let (request, has_assertion) = match find_assertion(&app, request).await {
-        Ok(found) => found,
-        Err(problem) => return failed(problem),
+
+    let id = RequestId::from_headers(request.headers());
+    let format = ErrorFormat::of(&request);
+    let endpoint = endpoint_of(&endpoints, &request);
+    let (needs_voter, request) = match endpoint.forwarding {
+        Forwarding::Never => (false, request),
+        Forwarding::IfKeyCookie => (session::has_key_cookie(&app, &request), request),
+        Forwarding::IfAssertion => match find_assertion(&app, &endpoint, request).await {
+            Ok(outcome) => outcome,
+            Err(problem) => return format.finish(problem, id.as_str()),
+        },
+        Forwarding::Always | Forwarding::AsCall | Forwarding::AsCallBatch => (true, request),
     };
-    if !has_assertion && is_local(request.method(), request.uri().path(), has_key_cookie) {
+    if !needs_voter {
         return next.run(request).await;
     }
+
     let forwarded = async {
         malformed::check(&request)?;
-        let request = purpose::mark(request).await?;
-        let limit_key = RateLimitKey {
-            client: Client::anonymous(request.extensions()),
-            server: oauth::tenant_in(request.uri().path()),
-            is_urgent: Purpose::of(request.extensions()) == Purpose::Urgent,
-        };
-        unless_aborted(&app, false, forward(&app, &forwarding, limit_key, request, &id)).await?
+        let request = purpose::mark(request, endpoint.urgency, endpoint.purpose).await?;
+        unless_aborted(&app, false, forward(&app, &forwarding, &endpoint, request, &id)).await?
     };
-    forwarded.await.unwrap_or_else(failed)
+    forwarded.await.unwrap_or_else(|problem| format.finish(problem, id.as_str()))
 }
 
 /// Returns the key or person ID if `headers` carry a valid credential. OAuth clients may send a key
@@ -183,22 +192,23 @@ fn has_key(app: &App, headers: &HeaderMap) -> bool {
 /// The prefix of the form parameter that carries an agent's assertion.
 const ASSERTION: &[u8] = b"client_assertion=";
 
-/// Returns the request and whether it is an introspection authenticated by an assertion. Consuming
-/// an assertion requires a log write.
-async fn find_assertion(app: &App, mut request: Request) -> Result<(Request, bool), Problem> {
-    if !request.uri().path().ends_with("/oauth/introspect") {
-        return Ok((request, false));
-    }
-    charge_body(app, &mut request);
+/// Returns whether the form contains an assertion, and the request with its body intact.
+async fn find_assertion(
+    app: &App,
+    endpoint: &Endpoint,
+    mut request: Request,
+) -> Result<(bool, Request), Problem> {
+    endpoint.body_limit.attach(request.extensions_mut());
+    charge_body(app, endpoint.share, &mut request);
     let (parts, body) = request.into_parts();
     let body = receive(&parts, body).await?;
-    let found = body.windows(ASSERTION.len()).any(|part| part == ASSERTION);
-    Ok((Request::from_parts(parts, Body::from(body)), found))
+    let has_assertion = body.windows(ASSERTION.len()).any(|part| part == ASSERTION);
+    Ok((has_assertion, Request::from_parts(parts, Body::from(body))))
 }
 
 /// Returns the caller's share if the request is a single call, and this node knows its token.
-fn call_share(app: &App, request: &Request) -> Option<CallShare> {
-    if request.uri().path() != "/v1/calls" {
+fn call_share(app: &App, endpoint: &Endpoint, request: &Request) -> Option<CallShare> {
+    if endpoint.forwarding != Forwarding::AsCall {
         return None;
     }
     CallShare::of_token(app, bearer(request.headers()).ok()?)
@@ -207,16 +217,23 @@ fn call_share(app: &App, request: &Request) -> Option<CallShare> {
 async fn forward(
     app: &App,
     forwarding: &ForwardingLimits,
-    limit_key: RateLimitKey,
+    endpoint: &Endpoint,
     mut request: Request,
     id: &RequestId,
 ) -> Result<Response, Problem> {
-    charge_body(app, &mut request);
-    let share = call_share(app, &request);
+    let limit_key = RateLimitKey {
+        client: Client::anonymous(request.extensions()),
+        server: oauth::tenant_in(request.uri().path()),
+        is_urgent: Purpose::of(request.extensions()) == Purpose::Urgent,
+    };
+
+    endpoint.body_limit.attach(request.extensions_mut());
+    charge_body(app, endpoint.share, &mut request);
+    let share = call_share(app, endpoint, &request);
     let (mut parts, body) = request.into_parts();
     let client = match share {
         Some(share) => share.charge(app, &mut parts.extensions),
-        None => caller::client_of(app, &parts.headers, &parts.extensions).at_path(parts.uri.path()),
+        None => caller::client_of(app, &parts.headers, &parts.extensions).in_share(endpoint.share),
     };
     let mut body = receive(&parts, body).await?;
 
@@ -229,7 +246,7 @@ async fn forward(
     let is_small = body.len() <= limits::FORM_MAX_BYTES;
     let _permits = if limit_key.is_urgent && is_small {
         Either::Left(forwarding.urgent.take((limit_key, caller_of(app, &parts.headers)), 1).await)
-    } else if parts.uri.path() == "/v1/calls/batch" {
+    } else if endpoint.forwarding == Forwarding::AsCallBatch {
         app.budgets.check_unread_responses(client)?;
         let permits =
             forwarding.enter_batch(client, &mut body, |token| CallShare::of_token(app, token))?;
@@ -379,41 +396,16 @@ mod tests {
     }
 
     #[test]
-    fn learner_serves_reads_verifications_and_clock_confirmations_locally() {
-        for (method, path, local) in [
-            (Method::GET, "/v1/agents", true),
-            (Method::HEAD, "/v1/agents", true),
-            (Method::POST, "/v1/tokens/verify", true),
-            (Method::POST, "/v1/tokens/verify/batch", true),
-            (Method::POST, "/docs", true),
-            (Method::POST, "/v1/tokens", false),
-            (Method::POST, "/v1/tokens/revoke", false),
-            (Method::POST, "/v1/tokens/consume", false),
-            (Method::POST, "/oauth/register", false),
-            (Method::GET, "/oauth/authorize", false),
-            (Method::GET, "/sign-in", false),
-            (Method::GET, "/approvals/x", false),
-            (Method::GET, "/upstreams/x/callback", false),
-            (Method::POST, "/v1/upstream-tokens", true),
-            (Method::GET, "/scim/v2/x/Users", false),
-            (Method::POST, "/v1/cluster/clock", true),
-            (Method::POST, "/v1/cluster/keys/rotate", false),
-            (Method::DELETE, "/v1/cluster/nodes/3", false),
-            (Method::PATCH, "/v1/agents/x", false),
+    fn unknown_writes_and_pages_are_forwarded() {
+        for (method, path, expected) in [
+            (Method::GET, "/v1/unknown", false),
+            (Method::OPTIONS, "/oauth/token", false),
+            (Method::POST, "/docs", false),
+            (Method::POST, "/v1/unknown", true),
+            (Method::GET, "/approvals/x/unknown", true),
+            (Method::GET, "/scim/unknown", true),
         ] {
-            assert_eq!(is_local(&method, path, false), local, "{method} {path}");
-        }
-    }
-
-    #[test]
-    fn a_session_confirms_the_clock_of_the_learner_that_it_uses() {
-        for (method, path, local) in [
-            (Method::GET, "/v1/agents", false),
-            (Method::POST, "/v1/tokens", false),
-            (Method::GET, "/v1/audit/stream", true),
-            (Method::POST, "/v1/cluster/clock", true),
-        ] {
-            assert_eq!(is_local(&method, path, true), local, "{method} {path}");
+            assert_eq!(is_for_voter(&method, path), expected, "{method} {path}");
         }
     }
 

@@ -11,9 +11,7 @@ mod trace;
 use std::{convert::Infallible, sync::Arc};
 
 use authrai_http::{
-    admission::tarpit,
-    app::App,
-    extract::{body_limits::BodyLimits, unknown_parameters::Parameterless},
+    admission::tarpit, app::App, extract::unknown_parameters::Parameterless,
     request::client::Client,
 };
 use axum::{Router, extract::Request, middleware::from_fn_with_state, response::Response};
@@ -26,6 +24,7 @@ use self::{
     forwarding_limits::ForwardingLimits,
     request::Checks,
 };
+use super::endpoint::Endpoints;
 
 /// The API of a running node.
 #[derive(Clone)]
@@ -49,14 +48,16 @@ impl Api {
         app: &App,
         routes: Router<App>,
         parameterless: Parameterless,
-        body_limits: BodyLimits,
+        endpoints: Endpoints,
     ) -> Self {
-        let fast_path = FastPath::new(&body_limits);
-        let checks = Checks { app: app.clone(), parameterless, body_limits };
+        let endpoints = Arc::new(endpoints);
+        let fast_path = FastPath::new(&endpoints);
+        let checks = Checks { app: app.clone(), parameterless, endpoints: Arc::clone(&endpoints) };
+
         // Each layer wraps the ones added before it.
         let mut router = request::wrap(routes, checks);
         if !app.voter {
-            let state = (app.clone(), ForwardingLimits::default());
+            let state = (app.clone(), endpoints, ForwardingLimits::default());
             router = router.layer(from_fn_with_state(state, forward_writes));
         }
         Self { router: router.with_state(app.clone()), front: Some((app.clone(), fast_path)) }

@@ -21,10 +21,14 @@ use authrai_http::{
     },
     app::App,
     auth::caller::client_of,
-    extract::{body::LargeBody, body_limits::BodyLimits, unknown_parameters::Parameterless},
+    extract::{body::LargeBody, unknown_parameters::Parameterless},
     limits, metrics,
     problem::{Code, Problem, error::shutting_down, internal_error},
-    request::{client::Client, malformed, request_id::RequestId},
+    request::{
+        client::{Client, Share},
+        malformed,
+        request_id::RequestId,
+    },
 };
 use authrai_sys::log_limit::log_limited;
 use axum::{
@@ -40,13 +44,17 @@ use tower::{ServiceExt, layer::layer_fn, service_fn};
 use tracing::{Instrument, Level, Span};
 
 use super::trace;
-use crate::api::{layers::error_format::ErrorFormat, routes::people::session};
+use crate::api::{
+    endpoint::{Endpoint, Endpoints},
+    layers::error_format::ErrorFormat,
+    routes::people::session,
+};
 
 /// The state of the middleware.
 pub struct Checks {
     pub app: App,
     pub parameterless: Parameterless,
-    pub body_limits: BodyLimits,
+    pub endpoints: Arc<Endpoints>,
 }
 
 /// Adds the middleware to every route.
@@ -66,28 +74,28 @@ pub fn wrap(routes: Router<App>, checks: Checks) -> Router<App> {
 
 /// Runs [`around`] plus the steps that only some requests need.
 async fn handle(checks: &Checks, next: &Route, mut request: Request) -> Response {
-    let Checks { app, parameterless, body_limits } = checks;
+    let Checks { app, parameterless, endpoints } = checks;
     let session = session::authorize(app, &mut request);
     let id = RequestId::from_headers(request.headers());
     request.extensions_mut().insert(id.clone());
     let route = request.extensions().get::<MatchedPath>().cloned();
     let route = route.as_ref().map_or("unmatched", MatchedPath::as_str);
-    if let Some(limits) = body_limits.get(request.method(), route) {
-        request.extensions_mut().insert(limits);
-    }
+    let endpoint = endpoints.get(request.method(), route).unwrap_or(&Endpoint::READ);
+    endpoint.body_limit.attach(request.extensions_mut());
     let trace = trace::of_request(request.method(), route, request.headers(), id.as_str());
     let spans = (trace.clone(), span(&id));
     let run = |request| {
         let work = async {
             session?;
             parameterless.check(&request)?;
-            let request = purpose::mark(parameterless.check_body(request).await?).await?;
+            let request = parameterless.check_body(request).await?;
+            let request = purpose::mark(request, endpoint.urgency, endpoint.purpose).await?;
             let Ok(response) = next.clone().oneshot(request).await;
             Ok::<_, Problem>(response)
         };
         work.map(IntoResponse::into_response).instrument(spans.0).instrument(spans.1)
     };
-    let response = around(app, route, id, request, run).await;
+    let response = around(app, route, endpoint.share, id, request, run).await;
     trace::answered(&trace, response.status());
     response
 }
@@ -96,6 +104,7 @@ async fn handle(checks: &Checks, next: &Route, mut request: Request) -> Response
 pub async fn around<F: Future<Output = Response>>(
     app: &App,
     route: &str,
+    share: Share,
     id: RequestId,
     mut request: Request,
     handle: impl FnOnce(Request) -> F,
@@ -110,7 +119,7 @@ pub async fn around<F: Future<Output = Response>>(
     let notes = attach_notes(&mut request, format);
     let anonymous = Client::anonymous(request.extensions());
     // Held until the handler returns.
-    let body_charge = charge_body(app, &mut request);
+    let body_charge = charge_body(app, share, &mut request);
     let response = match malformed::check(&request) {
         Ok(()) => {
             let work = pin!(AssertUnwindSafe(handle(request)).catch_unwind());
@@ -124,7 +133,7 @@ pub async fn around<F: Future<Output = Response>>(
     let mut cause = server_problem(&response);
     let response = format.finish(response, id.as_str());
     let client = notes.as_ref().and_then(|notes| notes.client.get().copied());
-    let client = client.map_or(anonymous, |client| client.at_path(route));
+    let client = client.map_or(anonymous, |client| client.in_share(share));
     let response = budget::charged(&app.budgets, client, &method, response);
     let mut response = response.unwrap_or_else(|problem| {
         cause = Some(problem.clone());
@@ -211,13 +220,12 @@ fn span(id: &RequestId) -> Span {
 
 /// Charges a potentially large body to its client. The charge lasts until both the request and the
 /// return value are dropped.
-pub fn charge_body(app: &App, request: &mut Request) -> Option<BodyCharge> {
+pub fn charge_body(app: &App, share: Share, request: &mut Request) -> Option<BodyCharge> {
     let most = request.body().size_hint().upper().unwrap_or(u64::MAX);
     if most <= limits::UNCOUNTED_MAX_BYTES as u64 {
         return None;
     }
-    let client =
-        client_of(app, request.headers(), request.extensions()).at_path(request.uri().path());
+    let client = client_of(app, request.headers(), request.extensions()).in_share(share);
     let charge = BodyCharge::new(&app.budgets, client);
     let large = LargeBody { charge: charge.clone(), work: app.cpu_pool.clone(), client };
     request.extensions_mut().insert(large);

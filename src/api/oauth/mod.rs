@@ -27,17 +27,17 @@ mod token;
 mod try_token;
 mod workload;
 
-use authrai_http::app::App;
+use authrai_http::admission::purpose::Purpose;
 use axum::{
-    Router,
     extract::Request,
     http::{HeaderName, HeaderValue, Method, StatusCode, header},
     middleware::{self, Next},
     response::{IntoResponse, Response},
-    routing::{get, post},
 };
 
 use server::{METADATA, OPENID_METADATA};
+
+use crate::api::endpoint::{Endpoint, Forwarding, Retry, Routes, Urgency};
 
 pub(super) use access::is_of_another;
 pub(super) use client_auth::bearer_of_basic;
@@ -50,33 +50,50 @@ pub(super) use server::tenant_in;
 pub(super) use try_token::try_token;
 
 /// Returns the routes of all authorization servers.
-pub(super) fn router() -> Router<App> {
+pub(super) fn router() -> Routes {
     let tenant = "/o/{organization}/{environment}";
-    let paths = [METADATA, OPENID_METADATA].into_iter();
-    let paths =
-        paths.flat_map(|it| [it.to_owned(), format!("{it}{tenant}"), format!("{tenant}{it}")]);
-    let for_programs = paths
-        .fold(endpoints("").merge(endpoints(tenant)), |all, path| {
-            all.route(&path, get(metadata::document))
-        })
-        .layer(middleware::from_fn(allow_browsers));
-    // These pages are for people, so they get no CORS headers.
-    for_programs
-        .route("/upstreams/{id}/callback", get(consent::callback))
-        .route("/oauth/authorize", get(consent::authorize).post(consent::authorize))
-        .route(
-            &format!("{tenant}/oauth/authorize"),
-            get(consent::authorize).post(consent::authorize),
+    let mut routes = endpoints("").merge(endpoints(tenant));
+    for name in [METADATA, OPENID_METADATA] {
+        for path in [name.to_owned(), format!("{name}{tenant}"), format!("{tenant}{name}")] {
+            routes = routes.get(&path, metadata::document, Endpoint::READ);
+        }
+    }
+
+    routes
+        .layer(middleware::from_fn(allow_browsers))
+        // These pages are for people, so they get no CORS headers.
+        .get(
+            "/upstreams/{id}/callback",
+            consent::callback,
+            Endpoint::write(Urgency::Ordinary, Retry::Never),
         )
+        .merge(consent_page(""))
+        .merge(consent_page(tenant))
+}
+
+/// Returns the consent page for issuers whose path matches `base`.
+fn consent_page(base: &str) -> Routes {
+    let path = format!("{base}/oauth/authorize");
+    Routes::new().get(&path, consent::authorize, Endpoint::PAGE).post(
+        &path,
+        consent::authorize,
+        Endpoint::write(Urgency::Ordinary, Retry::Never),
+    )
 }
 
 /// Returns the endpoints for issuers whose path matches `base`.
-fn endpoints(base: &str) -> Router<App> {
-    Router::new()
-        .route(&format!("{base}/oauth/token"), post(token::issue))
-        .route(&format!("{base}/oauth/introspect"), post(inspect::introspect))
-        .route(&format!("{base}/oauth/revoke"), post(revoke::revoke))
-        .route(&format!("{base}/oauth/register"), post(register::register))
+fn endpoints(base: &str) -> Routes {
+    let write = Endpoint::write(Urgency::Ordinary, Retry::Never);
+    let revocation = Endpoint::write(Urgency::Urgent, Retry::Safe);
+    let introspection = Endpoint::READ
+        .with_purpose(Purpose::Introspection)
+        .with_forwarding(Forwarding::IfAssertion);
+
+    Routes::new()
+        .post(&format!("{base}/oauth/token"), token::issue, write)
+        .post(&format!("{base}/oauth/introspect"), inspect::introspect, introspection)
+        .post(&format!("{base}/oauth/revoke"), revoke::revoke, revocation)
+        .post(&format!("{base}/oauth/register"), register::register, write)
 }
 
 /// Returns the router pattern of `path` if it is an introspection endpoint.

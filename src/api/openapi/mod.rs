@@ -7,7 +7,6 @@ mod configuration;
 mod events;
 mod examples;
 mod lists;
-mod repetition;
 pub mod rule_schema;
 
 use authrai_core::{Permission, Permissions, limits};
@@ -27,10 +26,13 @@ use utoipa::{
         security::{ApiKey, ApiKeyValue, Http, HttpAuthScheme, SecurityScheme},
     },
 };
-use utoipa_axum::router::OpenApiRouter;
 use utoipa_swagger_ui::{Config, SwaggerUi};
 
-use super::{oauth, pages::compression};
+use super::{
+    endpoint::{Endpoint, Endpoints, Retry},
+    oauth,
+    pages::compression,
+};
 
 const INTRODUCTION: &str = "\
 Manage agents, issue and verify tokens, and decide tool calls. All endpoints use JSON for request and response bodies, \
@@ -97,8 +99,8 @@ write.";
 )]
 struct Description;
 
-/// Returns an empty router whose description holds the shared components.
-pub fn described() -> OpenApiRouter<App> {
+/// Returns a description with the shared components and no routes.
+pub fn shared_components() -> utoipa::openapi::OpenApi {
     let mut description = Description::openapi();
     description.info.description = Some(INTRODUCTION.to_owned());
     let components = description.components.get_or_insert_default();
@@ -118,7 +120,7 @@ pub fn described() -> OpenApiRouter<App> {
         "The session cookie of a person who signed in at `/sign-in`.",
     );
     components.add_security_scheme("session", SecurityScheme::ApiKey(ApiKey::Cookie(cookie)));
-    OpenApiRouter::with_openapi(description)
+    description
 }
 
 /// Returns the router for `/openapi.json` and Swagger UI at `/docs`. `document` comes from
@@ -154,7 +156,7 @@ pub fn with_oauth(mut document: Value) -> Value {
 }
 
 /// Returns the document for the `/v1` API, including the shared components.
-pub fn complete(description: utoipa::openapi::OpenApi) -> Value {
+pub fn complete(description: utoipa::openapi::OpenApi, endpoints: &Endpoints) -> Value {
     let mut document = serde_json::to_value(description).unwrap_or_default();
     lists::refer_to_items(&mut document);
     events::describe(&mut document);
@@ -168,7 +170,11 @@ pub fn complete(description: utoipa::openapi::OpenApi) -> Value {
     components["responses"] = problem_responses();
     for (path, item) in document["paths"].as_object_mut().into_iter().flatten() {
         for (method, operation) in item.as_object_mut().into_iter().flatten() {
-            complete_operation(path, method, operation);
+            if let Ok(method) = method.to_uppercase().parse()
+                && let Some(endpoint) = endpoints.get(&method, path)
+            {
+                complete_operation(path, endpoint, operation);
+            }
         }
     }
     document
@@ -338,41 +344,17 @@ const fn description_of(status: u16) -> &'static str {
     }
 }
 
-/// Whether a route writes to the log. Public routes, simulations, replays, plans, webhook tests, external
-/// token checks, searches, sessions and local clock confirmations do not.
-fn is_write(path: &str, method: &str, access: &Access) -> bool {
-    let exempt = [
-        "/simulate",
-        "/replay",
-        "/test",
-        "/check",
-        "/cluster/clock",
-        "/session",
-        "/search",
-        "/configuration/plan",
-    ];
-    let is_exempt = exempt.iter().any(|end| path.ends_with(end));
-    method != "get" && !access.is_public() && !is_exempt
+/// Whether a route is documented as a write, whose response has a log index.
+fn is_write(endpoint: &Endpoint, access: &Access) -> bool {
+    endpoint.writes_log && !access.is_public()
 }
 
-/// Whether a route creates a resource or a secret, and so accepts an `Idempotency-Key`.
-fn is_creating(path: &str, method: &str, operation: &Value) -> bool {
-    let creates = !operation["responses"]["201"].is_null();
-    let rotates = ["rotate-key", "rotate", "rotate-secret"]
-        .iter()
-        .any(|end| path.ends_with(&format!("{{id}}/{end}")));
-    method == "post" && (creates || rotates)
-}
-
-/// Routes that count against a plan limit.
-const LIMITED_BY_PLAN: &[&str] = &["/v1/agents", "/v1/calls", "/v1/tokens", "/v1/webhooks"];
-
-fn complete_operation(path: &str, method: &str, operation: &mut Value) {
+fn complete_operation(path: &str, endpoint: &Endpoint, operation: &mut Value) {
     spell_out_all(operation);
     let access = access(operation);
-    let is_write = is_write(path, method, &access);
+    let is_write = is_write(endpoint, &access);
     let (mut parameters, mut headers) = (vec!["RequestId"], vec![("X-Request-Id", "RequestId")]);
-    if is_creating(path, method, operation) {
+    if endpoint.retry == Retry::WithKey {
         parameters.push("IdempotencyKey");
         headers.push(("Idempotent-Replayed", "IdempotentReplayed"));
     }
@@ -394,10 +376,10 @@ fn complete_operation(path: &str, method: &str, operation: &mut Value) {
         Some(own) => own.extend(parameters),
         None => operation["parameters"] = parameters.collect(),
     }
-    operation["x-repeatable"] = repetition::is_repeatable(method, operation).into();
+    operation["x-repeatable"] = (endpoint.retry == Retry::Safe).into();
     mark_optional_body(operation);
     add_example(operation);
-    let statuses = error_statuses(path, method, &access, operation);
+    let statuses = error_statuses(path, endpoint, &access, operation);
     if let Some(responses) = operation["responses"].as_object_mut() {
         for response in responses.values_mut() {
             for (name, component) in &headers {
@@ -442,7 +424,7 @@ fn add_example(operation: &mut Value) {
 }
 
 /// Returns the error statuses that a route can return.
-fn error_statuses(path: &str, method: &str, access: &Access, operation: &Value) -> Vec<u16> {
+fn error_statuses(path: &str, endpoint: &Endpoint, access: &Access, operation: &Value) -> Vec<u16> {
     let mut statuses = vec![405, 500, 503];
     let has_body = !operation["requestBody"].is_null();
     if path.starts_with("/v1/") {
@@ -458,24 +440,15 @@ fn error_statuses(path: &str, method: &str, access: &Access, operation: &Value) 
     if !access.is_public() {
         statuses.extend([401, 403, 429]);
     }
-    if path.starts_with("/v1/tokens/verify") || path == "/v1/tokens/consume" {
-        // Per-address rate limiting may be enabled.
-        statuses.push(429);
-    }
-    if method == "post" && LIMITED_BY_PLAN.contains(&path) {
-        statuses.push(402);
-    }
-    let is_write = is_write(path, method, access);
+    let is_write = is_write(endpoint, access);
     // A simulation's body refers to an agent.
     if path.contains('{') || is_write || has_body && !access.is_public() {
         statuses.push(404);
     }
-    if is_write || path.ends_with("/simulate") || path.ends_with("/replay") {
+    if is_write {
         statuses.extend([409, 413, 415, 429]);
     }
-    if path == "/v1/domains/{id}/verify" || path.ends_with("/test") {
-        statuses.push(502);
-    }
+    statuses.extend(endpoint.extra_errors);
     statuses.sort_unstable();
     statuses.dedup();
     statuses

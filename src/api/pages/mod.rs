@@ -9,10 +9,9 @@ pub mod dashboard;
 pub mod layout;
 mod sign_in;
 
-use authrai_http::app::App;
-use axum::Router;
+use crate::api::endpoint::Routes;
 
 /// Returns the page routes, except those of the authorization servers.
-pub(super) fn router() -> Router<App> {
+pub(super) fn router() -> Routes {
     sign_in::router().merge(approval::router())
 }

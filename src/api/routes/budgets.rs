@@ -5,7 +5,6 @@ use authrai_core::{
     id::{AgentId, PersonId, PolicyId, ResourceId},
 };
 use authrai_http::{
-    app::App,
     auth::{Caller, perm},
     extract::{PathId, Query},
     freshness::{catch_up::catch_up, serving::now_ms},
@@ -15,10 +14,12 @@ use authrai_http::{
 use authrai_policy::Calls;
 use authrai_wire::budget::{BudgetFilter, BudgetList};
 use axum::response::Response;
-use utoipa_axum::{router::OpenApiRouter, routes};
+use utoipa_axum::routes;
 
-pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new().routes(routes!(list))
+use crate::api::endpoint::{Endpoint, Routes};
+
+pub(crate) fn router() -> Routes {
+    Routes::new().route(routes!(list), Endpoint::READ)
 }
 
 /// List budgets

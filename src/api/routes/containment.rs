@@ -6,7 +6,6 @@ use authrai_core::{
     id::{ApiKeyId, OrgId, PersonId, Tenant},
 };
 use authrai_http::{
-    app::App,
     auth::{Caller, Operator, perm},
     extract::{Id, Json, OptionalBody, PathId, Query, Reply, WriteResult},
     freshness::{catch_up::catch_up, serving::now_ms},
@@ -20,15 +19,19 @@ use authrai_wire::footprint::{
     reports::{ContainActor, ContainApiKey, Containment, LeakedSince, RevokedAccess},
     suspensions::{Contained, Suspensions},
 };
-use utoipa_axum::{router::OpenApiRouter, routes};
+use utoipa_axum::routes;
 
 use super::audit::name_of_deleted_key;
+use crate::api::endpoint::{Endpoint, Retry, Routes, Urgency};
 
 /// How far a client's clock may be ahead.
 const CLOCK_SKEW_MS: Millis = 60_000;
 
-pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new().routes(routes!(preview, contain_key)).routes(routes!(contain_actor))
+pub(crate) fn router() -> Routes {
+    Routes::new()
+        .route(routes!(preview), Endpoint::READ)
+        .route(routes!(contain_key), Endpoint::write(Urgency::Urgent, Retry::Safe))
+        .route(routes!(contain_actor), Endpoint::write(Urgency::Urgent, Retry::Safe))
 }
 
 /// Preview containing a leaked key

@@ -17,22 +17,28 @@ use axum::{
     http::{HeaderMap, header},
     middleware::from_fn,
     response::{IntoResponse, Redirect, Response},
-    routing::get,
 };
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use serde::Serialize;
 use utoipa::ToSchema;
-use utoipa_axum::{router::OpenApiRouter, routes};
+use utoipa_axum::routes;
 
-use crate::api::oauth;
+use crate::api::{
+    endpoint::{Endpoint, Routes},
+    oauth,
+};
 
-pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new()
-        .routes(routes!(healthz))
-        .routes(routes!(readyz))
-        .routes(routes!(can_verify))
-        .merge(OpenApiRouter::new().routes(routes!(jwks)).layer(from_fn(oauth::allow_browsers)))
-        .route("/", get(root))
+pub(crate) fn router() -> Routes {
+    Routes::new()
+        .route(routes!(healthz), Endpoint::READ)
+        .route(routes!(readyz), Endpoint::READ)
+        .route(routes!(can_verify), Endpoint::READ)
+        .merge(
+            Routes::new()
+                .route(routes!(jwks), Endpoint::READ)
+                .layer(from_fn(oauth::allow_browsers)),
+        )
+        .get("/", root, Endpoint::READ)
 }
 
 /// Redirects browsers to the documentation. Other clients get the `/readyz/verify` response,

@@ -12,7 +12,6 @@ use authrai_core::{
 };
 use authrai_http::{
     admission::budget::ChangesNothing,
-    app::App,
     auth::{Caller, perm},
     extract::{Id, Json, List, Page, PathId, Query, Reply, WriteResult},
     freshness::catch_up::catch_up,
@@ -39,17 +38,22 @@ use axum::{
     http::header,
     response::{IntoResponse, Response},
 };
-use utoipa_axum::{router::OpenApiRouter, routes};
+use utoipa_axum::routes;
 
 use super::checked::CheckedWrite;
+use crate::api::endpoint::{Endpoint, Retry, Routes, Urgency};
 
-pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new()
-        .routes(routes!(create, list))
-        .routes(routes!(simulate))
-        .routes(routes!(replay))
-        .routes(routes!(get, update, delete))
-        .routes(routes!(of_agent))
+pub(crate) fn router() -> Routes {
+    Routes::new()
+        .route(routes!(create), Endpoint::write(Urgency::IfDenying, Retry::WithKey))
+        .route(routes!(list), Endpoint::READ)
+        .route(routes!(simulate), Endpoint::on_voter(Retry::Safe).with_extra_errors(&[409]))
+        // Clients split their timeout across retries, and a replay may need all of it.
+        .route(routes!(replay), Endpoint::on_voter(Retry::Never).with_extra_errors(&[409]))
+        .route(routes!(get), Endpoint::READ)
+        .route(routes!(update), Endpoint::write(Urgency::IfRestricting, Retry::Safe))
+        .route(routes!(delete), Endpoint::write(Urgency::Urgent, Retry::Safe))
+        .route(routes!(of_agent), Endpoint::READ)
 }
 
 fn new_id() -> PolicyId {

@@ -9,7 +9,7 @@ use authrai_core::{
 use authrai_http::{
     app::App,
     auth::{Anyone, Caller, perm},
-    extract::{Id, Json, List, Page, PathId, Query, Reply, WriteResult},
+    extract::{Id, Json, List, Page, PathId, Query, Reply, WriteResult, body_limits::BodyLimit},
     freshness::{
         catch_up::{catch_up, find},
         last_known::Stale,
@@ -29,17 +29,34 @@ use axum::{
     middleware::from_fn,
     response::Response,
 };
-use utoipa_axum::{router::OpenApiRouter, routes};
+use utoipa_axum::routes;
 
 use super::{checked::CheckedWrite, upstream_settings};
-use crate::api::oauth::{allow_browsers, is_of_another};
+use crate::api::{
+    endpoint::{Endpoint, Retry, Routes, Urgency},
+    oauth::{allow_browsers, is_of_another},
+};
 
-pub(crate) fn router() -> OpenApiRouter<App> {
+pub(crate) fn router() -> Routes {
     let for_browsers =
-        OpenApiRouter::new().routes(routes!(metadata)).layer(from_fn(allow_browsers));
-    OpenApiRouter::new()
-        .routes(routes!(create, list))
-        .routes(routes!(get, update, delete))
+        Routes::new().route(routes!(metadata), Endpoint::READ).layer(from_fn(allow_browsers));
+    Routes::new()
+        .route(
+            routes!(create),
+            Endpoint::write(Urgency::Ordinary, Retry::WithKey)
+                .with_body_limit(BodyLimit::CONFIGURATION),
+        )
+        .route(routes!(list), Endpoint::READ)
+        .route(routes!(get), Endpoint::READ)
+        .route(
+            routes!(update),
+            Endpoint::write(Urgency::IfRestricting, Retry::Safe)
+                .with_body_limit(BodyLimit::CONFIGURATION),
+        )
+        .route(
+            routes!(delete),
+            Endpoint::write(Urgency::Urgent, Retry::Safe).with_body_limit(BodyLimit::CONFIGURATION),
+        )
         .merge(for_browsers)
         .merge(upstream_settings::router())
 }

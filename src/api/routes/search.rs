@@ -2,7 +2,6 @@
 
 use authrai_http::{
     admission::budget::ChangesNothing,
-    app::App,
     auth::caller::AnyCaller,
     extract::{Json, Query},
     problem::{ApiResult, Problem},
@@ -13,10 +12,14 @@ use axum::{
     Extension,
     response::{IntoResponse, Response},
 };
-use utoipa_axum::{router::OpenApiRouter, routes};
+use utoipa_axum::routes;
 
-pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new().routes(routes!(search, search_secret))
+use crate::api::endpoint::{Endpoint, Retry, Routes};
+
+pub(crate) fn router() -> Routes {
+    Routes::new()
+        .route(routes!(search), Endpoint::READ)
+        .route(routes!(search_secret), Endpoint::on_voter(Retry::Safe))
 }
 
 /// Find objects by name or ID

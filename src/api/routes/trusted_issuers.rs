@@ -7,7 +7,6 @@ use authrai_core::{
     trust::{DeleteTrustedIssuer, IssuerKind},
 };
 use authrai_http::{
-    app::App,
     auth::{Caller, perm},
     extract::{Id, Json, List, Page, PathId, Query, Reply, WriteResult},
     problem::{ApiResult, Problem},
@@ -22,15 +21,21 @@ use authrai_wire::{
     trust::{CheckToken, CheckedToken, CreateTrustedIssuer, PatchTrustedIssuer, TrustedIssuer},
 };
 use axum::response::Response;
-use utoipa_axum::{router::OpenApiRouter, routes};
+use utoipa_axum::routes;
 
-use crate::api::oauth::try_token;
+use crate::api::{
+    endpoint::{Endpoint, Retry, Routes, Urgency},
+    oauth::try_token,
+};
 
-pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new()
-        .routes(routes!(create, list))
-        .routes(routes!(get, update, delete))
-        .routes(routes!(check))
+pub(crate) fn router() -> Routes {
+    Routes::new()
+        .route(routes!(create), Endpoint::write(Urgency::Ordinary, Retry::WithKey))
+        .route(routes!(list), Endpoint::READ)
+        .route(routes!(get), Endpoint::READ)
+        .route(routes!(update), Endpoint::write(Urgency::IfRestricting, Retry::Safe))
+        .route(routes!(delete), Endpoint::write(Urgency::Urgent, Retry::Safe))
+        .route(routes!(check), Endpoint::on_voter(Retry::Safe))
 }
 
 /// Trust an issuer

@@ -10,7 +10,7 @@ use authrai_core::{
 use authrai_http::{
     app::App,
     auth::{Caller, perm},
-    extract::{Id, Reply, WriteResult},
+    extract::{Id, Reply, WriteResult, body_limits::BodyLimit},
     problem::{ApiResult, Problem},
     schema,
 };
@@ -22,10 +22,21 @@ use authrai_wire::{
 };
 use secrecy::ExposeSecret;
 use url::{Position, Url};
-use utoipa_axum::{router::OpenApiRouter, routes};
+use utoipa_axum::routes;
 
-pub(super) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new().routes(routes!(create_secret, delete_secret))
+use crate::api::endpoint::{Endpoint, Retry, Routes, Urgency};
+
+pub(super) fn router() -> Routes {
+    Routes::new()
+        .route(
+            routes!(create_secret),
+            Endpoint::write(Urgency::Urgent, Retry::WithKey)
+                .with_body_limit(BodyLimit::CONFIGURATION),
+        )
+        .route(
+            routes!(delete_secret),
+            Endpoint::write(Urgency::Urgent, Retry::Safe).with_body_limit(BodyLimit::CONFIGURATION),
+        )
 }
 
 /// Checks the upstream of resource `id`, and encrypts its client secret.

@@ -29,16 +29,24 @@ use authrai_wire::{
     },
 };
 use axum::response::Response;
-use utoipa_axum::{router::OpenApiRouter, routes};
+use utoipa_axum::routes;
 
-pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new()
-        .routes(routes!(create, list))
-        .routes(routes!(get, update, delete))
-        .routes(routes!(test))
-        .routes(routes!(rotate_secret))
-        .routes(routes!(deliveries))
-        .routes(routes!(retry))
+use crate::api::endpoint::{Endpoint, Retry, Routes, Urgency};
+
+pub(crate) fn router() -> Routes {
+    Routes::new()
+        .route(
+            routes!(create),
+            Endpoint::write(Urgency::Ordinary, Retry::WithKey).with_extra_errors(&[402]),
+        )
+        .route(routes!(list), Endpoint::READ)
+        .route(routes!(get), Endpoint::READ)
+        .route(routes!(update), Endpoint::write(Urgency::IfRestricting, Retry::Safe))
+        .route(routes!(delete), Endpoint::write(Urgency::Urgent, Retry::Safe))
+        .route(routes!(test), Endpoint::on_voter(Retry::Never).with_extra_errors(&[502]))
+        .route(routes!(rotate_secret), Endpoint::write(Urgency::Urgent, Retry::WithKey))
+        .route(routes!(deliveries), Endpoint::READ)
+        .route(routes!(retry), Endpoint::write(Urgency::Ordinary, Retry::Never))
 }
 
 /// Checks that `url` is allowed as a webhook destination.

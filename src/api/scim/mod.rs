@@ -18,19 +18,20 @@ use authrai_http::{
 };
 use authrai_protocol::scim::{self, ScimError};
 use axum::{
-    Router,
     body::Body,
     extract::{Request, State},
     http::{Method, header},
     response::{IntoResponse, Response},
-    routing::any,
 };
 
 use self::provider::Provider;
+use crate::api::endpoint::{Endpoint, Retry, Routes, Urgency};
 
 /// Returns the routes of all SCIM services.
-pub(super) fn router() -> Router<App> {
-    Router::new().route("/scim/v2/{*path}", any(serve))
+pub(super) fn router() -> Routes {
+    // Providers deprovision people with PATCH, PUT or DELETE. Even reads need a voter's key file.
+    let endpoint = Endpoint::write(Urgency::IfUpdateOrDelete, Retry::Never);
+    Routes::new().any("/scim/v2/{*path}", serve, endpoint)
 }
 
 async fn serve(State(app): State<App>, request: Request) -> Response {

@@ -7,11 +7,9 @@ mod cases;
 
 use std::{collections::BTreeMap, path::Path};
 
+use authrai::api::endpoints;
 use authrai_core::limits::PATTERNS_MAX;
-use authrai_http::{
-    extract::body::body_max_bytes,
-    limits::{CALL_BATCH_MAX, CALL_BATCH_MAX_BYTES},
-};
+use authrai_http::limits::{CALL_BATCH_MAX, CALL_BATCH_MAX_BYTES};
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -176,14 +174,20 @@ impl Callers {
             _ if case.by_operator => self.operator.clone(),
             _ => self.api.clone(),
         };
-        send_until_accepted(&caller, method, &path.replace("{id}", &id), body).await
+        let most = endpoints().get(method, path).expect("a route").body_limit.max_bytes;
+        send_until_accepted(&caller, method, &path.replace("{id}", &id), body, most).await
     }
 }
 
 /// Sends `body`, shrinking it until it is accepted or cannot shrink further. Each response must be
 /// a success or a well-formed error. Returns whether any body was accepted.
-async fn send_until_accepted(caller: &Caller, method: &Method, path: &str, body: Value) -> bool {
-    let most = body_max_bytes(path);
+async fn send_until_accepted(
+    caller: &Caller,
+    method: &Method,
+    path: &str,
+    body: Value,
+    most: usize,
+) -> bool {
     let mut body = Some(body);
     while let Some(next) = body {
         if next.to_string().len() > most {

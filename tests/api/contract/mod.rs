@@ -2,6 +2,7 @@
 
 mod accuracy;
 mod display_names;
+mod endpoints;
 mod examples;
 mod fast_path;
 mod idempotency;

@@ -1,14 +1,14 @@
 //! Classifies requests by purpose, which selects their rate limits and queues.
 //!
 //! The command table defines which commands are urgent. However, a request is counted before its
-//! command is built, and a learner forwards it without building one. This module therefore
-//! classifies by route and body, and a test checks it against the table.
+//! command is built, and a learner forwards it without building one. Each route therefore
+//! declares its [`Urgency`], and a test checks that against the table.
 
 use authrai_core::limits;
 use authrai_token::json;
 use axum::{
     body::{Body, HttpBody},
-    extract::{MatchedPath, Request},
+    extract::Request,
     http::{Extensions, Method},
 };
 use futures_util::{StreamExt, stream};
@@ -30,23 +30,20 @@ pub enum Purpose {
     Call,
 }
 
-/// Final path segments of urgent POST routes.
-const URGENT_POSTS: [&str; 10] = [
-    "/contain",
-    "/offboard",
-    "/revoke",
-    "/revoke-tokens",
-    "/deny",
-    "/rotate",
-    "/rotate-key",
-    "/rotate-secret",
-    "/scim-secret",
-    "/gateway-secret",
-];
-
-/// Path suffixes of urgent DELETE routes.
-const URGENT_DELETES: [&str; 5] =
-    ["id}", "/block", "/scim-secret", "/gateway-secret", "/v1/session"];
+/// When a route's requests are [urgent](Purpose::Urgent).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Urgency {
+    /// Never.
+    Ordinary,
+    /// Always.
+    Urgent,
+    /// If the body is a patch that only restricts access.
+    IfRestricting,
+    /// If the body is a policy that has only deny rules.
+    IfDenying,
+    /// If the method is PATCH, PUT or DELETE.
+    IfUpdateOrDelete,
+}
 
 /// Fields of agents, resources, trusted issuers, identity providers and people that restrict
 /// access.
@@ -83,28 +80,6 @@ impl Purpose {
     pub fn of(extensions: &Extensions) -> Self {
         extensions.get().copied().unwrap_or_default()
     }
-
-    /// Returns a route's purpose when it does not depend on the body.
-    fn of_route(method: &Method, route: &str) -> Self {
-        match *method {
-            _ if route.starts_with("/v1/calls") || route == "/v1/upstream-tokens" => Self::Call,
-            Method::POST if route.ends_with("/oauth/introspect") => Self::Introspection,
-            Method::POST => Self::urgent_if(URGENT_POSTS.iter().any(|end| route.ends_with(end))),
-            // Identity providers use any of these to deprovision a person.
-            Method::PATCH | Method::PUT | Method::DELETE if route.starts_with("/scim/") => {
-                Self::Urgent
-            }
-            Method::PUT => Self::urgent_if(route == "/v1/billing/plan"),
-            Method::DELETE => {
-                Self::urgent_if(URGENT_DELETES.iter().any(|end| route.ends_with(end)))
-            }
-            _ => Self::Ordinary,
-        }
-    }
-
-    const fn urgent_if(is_urgent: bool) -> Self {
-        if is_urgent { Self::Urgent } else { Self::Ordinary }
-    }
 }
 
 /// Returns whether a PATCH only restricts something, toggles a policy or sets access limits. Any
@@ -134,22 +109,27 @@ fn is_denial(policy: &Value) -> bool {
     rules.is_some_and(|rules| rules.iter().all(|rule| rule["effect"] == "deny"))
 }
 
-/// Stores the request's purpose in its extensions.
+/// Stores the request's purpose in its extensions. `otherwise` applies unless it is urgent.
 ///
 /// # Errors
 ///
 /// If the purpose depends on the body and reading it times out.
-pub async fn mark(request: Request) -> Result<Request, Problem> {
-    let route = request.extensions().get::<MatchedPath>().map_or("", MatchedPath::as_str);
-    let (purpose, mut request) = match *request.method() {
-        Method::PATCH if route.ends_with("{id}") || route == "/v1/settings" => {
-            Box::pin(in_time(read_body(request, is_urgent_patch))).await?
+pub async fn mark(
+    request: Request,
+    urgency: Urgency,
+    otherwise: Purpose,
+) -> Result<Request, Problem> {
+    let (is_urgent, mut request) = match urgency {
+        Urgency::Ordinary => (false, request),
+        Urgency::Urgent => (true, request),
+        Urgency::IfRestricting => Box::pin(in_time(read_body(request, is_urgent_patch))).await?,
+        Urgency::IfDenying => Box::pin(in_time(read_body(request, is_denial))).await?,
+        Urgency::IfUpdateOrDelete => {
+            (matches!(*request.method(), Method::PATCH | Method::PUT | Method::DELETE), request)
         }
-        Method::POST if route == "/v1/policies" => {
-            Box::pin(in_time(read_body(request, is_denial))).await?
-        }
-        _ => (Purpose::of_route(request.method(), route), request),
     };
+
+    let purpose = if is_urgent { Purpose::Urgent } else { otherwise };
     if purpose != Purpose::Ordinary {
         request.extensions_mut().insert(purpose);
     }
@@ -157,10 +137,10 @@ pub async fn mark(request: Request) -> Result<Request, Problem> {
 }
 
 /// Classifies a request by its body, buffering no more than the size limit for urgent requests.
-/// Returns the purpose and the request with its body intact.
-async fn read_body(request: Request, is_urgent: fn(&Value) -> bool) -> (Purpose, Request) {
+/// Returns whether it is urgent, and the request with its body intact.
+async fn read_body(request: Request, is_urgent: fn(&Value) -> bool) -> (bool, Request) {
     if request.body().size_hint().lower() > limits::URGENT_BODY_MAX_BYTES as u64 {
-        return (Purpose::Ordinary, request);
+        return (false, request);
     }
     let (parts, body) = request.into_parts();
     let (mut start, mut rest) = (Vec::new(), body.into_data_stream());
@@ -179,5 +159,5 @@ async fn read_body(request: Request, is_urgent: fn(&Value) -> bool) -> (Purpose,
             }
         }
     };
-    (Purpose::urgent_if(is_urgent), Request::from_parts(parts, body))
+    (is_urgent, Request::from_parts(parts, body))
 }

@@ -20,6 +20,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::{
+    body_limits::BodyLimit,
     fields::{self, FromFields},
     idempotency::{IDEMPOTENCY_KEY, digest},
 };
@@ -114,7 +115,7 @@ pub async fn read<T: FromFields>(
     bytes: Vec<u8>,
     is_signed: bool,
 ) -> Result<T, Problem> {
-    let most = parts.extensions.get().copied().unwrap_or(limits::SHORT_BODY_JSON);
+    let most = BodyLimit::of(&parts.extensions).json.unwrap_or(limits::SHORT_BODY_JSON);
     let notes = parts.headers.contains_key(&IDEMPOTENCY_KEY).then(|| Notes::of(&parts.extensions));
     let large = parts.extensions.get::<LargeBody>().filter(|_| {
         bytes.len() > limits::SHORT_BODY_MAX_BYTES
@@ -197,19 +198,6 @@ pub fn check_content_type(headers: &HeaderMap) -> Result<(), Problem> {
     Err(Code::WRONG_CONTENT_TYPE.problem(detail))
 }
 
-/// Returns the maximum size of a body that is sent to `path`.
-pub fn body_max_bytes(path: &str) -> usize {
-    if path.starts_with("/v1/configuration/") || path.starts_with("/v1/resources") {
-        authrai_node::limits::CONFIGURATION_MAX_BYTES
-    } else if path == "/v1/calls" {
-        authrai_node::limits::CALL_BODY_MAX_BYTES
-    } else if path == "/v1/calls/batch" {
-        limits::CALL_BATCH_MAX_BYTES
-    } else {
-        authrai_node::limits::BODY_MAX_BYTES
-    }
-}
-
 /// Returns how much to read of a body that exceeds `most` bytes.
 fn drain_max_bytes(most: usize) -> usize {
     limits::BODY_DRAIN_MAX_BYTES.max(2 * most)
@@ -218,7 +206,7 @@ fn drain_max_bytes(most: usize) -> usize {
 /// Receives the whole body.
 pub async fn receive(parts: &Parts, body: Body) -> Result<Vec<u8>, Problem> {
     let declared = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
-    let most = body_max_bytes(parts.uri.path());
+    let most = BodyLimit::of(&parts.extensions).max_bytes;
     if declared > drain_max_bytes(most) {
         return Err(too_large(most));
     }

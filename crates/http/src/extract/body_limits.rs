@@ -1,46 +1,67 @@
-//! Per-route JSON body limits, derived from the OpenAPI schemas.
+//! Per-route body limits. Routes declare a size, and JSON limits derive from the OpenAPI schemas.
 //!
 //! The schemas bound every array and object, so new routes need no explicit limits. Any body that
 //! matches its schema fits the derived limits, except on unauthenticated routes, which have a lower
 //! cap.
 
-use std::{collections::HashMap, sync::Arc};
-
+use authrai_node::limits::{BODY_MAX_BYTES, CONFIGURATION_MAX_BYTES};
 use authrai_token::json::{Limits, OBJECT_VALUES};
-use axum::http::Method;
+use axum::http::Extensions;
 use serde_json::Value;
 
 use crate::limits::{BODY_JSON, BODY_JSON_MARGIN, CONFIGURATION_JSON, OPEN_BODY_VALUES_MAX};
 
-/// Body limits by path and method. Cheap to clone.
-#[derive(Debug, Clone)]
-pub struct BodyLimits(Arc<HashMap<String, Vec<(String, Limits)>>>);
+/// The limits on a route's request body.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct BodyLimit {
+    /// The maximum size.
+    pub max_bytes: usize,
+    /// The maximum depth and number of values, if the route accepts JSON.
+    pub json: Option<Limits>,
+}
 
-impl BodyLimits {
-    /// Derives the limits from the OpenAPI document.
-    pub fn of(document: &Value) -> Self {
-        let of_operation = |(method, operation): (&String, &Value)| {
-            let schema = operation["requestBody"]["content"]["application/json"].get("schema")?;
-            if matches!(operation["tags"][0].as_str(), Some("Configuration" | "Resources")) {
-                return Some((method.to_uppercase(), CONFIGURATION_JSON));
-            }
+impl BodyLimit {
+    /// The limit for most routes.
+    pub const DEFAULT: Self = Self::bytes(BODY_MAX_BYTES);
 
-            let Limits { values, depth } = largest(document, schema);
-            let most = if is_open(operation) { OPEN_BODY_VALUES_MAX } else { BODY_JSON.values };
-            let values = (2 * values + BODY_JSON_MARGIN.values).min(most);
-            let depth = (depth + BODY_JSON_MARGIN.depth).min(BODY_JSON.depth);
-            Some((method.to_uppercase(), Limits { values, depth }))
-        };
-        let of_path = |(path, item): (&String, &Value)| {
-            (path.clone(), members(item).filter_map(of_operation).collect())
-        };
-        Self(Arc::new(members(&document["paths"]).map(of_path).collect()))
+    /// The limit for configurations and resources, which contain tool schemas.
+    pub const CONFIGURATION: Self =
+        Self { max_bytes: CONFIGURATION_MAX_BYTES, json: Some(CONFIGURATION_JSON) };
+
+    /// Limits the size, and leaves the JSON limits to [`Self::fit_to_schema`].
+    pub const fn bytes(max_bytes: usize) -> Self {
+        Self { max_bytes, json: None }
     }
 
-    /// Returns the route's limits, if it accepts JSON.
-    pub fn get(&self, method: &Method, route: &str) -> Option<Limits> {
-        let found = self.0.get(route)?.iter().find(|(known, _)| known == method.as_str());
-        found.map(|(_, limits)| *limits)
+    /// Returns the limit that [`Self::attach`] stored in a request's extensions.
+    pub fn of(extensions: &Extensions) -> Self {
+        extensions.get().copied().unwrap_or(Self::DEFAULT)
+    }
+
+    /// Stores the limit for the body extractors. Skips the default, which saves an allocation.
+    pub fn attach(self, extensions: &mut Extensions) {
+        if self != Self::DEFAULT {
+            extensions.insert(self);
+        }
+    }
+
+    /// Derives the JSON limits from the request schema of `operation`, unless they are declared.
+    pub fn fit_to_schema(&mut self, document: &Value, operation: &Value) {
+        let Some(schema) = operation["requestBody"]["content"]["application/json"].get("schema")
+        else {
+            self.json = None;
+            return;
+        };
+        if self.json.is_some() {
+            return;
+        }
+
+        let Limits { values, depth } = largest(document, schema);
+        let values_max = if is_open(operation) { OPEN_BODY_VALUES_MAX } else { BODY_JSON.values };
+        self.json = Some(Limits {
+            values: (2 * values + BODY_JSON_MARGIN.values).min(values_max),
+            depth: (depth + BODY_JSON_MARGIN.depth).min(BODY_JSON.depth),
+        });
     }
 }
 

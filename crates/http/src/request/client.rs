@@ -32,6 +32,17 @@ pub enum Client {
     Node(u64),
 }
 
+/// The share of an organization's capacity that a route consumes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Share {
+    /// The share that most routes use.
+    Common,
+    /// See [`Client::Plans`].
+    Plans,
+    /// See [`Client::Applies`].
+    Applies,
+}
+
 /// Marks a request that a learner forwarded over mutual TLS. No address or header can spoof it.
 #[derive(Debug, Clone, Copy)]
 pub struct ForwardedBy(pub u64);
@@ -83,12 +94,12 @@ impl Client {
         address(&parts.extensions).map_or(direct, |it| Self::Anonymous(network(it)))
     }
 
-    /// Returns the client to charge for a request to `path`.
+    /// Returns the client to charge for a route that consumes `share`.
     #[must_use]
-    pub fn at_path(self, path: &str) -> Self {
-        match (self, path) {
-            (Self::Organization(org), "/v1/configuration/plan") => Self::Plans(org),
-            (Self::Organization(org), "/v1/configuration/apply") => Self::Applies(org),
+    pub fn in_share(self, share: Share) -> Self {
+        match (self, share) {
+            (Self::Organization(org), Share::Plans) => Self::Plans(org),
+            (Self::Organization(org), Share::Applies) => Self::Applies(org),
             _ => self,
         }
     }

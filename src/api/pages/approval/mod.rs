@@ -38,11 +38,9 @@ use authrai_node::actors::{CommandError, RequestContext};
 use authrai_protocol::oauth::Form;
 use authrai_wire::{approval::Viewer, description};
 use axum::{
-    Router,
     extract::{Path, Request, State as Node},
     http::request::Parts,
     response::{IntoResponse, Response},
-    routing::{get, post},
 };
 
 use self::{
@@ -50,16 +48,18 @@ use self::{
     viewed::{Viewed, path_of},
 };
 use super::layout::{read_form, see_other, sign_in_first};
+use crate::api::endpoint::{Endpoint, Retry, Routes, Urgency};
 
 /// The purposes that the two forms' CSRF tokens are bound to.
 const APPROVE: &str = "approve";
 const DENY: &str = "deny";
 
-pub(super) fn router() -> Router<App> {
-    Router::new()
-        .route("/approvals/{id}", get(show))
-        .route("/approvals/{id}/approve", post(approve))
-        .route("/approvals/{id}/deny", get(ask_for_reason).post(deny))
+pub(super) fn router() -> Routes {
+    Routes::new()
+        .get("/approvals/{id}", show, Endpoint::PAGE)
+        .post("/approvals/{id}/approve", approve, Endpoint::write(Urgency::Ordinary, Retry::Safe))
+        .get("/approvals/{id}/deny", ask_for_reason, Endpoint::PAGE)
+        .post("/approvals/{id}/deny", deny, Endpoint::write(Urgency::Urgent, Retry::Safe))
 }
 
 /// A person viewing an approval.

@@ -13,16 +13,24 @@ mod return_to;
 mod session;
 mod start;
 
-use authrai_http::app::App;
-use axum::{Extension, Router, routing::get};
+use axum::{Extension, handler::Handler};
 
-use crate::api::providers::wrong_codes::CodeExchangeLimiter;
+use crate::api::{
+    endpoint::{Endpoint, Retry, Routes, Urgency},
+    providers::wrong_codes::CodeExchangeLimiter,
+};
 
-pub(super) fn router() -> Router<App> {
-    let callback = get(callback::finish).layer(Extension(CodeExchangeLimiter::default()));
-    Router::new()
-        .route("/sign-in", get(start::page).post(start::begin))
-        .route("/sign-in/{organization}", get(start::page).post(start::begin))
-        .route("/sign-in/link", get(link::page).post(link::sign_in))
-        .route("/sign-in/callback/{provider}", callback)
+pub(super) fn router() -> Routes {
+    let start = Endpoint::on_voter(Retry::Safe);
+    let finish = Endpoint::write(Urgency::Ordinary, Retry::Never);
+    let callback = callback::finish.layer(Extension(CodeExchangeLimiter::default()));
+
+    Routes::new()
+        .get("/sign-in", start::page, Endpoint::PAGE)
+        .post("/sign-in", start::begin, start)
+        .get("/sign-in/{organization}", start::page, Endpoint::PAGE)
+        .post("/sign-in/{organization}", start::begin, start)
+        .get("/sign-in/link", link::page, Endpoint::PAGE)
+        .post("/sign-in/link", link::sign_in, finish)
+        .get("/sign-in/callback/{provider}", callback, finish)
 }

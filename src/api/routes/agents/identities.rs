@@ -7,7 +7,6 @@ use authrai_core::{
     trust::{self, RemoveIdentity},
 };
 use authrai_http::{
-    app::App,
     auth::{Caller, perm},
     extract::{Id, Ids, Json, List, Page, PathId, Query, Reply, WriteResult},
     problem::{ApiResult, Code},
@@ -20,10 +19,15 @@ use authrai_wire::{
     trust::identity::{AddIdentity, AgentIdentity},
 };
 use axum::response::Response;
-use utoipa_axum::{router::OpenApiRouter, routes};
+use utoipa_axum::routes;
 
-pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new().routes(routes!(add, list)).routes(routes!(remove))
+use crate::api::endpoint::{Endpoint, Retry, Routes, Urgency};
+
+pub(crate) fn router() -> Routes {
+    Routes::new()
+        .route(routes!(add), Endpoint::write(Urgency::Ordinary, Retry::WithKey))
+        .route(routes!(list), Endpoint::READ)
+        .route(routes!(remove), Endpoint::write(Urgency::Urgent, Retry::Safe))
 }
 
 /// Add an identity to an agent

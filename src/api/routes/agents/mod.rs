@@ -6,7 +6,6 @@ use std::sync::Arc;
 
 use authrai_core::{Permission, State, agent, collections::Span, id::AgentId};
 use authrai_http::{
-    app::App,
     auth::{Caller, perm},
     extract::{Id, Json, List, Page, Query, Reply, WriteResult},
     problem::ApiResult,
@@ -21,17 +20,24 @@ use authrai_wire::{
     policy::warning::{PolicyWarning, UpdatedAgent},
 };
 use axum::response::Response;
-use utoipa_axum::{router::OpenApiRouter, routes};
+use utoipa_axum::routes;
 
 use super::checked::CheckedWrite;
+use crate::api::endpoint::{Endpoint, Retry, Routes, Urgency};
 
-pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new()
-        .routes(routes!(create, list))
-        .routes(routes!(get, update, revoke))
-        .routes(routes!(auth_failures))
-        .routes(routes!(rotate_key))
-        .routes(routes!(revoke_tokens))
+pub(crate) fn router() -> Routes {
+    Routes::new()
+        .route(
+            routes!(create),
+            Endpoint::write(Urgency::Ordinary, Retry::WithKey).with_extra_errors(&[402]),
+        )
+        .route(routes!(list), Endpoint::READ)
+        .route(routes!(get), Endpoint::READ)
+        .route(routes!(update), Endpoint::write(Urgency::IfRestricting, Retry::Safe))
+        .route(routes!(revoke), Endpoint::write(Urgency::Urgent, Retry::Safe))
+        .route(routes!(auth_failures), Endpoint::READ)
+        .route(routes!(rotate_key), Endpoint::write(Urgency::Urgent, Retry::WithKey))
+        .route(routes!(revoke_tokens), Endpoint::write(Urgency::Urgent, Retry::Safe))
 }
 
 /// Create an agent

@@ -7,7 +7,6 @@ use authrai_core::{
     id::{EventId, PersonId},
 };
 use authrai_http::{
-    app::App,
     auth::{Caller, perm},
     extract::{Page, Query},
     freshness::{catch_up::catch_up, serving::now_ms},
@@ -27,16 +26,19 @@ use axum::{
     response::Response,
 };
 use tokio::time::timeout;
-use utoipa_axum::{router::OpenApiRouter, routes};
+use utoipa_axum::routes;
 
-use crate::limits::AUDIT_RETRY_AFTER_S;
+use crate::{
+    api::endpoint::{Endpoint, Routes},
+    limits::AUDIT_RETRY_AFTER_S,
+};
 
-pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new()
-        .routes(routes!(list))
-        .routes(routes!(get))
-        .routes(routes!(list_own))
-        .routes(routes!(get_own))
+pub(crate) fn router() -> Routes {
+    Routes::new()
+        .route(routes!(list), Endpoint::READ)
+        .route(routes!(get), Endpoint::READ)
+        .route(routes!(list_own), Endpoint::READ)
+        .route(routes!(get_own), Endpoint::READ)
 }
 
 /// List calls

@@ -7,7 +7,6 @@ use std::time::Duration;
 use authrai_audit::Entry;
 use authrai_core::id::OrgId;
 use authrai_http::{
-    app::App,
     auth::{caller::still_permitted, perm},
     extract::Query,
     objects::{Reader, names::Names},
@@ -26,18 +25,23 @@ use axum::{
 };
 use futures_util::stream;
 use tokio::time::Instant;
-use utoipa_axum::{router::OpenApiRouter, routes};
+use utoipa_axum::routes;
 
 use crate::{
-    api::routes::audit::{Auditor, too_many},
+    api::{
+        endpoint::{Endpoint, Forwarding, Routes},
+        routes::audit::{Auditor, too_many},
+    },
     limits,
 };
 
 /// The last event that a reconnecting client received.
 static LAST_EVENT_ID: HeaderName = HeaderName::from_static("last-event-id");
 
-pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new().routes(routes!(follow))
+pub(crate) fn router() -> Routes {
+    Routes::new()
+        // The response never ends, so it cannot be relayed.
+        .route(routes!(follow), Endpoint::READ.with_forwarding(Forwarding::Never))
 }
 
 /// Stream the audit log

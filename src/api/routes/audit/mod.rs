@@ -46,17 +46,23 @@ use axum::{
 use base64::{Engine, engine::general_purpose::STANDARD};
 use futures_util::{Stream, stream};
 use serde_json::Value;
-use utoipa_axum::{router::OpenApiRouter, routes};
+use utoipa_axum::routes;
 
-use crate::limits;
+use crate::{
+    api::endpoint::{Endpoint, Routes},
+    limits,
+};
 
 /// The checkpoint at which an export ends, as a base64-encoded signed note.
 static CHECKPOINT: HeaderName = HeaderName::from_static("authrai-checkpoint");
 /// The oldest retained event when an export started.
 static FIRST_SEQ: HeaderName = HeaderName::from_static("authrai-first-seq");
 
-pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new().routes(routes!(query)).routes(routes!(export)).routes(routes!(verify))
+pub(crate) fn router() -> Routes {
+    Routes::new()
+        .route(routes!(query), Endpoint::READ)
+        .route(routes!(export), Endpoint::READ)
+        .route(routes!(verify), Endpoint::READ)
 }
 
 /// A caller who can read an audit chain. Extraction catches up with the leader, because a lease covers

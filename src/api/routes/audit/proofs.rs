@@ -22,17 +22,20 @@ use axum::{
     http::{header, request::Parts},
     response::IntoResponse,
 };
-use utoipa_axum::{router::OpenApiRouter, routes};
+use utoipa_axum::routes;
 
-use crate::api::routes::audit::{Auditor, checkpoints};
+use crate::api::{
+    endpoint::{Endpoint, Retry, Routes, Urgency},
+    routes::audit::{Auditor, checkpoints},
+};
 
-pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new()
-        .routes(routes!(checkpoint))
-        .routes(routes!(receipt))
-        .routes(routes!(consistency))
-        .routes(routes!(keys))
-        .routes(routes!(rotate_key))
+pub(crate) fn router() -> Routes {
+    Routes::new()
+        .route(routes!(checkpoint), Endpoint::READ)
+        .route(routes!(receipt), Endpoint::READ)
+        .route(routes!(consistency), Endpoint::READ)
+        .route(routes!(keys), Endpoint::READ)
+        .route(routes!(rotate_key), Endpoint::write(Urgency::Urgent, Retry::Never))
 }
 
 /// Returns the chain's head, which must cover at least `size` events. `parameter` names the source

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use authrai_core::{collections::Span, token::TokenSearch};
 use authrai_http::{
-    app::App,
     auth::{Caller, perm},
     extract::Query,
     freshness::{catch_up::catch_up, serving::now_s},
@@ -17,12 +16,15 @@ use authrai_wire::{
 };
 use axum::response::Response;
 use tokio::time::timeout;
-use utoipa_axum::{router::OpenApiRouter, routes};
+use utoipa_axum::routes;
 
-use crate::limits::AUDIT_RETRY_AFTER_S;
+use crate::{
+    api::endpoint::{Endpoint, Routes},
+    limits::AUDIT_RETRY_AFTER_S,
+};
 
-pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new().routes(routes!(stats))
+pub(crate) fn router() -> Routes {
+    Routes::new().route(routes!(stats), Endpoint::READ)
 }
 
 /// Count tokens and calls

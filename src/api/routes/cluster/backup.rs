@@ -25,10 +25,15 @@ use axum::{
 };
 use futures_util::{Stream, stream};
 use tokio::sync::OwnedSemaphorePermit;
-use utoipa_axum::{router::OpenApiRouter, routes};
+use utoipa_axum::routes;
 
-pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new().routes(routes!(back_up)).routes(routes!(list)).routes(routes!(lift))
+use crate::api::endpoint::{Endpoint, Retry, Routes, Urgency};
+
+pub(crate) fn router() -> Routes {
+    Routes::new()
+        .route(routes!(back_up), Endpoint::READ)
+        .route(routes!(list), Endpoint::READ)
+        .route(routes!(lift), Endpoint::write(Urgency::Ordinary, Retry::Never))
 }
 
 /// Back up the cluster

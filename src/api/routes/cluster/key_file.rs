@@ -1,15 +1,16 @@
 //! The operator route for key file rotation.
 
 use authrai_http::{
-    app::App,
     auth::Operator,
     extract::{Reply, WriteResult},
 };
 use authrai_wire::cluster::key_file::KeyFileRotation;
-use utoipa_axum::{router::OpenApiRouter, routes};
+use utoipa_axum::routes;
 
-pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new().routes(routes!(rotate))
+use crate::api::endpoint::{Endpoint, Retry, Routes, Urgency};
+
+pub(crate) fn router() -> Routes {
+    Routes::new().route(routes!(rotate), Endpoint::write(Urgency::Urgent, Retry::Never))
 }
 
 /// Rotate the key file

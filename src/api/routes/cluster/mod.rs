@@ -18,7 +18,6 @@ use authrai_core::{
     operator_key::DeleteOperatorKey,
 };
 use authrai_http::{
-    app::App,
     auth::{Operator, caller::recheck, observer::Observer},
     extract::{Id, Json, List, Page, Query, Reply, WriteResult},
     freshness::last_known::Stale,
@@ -35,25 +34,33 @@ use authrai_wire::{
     },
 };
 use axum::{extract::Path, http::HeaderMap, response::Response};
-use utoipa_axum::{router::OpenApiRouter, routes};
+use utoipa_axum::routes;
 
-use crate::limits;
+use crate::{
+    api::endpoint::{Endpoint, Forwarding, Retry, Routes, Urgency},
+    limits,
+};
 
 const CHANGE_WITHIN: Duration = Duration::from_millis(limits::MEMBER_CHANGE_DEADLINE_MS);
 
-pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new()
-        .routes(routes!(status))
-        .routes(routes!(admit_node))
-        .routes(routes!(remove_node))
-        .routes(routes!(transfer_leader))
-        .routes(routes!(activate_newest_version))
-        .routes(routes!(confirm_clock))
-        .routes(routes!(list_keys))
-        .routes(routes!(rotate_key))
-        .routes(routes!(revoke_key))
-        .routes(routes!(create_operator_key, list_operator_keys))
-        .routes(routes!(delete_operator_key))
+pub(crate) fn router() -> Routes {
+    Routes::new()
+        .route(routes!(status), Endpoint::READ)
+        .route(routes!(admit_node), Endpoint::write(Urgency::Ordinary, Retry::Safe))
+        .route(routes!(remove_node), Endpoint::write(Urgency::Urgent, Retry::Safe))
+        .route(routes!(transfer_leader), Endpoint::write(Urgency::Ordinary, Retry::Safe))
+        .route(routes!(activate_newest_version), Endpoint::write(Urgency::Ordinary, Retry::Safe))
+        // Each node confirms its own clock.
+        .route(
+            routes!(confirm_clock),
+            Endpoint::READ.with_retry(Retry::Never).with_forwarding(Forwarding::Never),
+        )
+        .route(routes!(list_keys), Endpoint::READ)
+        .route(routes!(rotate_key), Endpoint::write(Urgency::Urgent, Retry::Never))
+        .route(routes!(revoke_key), Endpoint::write(Urgency::Urgent, Retry::Safe))
+        .route(routes!(create_operator_key), Endpoint::write(Urgency::Ordinary, Retry::WithKey))
+        .route(routes!(list_operator_keys), Endpoint::READ)
+        .route(routes!(delete_operator_key), Endpoint::write(Urgency::Urgent, Retry::Safe))
 }
 
 /// Get the cluster's status

@@ -5,7 +5,6 @@ use authrai_core::{
     Permission, State, audit::SetRetention, collections::Span, id::OrgId, organization,
 };
 use authrai_http::{
-    app::App,
     auth::Operator,
     extract::{Id, Json, List, Page, PathId, Query, Reply, WriteResult},
     freshness::catch_up::catch_up,
@@ -22,15 +21,21 @@ use authrai_wire::{
     },
 };
 use axum::response::Response;
-use utoipa_axum::{router::OpenApiRouter, routes};
+use utoipa_axum::routes;
 
-use crate::api::routes::cluster::retention::check_organization;
+use crate::api::{
+    endpoint::{Endpoint, Retry, Routes, Urgency},
+    routes::cluster::retention::check_organization,
+};
 
-pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new()
-        .routes(routes!(create, list))
-        .routes(routes!(get, update, delete))
-        .routes(routes!(create_api_key))
+pub(crate) fn router() -> Routes {
+    Routes::new()
+        .route(routes!(create), Endpoint::write(Urgency::Ordinary, Retry::WithKey))
+        .route(routes!(list), Endpoint::READ)
+        .route(routes!(get), Endpoint::READ)
+        .route(routes!(update), Endpoint::write(Urgency::IfRestricting, Retry::Safe))
+        .route(routes!(delete), Endpoint::write(Urgency::Urgent, Retry::Safe))
+        .route(routes!(create_api_key), Endpoint::write(Urgency::Ordinary, Retry::WithKey))
 }
 
 /// Create an organization

@@ -2,7 +2,6 @@
 
 use authrai_core::{State, audit::SetAuditSettings, billing::SetPlans, capacity::SetCapacity};
 use authrai_http::{
-    app::App,
     auth::Operator,
     extract::{Json, Reply, WriteResult},
     freshness::catch_up::catch_up,
@@ -11,12 +10,17 @@ use authrai_http::{
 };
 use authrai_node::config::OfferedPlans;
 use authrai_wire::cluster::settings::{ClusterSettings, PatchClusterSettings};
-use utoipa_axum::{router::OpenApiRouter, routes};
+use utoipa_axum::routes;
 
-use crate::api::routes::cluster::retention;
+use crate::api::{
+    endpoint::{Endpoint, Retry, Routes, Urgency},
+    routes::cluster::retention,
+};
 
-pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new().routes(routes!(get, update))
+pub(crate) fn router() -> Routes {
+    Routes::new()
+        .route(routes!(get), Endpoint::READ)
+        .route(routes!(update), Endpoint::write(Urgency::Ordinary, Retry::Safe))
 }
 
 /// Get the cluster's settings

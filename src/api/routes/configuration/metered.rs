@@ -4,9 +4,10 @@ use authrai_core::Permission;
 use authrai_http::{
     admission::planning::{PlanQueue, PlanTurn},
     auth::Caller,
-    extract::{body, fields::FromFields},
+    extract::{body, body_limits::BodyLimit, fields::FromFields},
     limits,
     problem::ApiResult,
+    request::client::Share,
 };
 use axum::extract::Request;
 
@@ -14,6 +15,7 @@ use axum::extract::Request;
 pub(super) async fn admit<P, T: FromFields>(
     caller: &Caller<P>,
     queue: &PlanQueue,
+    share: Share,
     request: Request,
 ) -> ApiResult<(PlanTurn, T)> {
     let (parts, body) = request.into_parts();
@@ -22,9 +24,9 @@ pub(super) async fn admit<P, T: FromFields>(
     let bytes = body::receive(&parts, body).await?;
 
     let turn = queue.turn(caller.tenant()).await?;
-    caller.app.budgets.check_unread_responses(caller.client().at_path(parts.uri.path()))?;
+    caller.app.budgets.check_unread_responses(caller.client().in_share(share))?;
 
-    let most = parts.extensions.get().copied().unwrap_or(limits::CONFIGURATION_JSON);
+    let most = BodyLimit::of(&parts.extensions).json.unwrap_or(limits::CONFIGURATION_JSON);
     let parsed = turn.run(move || body::from_slice(&bytes, most)).await??;
     Ok((turn, parsed))
 }

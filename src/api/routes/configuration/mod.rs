@@ -27,12 +27,11 @@ use std::collections::BTreeSet;
 use authrai_core::{Rejection, change_set::ApplyChanges};
 use authrai_http::{
     admission::{budget::ChangesNothing, planning::PlanTurn},
-    app::App,
     auth::{Caller, perm},
-    extract::{Json, Query, Reply, WriteResult},
+    extract::{Json, Query, Reply, WriteResult, body_limits::BodyLimit},
     freshness::catch_up::catch_up,
     problem::{ApiResult, Problem},
-    request::client::Client,
+    request::{client::Client, client::Share},
 };
 use authrai_node::actors::Completed;
 use authrai_wire::{
@@ -46,15 +45,29 @@ use axum::{
     extract::Request,
     response::{IntoResponse, Response},
 };
-use utoipa_axum::{router::OpenApiRouter, routes};
+use utoipa_axum::routes;
 
 use self::{
     planner::{Planned, Planner},
     resources::Matched,
 };
+use crate::api::endpoint::{Endpoint, Retry, Routes, Urgency};
 
-pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new().routes(routes!(get)).routes(routes!(plan)).routes(routes!(apply))
+pub(crate) fn router() -> Routes {
+    Routes::new()
+        .route(routes!(get), Endpoint::READ)
+        .route(
+            routes!(plan),
+            Endpoint::on_voter(Retry::Safe)
+                .with_body_limit(BodyLimit::CONFIGURATION)
+                .with_share(Share::Plans),
+        )
+        .route(
+            routes!(apply),
+            Endpoint::write(Urgency::Ordinary, Retry::Safe)
+                .with_body_limit(BodyLimit::CONFIGURATION)
+                .with_share(Share::Applies),
+        )
 }
 
 /// Export the configuration
@@ -95,7 +108,7 @@ async fn get(
 )]
 async fn plan(caller: Caller<perm::PerSection>, request: Request) -> ApiResult<Response> {
     let (turn, body): (_, PlanConfiguration) =
-        metered::admit(&caller, &caller.app.plan_queue, request).await?;
+        metered::admit(&caller, &caller.app.plan_queue, Share::Plans, request).await?;
     let (Planned { mut plan, .. }, _) =
         prepare(&caller, turn.clone(), body.configuration, body.prune, body.overwrite).await?;
     // An apply generates its own IDs.
@@ -127,7 +140,7 @@ async fn apply(
     request: Request,
 ) -> WriteResult<ConfigurationPlan> {
     let (turn, body): (_, ApplyConfiguration) =
-        metered::admit(&caller, metered::apply_queue(&caller), request).await?;
+        metered::admit(&caller, metered::apply_queue(&caller), Share::Applies, request).await?;
     let (planned, mut index) =
         prepare(&caller, turn, body.configuration, body.prune, body.overwrite).await?;
     let Planned { plan, entries, missing } = planned;

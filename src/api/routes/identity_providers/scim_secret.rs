@@ -2,17 +2,20 @@
 
 use authrai_core::{id::ProviderId, identity_provider::SetScimSecret};
 use authrai_http::{
-    app::App,
     auth::{Caller, perm},
     extract::{Id, Reply, WriteResult},
     schema,
 };
 use authrai_sys::secrets::{KeyKind, Secret};
 use authrai_wire::{Deleted, identity_provider::scim_secret::ScimSecret};
-use utoipa_axum::{router::OpenApiRouter, routes};
+use utoipa_axum::routes;
 
-pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new().routes(routes!(create, delete))
+use crate::api::endpoint::{Endpoint, Retry, Routes, Urgency};
+
+pub(crate) fn router() -> Routes {
+    Routes::new()
+        .route(routes!(create), Endpoint::write(Urgency::Urgent, Retry::WithKey))
+        .route(routes!(delete), Endpoint::write(Urgency::Urgent, Retry::Safe))
 }
 
 /// Create a SCIM secret

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use authrai_core::{api_key, collections::Span, id::ApiKeyId};
 use authrai_http::{
-    app::App,
     auth::{Caller, perm},
     extract::{Id, Json, List, OptionalBody, Page, PathId, Query, Reply, WriteResult},
     freshness::serving::now_ms,
@@ -17,14 +16,19 @@ use authrai_wire::{
     organization::api_key::{ApiKey, CreateApiKey, PatchApiKey, RotateKey},
 };
 use axum::response::Response;
-use utoipa_axum::{router::OpenApiRouter, routes};
+use utoipa_axum::routes;
 
-pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new()
-        .routes(routes!(create, list))
-        .routes(routes!(get, update, delete))
-        .routes(routes!(rotate))
-        .routes(routes!(adopt))
+use crate::api::endpoint::{Endpoint, Retry, Routes, Urgency};
+
+pub(crate) fn router() -> Routes {
+    Routes::new()
+        .route(routes!(create), Endpoint::write(Urgency::Ordinary, Retry::WithKey))
+        .route(routes!(list), Endpoint::READ)
+        .route(routes!(get), Endpoint::READ)
+        .route(routes!(update), Endpoint::write(Urgency::IfRestricting, Retry::Safe))
+        .route(routes!(delete), Endpoint::write(Urgency::Urgent, Retry::Safe))
+        .route(routes!(rotate), Endpoint::write(Urgency::Urgent, Retry::WithKey))
+        .route(routes!(adopt), Endpoint::write(Urgency::Ordinary, Retry::Never))
 }
 
 /// Create an API key

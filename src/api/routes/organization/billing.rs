@@ -3,7 +3,6 @@
 
 use authrai_core::{State, collections::Span, id::OrgId};
 use authrai_http::{
-    app::App,
     auth::{Caller, perm},
     extract::{Json, List, Page, PathId, Query, Reply, WriteResult},
     problem::ApiResult,
@@ -11,13 +10,15 @@ use authrai_http::{
 use authrai_sys::clock;
 use authrai_wire::organization::billing::{Billing, ChangePlan, Plan};
 use axum::response::Response;
-use utoipa_axum::{router::OpenApiRouter, routes};
+use utoipa_axum::routes;
 
-pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new()
-        .routes(routes!(get))
-        .routes(routes!(list_plans))
-        .routes(routes!(change_plan))
+use crate::api::endpoint::{Endpoint, Retry, Routes, Urgency};
+
+pub(crate) fn router() -> Routes {
+    Routes::new()
+        .route(routes!(get), Endpoint::READ)
+        .route(routes!(list_plans), Endpoint::READ)
+        .route(routes!(change_plan), Endpoint::write(Urgency::Urgent, Retry::Safe))
 }
 
 /// Returns billing data for the caller's organization.

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use authrai_core::{collections::Span, dns_domain, id::DomainId};
 use authrai_http::{
-    app::App,
     auth::{Caller, perm},
     extract::{Id, Json, List, Page, PathId, Query, Reply, WriteResult},
     problem::{ApiResult, Code, Problem},
@@ -16,13 +15,20 @@ use authrai_wire::{
     organization::domain::{CreateDomain, Domain},
 };
 use axum::response::Response;
-use utoipa_axum::{router::OpenApiRouter, routes};
+use utoipa_axum::routes;
 
-pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new()
-        .routes(routes!(create, list))
-        .routes(routes!(get, delete))
-        .routes(routes!(verify))
+use crate::api::endpoint::{Endpoint, Retry, Routes, Urgency};
+
+pub(crate) fn router() -> Routes {
+    Routes::new()
+        .route(routes!(create), Endpoint::write(Urgency::Ordinary, Retry::WithKey))
+        .route(routes!(list), Endpoint::READ)
+        .route(routes!(get), Endpoint::READ)
+        .route(routes!(delete), Endpoint::write(Urgency::Urgent, Retry::Safe))
+        .route(
+            routes!(verify),
+            Endpoint::write(Urgency::Ordinary, Retry::Safe).with_extra_errors(&[502]),
+        )
 }
 
 /// Add a domain

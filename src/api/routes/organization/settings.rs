@@ -2,15 +2,18 @@
 
 use authrai_core::organization::UpdateSettings;
 use authrai_http::{
-    app::App,
     auth::{Caller, perm},
     extract::{Json, Reply, WriteResult},
 };
 use authrai_wire::organization::settings::{PatchSettings, Settings};
-use utoipa_axum::{router::OpenApiRouter, routes};
+use utoipa_axum::routes;
 
-pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new().routes(routes!(get, update))
+use crate::api::endpoint::{Endpoint, Retry, Routes, Urgency};
+
+pub(crate) fn router() -> Routes {
+    Routes::new()
+        .route(routes!(get), Endpoint::READ)
+        .route(routes!(update), Endpoint::write(Urgency::IfRestricting, Retry::Safe))
 }
 
 /// Get the settings

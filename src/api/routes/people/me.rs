@@ -9,7 +9,6 @@ use authrai_core::{
     session,
 };
 use authrai_http::{
-    app::App,
     auth::{Caller, perm},
     extract::{Id, Json, List, Page, PathId, Query, WriteResult},
     freshness::serving::now_ms,
@@ -23,16 +22,18 @@ use authrai_wire::{
     resource::own::MyResource,
 };
 use axum::response::Response;
-use utoipa_axum::{router::OpenApiRouter, routes};
+use utoipa_axum::routes;
 
-pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new()
-        .routes(routes!(get))
-        .routes(routes!(resources))
-        .routes(routes!(sessions))
-        .routes(routes!(end_session))
-        .routes(routes!(grants))
-        .routes(routes!(end_grant))
+use crate::api::endpoint::{Endpoint, Retry, Routes, Urgency};
+
+pub(crate) fn router() -> Routes {
+    Routes::new()
+        .route(routes!(get), Endpoint::READ)
+        .route(routes!(resources), Endpoint::READ)
+        .route(routes!(sessions), Endpoint::READ)
+        .route(routes!(end_session), Endpoint::write(Urgency::Urgent, Retry::Safe))
+        .route(routes!(grants), Endpoint::READ)
+        .route(routes!(end_grant), Endpoint::write(Urgency::Urgent, Retry::Safe))
 }
 
 /// Get your profile

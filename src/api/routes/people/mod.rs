@@ -13,7 +13,6 @@ use authrai_core::{
     person::{self, PersonStatus},
 };
 use authrai_http::{
-    app::App,
     auth::{Caller, perm},
     extract::{Id, Json, List, OptionalBody, Page, PathId, Query, Reply, WriteResult},
     freshness::catch_up::catch_up,
@@ -34,19 +33,26 @@ use authrai_wire::{
     },
 };
 use axum::response::Response;
-use utoipa_axum::{router::OpenApiRouter, routes};
+use utoipa_axum::routes;
 
 use super::containment::Scope;
-use crate::limits::PEOPLE_SEARCHED_MAX;
+use crate::{
+    api::endpoint::{Endpoint, Retry, Routes, Urgency},
+    limits::PEOPLE_SEARCHED_MAX,
+};
 
-pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new()
-        .routes(routes!(create, list))
-        .routes(routes!(get, update, erase))
-        .routes(routes!(preview_offboarding, offboard))
-        .routes(routes!(revoke_tokens))
-        .routes(routes!(create_link))
-        .routes(routes!(unblock))
+pub(crate) fn router() -> Routes {
+    Routes::new()
+        .route(routes!(create), Endpoint::write(Urgency::Ordinary, Retry::WithKey))
+        .route(routes!(list), Endpoint::READ)
+        .route(routes!(get), Endpoint::READ)
+        .route(routes!(update), Endpoint::write(Urgency::IfRestricting, Retry::Safe))
+        .route(routes!(erase), Endpoint::write(Urgency::Urgent, Retry::Safe))
+        .route(routes!(preview_offboarding), Endpoint::READ)
+        .route(routes!(offboard), Endpoint::write(Urgency::Urgent, Retry::Safe))
+        .route(routes!(revoke_tokens), Endpoint::write(Urgency::Urgent, Retry::Safe))
+        .route(routes!(create_link), Endpoint::write(Urgency::Ordinary, Retry::WithKey))
+        .route(routes!(unblock), Endpoint::write(Urgency::Urgent, Retry::Safe))
 }
 
 /// Create a local person

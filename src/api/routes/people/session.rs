@@ -35,15 +35,20 @@ use axum::{
     http::{HeaderMap, HeaderValue, Method, header, request::Parts},
 };
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
-use utoipa_axum::{router::OpenApiRouter, routes};
+use utoipa_axum::routes;
 use zeroize::Zeroizing;
+
+use crate::api::endpoint::{Endpoint, Retry, Routes, Urgency};
 
 const PATH: &str = "/v1/session";
 /// Binds the ciphertext to its purpose.
 const PURPOSE: &[u8] = b"authrai dashboard session";
 
-pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new().routes(routes!(create, get, delete))
+pub(crate) fn router() -> Routes {
+    Routes::new()
+        .route(routes!(create), Endpoint::on_voter(Retry::Safe))
+        .route(routes!(get), Endpoint::READ)
+        .route(routes!(delete), Endpoint::on_voter(Retry::Safe).with_urgency(Urgency::Urgent))
 }
 
 /// Start a session with a key

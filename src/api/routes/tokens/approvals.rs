@@ -10,7 +10,6 @@ use authrai_core::{
     limits::{APPROVALS_PER_TENANT_MAX, SEARCHED_MAX_ITEMS},
 };
 use authrai_http::{
-    app::App,
     auth::{Caller, perm, permissions::Requires},
     extract::{Id, Json, List, OptionalBody, Page, PathId, Query, Reply, WriteResult},
     freshness::serving::now_ms,
@@ -23,18 +22,20 @@ use authrai_wire::{
     review::{ApproveApproval, DenyApproval},
 };
 use axum::response::Response;
-use utoipa_axum::{router::OpenApiRouter, routes};
+use utoipa_axum::routes;
+
+use crate::api::endpoint::{Endpoint, Retry, Routes, Urgency};
 
 // A search that is cut short returns the ID of the last approval that it examined, which the caller
 // may not be allowed to see.
 const _: () = assert!(SEARCHED_MAX_ITEMS >= APPROVALS_PER_TENANT_MAX);
 
-pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new()
-        .routes(routes!(list))
-        .routes(routes!(get))
-        .routes(routes!(approve))
-        .routes(routes!(deny))
+pub(crate) fn router() -> Routes {
+    Routes::new()
+        .route(routes!(list), Endpoint::READ)
+        .route(routes!(get), Endpoint::READ)
+        .route(routes!(approve), Endpoint::write(Urgency::Ordinary, Retry::Safe))
+        .route(routes!(deny), Endpoint::write(Urgency::Urgent, Retry::Safe))
 }
 
 /// Rejects a person who lacks the permissions `P`, unless the approval names them. The error

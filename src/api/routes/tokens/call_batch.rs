@@ -10,9 +10,10 @@ use std::{
 
 use authrai_core::verify::View;
 use authrai_http::{
+    admission::purpose::Purpose,
     app::App,
     auth::{Anyone, access_token::AccessToken},
-    extract::{LOG_INDEX, body},
+    extract::{LOG_INDEX, body, body_limits::BodyLimit},
     freshness::serving::serve,
     limits::{BATCHED_CALL_MAX_BYTES, BODY_JSON, SHORT_BODY_JSON},
     problem::{ApiResult, Code, Problem, internal_error},
@@ -29,17 +30,24 @@ use axum::{
     response::Response,
 };
 use serde_json::value::RawValue;
-use utoipa_axum::{router::OpenApiRouter, routes};
+use utoipa_axum::routes;
 
 use super::calls::{CheckedCall, approval_denial};
+use crate::api::endpoint::{Endpoint, Forwarding, Retry, Routes, Urgency};
 
 /// How long a batch runs before it lets other requests use the thread.
 const TIME_SLICE: Duration = Duration::from_micros(500);
 /// The size of a typical result.
 const RESULT_BYTES: usize = 512;
 
-pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new().routes(routes!(decide_batch))
+pub(crate) fn router() -> Routes {
+    Routes::new().route(
+        routes!(decide_batch),
+        Endpoint::write(Urgency::Ordinary, Retry::Safe)
+            .with_purpose(Purpose::Call)
+            .with_forwarding(Forwarding::AsCallBatch)
+            .with_body_limit(BodyLimit::bytes(authrai_http::limits::CALL_BATCH_MAX_BYTES)),
+    )
 }
 
 /// Decide several calls

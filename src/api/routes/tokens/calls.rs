@@ -11,9 +11,10 @@ use authrai_core::{
     verify::{Valid, VerifyRequest, View},
 };
 use authrai_http::{
+    admission::purpose::Purpose,
     app::App,
     auth::access_token::{AccessToken, insufficient_scope, invalid_token},
-    extract::{Id, Json, LOG_INDEX, PathId},
+    extract::{Id, Json, LOG_INDEX, PathId, body_limits::BodyLimit},
     freshness::{catch_up::catch_up, serving::now_ms},
     problem::{
         ApiResult, Code, Problem,
@@ -36,10 +37,21 @@ use axum::{
     http::{HeaderValue, request::Parts},
     response::{IntoResponse, Response},
 };
-use utoipa_axum::{router::OpenApiRouter, routes};
+use utoipa_axum::routes;
 
-pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new().routes(routes!(decide)).routes(routes!(get))
+use crate::api::endpoint::{Endpoint, Forwarding, Retry, Routes, Urgency};
+
+pub(crate) fn router() -> Routes {
+    Routes::new()
+        .route(
+            routes!(decide),
+            Endpoint::write(Urgency::Ordinary, Retry::Safe)
+                .with_purpose(Purpose::Call)
+                .with_forwarding(Forwarding::AsCall)
+                .with_body_limit(BodyLimit::bytes(authrai_node::limits::CALL_BODY_MAX_BYTES))
+                .with_extra_errors(&[402]),
+        )
+        .route(routes!(get), Endpoint::READ.with_purpose(Purpose::Call))
 }
 
 /// A caller whose call this node has capacity for. An overloaded node sheds other calls before

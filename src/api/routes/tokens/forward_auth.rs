@@ -29,24 +29,25 @@ use axum::{
     extract::{Request, State},
     http::{HeaderMap, HeaderName, HeaderValue, header, request::Parts},
     response::{IntoResponse, Response},
-    routing::any,
 };
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use url::Url;
 use utoipa::IntoParams;
-use utoipa_axum::{router::OpenApiRouter, routes};
+use utoipa_axum::routes;
+
+use crate::api::endpoint::{Endpoint, Routes};
 
 /// The route's path.
 pub(crate) const PATH: &str = "/v1/forward-auth";
 /// The pattern for its subpaths.
 pub(crate) const BELOW: &str = "/v1/forward-auth/{*path}";
 
-pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new()
-        .routes(routes!(forward_auth))
-        .route(PATH, any(forward_auth))
-        .route("/v1/forward-auth/", any(forward_auth_below))
-        .route(BELOW, any(forward_auth_below))
+pub(crate) fn router() -> Routes {
+    Routes::new()
+        .route(routes!(forward_auth), Endpoint::READ)
+        .any(PATH, forward_auth, Endpoint::READ)
+        .any("/v1/forward-auth/", forward_auth_below, Endpoint::READ)
+        .any(BELOW, forward_auth_below, Endpoint::READ)
 }
 
 /// The header for the seconds since the node's last lease expired.

@@ -10,7 +10,6 @@ use authrai_core::{
     limits,
 };
 use authrai_http::{
-    app::App,
     auth::{Caller, perm},
     extract::{Id, Json, List, Page, PathId, Query, WriteResult},
     freshness::serving::now_ms,
@@ -22,10 +21,15 @@ use authrai_wire::{
     grant::{Grant, GrantFilter, page},
 };
 use axum::response::Response;
-use utoipa_axum::{router::OpenApiRouter, routes};
+use utoipa_axum::routes;
 
-pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new().routes(routes!(list)).routes(routes!(get, delete))
+use crate::api::endpoint::{Endpoint, Retry, Routes, Urgency};
+
+pub(crate) fn router() -> Routes {
+    Routes::new()
+        .route(routes!(list), Endpoint::READ)
+        .route(routes!(get), Endpoint::READ)
+        .route(routes!(delete), Endpoint::write(Urgency::Urgent, Retry::Safe))
 }
 
 /// List grants

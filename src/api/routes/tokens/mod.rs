@@ -51,12 +51,22 @@ use axum::{
     http::{HeaderValue, header, request::Parts},
     response::{IntoResponse, Response},
 };
-use utoipa_axum::{router::OpenApiRouter, routes};
+use utoipa_axum::routes;
 
-use crate::limits::APPROVAL_INTERVAL_S;
+use crate::{
+    api::endpoint::{Endpoint, Retry, Routes, Urgency},
+    limits::APPROVAL_INTERVAL_S,
+};
 
-pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new().routes(routes!(issue, list)).routes(routes!(get)).routes(routes!(revoke))
+pub(crate) fn router() -> Routes {
+    Routes::new()
+        .route(
+            routes!(issue),
+            Endpoint::write(Urgency::Ordinary, Retry::WithKey).with_extra_errors(&[402]),
+        )
+        .route(routes!(list), Endpoint::READ)
+        .route(routes!(get), Endpoint::READ)
+        .route(routes!(revoke), Endpoint::write(Urgency::Urgent, Retry::Safe))
 }
 
 /// A caller whose token request this node has capacity for. An overloaded node sheds other requests

@@ -10,6 +10,7 @@ use authrai_core::{
     upstream::{ClaimRefresh, NextStep, ReleaseRequest, ReleaseUpstreamToken},
 };
 use authrai_http::{
+    admission::purpose::Purpose,
     app::App,
     auth::gateway::Gateway,
     caller_rate::{self, RatedCaller},
@@ -23,18 +24,28 @@ use authrai_sys::secrets;
 use authrai_wire::upstream_token::{UpstreamToken, UpstreamTokenRequest};
 use axum::{extract::State, http::Extensions};
 use tokio::time::{sleep, timeout};
-use utoipa_axum::{router::OpenApiRouter, routes};
+use utoipa_axum::routes;
 
 use crate::{
-    api::upstreams::{
-        account::{self, Credentials},
-        refresh::Refresh,
+    api::{
+        endpoint::{Endpoint, Forwarding, Retry, Routes, Urgency},
+        upstreams::{
+            account::{self, Credentials},
+            refresh::Refresh,
+        },
     },
     limits::{REFRESH_POLL_MS, REFRESH_WAIT_MAX_S},
 };
 
-pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new().routes(routes!(release))
+pub(crate) fn router() -> Routes {
+    Routes::new()
+        // A learner must not see upstream tokens.
+        .route(
+            routes!(release),
+            Endpoint::write(Urgency::Ordinary, Retry::Safe)
+                .with_purpose(Purpose::Call)
+                .with_forwarding(Forwarding::Never),
+        )
 }
 
 /// Release an upstream token

@@ -27,13 +27,15 @@ use axum::{
     http::Extensions,
     response::{IntoResponse, Response},
 };
-use utoipa_axum::{router::OpenApiRouter, routes};
+use utoipa_axum::routes;
 
-pub(crate) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new()
-        .routes(routes!(verify))
-        .routes(routes!(verify_batch))
-        .routes(routes!(consume))
+use crate::api::endpoint::{Endpoint, Retry, Routes, Urgency};
+
+pub(crate) fn router() -> Routes {
+    Routes::new()
+        .route(routes!(verify), Endpoint::READ)
+        .route(routes!(verify_batch), Endpoint::READ)
+        .route(routes!(consume), Endpoint::write(Urgency::Ordinary, Retry::Safe))
 }
 
 /// A batch yields after this many verdicts, because tokens with many scopes are slow to check.

@@ -1,0 +1,13 @@
+//! What a route declares about itself: its urgency, forwarding, body limit and retry safety.
+//!
+//! The layers need these before the handler runs, and a learner needs them without running it.
+//! [`Routes`] therefore accepts a handler only together with its [`Endpoint`].
+
+mod declaration;
+mod routes;
+mod table;
+
+pub use authrai_http::admission::purpose::Urgency;
+pub use declaration::{Endpoint, Forwarding, Retry};
+pub use routes::Routes;
+pub use table::Endpoints;
