@@ -23,19 +23,26 @@ impl From<CommandError> for Problem {
     fn from(error: CommandError) -> Self {
         match error {
             CommandError::Refused(refusal) => refusal.into(),
-            CommandError::Unrecoverable => Code::IDEMPOTENCY_UNRECOVERABLE.problem(
+            CommandError::Unrecoverable => Code::IDEMPOTENCY_UNRECOVERABLE.unchanged(
                 "This request already succeeded. Only the API key that sent it, using the same \
-                 secret, can retrieve the secret in the response again. No changes were made. \
-                 Revoke or rotate the resource, or send the request with a new Idempotency-Key.",
+                 secret, can retrieve the secret in the response again.",
+                "Revoke or rotate the resource, or send the request with a new \
+                 Idempotency-Key.",
             ),
-            CommandError::TooLarge { bytes, limit } => Code::BODY_TOO_LARGE.problem(format!(
-                "The log entry for this request would be {bytes} bytes, and the limit is {limit}. \
-                 No changes were made. Split the request."
-            )),
-            CommandError::DecodedTooLarge { limit } => Code::BODY_TOO_LARGE.problem(format!(
-                "The log entry for this request would exceed the limit of {limit} bytes, counting \
-                 8 extra bytes per string and list. No changes were made. Split the request."
-            )),
+            CommandError::TooLarge { bytes, limit } => Code::BODY_TOO_LARGE.unchanged(
+                &format!(
+                    "The log entry for this request would be {bytes} bytes, and the limit is \
+                     {limit}."
+                ),
+                "Split the request.",
+            ),
+            CommandError::DecodedTooLarge { limit } => Code::BODY_TOO_LARGE.unchanged(
+                &format!(
+                    "The log entry for this request would exceed the limit of {limit} bytes, \
+                     counting 8 extra bytes per string and list."
+                ),
+                "Split the request.",
+            ),
             CommandError::Unreadable(why) => {
                 log_limited!(
                     error, &why,
@@ -43,33 +50,32 @@ impl From<CommandError> for Problem {
                      this error",
                     %why
                 );
-                Code::NOT_STORABLE.problem(
-                    "This node cannot store the request in a form that every node can read. No \
-                     changes were made. Remove unusual values from the request; see the node's \
-                     log for the reason.",
+                Code::NOT_STORABLE.unchanged(
+                    "This node cannot store the request in a form that every node can read.",
+                    "Remove unusual values from the request; see the node's log for the reason.",
                 )
             }
-            CommandError::Overloaded => Code::OVERLOADED.problem(
-                "This node has reached its limit of concurrent writes. No changes were made. \
-                 Retry shortly.",
+            CommandError::Overloaded => Code::OVERLOADED.unchanged(
+                "This node has reached its limit of concurrent writes.",
+                "Retry shortly.",
             ),
-            CommandError::Share => Code::LIMIT_REACHED.problem(
-                "Your organization has reached its limit of concurrent writes on this node. No \
-                 changes were made. Wait for some of your requests to complete.",
+            CommandError::Share => Code::LIMIT_REACHED.unchanged(
+                "Your organization has reached its limit of concurrent writes on this node.",
+                "Wait for some of your requests to complete.",
             ),
-            CommandError::NoQuorum => Code::NO_QUORUM.problem(
-                "A majority of the cluster's nodes is unreachable, so writes are unavailable. No \
-                 changes were made. Retry, or use another node.",
+            CommandError::NoQuorum => Code::NO_QUORUM.unchanged(
+                "A majority of the cluster's nodes is unreachable, so writes are unavailable.",
+                "Retry, or use another node.",
             ),
             CommandError::OutcomeUnknown => Code::OUTCOME_UNKNOWN.problem(
                 "The cluster did not confirm the write in time, so it may or may not have taken \
                  effect. Read the resource before you retry. Any token or key created by this \
                  request is lost.",
             ),
-            CommandError::NotReady(why) => Code::NOT_READY.problem(format!(
-                "This node cannot process the request yet: {why}. No changes were made. Retry \
-                 shortly."
-            )),
+            CommandError::NotReady(why) => Code::NOT_READY.unchanged(
+                &format!("This node cannot process the request yet: {why}."),
+                "Retry shortly.",
+            ),
             CommandError::ShuttingDown => shutting_down(),
             CommandError::Failed(why) => {
                 log_limited!(
@@ -89,8 +95,7 @@ impl From<CommandError> for Problem {
 
 /// Returns the error for a node that is shutting down.
 pub fn shutting_down() -> Problem {
-    Code::SHUTTING_DOWN
-        .problem("This node is shutting down. No changes were made. Retry, or use another node.")
+    Code::SHUTTING_DOWN.unchanged("This node is shutting down.", "Retry, or use another node.")
 }
 
 impl From<Rejection> for Problem {
@@ -135,10 +140,8 @@ impl From<Rejection> for Problem {
                 noun(kind)
             )),
             Rejection::Invalid((field, message)) => Problem::invalid_field(field, message),
-            Rejection::AgentKeyReplaced(()) => Code::AGENT_KEY_REPLACED.problem(
-                "The agent's key was replaced during the request. No changes were made. Use the \
-                 new key.",
-            ),
+            Rejection::AgentKeyReplaced(()) => Code::AGENT_KEY_REPLACED
+                .unchanged("The agent's key was replaced during the request.", "Use the new key."),
             Rejection::SignatureRequired(()) => Code::SIGNATURE_REQUIRED.problem(
                 "This agent must sign its token requests with its secret key (RFC 9421), but this \
                  request is not signed.",
@@ -181,10 +184,10 @@ impl From<Rejection> for Problem {
                      steps; use fewer conditions and patterns, or deactivate a policy"
                 ),
             ),
-            Rejection::PolicyChanged(id) => Code::POLICY_CHANGED.problem(format!(
-                "The policy {id} was changed or deleted since you read it. No changes were made. \
-                 Fetch the policies again, and retry if the request still applies."
-            )),
+            Rejection::PolicyChanged(id) => Code::POLICY_CHANGED.unchanged(
+                &format!("The policy {id} was changed or deleted since you read it."),
+                "Fetch the policies again, and retry if the request still applies.",
+            ),
             Rejection::ConfigurationChanged(()) => Code::CONFIGURATION_CHANGED.problem(
                 "The environment changed after these changes were planned. Plan and apply again.",
             ),
@@ -221,11 +224,10 @@ impl From<Rejection> for Problem {
                 "A call needs a registered resource, and this is not one. Register it, or \
                  use the identifier of a registered resource.",
             ),
-            Rejection::Exists(kind) => Code::ALREADY_EXISTS.problem(format!(
-                "This environment already has a {} with the same identifier. No changes were \
-                 made. Update that one, or delete it first.",
-                noun(kind)
-            )),
+            Rejection::Exists(kind) => Code::ALREADY_EXISTS.unchanged(
+                &format!("This environment already has a {} with the same identifier.", noun(kind)),
+                "Update that one, or delete it first.",
+            ),
             Rejection::ProofRejected(()) => Code::ASSERTION_REFUSED.problem(
                 "The trusted issuer's token was already used or has expired, or the issuer or the \
                  agent's identity changed during the request. Get a new token from the issuer.",
@@ -253,14 +255,15 @@ impl From<Rejection> for Problem {
                 approval_backlog(&whose).retry_after(LIMIT_RETRY_AFTER_S)
             }
             Rejection::PlanTooSmall(too_small) => plan_too_small(&too_small),
-            Rejection::PlanNotSelfService(plan) => Code::PLAN_NOT_SELF_SERVICE.problem(format!(
-                "Only an operator can assign the plan {plan}. No changes were made. Contact the \
-                 cluster operator, or choose a plan that GET /v1/billing/plans lists as \
-                 self_service."
-            )),
-            Rejection::IdempotencyKeyReused(()) => Code::IDEMPOTENCY_KEY_REUSED.problem(
-                "This Idempotency-Key was used on this route with a different body in the last 24 \
-                 hours. No changes were made. Use a new key for each new request.",
+            Rejection::PlanNotSelfService(plan) => Code::PLAN_NOT_SELF_SERVICE.unchanged(
+                &format!("Only an operator can assign the plan {plan}."),
+                "Contact the cluster operator, or choose a plan that GET /v1/billing/plans \
+                 lists as self_service.",
+            ),
+            Rejection::IdempotencyKeyReused(()) => Code::IDEMPOTENCY_KEY_REUSED.unchanged(
+                "This Idempotency-Key was used on this route with a different body in the last \
+                 24 hours.",
+                "Use a new key for each new request.",
             ),
         }
     }
@@ -268,19 +271,20 @@ impl From<Rejection> for Problem {
 
 /// Returns the error for a key suspended by a restore, directly or through its creator.
 pub fn api_key_suspended() -> Problem {
-    Code::API_KEY_SUSPENDED.problem(
-        "The key is suspended because the cluster was restored from a backup, which may predate a \
-         revocation of the key. It is invalid until a cluster operator lifts the suspension on \
-         it and on every key it descends from (authrai backup lift --api-key ID). No changes \
-         were made.",
+    Code::API_KEY_SUSPENDED.unchanged(
+        "The key is suspended because the cluster was restored from a backup, which \
+         may predate a revocation of the key. It is invalid until a cluster operator \
+         lifts the suspension on it and on every key it descends from (authrai backup \
+         lift --api-key ID).",
+        "",
     )
 }
 
 /// Returns the error for a caller in a suspended organization.
 pub fn organization_suspended() -> Problem {
-    Code::ORGANIZATION_SUSPENDED.problem(
-        "A cluster operator has suspended your organization. No changes were made. Ask the \
-         operator to reactivate it.",
+    Code::ORGANIZATION_SUSPENDED.unchanged(
+        "A cluster operator has suspended your organization.",
+        "Ask the operator to reactivate it.",
     )
 }
 

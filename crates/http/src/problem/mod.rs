@@ -84,6 +84,8 @@ pub enum Extension {
     Challenge(String),
     /// The `scimType` of a SCIM error.
     ScimType(&'static str),
+    /// The detail without its assurance that nothing changed. See [`Code::unchanged`].
+    Explanation(String),
 }
 
 /// An OAuth error (RFC 6749, section 5.2).
@@ -201,9 +203,26 @@ impl Code {
             challenge: (self.status == 401).then_some("Bearer realm=\"authrai\""),
         }
     }
+
+    /// Creates the problem for a command that had no effect, and says so between the sentences in
+    /// `cause` and those in `advice`, if any.
+    pub fn unchanged(self, cause: &str, advice: &str) -> Problem {
+        let space = if advice.is_empty() { "" } else { " " };
+        self.problem(format!("{cause} No changes were made.{space}{advice}"))
+            .with(Extension::Explanation(format!("{cause}{space}{advice}")))
+    }
 }
 
 impl Problem {
+    /// Explains a failed command without claiming that nothing changed. Use this instead of the
+    /// detail if the request's earlier commands succeeded.
+    pub fn explanation(&self) -> &str {
+        match self.extension.as_deref() {
+            Some(Extension::Explanation(explanation)) => explanation,
+            _ => &self.detail,
+        }
+    }
+
     /// Returns the 422 for a request with these invalid fields.
     pub fn invalid(errors: Vec<FieldError>) -> Self {
         let detail = match errors.as_slice() {
@@ -262,7 +281,8 @@ impl Problem {
                 failed_checks = checks;
             }
             Some(Extension::OAuth(error)) => return self.oauth_body(error, request_id),
-            Some(Extension::Challenge(_) | Extension::ScimType(_)) | None => {}
+            Some(Extension::Challenge(_) | Extension::ScimType(_) | Extension::Explanation(_))
+            | None => {}
         };
         let body = ProblemBody {
             kind: format!("urn:authrai:problem:{}", self.code.name),

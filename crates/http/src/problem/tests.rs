@@ -100,3 +100,10 @@ fn successful_responses_are_unchanged() {
     assert_eq!(response.status(), 201);
     assert_ne!(response.headers()[header::CONTENT_TYPE], MEDIA_TYPE);
 }
+
+#[test]
+fn an_explanation_does_not_claim_that_nothing_changed() {
+    let problem = Code::OVERLOADED.unchanged("The node is busy.", "Retry.");
+    assert_eq!(problem.detail, "The node is busy. No changes were made. Retry.");
+    assert_eq!(problem.explanation(), "The node is busy. Retry.");
+}

@@ -192,12 +192,12 @@ async fn commit(caller: &Caller<perm::PerSection>, entry: ApplyChanges) -> ApiRe
     Ok(caller.app.requests.agents().change(caller.context(), entry).await?.index)
 }
 
-/// Corrects an error's "No changes were made" after the first entry.
+/// Adds to `problem` that `done` of `count` entries were already committed.
 fn interrupted(problem: Problem, done: usize, count: usize) -> Problem {
     if done == 0 {
         return problem;
     }
-    let cause = problem.detail.replace(" No changes were made.", "");
+    let cause = problem.explanation();
     let detail = format!(
         "The apply stopped after {done} of its {count} steps; repeat it to finish. {cause}"
     );

@@ -39,18 +39,22 @@ pub(super) fn exceeded(exceeded: CapacityExceeded) -> Problem {
         }
     };
 
-    let detail = format!(
-        "{cause}: {used_bytes} bytes are in use, and the capacity is {limit_bytes}. No changes were \
-         made. {wait}, or {enlarge}. Verification and revocation still work."
-    );
-    code.problem(detail).retry_after(retry_after_s)
+    code.unchanged(
+        &format!("{cause}: {used_bytes} bytes are in use, and the capacity is {limit_bytes}."),
+        &format!("{wait}, or {enlarge}. Verification and revocation still work."),
+    )
+    .retry_after(retry_after_s)
 }
 
 pub(super) fn disks_full() -> Problem {
     count(ShareOwner::Cluster);
-    let detail = "The cluster's disks are almost full. No changes were made. The operator must add \
-                  space or shorten the audit retention. Verification and revocation still work.";
-    Code::CLUSTER_FULL.problem(detail).retry_after(RETRY_AFTER_S)
+    Code::CLUSTER_FULL
+        .unchanged(
+            "The cluster's disks are almost full.",
+            "The operator must add space or shorten the audit retention. Verification and \
+             revocation still work.",
+        )
+        .retry_after(RETRY_AFTER_S)
 }
 
 fn count(owner: ShareOwner) {

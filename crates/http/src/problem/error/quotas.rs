@@ -35,12 +35,16 @@ pub(super) fn plan_limit_reached(reached: PlanLimitReached) -> Problem {
 
 pub(super) fn events_spent(spent: &EventsSpent) -> Problem {
     let EventsSpent { limit, usage, plan, retry_after_s } = spent;
-    let detail = format!(
-        "The plan {plan} allows {limit} bytes of audit events per day (UTC), and today's events \
-         total {usage}. No changes were made. Wait until the next day, or upgrade to a larger \
-         plan. You can still revoke, delete, disable and pause."
-    );
-    Code::EVENT_QUOTA_REACHED.problem(detail).retry_after(*retry_after_s)
+    Code::EVENT_QUOTA_REACHED
+        .unchanged(
+            &format!(
+                "The plan {plan} allows {limit} bytes of audit events per day (UTC), and \
+                 today's events total {usage}."
+            ),
+            "Wait until the next day, or upgrade to a larger plan. You can still revoke, \
+             delete, disable and pause.",
+        )
+        .retry_after(*retry_after_s)
 }
 
 pub(super) fn plan_too_small(too_small: &PlanTooSmall) -> Problem {
@@ -76,16 +80,21 @@ pub(super) fn plan_too_small(too_small: &PlanTooSmall) -> Problem {
 }
 
 pub(super) fn budget_spent(BudgetSpent { what, retry_after_s }: &BudgetSpent) -> Problem {
-    let detail = format!(
-        "There were too many {what}: they have used their share of the organization's daily audit \
-         quota. No changes were made. Retry in {retry_after_s} seconds."
-    );
-    Code::LIMIT_REACHED.problem(detail).retry_after(*retry_after_s)
+    Code::LIMIT_REACHED
+        .unchanged(
+            &format!(
+                "There were too many {what}: they have used their share of the organization's \
+                 daily audit quota."
+            ),
+            &format!("Retry in {retry_after_s} seconds."),
+        )
+        .retry_after(*retry_after_s)
 }
 
 pub(super) fn approval_backlog(whose: &str) -> Problem {
-    Code::LIMIT_REACHED.problem(format!(
-        "Too many approvals are open {whose}. No changes were made. Wait until some are \
-         collected, denied or expired. To cancel all of an agent's approvals, revoke its tokens."
-    ))
+    Code::LIMIT_REACHED.unchanged(
+        &format!("Too many approvals are open {whose}."),
+        "Wait until some are collected, denied or expired. To cancel all of an agent's \
+         approvals, revoke its tokens.",
+    )
 }
