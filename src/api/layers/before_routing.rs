@@ -46,15 +46,15 @@ fn too_many_requests<B>(request: &Request<B>, full: Full) -> Response {
              were made. Wait for some to complete."
         }
     };
-    refused(request, Code::OVERLOADED.problem(detail))
+    reject_with(request, Code::OVERLOADED.problem(detail))
 }
 
 /// Rejects a request with too many header fields.
 fn too_many_fields<B>(request: &Request<B>) -> Response {
     let code = Code { status: 431, ..Code::BAD_REQUEST };
-    let most = limits::HEADER_FIELDS_MAX;
-    let detail = format!("The request has more than {most} header fields. No changes were made.");
-    refused(request, code.problem(detail))
+    let limit = limits::HEADER_FIELDS_MAX;
+    let detail = format!("The request has more than {limit} header fields. No changes were made.");
+    reject_with(request, code.problem(detail))
 }
 
 /// Handles a request before the store is open. Only `/healthz` succeeds.
@@ -63,15 +63,16 @@ fn starting<B>(request: &Request<B>) -> Response {
     if is_read && request.uri().path() == "/healthz" {
         return Json(Health { status: "ok" }).into_response();
     }
+
     let detail = "This node is starting: it is opening its store or waiting for an operator to \
                   admit it to the cluster. Its log shows which. No changes were made. Use \
                   another node in the meantime.";
     let problem = Code::NOT_READY.problem(detail).with(Extension::NotReady(STARTING));
-    refused(request, problem)
+    reject_with(request, problem)
 }
 
 /// Renders `problem` and counts the response.
-fn refused<B>(request: &Request<B>, problem: Problem) -> Response {
+fn reject_with<B>(request: &Request<B>, problem: Problem) -> Response {
     let id = RequestId::from_headers(request.headers());
     let mut response = ErrorFormat::of(request).finish(problem, id.as_str());
     id.write_to(response.headers_mut());

@@ -46,8 +46,8 @@ impl ErrorFormat {
     }
 
     /// Renders any error body and adds this format's common headers.
-    pub fn finish(self, answer: impl IntoResponse, request_id: &str) -> Response {
-        let response = answer.into_response();
+    pub fn finish(self, response: impl IntoResponse, request_id: &str) -> Response {
+        let response = response.into_response();
         match self {
             Self::Problem => with_problem_body(response, request_id),
             Self::Page => with_problem_page(response, request_id),
@@ -58,8 +58,9 @@ impl ErrorFormat {
                 without_server_error,
             )),
             Self::OAuth { challenge } => {
-                let convert = |problem| oauth_for(challenge, problem);
-                with_oauth_headers(with_converted_problem_body(response, request_id, convert))
+                with_oauth_headers(with_converted_problem_body(response, request_id, |problem| {
+                    oauth_for(challenge, problem)
+                }))
             }
         }
     }
@@ -77,12 +78,13 @@ pub fn is_page(path: &str) -> bool {
 fn with_problem_page(mut response: Response, request_id: &str) -> Response {
     let Some(problem) = take_problem(&mut response) else { return response };
     let (page, body) = Page::of_problem(&problem, request_id).into_response().into_parts();
+
     let (mut parts, _) = response.into_parts();
     parts.headers.remove(header::CONTENT_LENGTH);
     parts.headers.extend(page.headers);
-    parts
-        .headers
-        .extend(problem.retry_after_s.map(|seconds| (header::RETRY_AFTER, seconds.into())));
+    if let Some(seconds) = problem.retry_after_s {
+        parts.headers.insert(header::RETRY_AFTER, seconds.into());
+    }
     Response::from_parts(parts, body)
 }
 

@@ -47,18 +47,19 @@ impl FastRoute {
     }
 
     fn matching(request: &Request) -> Option<(Self, &'static str)> {
-        let (method, path) = (request.method(), request.uri().path());
+        let method = request.method();
+        let path = request.uri().path();
         if let Some(rest) = path.strip_prefix(forward_auth::PATH) {
             return match rest {
                 // Leave HEAD to the router, which strips the response body.
                 _ if method == Method::HEAD => None,
                 "" => Some((Self::ForwardAuth, forward_auth::PATH)),
                 "/" => None,
-                rest => {
-                    rest.starts_with('/').then_some((Self::ForwardAuthBelow, forward_auth::BELOW))
-                }
+                _ if rest.starts_with('/') => Some((Self::ForwardAuthBelow, forward_auth::BELOW)),
+                _ => None,
             };
         }
+
         if method != Method::POST || request.uri().query().is_some() {
             return None;
         }
@@ -117,8 +118,11 @@ impl FastPath {
     ) -> Response {
         let id = RequestId::from_headers(request.headers());
         self.prepare(route, &mut request, &id);
-        let handle = |request| route.handle(app.clone(), request);
-        let response = around(app, pattern, Share::Common, id, request, handle).await;
+
+        let response = around(app, pattern, Share::Common, id, request, |request| {
+            route.handle(app.clone(), request)
+        })
+        .await;
         yield_before_responding().await;
         response
     }

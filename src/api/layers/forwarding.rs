@@ -30,7 +30,7 @@ use axum::{
     Router,
     body::{Body, Bytes, to_bytes},
     extract::{MatchedPath, Request, State},
-    http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Uri, header},
+    http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Uri, header, request::Parts},
     middleware::Next,
     response::Response,
 };
@@ -99,16 +99,21 @@ const HOP_BY_HOP: &[&str] = &[
 ];
 
 fn to_fields(headers: &HeaderMap) -> Vec<(String, Vec<u8>)> {
-    let kept = headers.iter().filter(|(name, _)| !HOP_BY_HOP.contains(&name.as_str()));
-    kept.map(|(name, value)| (name.to_string(), value.as_bytes().to_vec())).collect()
+    headers
+        .iter()
+        .filter(|(name, _)| !HOP_BY_HOP.contains(&name.as_str()))
+        .map(|(name, value)| (name.to_string(), value.as_bytes().to_vec()))
+        .collect()
 }
 
 fn from_fields(headers: Vec<(String, Vec<u8>)>) -> Option<HeaderMap> {
-    let header = |(name, value): (String, Vec<u8>)| {
-        let name: HeaderName = name.parse().ok()?;
-        Some((name, HeaderValue::from_bytes(&value).ok()?))
-    };
-    headers.into_iter().map(header).collect()
+    headers
+        .into_iter()
+        .map(|(name, value)| {
+            let name: HeaderName = name.parse().ok()?;
+            Some((name, HeaderValue::from_bytes(&value).ok()?))
+        })
+        .collect()
 }
 
 /// Returns the declaration that decides whether and how to forward `request`.
@@ -200,6 +205,7 @@ async fn find_assertion(
 ) -> Result<(bool, Request), Problem> {
     endpoint.body_limit.attach(request.extensions_mut());
     charge_body(app, endpoint.share, &mut request);
+
     let (parts, body) = request.into_parts();
     let body = receive(&parts, body).await?;
     let has_assertion = body.windows(ASSERTION.len()).any(|part| part == ASSERTION);
@@ -237,9 +243,9 @@ async fn forward(
     };
     let mut body = receive(&parts, body).await?;
 
-    let is_of_agent = oauth::is_endpoint(parts.uri.path()) && !has_key(app, &parts.headers);
+    let is_agent = oauth::is_endpoint(parts.uri.path()) && !has_key(app, &parts.headers);
     // The voter rejects an invalid form before it checks any signature.
-    let form = if is_of_agent { oauth::read_form(&parts, &body).ok() } else { None };
+    let form = if is_agent { oauth::read_form(&parts, &body).ok() } else { None };
     let proof = form.map_or(Proof::Secret, |form| Proof::of(&parts.headers, &form));
     app.auth_failures.admit(limit_key, proof)?;
 
@@ -257,24 +263,40 @@ async fn forward(
         Either::Right(vec![forwarding.enter(client, share)?])
     };
 
+    let query = encode_request(&forwarded_head(&mut parts, id), &body);
+    drop(body);
+    let mut response = query_voter(app, query).await?;
+
+    let has_failed = response.headers_mut().remove(&FAILED).is_some();
+    if has_failed || is_agent && response.status() == StatusCode::UNAUTHORIZED {
+        app.auth_failures.fail(limit_key, proof)?;
+    }
+
+    read_your_writes(app, response.headers()).await;
+    budget::charged(&app.budgets, client, &parts.method, response)
+}
+
+/// Adds the request ID and the client's address to `parts`, and returns the head to send.
+fn forwarded_head(parts: &mut Parts, id: &RequestId) -> Head {
     id.clone().write_to(&mut parts.headers);
-    let address =
-        client::address(&parts.extensions).map(|it| HeaderValue::try_from(it.to_string()));
-    if let Some(Ok(address)) = address {
+    if let Some(address) = client::address(&parts.extensions)
+        && let Ok(address) = HeaderValue::try_from(address.to_string())
+    {
         parts.headers.insert(FORWARDED_FOR.clone(), address);
     }
-    let head = Head {
+
+    Head {
         method: parts.method.to_string(),
         target: parts.uri.path_and_query().map_or("/", |target| target.as_str()).to_owned(),
         status: 0,
         headers: to_fields(&parts.headers),
-    };
-    let within = Duration::from_secs(authrai_node::limits::REQUEST_TIMEOUT_S);
-    let query = encode_request(&head, &body);
-    drop(body);
+    }
+}
 
-    let answer = app.handle.query_voter(query, within).await;
-    let answer = answer.map_err(|error| match error {
+/// Sends an encoded request to a voter, and decodes its response.
+async fn query_voter(app: &App, query: Vec<u8>) -> Result<Response, Problem> {
+    let timeout = Duration::from_secs(authrai_node::limits::REQUEST_TIMEOUT_S);
+    let bytes = app.handle.query_voter(query, timeout).await.map_err(|error| match error {
         PeerQueryError::NotAccepted => Code::NO_QUORUM.problem(
             "This node is a learner and cannot reach a voter to forward the request to. No \
              changes were made. Retry, or use another node.",
@@ -284,25 +306,35 @@ async fn forward(
              request may or may not have taken effect. Read the resource before you retry.",
         ),
     })?;
-    let mut response = answer_of(&answer).ok_or_else(|| {
+
+    decode_response(&bytes).ok_or_else(|| {
         log_limited!(
             error,
             "another version",
             "cannot decode the voter's response: run the same version of AuthRAI on every node"
         );
         internal_error()
-    })?;
-
-    let has_failed = response.headers_mut().remove(&FAILED).is_some();
-    if has_failed || is_of_agent && response.status() == StatusCode::UNAUTHORIZED {
-        app.auth_failures.fail(limit_key, proof)?;
-    }
-
-    read_your_writes(app, response.headers()).await;
-    budget::charged(&app.budgets, client, &parts.method, response)
+    })
 }
 
-fn answer_of(bytes: &[u8]) -> Option<Response> {
+/// Decodes a request that the node `from` forwarded.
+fn decode_request(bytes: &[u8], from: u64) -> Option<Request> {
+    let (head, body) = decode(bytes)?;
+    let mut request = Request::new(Body::from(Bytes::copy_from_slice(body)));
+    *request.method_mut() = head.method.parse().ok()?;
+    *request.uri_mut() = head.target.parse::<Uri>().ok()?;
+    *request.headers_mut() = from_fields(head.headers)?;
+
+    request.extensions_mut().insert(ForwardedBy(from));
+    let address =
+        request.headers().get(&FORWARDED_FOR).and_then(|value| value.to_str().ok()?.parse().ok());
+    if let Some(address) = address {
+        request.extensions_mut().insert(ForwardedFor(address));
+    }
+    Some(request)
+}
+
+fn decode_response(bytes: &[u8]) -> Option<Response> {
     let (head, body) = decode(bytes)?;
     let mut response = Response::new(Body::from(Bytes::copy_from_slice(body)));
     *response.status_mut() = StatusCode::from_u16(head.status).ok()?;
@@ -314,19 +346,25 @@ fn answer_of(bytes: &[u8]) -> Option<Response> {
 async fn read_your_writes(app: &App, headers: &HeaderMap) {
     let index = headers.get(&LOG_INDEX).and_then(|index| index.to_str().ok()?.parse().ok());
     if let Some(index) = index {
-        let within = Duration::from_millis(authrai_http::limits::MIN_INDEX_WAIT_MS);
+        let timeout = Duration::from_millis(authrai_http::limits::MIN_INDEX_WAIT_MS);
         // The write succeeded even if this wait fails. Clients can send AuthRAI-Min-Index.
-        let _ = app.handle.wait_applied(index, within).await;
+        let _ = app.handle.wait_applied(index, timeout).await;
     }
 }
 
 /// Resolves once all other voters have stopped accepting requests for a while because they are
 /// shutting down.
 pub async fn other_voters_stop(handle: &Handle<AuthMachine>) {
-    let (method, target) = ("GET".to_owned(), "/healthz".to_owned());
-    let question = encode_request(&Head { method, target, status: 0, headers: Vec::new() }, &[]);
-    let within = Duration::from_millis(limits::STOP_WITH_OTHERS_MS);
-    while handle.query_voter(question.clone(), within).await != Err(PeerQueryError::NotAccepted) {
+    let head = Head {
+        method: "GET".to_owned(),
+        target: "/healthz".to_owned(),
+        status: 0,
+        headers: Vec::new(),
+    };
+    let query = encode_request(&head, &[]);
+
+    let timeout = Duration::from_millis(limits::STOP_WITH_OTHERS_MS);
+    while handle.query_voter(query.clone(), timeout).await != Err(PeerQueryError::NotAccepted) {
         tokio::time::sleep(Duration::from_millis(limits::STOP_LOOK_EVERY_MS)).await;
     }
 }
@@ -344,22 +382,15 @@ impl ForwardedRequests {
         Arc::new(Self { router, stopping })
     }
 
-    async fn respond(self, from: u64, question: Vec<u8>) -> Option<Vec<u8>> {
+    async fn respond(self, from: u64, query: Vec<u8>) -> Option<Vec<u8>> {
         if self.stopping.is_cancelled() {
             return None;
         }
+
         tracing::debug!(node = from, "handling a forwarded request");
-        let (head, body) = decode(&question)?;
-        let mut request = Request::new(Body::from(Bytes::copy_from_slice(body)));
-        *request.method_mut() = head.method.parse().ok()?;
-        *request.uri_mut() = head.target.parse::<Uri>().ok()?;
-        *request.headers_mut() = from_fields(head.headers)?;
-        request.extensions_mut().insert(ForwardedBy(from));
-        let address = request.headers().get(&FORWARDED_FOR).and_then(|it| it.to_str().ok());
-        if let Some(address) = address.and_then(|it| it.parse().ok()) {
-            request.extensions_mut().insert(ForwardedFor(address));
-        }
+        let request = decode_request(&query, from)?;
         let Ok(response) = self.router.oneshot(request).await;
+
         let (parts, body) = response.into_parts();
         let mut head = Head {
             method: String::new(),
@@ -367,19 +398,18 @@ impl ForwardedRequests {
             status: parts.status.as_u16(),
             headers: to_fields(&parts.headers),
         };
-        let body = to_bytes(body, authrai_node::limits::FORWARDED_ANSWER_MAX_BYTES)
-            .await
-            .unwrap_or_else(|_| {
-                head.status = StatusCode::INTERNAL_SERVER_ERROR.as_u16();
-                Bytes::new()
-            });
+        let Ok(body) = to_bytes(body, authrai_node::limits::FORWARDED_ANSWER_MAX_BYTES).await
+        else {
+            head.status = StatusCode::INTERNAL_SERVER_ERROR.as_u16();
+            return Some(encode(&head, &[]));
+        };
         Some(encode(&head, &body))
     }
 }
 
 impl QueryHandler for ForwardedRequests {
-    fn answer(&self, from: u64, question: Vec<u8>) -> QueryFuture {
-        Box::pin(self.clone().respond(from, question))
+    fn answer(&self, from: u64, query: Vec<u8>) -> QueryFuture {
+        Box::pin(self.clone().respond(from, query))
     }
 }
 
@@ -420,7 +450,7 @@ mod tests {
         let mut answered = Vec::new();
         for node in [4, 4, 5] {
             let response = forwarded.answer(node, question.clone()).await.expect("taken");
-            answered.push(answer_of(&response).expect("a response").status().as_u16());
+            answered.push(decode_response(&response).expect("a response").status().as_u16());
         }
         assert_eq!(answered, [200, 429, 200]);
     }
@@ -440,7 +470,7 @@ mod tests {
         }
         let question = posted("/v1/a?b=%20", &headers, b"body");
         let answer = forwarded.answer(4, question.clone()).await.expect("taken");
-        let response = answer_of(&answer).expect("a response");
+        let response = decode_response(&answer).expect("a response");
         assert_eq!(response.status(), StatusCode::CREATED);
         assert_eq!(response.headers()["x-seen"], "/v1/a?b=%20 2 false");
         assert_eq!(to_bytes(response.into_body(), 100).await.expect("a body"), "body");

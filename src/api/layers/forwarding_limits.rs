@@ -13,8 +13,8 @@ use authrai_sys::fair::{FairQueue, Full, Limiter, Permit, Slot};
 use authrai_wire::call_batch::{BatchedCall, DecideCallBatch};
 use tokio::time::timeout;
 
-/// Takes the position of a batched call that is not forwarded. A voter responds to an unknown token
-/// with `send_alone`, so its response can be relayed unchanged.
+/// A placeholder for a batched call that is not forwarded. A voter responds to its unknown token
+/// with `send_alone`, so the response can be relayed unchanged.
 const WITHHELD_CALL: &str = r#"{"token":"","call":{}}"#;
 
 /// Limits on forwarded requests. Organizations, their calls and unauthenticated clients have separate

@@ -60,17 +60,20 @@ impl Api {
             let state = (app.clone(), endpoints, ForwardingLimits::default());
             router = router.layer(from_fn_with_state(state, forward_writes));
         }
+
         Self { router: router.with_state(app.clone()), front: Some((app.clone(), fast_path)) }
     }
 
     /// Handles a request.
     pub async fn handle(&self, request: Request) -> Response {
         let Some((app, fast_path)) = &self.front else { return self.route(request).await };
+
         let client = Client::anonymous(request.extensions());
         let response = match FastRoute::of(app, &request) {
             Some(route) => fast_path.respond(app, route, request).await,
             None => self.route(request).await,
         };
+
         if tarpit::counts(response.status()) {
             Box::pin(app.tarpit.delay(client)).await;
         }

@@ -67,7 +67,10 @@ pub fn wrap(routes: Router<App>, checks: Checks) -> Router<App> {
         let shared = Arc::new((Arc::clone(&checks), route));
         service_fn(move |request| {
             let shared = Arc::clone(&shared);
-            async move { Ok::<_, Infallible>(handle(&shared.0, &shared.1, request).await) }
+            async move {
+                let (checks, route) = &*shared;
+                Ok::<_, Infallible>(handle(checks, route, request).await)
+            }
         })
     }))
 }
@@ -78,13 +81,16 @@ async fn handle(checks: &Checks, next: &Route, mut request: Request) -> Response
     let session = session::authorize(app, &mut request);
     let id = RequestId::from_headers(request.headers());
     request.extensions_mut().insert(id.clone());
+
     let route = request.extensions().get::<MatchedPath>().cloned();
     let route = route.as_ref().map_or("unmatched", MatchedPath::as_str);
     let endpoint = endpoints.get(request.method(), route).unwrap_or(&Endpoint::READ);
     endpoint.body_limit.attach(request.extensions_mut());
+
     let trace = trace::of_request(request.method(), route, request.headers(), id.as_str());
-    let spans = (trace.clone(), span(&id));
-    let run = |request| {
+    let trace_span = trace.clone();
+    let log_span = span(&id);
+    let response = around(app, route, endpoint.share, id, request, |request| {
         let work = async {
             session?;
             parameterless.check(&request)?;
@@ -93,10 +99,11 @@ async fn handle(checks: &Checks, next: &Route, mut request: Request) -> Response
             let Ok(response) = next.clone().oneshot(request).await;
             Ok::<_, Problem>(response)
         };
-        work.map(IntoResponse::into_response).instrument(spans.0).instrument(spans.1)
-    };
-    let response = around(app, route, endpoint.share, id, request, run).await;
-    trace::answered(&trace, response.status());
+        work.map(IntoResponse::into_response).instrument(trace_span).instrument(log_span)
+    })
+    .await;
+
+    trace::record_status(&trace, response.status());
     response
 }
 
@@ -112,12 +119,10 @@ pub async fn around<F: Future<Output = Response>>(
     let started = Instant::now();
     let method = request.method().clone();
     let format = ErrorFormat::of(&request);
-    let path = request.uri().path();
-    // OAuth metadata is public and sets its own cache lifetime.
-    let is_secret =
-        path.starts_with("/v1/") || path.starts_with("/scim/") || path.contains("/oauth/");
+    let is_secret = may_hold_secrets(request.uri().path());
     let notes = attach_notes(&mut request, format);
     let anonymous = Client::anonymous(request.extensions());
+
     // Held until the handler returns.
     let body_charge = charge_body(app, share, &mut request);
     let response = match malformed::check(&request) {
@@ -125,10 +130,11 @@ pub async fn around<F: Future<Output = Response>>(
             let work = pin!(AssertUnwindSafe(handle(request)).catch_unwind());
             within_time(app, method.is_safe(), work)
                 .await
-                .and_then(|done| done.map_err(|_| panicked(route, &id)))
+                .and_then(|output| output.map_err(|_| panicked(route, &id)))
         }
         Err(problem) => Err(problem),
     };
+
     let response = response.into_response();
     let mut cause = server_problem(&response);
     let response = format.finish(response, id.as_str());
@@ -147,6 +153,7 @@ pub async fn around<F: Future<Output = Response>>(
     if response.status().is_server_error() && !route.starts_with("/readyz") {
         log_failure(app, route, &id, response.status(), cause);
     }
+
     let headers = response.headers_mut();
     id.write_to(headers);
     if is_secret {
@@ -164,12 +171,22 @@ pub async fn around<F: Future<Output = Response>>(
     response
 }
 
+/// Whether responses from `path` may contain secrets. OAuth metadata is public, and sets its own
+/// cache lifetime.
+fn may_hold_secrets(path: &str) -> bool {
+    path.starts_with("/v1/") || path.starts_with("/scim/") || path.contains("/oauth/")
+}
+
 /// Adds `Notes` to the request's extensions if the request may carry credentials.
 fn attach_notes(request: &mut Request, format: ErrorFormat) -> Option<Arc<Notes>> {
     let can_have_caller = request.headers().contains_key(header::AUTHORIZATION)
         || request.headers().contains_key(header::COOKIE)
         || matches!(format, ErrorFormat::OAuth { .. });
-    let notes = can_have_caller.then(Arc::<Notes>::default)?;
+    if !can_have_caller {
+        return None;
+    }
+
+    let notes = Arc::<Notes>::default();
     request.extensions_mut().insert(notes.clone());
     Some(notes)
 }
@@ -189,7 +206,10 @@ fn record(method: &Method, route: &str, id: &RequestId, status: StatusCode, took
 
 /// Returns the problem in a 5xx response whose body is not yet rendered.
 fn server_problem(response: &Response) -> Option<Problem> {
-    response.status().is_server_error().then(|| response.extensions().get().cloned())?
+    if !response.status().is_server_error() {
+        return None;
+    }
+    response.extensions().get().cloned()
 }
 
 /// Logs a 5xx response with its cause. `problem` is `None` for HTML pages and for responses
@@ -221,10 +241,11 @@ fn span(id: &RequestId) -> Span {
 /// Charges a potentially large body to its client. The charge lasts until both the request and the
 /// return value are dropped.
 pub fn charge_body(app: &App, share: Share, request: &mut Request) -> Option<BodyCharge> {
-    let most = request.body().size_hint().upper().unwrap_or(u64::MAX);
-    if most <= limits::UNCOUNTED_MAX_BYTES as u64 {
+    let max_bytes = request.body().size_hint().upper().unwrap_or(u64::MAX);
+    if max_bytes <= limits::UNCOUNTED_MAX_BYTES as u64 {
         return None;
     }
+
     let client = client_of(app, request.headers(), request.extensions()).in_share(share);
     let charge = BodyCharge::new(&app.budgets, client);
     let large = LargeBody { charge: charge.clone(), work: app.cpu_pool.clone(), client };
@@ -238,17 +259,18 @@ async fn within_time<F: Future>(
     mut work: Pin<&mut F>,
 ) -> Result<F::Output, Problem> {
     // Verifications rarely wait, so skip the timer, which all threads share.
-    if let Poll::Ready(done) = poll!(work.as_mut()) {
-        return Ok(done);
+    if let Poll::Ready(output) = poll!(work.as_mut()) {
+        return Ok(output);
     }
+
     // Polling again before the task is woken would cut short the handler's deliberate yield.
     let rest = async {
         pending!();
         work.await
     };
-    let answered =
+    let with_timeout =
         tokio::time::timeout(Duration::from_secs(authrai_node::limits::REQUEST_TIMEOUT_S), rest);
-    Box::pin(unless_aborted(app, is_safe, answered)).await?.map_err(|_| {
+    Box::pin(unless_aborted(app, is_safe, with_timeout)).await?.map_err(|_| {
         Code::TIMED_OUT.problem(format!(
             "The request timed out after {} seconds. A write may still take effect, so read the \
              resource before you retry.",
@@ -265,13 +287,18 @@ pub async fn unless_aborted<T>(
 ) -> Result<T, Problem> {
     tokio::select! {
         biased;
-        done = work => Ok(done),
-        () = app.aborting.cancelled() => Err(match is_safe {
-            true => shutting_down(),
-            false => Code::OUTCOME_UNKNOWN.problem(
-                "This node is shutting down and cannot reach the other nodes. A write may still \
-                 take effect, so read the resource from another node before you retry.",
-            ),
-        }),
+        output = work => Ok(output),
+        () = app.aborting.cancelled() => Err(aborted(is_safe)),
     }
+}
+
+/// Returns the error for a request that shutdown aborted.
+fn aborted(is_safe: bool) -> Problem {
+    if is_safe {
+        return shutting_down();
+    }
+    Code::OUTCOME_UNKNOWN.problem(
+        "This node is shutting down and cannot reach the other nodes. A write may still take \
+         effect, so read the resource from another node before you retry.",
+    )
 }

@@ -28,8 +28,11 @@ pub fn of_request(method: &Method, route: &str, headers: &HeaderMap, request_id:
         http.response.status_code = Empty,
         authrai.request_id = request_id,
     );
+
     if !span.is_disabled() {
-        let context = global::get_text_map_propagator(|it| it.extract(&HeaderExtractor(headers)));
+        let context = global::get_text_map_propagator(|propagator| {
+            propagator.extract(&HeaderExtractor(headers))
+        });
         // Fails only if the OpenTelemetry layer is not installed.
         let _ = span.set_parent(context);
     }
@@ -37,7 +40,7 @@ pub fn of_request(method: &Method, route: &str, headers: &HeaderMap, request_id:
 }
 
 /// Records the response status.
-pub fn answered(span: &Span, status: StatusCode) {
+pub fn record_status(span: &Span, status: StatusCode) {
     span.record("http.response.status_code", status.as_u16());
     if status.is_server_error() {
         span.record("otel.status_code", "ERROR");
