@@ -25,40 +25,35 @@ fn reference(name: &str) -> Value {
 pub fn describe(document: &mut Value) {
     let Some(schemas) = document["components"]["schemas"].as_object_mut() else { return };
     let Some(mut event) = schemas.remove("AuditEvent") else { return };
-    let (mut events, mut messages) = (Choice::by("event"), Choice::by("type"));
+    let mut events = Choice::by("event");
+    let mut messages = Choice::by("type");
+
     for shape in SHAPES {
         let data = format!("{}Data", shape.name);
         schemas.insert(data.clone(), object(shape.description, shape.members()));
-        let with_shape = EVENT_TYPES.iter().filter(|event| event.shape.name == shape.name);
-        let names: Vec<_> = with_shape.map(|event| event.name).collect();
+
+        let names: Vec<_> = EVENT_TYPES
+            .iter()
+            .filter(|event| event.shape.name == shape.name)
+            .map(|event| event.name)
+            .collect();
         if !names.is_empty() {
-            names.iter().for_each(|name| events.add(schema_name(name), &[name], &data));
+            for name in &names {
+                events.add(schema_name(name), &[name], &data);
+            }
             let data = data_of_message(schemas, shape).unwrap_or(data);
             messages.add(format!("{}Message", shape.name), &names, &data);
         }
     }
-    let test = [("webhook_id", Type::Text, true), ("message", Type::Text, true)];
-    schemas.insert("TestData".into(), object("A test message, not tied to any event.", test));
-    messages.add("TestMessage".into(), &[TEST_NAME], "TestData");
-    let checkpoint = [("checkpoint", Type::Text, true), ("size", Type::Integer, true)];
-    let description =
-        "An audit log checkpoint as a signed note, and the number of events it covers.";
-    schemas.insert("CheckpointData".into(), object(description, checkpoint));
-    messages.add("CheckpointMessage".into(), &[CHECKPOINT_NAME], "CheckpointData");
+    add_messages_without_event(schemas, &mut messages);
 
-    // Each variant has its own `event` and `data`.
-    let is_shared = |name: &str| name != "event" && name != "data";
-    event["properties"]
-        .as_object_mut()
-        .into_iter()
-        .for_each(|all| all.retain(|it, _| is_shared(it)));
-    let required = event["required"].as_array_mut().into_iter();
-    required.for_each(|all| all.retain(|it| it.as_str().is_some_and(is_shared)));
+    remove_variant_fields(&mut event);
     events.finish(schemas, "AuditEvent", "An audit log event.", event);
     for event in EVENT_TYPES {
         schemas[&schema_name(event.name)]["x-sentence"] = json!(event.sentence);
     }
     schemas.insert("Change".into(), change());
+
     messages.finish(schemas, "WebhookMessage", "The body of a webhook request.", message());
     document["webhooks"] = json!({"event": {"post": {
         "operationId": "receiveEvent", "tags": ["Webhooks"], "summary": "Receive an event",
@@ -69,6 +64,29 @@ pub fn describe(document: &mut Value) {
         },
         "responses": {"2XX": {"description": "The receiver accepted the event."}},
     }}});
+}
+
+/// Adds the webhook messages that correspond to no audit event.
+fn add_messages_without_event(schemas: &mut Schemas, messages: &mut Choice) {
+    let test = [("webhook_id", Type::Text, true), ("message", Type::Text, true)];
+    schemas.insert("TestData".into(), object("A test message, not tied to any event.", test));
+    messages.add("TestMessage".into(), &[TEST_NAME], "TestData");
+
+    let checkpoint = [("checkpoint", Type::Text, true), ("size", Type::Integer, true)];
+    let description =
+        "An audit log checkpoint as a signed note, and the number of events it covers.";
+    schemas.insert("CheckpointData".into(), object(description, checkpoint));
+    messages.add("CheckpointMessage".into(), &[CHECKPOINT_NAME], "CheckpointData");
+}
+
+/// Removes `event` and `data`, which each variant defines itself.
+fn remove_variant_fields(event: &mut Value) {
+    if let Some(properties) = event["properties"].as_object_mut() {
+        properties.retain(|name, _| name != "event" && name != "data");
+    }
+    if let Some(required) = event["required"].as_array_mut() {
+        required.retain(|name| name != "event" && name != "data");
+    }
 }
 
 /// Returns `AgentKeyRotatedEvent` for `agent.key_rotated`.
@@ -89,7 +107,11 @@ fn change() -> Value {
 /// Adds a schema for the webhook data and returns its name, if webhooks carry more fields than the
 /// audit log.
 fn data_of_message(schemas: &mut Schemas, shape: &Shape) -> Option<String> {
-    let name = (!shape.subjects.is_empty()).then(|| format!("{}MessageData", shape.name))?;
+    if shape.subjects.is_empty() {
+        return None;
+    }
+
+    let name = format!("{}MessageData", shape.name);
     let members = shape.subjects.iter().map(presence).chain(shape.members());
     schemas.insert(name.clone(), object(shape.description, members));
     Some(name)
@@ -124,14 +146,15 @@ impl Choice {
     fn add(&mut self, name: String, events: &[&str], data: &str) {
         let target = reference(&name)["$ref"].clone();
         self.mapping.extend(events.iter().map(|event| ((*event).to_owned(), target.clone())));
-        let own = json!({
+
+        let variant = json!({
             "type": "object", "required": [self.discriminator, "data"],
             "properties": {
                 self.discriminator: {"type": "string", "enum": events, "description": "The name of the event."},
                 "data": reference(data),
             },
         });
-        self.alternatives.push((name, own));
+        self.alternatives.push((name, variant));
     }
 
     /// Adds the schema `name` and its variants, each of which includes the properties of `shared`.
@@ -139,16 +162,18 @@ impl Choice {
         let base = format!("{name}Base");
         shared["description"] = format!("The fields common to every `{name}`.").into();
         schemas.insert(base.clone(), shared);
+
         let choice = json!({
             "description": description,
             "oneOf": self.alternatives.iter().map(|(name, _)| reference(name)).collect::<Value>(),
             "discriminator": {"propertyName": self.discriminator, "mapping": self.mapping},
         });
         schemas.insert(name.to_owned(), choice);
-        for (name, own) in self.alternatives {
+
+        for (name, variant) in self.alternatives {
             schemas.insert(
                 name,
-                json!({"description": description, "allOf": [reference(&base), own]}),
+                json!({"description": description, "allOf": [reference(&base), variant]}),
             );
         }
     }
@@ -158,11 +183,15 @@ fn object(
     description: &str,
     members: impl IntoIterator<Item = (&'static str, Type, bool)>,
 ) -> Value {
-    let (mut properties, mut required) = (Map::new(), Vec::new());
+    let mut properties = Map::new();
+    let mut required = Vec::new();
     for (name, kind, is_required) in members {
         properties.insert(name.to_owned(), schema(kind));
-        required.extend(is_required.then_some(name));
+        if is_required {
+            required.push(name);
+        }
     }
+
     json!({"description": description, "type": "object", "properties": properties, "required": required})
 }
 

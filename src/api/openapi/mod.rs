@@ -103,6 +103,7 @@ struct Description;
 pub fn shared_components() -> utoipa::openapi::OpenApi {
     let mut description = Description::openapi();
     description.info.description = Some(INTRODUCTION.to_owned());
+
     let components = description.components.get_or_insert_default();
     components.schemas.extend(schema::all());
     for (name, description) in [
@@ -115,6 +116,7 @@ pub fn shared_components() -> utoipa::openapi::OpenApi {
         scheme.description = Some(description.to_owned());
         components.security_schemes.insert(name.to_owned(), RefOr::T(SecurityScheme::Http(scheme)));
     }
+
     let cookie = ApiKeyValue::with_description(
         "authrai_person_{organization_id}",
         "The session cookie of a person who signed in at `/sign-in`.",
@@ -160,6 +162,7 @@ pub fn complete(description: utoipa::openapi::OpenApi, endpoints: &Endpoints) ->
     let mut document = serde_json::to_value(description).unwrap_or_default();
     lists::refer_to_items(&mut document);
     events::describe(&mut document);
+
     let components = &mut document["components"];
     if let Some(schemas) = components["schemas"].as_object_mut() {
         rule_schema::split_by_effect(schemas);
@@ -168,6 +171,7 @@ pub fn complete(description: utoipa::openapi::OpenApi, endpoints: &Endpoints) ->
     components["parameters"] = parameters();
     components["headers"] = headers();
     components["responses"] = problem_responses();
+
     for (path, item) in document["paths"].as_object_mut().into_iter().flatten() {
         for (method, operation) in item.as_object_mut().into_iter().flatten() {
             if let Ok(method) = method.to_uppercase().parse()
@@ -281,8 +285,9 @@ fn problem_responses() -> Value {
             codes.push(code.name.into());
         }
     }
-    if let Some(over) = responses.get_mut("402") {
-        let body = &mut over["content"][MEDIA_TYPE];
+
+    if let Some(payment_required) = responses.get_mut("402") {
+        let body = &mut payment_required["content"][MEDIA_TYPE];
         body["schema"]["allOf"] = json!([
             {"$ref": "#/components/schemas/Problem"},
             {"$ref": "#/components/schemas/PlanLimit"},
@@ -350,10 +355,12 @@ fn is_write(endpoint: &Endpoint, access: &Access) -> bool {
 }
 
 fn complete_operation(path: &str, endpoint: &Endpoint, operation: &mut Value) {
-    spell_out_all(operation);
+    expand_wildcard(operation);
     let access = access(operation);
     let is_write = is_write(endpoint, &access);
-    let (mut parameters, mut headers) = (vec!["RequestId"], vec![("X-Request-Id", "RequestId")]);
+
+    let mut parameters = vec!["RequestId"];
+    let mut headers = vec![("X-Request-Id", "RequestId")];
     if endpoint.retry == Retry::WithKey {
         parameters.push("IdempotencyKey");
         headers.push(("Idempotent-Replayed", "IdempotentReplayed"));
@@ -370,15 +377,13 @@ fn complete_operation(path: &str, endpoint: &Endpoint, operation: &mut Value) {
     if !access.is_public() {
         headers.extend([("RateLimit", "RateLimit"), ("RateLimit-Policy", "RateLimitPolicy")]);
     }
-    let parameter = |name: &str| json!({"$ref": format!("#/components/parameters/{name}")});
-    let parameters = parameters.into_iter().map(parameter);
-    match operation["parameters"].as_array_mut() {
-        Some(own) => own.extend(parameters),
-        None => operation["parameters"] = parameters.collect(),
-    }
+
+    add_parameters(operation, &parameters);
+
     operation["x-repeatable"] = (endpoint.retry == Retry::Safe).into();
     mark_optional_body(operation);
     add_example(operation);
+
     let statuses = error_statuses(path, endpoint, &access, operation);
     if let Some(responses) = operation["responses"].as_object_mut() {
         for response in responses.values_mut() {
@@ -393,10 +398,22 @@ fn complete_operation(path: &str, endpoint: &Endpoint, operation: &mut Value) {
     }
 }
 
+/// Appends references to the shared parameters with these `names`.
+fn add_parameters(operation: &mut Value, names: &[&str]) {
+    let references =
+        names.iter().map(|name| json!({"$ref": format!("#/components/parameters/{name}")}));
+    match operation["parameters"].as_array_mut() {
+        Some(parameters) => parameters.extend(references),
+        None => operation["parameters"] = references.collect(),
+    }
+}
+
 /// Expands `*` in a route's security requirement to all permissions but `billing:*`.
-fn spell_out_all(operation: &mut Value) {
-    if let Some(needed) = operation.pointer_mut("/security/0/api_key").filter(|it| it[0] == "*") {
-        *needed = Permissions::administrative().iter().map(Permission::as_str).collect();
+fn expand_wildcard(operation: &mut Value) {
+    if let Some(permissions) = operation.pointer_mut("/security/0/api_key")
+        && permissions[0] == "*"
+    {
+        *permissions = Permissions::administrative().iter().map(Permission::as_str).collect();
     }
 }
 
@@ -405,6 +422,7 @@ fn mark_optional_body(operation: &mut Value) {
     let Some(body) = operation.get_mut("requestBody").filter(|body| body.is_object()) else {
         return;
     };
+
     let schema = &mut body["content"]["application/json"]["schema"];
     let alternatives = schema["oneOf"].as_array().map(Vec::as_slice).unwrap_or_default();
     if let [only, null] = alternatives
@@ -417,8 +435,9 @@ fn mark_optional_body(operation: &mut Value) {
 
 /// Adds the example request body.
 fn add_example(operation: &mut Value) {
-    let example = operation["operationId"].as_str().and_then(examples::body_of);
-    if let (Some(example), Some(body)) = (example, operation.get_mut("requestBody")) {
+    if let Some(example) = operation["operationId"].as_str().and_then(examples::body_of)
+        && let Some(body) = operation.get_mut("requestBody")
+    {
         body["content"]["application/json"]["example"] = example;
     }
 }
@@ -440,6 +459,7 @@ fn error_statuses(path: &str, endpoint: &Endpoint, access: &Access, operation: &
     if !access.is_public() {
         statuses.extend([401, 403, 429]);
     }
+
     let is_write = is_write(endpoint, access);
     // A simulation's body refers to an agent.
     if path.contains('{') || is_write || has_body && !access.is_public() {
@@ -449,6 +469,7 @@ fn error_statuses(path: &str, endpoint: &Endpoint, access: &Access, operation: &
         statuses.extend([409, 413, 415, 429]);
     }
     statuses.extend(endpoint.extra_errors);
+
     statuses.sort_unstable();
     statuses.dedup();
     statuses

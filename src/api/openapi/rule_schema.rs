@@ -63,6 +63,7 @@ fn sentences() -> [Value; Effect::NAMES.len()] {
     let tokens = "[At most {limit:count token}|A limited number of tokens]";
     let matched = "[ with {scopes:patterns}][ at {resources:either}][ at {target_services:either}]";
     let budget = "[ so that {cost:cel} totals at most {limit:number}| to {limit:number}]";
+
     [
         sentence(
             ("allow", Tone::Good),
@@ -92,39 +93,45 @@ fn sentences() -> [Value; Effect::NAMES.len()] {
     ]
 }
 
-/// Builds an `x-sentence` from how it starts for a token rule and for a call rule. Both continue
-/// with the selectors, the effect's `terms` and the message.
-fn sentence(badge: (&str, Tone), of_tokens: &str, of_calls: Option<String>, terms: &str) -> Value {
-    let whole = |start: &str| {
-        format!("{start}{SELECTORS}{terms}[; a denied caller sees {{message:quote}}]")
-    };
-    let mut sentence = json!(Sentence { label: badge.0, tone: badge.1, text: &whole(of_tokens) });
-    if let Some(start) = of_calls {
-        sentence["call_text"] = whole(&start).into();
+/// Builds an `x-sentence` from its openings for a token rule and a call rule. Both continue with
+/// the selectors, the effect's `terms` and the message.
+fn sentence(
+    (label, tone): (&str, Tone),
+    token_opening: &str,
+    call_opening: Option<String>,
+    terms: &str,
+) -> Value {
+    let ending = format!("{SELECTORS}{terms}[; a denied caller sees {{message:quote}}]");
+    let mut sentence = json!(Sentence { label, tone, text: &format!("{token_opening}{ending}") });
+    if let Some(opening) = call_opening {
+        sentence["call_text"] = format!("{opening}{ending}").into();
     }
     sentence
 }
 
 /// Replaces the `Rule` schema with a union of one schema per effect.
 pub fn split_by_effect(schemas: &mut Map<String, Value>) {
-    let Some(whole) = schemas.get("Rule").cloned() else { return };
-    let (mut choices, mut mapping) = (Vec::new(), Map::new());
+    let Some(combined) = schemas.get("Rule").cloned() else { return };
+
+    let mut choices = Vec::new();
+    let mut mapping = Map::new();
     for ((effect, name), sentence) in Effect::NAMES.into_iter().zip(SCHEMAS).zip(sentences()) {
         let reference = format!("#/components/schemas/{name}");
         choices.push(json!({"$ref": reference}));
         mapping.insert(effect.to_owned(), reference.into());
-        schemas.insert(name.to_owned(), of_effect(&whole, effect, sentence));
+        schemas.insert(name.to_owned(), of_effect(&combined, effect, sentence));
     }
+
     let rule = json!({
-        "description": whole["description"], "oneOf": choices,
+        "description": combined["description"], "oneOf": choices,
         "discriminator": {"propertyName": "effect", "mapping": mapping},
     });
     schemas.insert("Rule".to_owned(), rule);
     schemas["Approvers"]["x-sentence"] = json!({"text": APPROVERS});
 }
 
-fn of_effect(whole: &Value, effect: &str, sentence: Value) -> Value {
-    let mut rule = whole.clone();
+fn of_effect(combined: &Value, effect: &str, sentence: Value) -> Value {
+    let mut rule = combined.clone();
     let mut required = vec!["effect"];
     if let Some(fields) = rule["properties"].as_object_mut() {
         for (field, owners, is_required) in OWN_FIELDS {
@@ -135,6 +142,7 @@ fn of_effect(whole: &Value, effect: &str, sentence: Value) -> Value {
             }
         }
     }
+
     rule["properties"]["effect"] = json!({"type": "string", "enum": [effect]});
     rule["required"] = json!(required);
     if effect == "throttle" {
