@@ -22,10 +22,12 @@ use super::{
 };
 
 pub(super) fn plan(planner: &mut Planner, entries: Vec<(CreateAgent, ConfiguredAgent)>) {
-    let (before, tenant) = (planner.before.clone(), planner.tenant);
+    let before = planner.before.clone();
+    let tenant = planner.tenant;
     let keys: Vec<_> =
-        entries.iter().map(|(it, extra)| (extra.id, Some(it.name.as_str()))).collect();
+        entries.iter().map(|(agent, extra)| (extra.id, Some(agent.name.as_str()))).collect();
     let (matches, unlisted) = planner.assign(&planner.agents(), &keys);
+
     for old in planner.pruned(unlisted).iter().filter_map(|id| before.agents.get(id)) {
         let subject = Subject::new(ConfiguredKind::Agent, &old.name, old.id, "agents");
         planner.delete(
@@ -34,30 +36,27 @@ pub(super) fn plan(planner: &mut Planner, entries: Vec<(CreateAgent, ConfiguredA
             Change::RevokeAgent(RevokeAgent(old.id)),
         );
     }
-    let revoked = before.agents.list(&(tenant, AgentStatus::Revoked));
-    let revoked: BTreeSet<_> = revoked.map(|it| &it.name).collect();
-    planner.each(
-        "agents",
-        entries.into_iter().zip(matches),
-        |planner, path, ((entry, extra), found)| {
-            let (new, paused) =
-                (entry.into_new(tenant), extra.status.map(|it| it == AgentStatus::Paused));
-            match found.map_err(invalid)?.and_then(|id| before.agents.get(&id)) {
-                Some(old) => update(planner, path, old, new, paused),
-                None => {
-                    if revoked.contains(&new.name) && !planner.overwrite.contains(&new.name) {
-                        let message =
-                            "An agent with this name was revoked. Applying creates a new one.";
-                        planner.warn(path.to_owned(), message.to_owned());
-                    }
-                    create(planner, path, extra.id, new, paused)
-                }
-            }
-        },
-    );
+
+    let revoked: BTreeSet<_> =
+        before.agents.list(&(tenant, AgentStatus::Revoked)).map(|agent| &agent.name).collect();
+    let entries = entries.into_iter().zip(matches);
+    planner.each("agents", entries, |planner, path, ((entry, extra), matched)| {
+        let new = entry.into_new(tenant);
+        let paused = extra.status.map(|status| status == AgentStatus::Paused);
+        if let Some(old) = matched.map_err(invalid)?.and_then(|id| before.agents.get(&id)) {
+            return update(planner, path, old, new, paused);
+        }
+
+        if revoked.contains(&new.name) && !planner.overwrite.contains(&new.name) {
+            let message = "An agent with this name was revoked. Applying creates a new one.";
+            planner.warn(path.to_owned(), message.to_owned());
+        }
+        create(planner, path, extra.id, new, paused)
+    });
 }
 
-/// Without its agent, an MCP host connects as the settings allow, so such an agent also restricts.
+/// Returns the phase for creating or revoking an agent. An MCP host's agent belongs in the switch:
+/// it also restricts the host, which would otherwise connect under the environment's settings.
 const fn phase_of(client: &ClientSettings, usual: Phase) -> Phase {
     if client.metadata_url.is_some() { Phase::Switch } else { usual }
 }
@@ -75,11 +74,11 @@ fn create(
     create.id = id.unwrap_or(create.id);
     planner.locate(&create.id, path);
 
-    let (id, subject) =
-        (create.id, Subject::new(ConfiguredKind::Agent, &create.name, create.id, path));
+    let id = create.id;
+    let subject = Subject::new(ConfiguredKind::Agent, &create.name, id, path);
+    let set_status = UpdateAgent { paused, ..UpdateAgent::nothing(id) };
     planner.rehearse(phase, Change::CreateAgent(create))?;
-    planner
-        .rehearse(phase, Change::UpdateAgent(UpdateAgent { paused, ..UpdateAgent::nothing(id) }))?;
+    planner.rehearse(phase, Change::UpdateAgent(set_status))?;
     planner.record(subject, None, describe(planner.state(), id));
     Ok(())
 }
@@ -96,12 +95,14 @@ fn update(
         let message = "The agent has another key, and keeps it: public_key applies only at creation. Use jwks for keys that change.";
         planner.warn(format!("{path}.public_key"), message.to_owned());
     }
+
     check_unchanged(
         "client_metadata_url",
         &old.client.metadata_url,
         &new.client.metadata_url,
         "agent",
     )?;
+
     let subject = Subject::new(ConfiguredKind::Agent, &new.name, old.id, path);
     let removed = old.metadata.keys().map(|key| (key.clone(), None));
     let metadata = removed.chain(new.metadata.into_iter().map(|(key, value)| (key, Some(value))));
@@ -125,9 +126,11 @@ fn update(
             public_client: Some(new.client.public_client),
         },
     };
-    planner
-        .make(subject, (Phase::Agent, Change::UpdateAgent(update)), |state| describe(state, old.id))
-        .map(drop)
+
+    planner.make(subject, Phase::Agent, Change::UpdateAgent(update), |state| {
+        describe(state, old.id)
+    })?;
+    Ok(())
 }
 
 fn describe(state: &State, id: AgentId) -> Option<export::Entry> {

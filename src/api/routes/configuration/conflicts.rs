@@ -1,4 +1,4 @@
-//! Reports the changes that would restore access that was withdrawn by hand.
+//! Reports changes that would restore manually revoked access.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,16 +20,16 @@ pub(super) struct Conflicts {
 }
 
 impl Conflicts {
-    /// `paths` has the path of each object's entry, by ID.
+    /// Splits the `detected` conflicts. `paths` maps each object's ID to its entry's path.
     pub(super) fn new(
-        found: &[Conflict],
+        detected: &[Conflict],
         overwrite: &BTreeSet<String>,
         paths: &BTreeMap<String, String>,
     ) -> Self {
         let mut conflicts = Self { unused_names: overwrite.clone(), ..Self::default() };
-        for Conflict { object, name, id, effect } in found {
-            if let Some(given) = id.iter().chain([name]).find(|given| overwrite.contains(*given)) {
-                conflicts.unused_names.remove(given);
+        for Conflict { object, name, id, effect } in detected {
+            if let Some(key) = id.iter().chain([name]).find(|key| overwrite.contains(*key)) {
+                conflicts.unused_names.remove(key);
                 conflicts.overwritten.insert(*object);
                 continue;
             }

@@ -1,8 +1,8 @@
 //! Packs changes into log entries, so that stopping after any of them is safe.
 //!
-//! One entry is atomic. If the changes need more, each entry leaves the environment with a subset of
-//! the old access or of the new: removals only take away, one entry switches from old to new, and
-//! additions only complete the new.
+//! One entry is atomic. If the changes need several, each leaves the environment with a subset of
+//! either the old or the new access. Removals come first, then one entry switches from old to new,
+//! and additions come last.
 
 use std::collections::BTreeSet;
 
@@ -18,7 +18,7 @@ use authrai_http::problem::{ApiResult, Problem};
 /// When a change can be made.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Phase {
-    /// Only takes access away.
+    /// Only revokes access.
     Removal,
     /// Changes one agent. It must be part of the switch, if there is one: an agent with its new owner
     /// could gain access under the old policies, and the other way round.
@@ -53,9 +53,12 @@ pub(super) fn pack(
 ) -> ApiResult<Vec<ApplyChanges>> {
     let mut entries: Vec<ApplyChanges> = Vec::new();
     for changes in split(steps)? {
-        for change in entries.last().iter().flat_map(|it| &it.changes) {
-            draft.rehearse(tenant, &change.to_action())?;
+        if let Some(previous) = entries.last() {
+            for change in &previous.changes {
+                draft.rehearse(tenant, &change.to_action())?;
+            }
         }
+
         entries.push(ApplyChanges {
             precondition: Precondition::of(&draft.state, tenant, &changes),
             changes,
@@ -66,49 +69,53 @@ pub(super) fn pack(
 }
 
 fn split(steps: Vec<Step>) -> ApiResult<Vec<Vec<Change>>> {
+    if steps.is_empty() {
+        return Ok(Vec::new());
+    }
     if steps.len() <= limits::CHANGES_MAX
         && steps.iter().map(Step::weight).sum::<usize>() <= limits::PROPOSED_MAX_BYTES
     {
-        let changes = Vec::from_iter(steps.into_iter().map(|it| it.change));
-        return Ok(Vec::from_iter(Some(changes).filter(|it| !it.is_empty())));
+        return Ok(vec![steps.into_iter().map(|step| step.change).collect()]);
     }
+
     let (removals, rest): (Vec<_>, Vec<_>) =
-        steps.into_iter().partition(|it| it.phase == Phase::Removal);
+        steps.into_iter().partition(|step| step.phase == Phase::Removal);
     let (additions, middle): (Vec<_>, Vec<_>) =
-        rest.into_iter().partition(|it| it.phase == Phase::Addition);
-    let middle = match middle.iter().any(|it| it.phase == Phase::Switch) {
-        true => vec![whole(middle)?],
-        false => chunks(middle),
-    };
+        rest.into_iter().partition(|step| step.phase == Phase::Addition);
+    let has_switch = middle.iter().any(|step| step.phase == Phase::Switch);
+    let middle = if has_switch { vec![single_entry(middle)?] } else { chunks(middle) };
     Ok([chunks(removals), middle, chunks(additions)].concat())
 }
 
 fn chunks(steps: Vec<Step>) -> Vec<Vec<Change>> {
-    let (mut all, mut weight) = (Vec::<Vec<_>>::new(), 0);
+    let mut entries: Vec<Vec<Change>> = Vec::new();
+    let mut weight = 0;
     for step in steps {
         weight += step.weight();
-        // This pauses the agent that the previous step creates, which must never be active.
+        // Keep a pause together with its agent's creation, so that the agent is never active.
         let is_attached =
             matches!((step.phase, &step.change), (Phase::Addition, Change::UpdateAgent(_)));
-        let fits =
-            |count: usize| count + 1 < limits::CHANGES_MAX && weight <= limits::PROPOSED_MAX_BYTES;
-        match all.last_mut() {
-            Some(last) if is_attached || fits(last.len()) => last.push(step.change),
+        let has_room = weight <= limits::PROPOSED_MAX_BYTES
+            && entries.last().is_some_and(|last| last.len() + 1 < limits::CHANGES_MAX);
+
+        match entries.last_mut() {
+            Some(last) if is_attached || has_room => last.push(step.change),
             _ => {
                 weight = step.weight();
-                all.push(vec![step.change]);
+                entries.push(vec![step.change]);
             }
         }
     }
-    all
+    entries
 }
 
-fn whole(steps: Vec<Step>) -> ApiResult<Vec<Change>> {
-    let bytes: usize = steps.iter().map(|it| it.bytes).sum();
-    let changes: Vec<_> = steps.into_iter().map(|it| it.change).collect();
+fn single_entry(steps: Vec<Step>) -> ApiResult<Vec<Change>> {
+    let bytes: usize = steps.iter().map(|step| step.bytes).sum();
+    let changes: Vec<_> = steps.into_iter().map(|step| step.change).collect();
     let fits = changes.len() <= limits::CHANGES_MAX
         && bytes <= limits::CHANGES_MAX_BYTES
         && codec::decode_proposed::<Vec<Change>>(&codec::encode(&changes)).is_ok();
+
     let message = "changes too much at once. Changes to settings, resources, policies, trusted issuers and \
                    existing agents take effect together, which is limited to 1,000 objects and 1 MiB. Apply the \
                    agents separately, or fewer changes at a time";

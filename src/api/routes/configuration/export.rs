@@ -37,7 +37,9 @@ impl Entry {
     fn new(response: impl Serialize, omitted: &[&str], defaults: Value) -> Self {
         let Value::Object(mut fields) = json!(response) else { return Self::default() };
         let common = ["id", "environment", "created_at", "updated_at"];
-        fields.retain(|name, _| !common.iter().chain(omitted).any(|it| it == name));
+        fields.retain(|name, _| {
+            !common.contains(&name.as_str()) && !omitted.contains(&name.as_str())
+        });
         Self { fields, defaults }
     }
 
@@ -53,76 +55,109 @@ impl Entry {
     }
 }
 
-pub(super) fn settings(it: &Settings) -> Entry {
-    let (documents, redirects) = (&it.clients.documents, &it.clients.redirects);
+pub(super) fn settings(settings: &Settings) -> Entry {
     let fields = json!({
-        "default_effect": it.default_effect.as_str(),
-        "verify_requires_target": it.verify_requires_target,
-        "registered_resources_only": it.registered_resources_only,
-        "record_client_address": it.record_client_address,
-        "clients": {"documents": documents, "dynamic_registration": it.clients.dynamic_registration, "redirects": redirects},
+        "default_effect": settings.default_effect.as_str(),
+        "verify_requires_target": settings.verify_requires_target,
+        "registered_resources_only": settings.registered_resources_only,
+        "record_client_address": settings.record_client_address,
+        "clients": {
+            "documents": settings.clients.documents,
+            "dynamic_registration": settings.clients.dynamic_registration,
+            "redirects": settings.clients.redirects,
+        },
     });
     Entry::new(fields, &[], Value::Null)
 }
 
-pub(super) fn agent(state: &State, it: &Agent) -> Entry {
+pub(super) fn agent(state: &State, agent: &Agent) -> Entry {
     let defaults = json!({
         "status": "active", "metadata": {}, "require_signature": false, "redirect_uris": [],
         "max_delegation_depth": limits::DELEGATION_DEPTH_DEFAULT,
-        "public_client": it.client.metadata_url.is_some() && it.client.keys.is_empty(),
+        "public_client": agent.client.metadata_url.is_some() && agent.client.keys.is_empty(),
     });
-    // A generated public key is of no use without its secret.
-    let omitted = [
-        "is_host",
-        "revoked_at",
-        "last_token_at",
-        if it.secret_hash.is_some() { "public_key" } else { "" },
-    ];
-    Entry::new(authrai_wire::agent::Agent::of(it, state), &omitted, defaults)
+
+    let mut omitted = vec!["is_host", "revoked_at", "last_token_at"];
+    if agent.secret_hash.is_some() {
+        // A generated public key is useless without its secret.
+        omitted.push("public_key");
+    }
+    Entry::new(authrai_wire::agent::Agent::of(agent, state), &omitted, defaults)
 }
 
-pub(super) fn resource(state: &State, agents: &Index<AgentId>, it: &ProtectedResource) -> Entry {
-    let defaults = json!({"token_format": "jwt", "token_ttl": limits::GRANT_TOKEN_TTL_DEFAULT_S, "person_claims": []});
-    let scopes = it.scopes.iter().map(|it| Entry::new(it, &[], Value::Null).short());
+pub(super) fn resource(
+    state: &State,
+    agents: &Index<AgentId>,
+    resource: &ProtectedResource,
+) -> Entry {
+    let defaults = json!({
+        "token_format": "jwt",
+        "token_ttl": limits::GRANT_TOKEN_TTL_DEFAULT_S,
+        "person_claims": [],
+    });
+    let scopes: Vec<_> =
+        resource.scopes.iter().map(|scope| Entry::new(scope, &[], Value::Null).short()).collect();
+
     let omitted = ["agent_id", "upstream_redirect_uri", "has_gateway_secret"];
-    Entry::new(authrai_wire::resource::Resource::new(it, ""), &omitted, defaults)
-        .with("agent", it.agent.map(|id| agents.reference(state, id)))
-        .with("scopes", Vec::from_iter(scopes))
+    Entry::new(authrai_wire::resource::Resource::new(resource, ""), &omitted, defaults)
+        .with("agent", resource.agent.map(|id| agents.reference(state, id)))
+        .with("scopes", scopes)
 }
 
-pub(super) fn policy(state: &State, it: &Policy) -> Entry {
+pub(super) fn policy(state: &State, policy: &Policy) -> Entry {
     let defaults = json!({"priority": limits::PRIORITY_DEFAULT, "is_active": true});
-    Entry::new(authrai_wire::policy::Policy::new(it, state), &["revision", "warnings"], defaults)
-}
-
-/// Shows only the URL's origin, because its path may be secret in any format.
-pub(super) fn webhook(state: &State, it: &Webhook) -> Entry {
-    let url = if has_secret_url(it) { origin_only(&it.url) + "/…" } else { it.url.clone() };
-    let fields = json!({
-        "name": it.name, "url": url, "format": it.format.as_str(), "events": it.events,
-        "resources": authrai_wire::webhook::resource_names(state, it), "approver_groups": it.selector.approver_groups,
-        "include_self_confirmations": it.selector.include_self_confirmations,
-        "include_arguments": it.include_arguments, "description": it.description, "enabled": it.disabled.is_none(),
-    });
     Entry::new(
-        fields,
-        &[],
-        json!({"format": "standard", "include_arguments": false, "include_self_confirmations": false, "enabled": true}),
+        authrai_wire::policy::Policy::new(policy, state),
+        &["revision", "warnings"],
+        defaults,
     )
 }
 
-fn has_secret_url(it: &Webhook) -> bool {
-    it.format.is_chat() || it.url.trim_end_matches('/') != origin_only(&it.url)
+/// Shows only the URL's origin, because its path may be secret in any format.
+pub(super) fn webhook(state: &State, webhook: &Webhook) -> Entry {
+    let url = if has_secret_url(webhook) {
+        origin_only(&webhook.url) + "/…"
+    } else {
+        webhook.url.clone()
+    };
+    let fields = json!({
+        "name": webhook.name,
+        "url": url,
+        "format": webhook.format.as_str(),
+        "events": webhook.events,
+        "resources": authrai_wire::webhook::resource_names(state, webhook),
+        "approver_groups": webhook.selector.approver_groups,
+        "include_self_confirmations": webhook.selector.include_self_confirmations,
+        "include_arguments": webhook.include_arguments,
+        "description": webhook.description,
+        "enabled": webhook.disabled.is_none(),
+    });
+
+    let defaults = json!({
+        "format": "standard",
+        "include_arguments": false,
+        "include_self_confirmations": false,
+        "enabled": true,
+    });
+    Entry::new(fields, &[], defaults)
+}
+
+fn has_secret_url(webhook: &Webhook) -> bool {
+    webhook.format.is_chat() || webhook.url.trim_end_matches('/') != origin_only(&webhook.url)
 }
 
 /// `audience` is the tenant's own issuer.
-pub(super) fn issuer(it: &TrustedIssuer, audience: &str) -> Entry {
+pub(super) fn issuer(issuer: &TrustedIssuer, audience: &str) -> Entry {
     let defaults = json!({
-        "audiences": [audience], "algorithms": Algorithm::ALL.map(Algorithm::as_str),
-        "max_age_seconds": limits::FOREIGN_TOKEN_AGE_DEFAULT_S, "single_use": false, "enabled": true, "dedicated": false,
+        "audiences": [audience],
+        "algorithms": Algorithm::ALL.map(Algorithm::as_str),
+        "max_age_seconds": limits::FOREIGN_TOKEN_AGE_DEFAULT_S,
+        "single_use": false,
+        "enabled": true,
+        "dedicated": false,
     });
-    Entry::new(authrai_wire::trust::TrustedIssuer::from(it), &["skipped_keys"], defaults)
-        .with("jwks_uri", masked_jwks_uri(it).or_else(|| it.jwks_uri.clone()))
+    Entry::new(authrai_wire::trust::TrustedIssuer::from(issuer), &["skipped_keys"], defaults)
+        .with("jwks_uri", masked_jwks_uri(issuer).or_else(|| issuer.jwks_uri.clone()))
 }
 
 /// Returns the `jwks_uri` without its query, if it has one. A query may hold a token.
@@ -132,10 +167,10 @@ fn masked_jwks_uri(issuer: &TrustedIssuer) -> Option<String> {
     (public != *url).then(|| public + "?…")
 }
 
-pub(super) fn identity(state: &State, agents: &Index<AgentId>, it: &Identity) -> Entry {
-    let identity = authrai_wire::trust::identity::AgentIdentity::from(it);
-    Entry::new(identity, &["agent_id", "trusted_issuer_id"], Value::Null)
-        .with("agent", agents.reference(state, it.agent))
+pub(super) fn identity(state: &State, agents: &Index<AgentId>, identity: &Identity) -> Entry {
+    let response = authrai_wire::trust::identity::AgentIdentity::from(identity);
+    Entry::new(response, &["agent_id", "trusted_issuer_id"], Value::Null)
+        .with("agent", agents.reference(state, identity.agent))
 }
 
 /// Returns an issuer's identities, except those of revoked agents.
@@ -143,9 +178,9 @@ pub(super) fn identities_at<'a>(
     state: &'a State,
     issuer: &TrustedIssuer,
 ) -> impl Iterator<Item = &'a Identity> + use<'a> {
-    let is_live =
-        |it: &&Identity| state.agents.get(&it.agent).is_some_and(|it| it.revoked_at.is_none());
-    state.identities.at(issuer.id).map(AsRef::as_ref).filter(is_live)
+    state.identities.at(issuer.id).map(AsRef::as_ref).filter(|identity| {
+        state.agents.get(&identity.agent).is_some_and(|agent| agent.revoked_at.is_none())
+    })
 }
 
 /// Returns the `sections` of `tenant`'s configuration. `audience` is its issuer.
@@ -160,43 +195,62 @@ pub(super) fn document(
     sections: &[Section],
 ) -> ApiResult<Value> {
     let agents = Index::of_agents(state, tenant);
-    let (mut document, mut room) = (json!({}), authrai_node::limits::CONFIGURATION_MAX_BYTES);
+    let mut document = json!({});
+    let mut room = authrai_node::limits::CONFIGURATION_MAX_BYTES;
+
     for section in sections {
-        let mut list = |entries: &mut dyn Iterator<Item = Entry>| sorted(entries, &mut room);
         document[section.as_str()] = match section {
             Section::Settings => settings(state.organizations.settings(tenant)).short().into(),
-            Section::Agents => list(&mut managed_agents(state, tenant).map(|it| {
-                agent(state, it)
-                    .with("id", (!agents.is_unique(&it.name)).then(|| it.id.to_string()))
-            }))?,
-            Section::Resources => list(
-                &mut state
+            Section::Agents => {
+                let entries = managed_agents(state, tenant)
+                    .map(|agent| exported_agent(state, &agents, agent));
+                sorted(entries, &mut room)?
+            }
+            Section::Resources => {
+                let entries = state
                     .resources
                     .list(&tenant)
-                    .map(|stored| exported_resource(state, &agents, stored)),
-            )?,
-            Section::Policies => {
-                let all = || state.policies.list(&tenant);
-                let names = Index::new("name", all().map(|it| (it.id, Some(it.name.as_str()))));
-                list(&mut all().map(|it| {
-                    policy(state, it)
-                        .with("id", (!names.is_unique(&it.name)).then(|| it.id.to_string()))
-                }))?
+                    .map(|resource| exported_resource(state, &agents, resource));
+                sorted(entries, &mut room)?
             }
+            Section::Policies => sorted(exported_policies(state, &tenant), &mut room)?,
             Section::Webhooks => {
-                list(&mut state.webhooks.list(&tenant).map(|it| exported_webhook(state, it)))?
+                let entries =
+                    state.webhooks.list(&tenant).map(|webhook| exported_webhook(state, webhook));
+                sorted(entries, &mut room)?
             }
-            Section::TrustedIssuers => list(&mut state.trusted_issuers.list(&tenant).map(|it| {
-                let identities =
-                    identities_at(state, it).map(|it| identity(state, &agents, it).short());
-                exported_issuer(state, it, audience).with("identities", Vec::from_iter(identities))
-            }))?,
+            Section::TrustedIssuers => {
+                let entries = state.trusted_issuers.list(&tenant).map(|issuer| {
+                    exported_issuer(state, issuer, audience)
+                        .with("identities", exported_identities(state, &agents, issuer))
+                });
+                sorted(entries, &mut room)?
+            }
         };
     }
     Ok(document)
 }
 
-/// Converts a name to a part of an environment variable's name.
+fn exported_agent(state: &State, agents: &Index<AgentId>, stored: &Agent) -> Entry {
+    let needs_id = !agents.is_unique(&stored.name);
+    agent(state, stored).with("id", needs_id.then(|| stored.id.to_string()))
+}
+
+fn exported_policies(state: &State, tenant: &Tenant) -> impl Iterator<Item = Entry> {
+    let keys = state.policies.list(tenant).map(|policy| (policy.id, Some(policy.name.as_str())));
+    let names = Index::new("name", keys);
+
+    state.policies.list(tenant).map(move |stored| {
+        let needs_id = !names.is_unique(&stored.name);
+        policy(state, stored).with("id", needs_id.then(|| stored.id.to_string()))
+    })
+}
+
+fn exported_identities(state: &State, agents: &Index<AgentId>, issuer: &TrustedIssuer) -> Value {
+    identities_at(state, issuer).map(|stored| identity(state, agents, stored).short()).collect()
+}
+
+/// Formats `name` for use in an environment variable's name.
 fn variable(name: &str) -> String {
     name.to_ascii_uppercase().replace(|c: char| !c.is_ascii_alphanumeric(), "_")
 }
@@ -231,36 +285,42 @@ fn exported_issuer(state: &State, trusted: &TrustedIssuer, audience: &str) -> En
     entry.with("jwks_uri", ()).with("jwks_uri_env", format!("ISSUER_{name}_JWKS_URI"))
 }
 
-fn exported_webhook(state: &State, it: &Webhook) -> Entry {
-    let others = || {
-        state.webhooks.list(&it.tenant).filter(|other| other.id != it.id).flat_map(|it| &it.name)
-    };
-    let name = it.name.as_ref().filter(|name| others().all(|other| other != *name));
-    let entry = webhook(state, it).with("id", name.is_none().then(|| it.id.to_string()));
-    if !has_secret_url(it) {
+fn exported_webhook(state: &State, stored: &Webhook) -> Entry {
+    let other_names: Vec<_> = state
+        .webhooks
+        .list(&stored.tenant)
+        .filter(|other| other.id != stored.id)
+        .flat_map(|other| &other.name)
+        .collect();
+    let unique_name = stored.name.as_ref().filter(|name| !other_names.contains(name));
+    let entry =
+        webhook(state, stored).with("id", unique_name.is_none().then(|| stored.id.to_string()));
+    if !has_secret_url(stored) {
         return entry;
     }
-    let own =
-        name.map(|it| variable(it)).filter(|own| others().all(|other| variable(other) != *own));
-    let own = own.unwrap_or_else(|| variable(&it.id.to_string()));
-    entry.with("url", ()).with("url_env", format!("WEBHOOK_{own}_URL"))
+
+    let name = unique_name
+        .map(|name| variable(name))
+        .filter(|name| other_names.iter().all(|other| variable(other) != *name))
+        .unwrap_or_else(|| variable(&stored.id.to_string()));
+    entry.with("url", ()).with("url_env", format!("WEBHOOK_{name}_URL"))
 }
 
 /// Lists entries by name, so that exports are stable. Subtracts their size from `room`.
-fn sorted(entries: &mut dyn Iterator<Item = Entry>, room: &mut usize) -> ApiResult<Value> {
-    let mut all = Vec::new();
+fn sorted(entries: impl Iterator<Item = Entry>, room: &mut usize) -> ApiResult<Value> {
+    let mut values = Vec::new();
     for entry in entries.map(Entry::short).map(Value::from) {
-        let too_large = || {
+        *room = room.checked_sub(written_bytes(&entry)).ok_or_else(|| {
             Problem::invalid_field(
                 "only",
                 "must select less, because this export would exceed 4 MiB",
             )
-        };
-        *room = room.checked_sub(written_bytes(&entry)).ok_or_else(too_large)?;
-        all.push(entry);
+        })?;
+        values.push(entry);
     }
-    all.sort_by(|a, b| {
+
+    values.sort_by(|a, b| {
         (a["name"].as_str(), a["id"].as_str()).cmp(&(b["name"].as_str(), b["id"].as_str()))
     });
-    Ok(all.into())
+    Ok(values.into())
 }

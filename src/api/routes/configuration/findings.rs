@@ -24,7 +24,7 @@ pub(super) fn check(planner: &mut Planner) {
     let tenant = planner.tenant;
     let reader = Reader { state: &after, can_read_policies: planner.can_read_policies() };
 
-    // The check of the change skips these, but a plan shows the warnings about all that it lists.
+    // `check_change` skips unchanged policies, but a plan warns about every policy that it lists.
     let unchanged: BTreeSet<PolicyId> = after
         .policies
         .list(&tenant)

@@ -31,11 +31,16 @@ use crate::api::routes::trusted_issuers::check_issuer;
 const SECTION: &str = "trusted_issuers";
 
 pub(super) fn plan(planner: &mut Planner, entries: Vec<(CreateTrustedIssuer, ConfiguredIssuer)>) {
-    let (before, agents) = (planner.before.clone(), planner.agents());
-    let existing =
-        before.trusted_issuers.list(&planner.tenant).map(|it| (it.id, Some(it.issuer.as_str())));
-    let keys: Vec<_> = entries.iter().map(|(it, _)| (None, Some(it.issuer.as_str()))).collect();
+    let before = planner.before.clone();
+    let agents = planner.agents();
+    let existing = before
+        .trusted_issuers
+        .list(&planner.tenant)
+        .map(|issuer| (issuer.id, Some(issuer.issuer.as_str())));
+    let keys: Vec<_> =
+        entries.iter().map(|(issuer, _)| (None, Some(issuer.issuer.as_str()))).collect();
     let (matches, unlisted) = Index::new("issuer", existing).assign(&keys);
+
     for old in planner.pruned(unlisted).iter().filter_map(|id| before.trusted_issuers.get(id)) {
         let subject = Subject::new(ConfiguredKind::TrustedIssuer, &old.name, old.id, SECTION);
         planner.delete(
@@ -44,19 +49,28 @@ pub(super) fn plan(planner: &mut Planner, entries: Vec<(CreateTrustedIssuer, Con
             Change::DeleteTrustedIssuer(DeleteTrustedIssuer(old.id)),
         );
     }
+
     planner.each(
         SECTION,
         entries.into_iter().zip(matches),
-        |planner, path, ((mut entry, extra), found)| {
-            let old = found.map_err(invalid)?.and_then(|id| before.trusted_issuers.get(&id));
+        |planner, path, ((mut entry, extra), matched)| {
+            let old = matched.map_err(invalid)?.and_then(|id| before.trusted_issuers.get(&id));
             let old = old.map(AsRef::as_ref);
-            if let Some(variable) = extra.jwks_uri_env.filter(|_| entry.jwks_uri.is_none()) {
+            if entry.jwks_uri.is_none()
+                && let Some(variable) = extra.jwks_uri_env
+            {
                 entry.jwks_uri = Some(kept_jwks_uri(planner, path, &variable, old)?);
             }
 
-            let id = issuer(planner, path, entry, old)?;
+            let id = plan_issuer(planner, path, entry, old)?;
             if let Some(issuer) = planner.state().trusted_issuers.get(&id).cloned() {
-                identities(planner, path, &agents, &issuer, extra.identities.unwrap_or_default());
+                plan_identities(
+                    planner,
+                    path,
+                    &agents,
+                    &issuer,
+                    extra.identities.unwrap_or_default(),
+                );
             }
             Ok(())
         },
@@ -84,16 +98,17 @@ fn kept_jwks_uri(
     Ok(url)
 }
 
-fn issuer(
+fn plan_issuer(
     planner: &mut Planner,
     path: &str,
     entry: CreateTrustedIssuer,
     old: Option<&TrustedIssuer>,
 ) -> ApiResult<TrustedIssuerId> {
-    let id = old.map_or_else(|| TrustedIssuerId::from_ulid(mint::ulid()), |it| it.id);
+    let id = old.map_or_else(|| TrustedIssuerId::from_ulid(mint::ulid()), |old| old.id);
     // Offline, it is unknown which private hosts the node allows.
     let allowed = planner.app.as_ref().map(|app| app.trusted_keys.private_hosts());
     let checked = check_issuer(allowed.unwrap_or(&PrivateHosts::All), &entry);
+
     let enabled = entry.enabled;
     let audience = planner.issuer.clone();
     let new = entry.into_command(id, audience.clone());
@@ -106,9 +121,12 @@ fn issuer(
         }
         None => Change::CreateTrustedIssuer(new),
     };
-    let describe = |state: &State| Some(export::issuer(state.trusted_issuers.get(&id)?, &audience));
+
+    let is_changed = planner.make(subject, Phase::Switch, change, |state| {
+        Some(export::issuer(state.trusted_issuers.get(&id)?, &audience))
+    })?;
     // An unchanged issuer stays valid even if this node's settings would now reject it.
-    if planner.make(subject, (Phase::Switch, change), describe)? {
+    if is_changed {
         checked?;
         if is_moved {
             planner.record_hidden("jwks_uri");
@@ -135,7 +153,7 @@ fn replacing(old: &TrustedIssuer, new: trust::CreateTrustedIssuer) -> UpdateTrus
     }
 }
 
-fn identities(
+fn plan_identities(
     planner: &mut Planner,
     path: &str,
     agents: &Index<AgentId>,
@@ -143,58 +161,78 @@ fn identities(
     entries: Vec<ConfiguredIdentity>,
 ) {
     let state = planner.state().clone();
-    let mut wanted = BTreeMap::<AgentId, Vec<_>>::new();
+    let mut claims_by_agent = BTreeMap::<AgentId, Vec<_>>::new();
     let section = format!("{path}.identities");
     planner.each(&section, &entries, |_, _, entry| {
         let agent =
             agents.resolve(&entry.agent).map_err(|why| Problem::invalid_field("agent", why))?;
-        wanted.entry(agent).or_default().push(&entry.claims);
+        claims_by_agent.entry(agent).or_default().push(&entry.claims);
         Ok(())
     });
-    let is_wanted =
-        |it: &Identity| wanted.get(&it.agent).is_some_and(|all| all.contains(&&it.claims));
-    let stale = export::identities_at(&state, issuer).filter(|it| !is_wanted(it));
-    // Narrowing an identity's claims must not leave the wider identity in place.
-    let (replaced, unlisted): (Vec<_>, Vec<_>) = stale.partition(|it| {
-        let exists = |claims: &BTreeMap<_, _>| {
-            state
-                .identities
-                .list(&it.agent)
-                .any(|it| it.issuer == issuer.id && it.claims == *claims)
-        };
-        wanted.get(&it.agent).is_some_and(|all| !all.iter().copied().all(exists))
-    });
-    for old in replaced.into_iter().chain(planner.pruned(unlisted)) {
-        let (subject, id) = (subject(&state, issuer, old.agent, old.id, path), old.id);
-        planner.delete(
-            subject,
-            Phase::Removal,
-            Change::RemoveIdentity(RemoveIdentity { agent: old.agent, id }),
-        );
-    }
-    planner.each(&section, entries, |planner, path, ConfiguredIdentity { agent, claims }| {
-        // Unknown agents were reported above.
-        let Some(agent) = agents.find(&agent) else { return Ok(()) };
-        if planner
-            .state()
-            .identities
-            .list(&agent)
-            .any(|it| it.issuer == issuer.id && it.claims == claims)
-        {
-            return Ok(());
+
+    let mut replaced = Vec::new();
+    let mut unlisted = Vec::new();
+    for identity in export::identities_at(&state, issuer) {
+        let listed = claims_by_agent.get(&identity.agent).map(Vec::as_slice).unwrap_or_default();
+        if listed.contains(&&identity.claims) {
+            continue;
         }
-        let tenancy = IssuerTenancy::of(&issuer.issuer, issuer.dedicated);
-        tenancy
-            .check_specificity(&claims)
-            .map_err(|why| Problem::invalid_field("claims", format!("are too wide: {why}")))?;
-        let id = IdentityId::from_ulid(mint::ulid());
-        let change = Change::AddIdentity(AddIdentity { id, agent, issuer: issuer.id, claims });
-        let describe =
-            |state: &State| Some(export::identity(state, agents, state.identities.get(&id)?));
-        planner
-            .make(subject(&state, issuer, agent, id, path), (Phase::Addition, change), describe)
-            .map(drop)
+
+        // Narrowing an identity's claims must not leave the wider identity in place.
+        if listed.iter().all(|claims| has_identity(&state, issuer, identity.agent, claims)) {
+            unlisted.push(identity);
+        } else {
+            replaced.push(identity);
+        }
+    }
+
+    for &Identity { agent, id, .. } in replaced.into_iter().chain(planner.pruned(unlisted)) {
+        let change = Change::RemoveIdentity(RemoveIdentity { agent, id });
+        planner.delete(subject(&state, issuer, agent, id, path), Phase::Removal, change);
+    }
+
+    planner.each(&section, entries, |planner, path, entry| {
+        add_identity(planner, path, agents, issuer, entry)
     });
+}
+
+fn has_identity(
+    state: &State,
+    issuer: &TrustedIssuer,
+    agent: AgentId,
+    claims: &BTreeMap<String, trust::ClaimValue>,
+) -> bool {
+    state
+        .identities
+        .list(&agent)
+        .any(|identity| identity.issuer == issuer.id && identity.claims == *claims)
+}
+
+/// Adds the identity, unless it exists.
+fn add_identity(
+    planner: &mut Planner,
+    path: &str,
+    agents: &Index<AgentId>,
+    issuer: &TrustedIssuer,
+    ConfiguredIdentity { agent, claims }: ConfiguredIdentity,
+) -> ApiResult<()> {
+    // The caller has already reported unknown agents.
+    let Some(agent) = agents.find(&agent) else { return Ok(()) };
+    if has_identity(planner.state(), issuer, agent, &claims) {
+        return Ok(());
+    }
+
+    IssuerTenancy::of(&issuer.issuer, issuer.dedicated)
+        .check_specificity(&claims)
+        .map_err(|why| Problem::invalid_field("claims", format!("are too wide: {why}")))?;
+
+    let id = IdentityId::from_ulid(mint::ulid());
+    let change = Change::AddIdentity(AddIdentity { id, agent, issuer: issuer.id, claims });
+    let subject = subject(planner.state(), issuer, agent, id, path);
+    planner.make(subject, Phase::Addition, change, |state| {
+        Some(export::identity(state, agents, state.identities.get(&id)?))
+    })?;
+    Ok(())
 }
 
 fn subject<'a>(
@@ -204,6 +242,6 @@ fn subject<'a>(
     id: IdentityId,
     path: &'a str,
 ) -> Subject<'a> {
-    let agent = state.agents.get(&agent).map_or("", |it| &it.name);
+    let agent = state.agents.get(&agent).map_or("", |agent| &agent.name);
     Subject::new(ConfiguredKind::Identity, &format!("{agent} at {}", issuer.name), id, path)
 }

@@ -1,4 +1,4 @@
-//! Finds renames that a plan takes for additions.
+//! Detects renames that a plan would mistake for additions.
 //!
 //! An entry without an `id` that matches nothing creates an object, and the old one stays. The rules
 //! then protect only one of the two.
@@ -60,8 +60,9 @@ fn check_copied_resources(planner: &mut Planner, before: &State, after: &State) 
         }
 
         let similar = overlaps.values().filter(|overlap| {
-            let has_its_rules =
-                rules.get(&new.id).is_some_and(|own| own.is_superset(&rules[&overlap.old.id]));
+            let has_its_rules = rules
+                .get(&new.id)
+                .is_some_and(|new_rules| new_rules.is_superset(&rules[&overlap.old.id]));
             overlap.is_half(overlap.names) && !has_its_rules
         });
         let Some(overlap) = similar.max_by_key(|overlap| overlap.is_copy(new)) else { continue };
@@ -98,24 +99,25 @@ impl Overlap<'_> {
         2 * count >= self.old.tools.as_ref().map_or(0, Vec::len)
     }
 
-    /// Whether the host and the scopes are the same too. A second instance of a server gets other scopes.
+    /// Whether the host and the scopes match too. A second instance of a server would have
+    /// different scopes.
     fn is_copy(&self, new: &ProtectedResource) -> bool {
         self.old.key.split('/').nth(2) == new.key.split('/').nth(2) && self.is_half(self.copies)
     }
 }
 
-/// Warns if the plan creates an agent, while a restricting rule in the files names one that they omit.
+/// Warns if the plan creates an agent while a restricting rule names an unlisted one, which
+/// suggests a rename.
 fn warn_about_unlisted_agents(planner: &mut Planner, before: &State, after: &State) {
     let tenant = planner.tenant;
     if managed_agents(after, tenant).all(|agent| before.agents.get(&agent.id).is_some()) {
         return;
     }
 
-    let policies = after
+    let restricted: BTreeSet<_> = after
         .policies
         .list(&tenant)
-        .filter(|policy| policy.is_active && planner.path_of(Subject::Policy(policy.id)).is_some());
-    let restricted: BTreeSet<_> = policies
+        .filter(|policy| policy.is_active && planner.path_of(Subject::Policy(policy.id)).is_some())
         .flat_map(|policy| policy.rules.iter())
         .filter(|rule| !matches!(rule.effect, Effect::Allow(_)))
         .flat_map(|rule| rule.agents.iter().flatten())
@@ -152,7 +154,7 @@ fn warn_about_abandoned_resources(planner: &mut Planner, before: &State, after: 
 
         let is_abandoned =
             planner.has_resources_section && planner.path_of(Subject::Resource(*id)).is_none();
-        if let Some(resource) = after.resources.get(id).filter(|_| is_abandoned) {
+        if is_abandoned && let Some(resource) = after.resources.get(id) {
             let message = format!(
                 "{} at {} stays registered, but rules stop naming it. If you renamed and \
                  moved it, add `id: {id}` to its entry. Otherwise, delete it with --prune.",
@@ -166,15 +168,15 @@ fn warn_about_abandoned_resources(planner: &mut Planner, before: &State, after: 
 
 /// Returns the active rules that name each resource.
 fn rules_by_resource(state: &State, tenant: Tenant) -> BTreeMap<ResourceId, BTreeSet<RuleRef>> {
-    let mut found: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+    let mut rules: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
     for policy in state.policies.list(&tenant).filter(|policy| policy.is_active) {
         for (index, rule) in (0..=u16::MAX).zip(policy.rules.iter()) {
             for id in rule.resources.iter().flatten() {
-                found.entry(*id).or_default().insert(RuleRef { policy: policy.id, rule: index });
+                rules.entry(*id).or_default().insert(RuleRef { policy: policy.id, rule: index });
             }
         }
     }
-    found
+    rules
 }
 
 fn policies_of<'a>(rules: impl IntoIterator<Item = &'a RuleRef>) -> BTreeSet<PolicyId> {

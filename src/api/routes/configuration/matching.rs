@@ -25,7 +25,7 @@ pub struct Index<Id> {
     all: BTreeSet<Id>,
 }
 
-/// An entry's object, `None` if it is new, or the field that is at fault and why.
+/// The ID of an entry's object, or `None` if it is new. An error has a field and a message.
 pub(super) type Match<Id> = Result<Option<Id>, (&'static str, String)>;
 
 impl<Id: Copy + Ord + Display> Index<Id> {
@@ -33,10 +33,13 @@ impl<Id: Copy + Ord + Display> Index<Id> {
         field: &'static str,
         objects: impl Iterator<Item = (Id, Option<&'a str>)>,
     ) -> Self {
-        let (mut by_key, mut all) = (BTreeMap::<_, Vec<_>>::new(), BTreeSet::new());
+        let mut by_key: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        let mut all = BTreeSet::new();
         for (id, key) in objects {
             all.insert(id);
-            key.into_iter().for_each(|key| by_key.entry(key.to_owned()).or_default().push(id));
+            if let Some(key) = key {
+                by_key.entry(key.to_owned()).or_default().push(id);
+            }
         }
         Self { field, by_key, all }
     }
@@ -50,37 +53,44 @@ impl<Id: Copy + Ord + Display> Index<Id> {
         self.by_key.get(key).is_some_and(|ids| ids.len() == 1)
     }
 
-    /// Matches entries, each with an optional ID and key. Also returns the objects that none matches.
+    /// Matches entries, each with an optional ID and key. Also returns the unmatched objects.
     pub(super) fn assign(
         &self,
         entries: &[(Option<Id>, Option<&str>)],
     ) -> (Vec<Match<Id>>, Vec<Id>) {
         let pinned: BTreeSet<Id> = entries.iter().filter_map(|(id, _)| *id).collect();
-        let (mut unlisted, mut seen) = (self.all.clone(), BTreeSet::new());
-        let one = |&(id, key): &(Option<Id>, Option<&str>)| match (id, key) {
-            (Some(id), _) if unlisted.remove(&id) => Ok(Some(id)),
-            (Some(id), _) if self.all.contains(&id) => Err(("id", "is listed twice".to_owned())),
-            (Some(_), _) => Err((
-                "id",
-                "matches nothing in this environment; remove it to match by name".into(),
-            )),
-            (None, None) => Err((self.field, "is required".to_owned())),
-            (None, Some(key)) if !seen.insert(key.to_owned()) => {
-                Err((self.field, format!("{} is listed twice", quoted(key))))
-            }
-            (None, Some(key)) => {
-                let all = self.by_key.get(key).into_iter().flatten().copied();
-                let ids: Vec<Id> = all.filter(|id| !pinned.contains(id)).collect();
-                for id in &ids {
-                    unlisted.remove(id);
+        let mut unlisted = self.all.clone();
+        let mut seen = BTreeSet::new();
+
+        let mut matches = Vec::with_capacity(entries.len());
+        for &(id, key) in entries {
+            matches.push(match (id, key) {
+                (Some(id), _) if unlisted.remove(&id) => Ok(Some(id)),
+                (Some(id), _) if self.all.contains(&id) => {
+                    Err(("id", "is listed twice".to_owned()))
                 }
-                match ids[..] {
-                    [] | [_] => Ok(ids.first().copied()),
-                    _ => Err((self.field, ambiguous(key, &ids, "add an id to this entry"))),
+                (Some(_), _) => Err((
+                    "id",
+                    "matches nothing in this environment; remove it to match by name".into(),
+                )),
+                (None, None) => Err((self.field, "is required".to_owned())),
+                (None, Some(key)) if !seen.insert(key.to_owned()) => {
+                    Err((self.field, format!("{} is listed twice", quoted(key))))
                 }
-            }
-        };
-        let matches = entries.iter().map(one).collect();
+                (None, Some(key)) => {
+                    let candidates = self.by_key.get(key).into_iter().flatten().copied();
+                    let ids: Vec<Id> = candidates.filter(|id| !pinned.contains(id)).collect();
+                    for id in &ids {
+                        unlisted.remove(id);
+                    }
+                    match ids[..] {
+                        [] | [_] => Ok(ids.first().copied()),
+                        _ => Err((self.field, ambiguous(key, &ids, "add an id to this entry"))),
+                    }
+                }
+            });
+        }
+
         (matches, unlisted.into_iter().collect())
     }
 }
@@ -97,24 +107,34 @@ fn ambiguous(key: &str, ids: &[impl Display], remedy: &str) -> String {
 
 /// Returns the agents that a configuration covers.
 pub(super) fn managed_agents(state: &State, tenant: Tenant) -> impl Iterator<Item = &Agent> {
-    state.agents.unrevoked(tenant).map(AsRef::as_ref).filter(|it| !it.is_host)
+    state.agents.unrevoked(tenant).map(AsRef::as_ref).filter(|agent| !agent.is_host)
 }
 
 impl Index<AgentId> {
     pub(super) fn of_agents(state: &State, tenant: Tenant) -> Self {
-        Self::new("name", managed_agents(state, tenant).map(|it| (it.id, Some(it.name.as_str()))))
+        Self::new(
+            "name",
+            managed_agents(state, tenant).map(|agent| (agent.id, Some(agent.name.as_str()))),
+        )
     }
 
     /// Returns the error if several agents have this name.
     pub(super) fn check_unambiguous(&self, name: &str) -> Result<(), String> {
-        let several = self.by_key.get(name).filter(|ids| ids.len() > 1);
-        several.map_or(Ok(()), |ids| Err(ambiguous(name, ids, "use an ID instead")))
+        match self.by_key.get(name) {
+            Some(ids) if ids.len() > 1 => Err(ambiguous(name, ids, "use an ID instead")),
+            _ => Ok(()),
+        }
     }
 
     /// Looks up an ID or an unambiguous name.
     pub fn find(&self, reference: &str) -> Option<AgentId> {
-        let named = || self.by_key.get(reference).filter(|ids| ids.len() == 1)?.first().copied();
-        reference.parse().ok().or_else(named)
+        if let Ok(id) = reference.parse() {
+            return Some(id);
+        }
+        match self.by_key.get(reference)?[..] {
+            [id] => Some(id),
+            _ => None,
+        }
     }
 
     /// Like [`Self::find`], but explains a failure.
@@ -123,15 +143,20 @@ impl Index<AgentId> {
             return Ok(id);
         }
         self.check_unambiguous(reference)?;
-        let meant = nearest(reference, self.by_key.keys().map(String::as_str).take(SUGGESTED_MAX));
-        let hint = meant.map(|it| format!("; did you mean {}?", quoted(it))).unwrap_or_default();
+
+        let suggestion =
+            nearest(reference, self.by_key.keys().map(String::as_str).take(SUGGESTED_MAX));
+        let hint =
+            suggestion.map(|name| format!("; did you mean {}?", quoted(name))).unwrap_or_default();
         Err(format!("{} is not the name of an agent{hint}", quoted(reference)))
     }
 
     /// Returns a reference to `id`: its name, if possible.
     pub(super) fn reference(&self, state: &State, id: AgentId) -> String {
-        let name = state.agents.get(&id).map(|it| &it.name).filter(|it| self.find(it) == Some(id));
-        name.cloned().unwrap_or_else(|| id.to_string())
+        match state.agents.get(&id) {
+            Some(agent) if self.find(&agent.name) == Some(id) => agent.name.clone(),
+            _ => id.to_string(),
+        }
     }
 }
 

@@ -26,17 +26,17 @@ pub(super) async fn admit<P, T: FromFields>(
     let turn = queue.turn(caller.tenant()).await?;
     caller.app.budgets.check_unread_responses(caller.client().in_share(share))?;
 
-    let most = BodyLimit::of(&parts.extensions).json.unwrap_or(limits::CONFIGURATION_JSON);
-    let parsed = turn.run(move || body::from_slice(&bytes, most)).await??;
+    let json_limits = BodyLimit::of(&parts.extensions).json.unwrap_or(limits::CONFIGURATION_JSON);
+    let parsed = turn.run(move || body::from_slice(&bytes, json_limits)).await??;
     Ok((turn, parsed))
 }
 
 /// Returns the queue for an apply. A read-only caller's apply can only ever be a plan.
 pub(super) fn apply_queue<P>(caller: &Caller<P>) -> &PlanQueue {
-    let held = caller.permissions();
-    let can_write = Permission::ALL
-        .into_iter()
-        .any(|permission| held.contains(permission) && permission.as_str().ends_with(":write"));
+    let permissions = caller.permissions();
+    let can_write = Permission::ALL.into_iter().any(|permission| {
+        permissions.contains(permission) && permission.as_str().ends_with(":write")
+    });
 
     if can_write { &caller.app.apply_queue } else { &caller.app.plan_queue }
 }

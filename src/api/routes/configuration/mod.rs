@@ -31,7 +31,7 @@ use authrai_http::{
     extract::{Json, Query, Reply, WriteResult, body_limits::BodyLimit},
     freshness::catch_up::catch_up,
     problem::{ApiResult, Problem},
-    request::{client::Client, client::Share},
+    request::client::{Client, Share},
 };
 use authrai_node::actors::Completed;
 use authrai_wire::{
@@ -87,7 +87,10 @@ async fn get(
 ) -> ApiResult<Response> {
     caller.require(only.iter().copied().flat_map(Section::permissions))?;
     catch_up(&caller.app, Client::Organization(caller.org())).await?;
-    let (view, tenant, issuer) = (caller.view(), caller.tenant(), caller.issuer());
+
+    let view = caller.view();
+    let tenant = caller.tenant();
+    let issuer = caller.issuer();
     let permit = caller.app.pages.permit(tenant.org).await?;
     permit.render(move || export::document(&view.state, tenant, &issuer, &only)).await
 }
@@ -111,9 +114,13 @@ async fn plan(caller: Caller<perm::PerSection>, request: Request) -> ApiResult<R
         metered::admit(&caller, &caller.app.plan_queue, Share::Plans, request).await?;
     let (Planned { mut plan, .. }, _) =
         prepare(&caller, turn.clone(), body.configuration, body.prune, body.overwrite).await?;
+
     // An apply generates its own IDs.
-    let created = plan.changes.iter_mut().filter(|it| it.action == PlannedAction::Create);
-    created.for_each(|it| it.id = None);
+    for change in &mut plan.changes {
+        if change.action == PlannedAction::Create {
+            change.id = None;
+        }
+    }
     turn.run(move || ChangesNothing::mark(Json(plan).into_response())).await
 }
 
@@ -143,15 +150,18 @@ async fn apply(
         metered::admit(&caller, metered::apply_queue(&caller), Share::Applies, request).await?;
     let (planned, mut index) =
         prepare(&caller, turn, body.configuration, body.prune, body.overwrite).await?;
+
     let Planned { plan, entries, missing } = planned;
     caller.require(missing)?;
     conflicts::check(&plan.conflicts)?;
     if !entries.is_empty() && body.digest.is_some_and(|digest| digest != plan.digest.0) {
         return Err(Rejection::ConfigurationChanged(()).into());
     }
+
     let count = entries.len();
     for (done, entry) in entries.into_iter().enumerate() {
-        index = commit(&caller, entry).await.map_err(|it| interrupted(it, done, count))?;
+        index =
+            commit(&caller, entry).await.map_err(|problem| interrupted(problem, done, count))?;
     }
     Ok(Reply::ok(Completed { index, value: plan, replayed: false }))
 }
@@ -171,10 +181,11 @@ async fn prepare(
     let view = caller.view();
     let mut planner =
         Box::new(Planner::new(caller, &view.state, prune, overwrite.unwrap_or_default()));
-    let work = move || {
-        let resources = configuration.resources.take();
-        let resources =
-            resources.map(|entries| Matched::new(&planner.before, planner.tenant, entries));
+    let planning = turn.run(move || {
+        let resources = configuration
+            .resources
+            .take()
+            .map(|entries| Matched::new(&planner.before, planner.tenant, entries));
         let names = match &resources {
             Some(resources) => resources.names(),
             None => ResourceNames::registered(&planner.before, planner.tenant),
@@ -184,8 +195,8 @@ async fn prepare(
         sections::plan(&mut planner, configuration, resources, policies, &names);
         findings::check(&mut planner);
         planner.finish()
-    };
-    Ok((turn.run(work).await??, view.index))
+    });
+    Ok((planning.await??, view.index))
 }
 
 async fn commit(caller: &Caller<perm::PerSection>, entry: ApplyChanges) -> ApiResult<u64> {
@@ -197,6 +208,7 @@ fn interrupted(problem: Problem, done: usize, count: usize) -> Problem {
     if done == 0 {
         return problem;
     }
+
     let cause = problem.explanation();
     let detail = format!(
         "The apply stopped after {done} of its {count} steps; repeat it to finish. {cause}"

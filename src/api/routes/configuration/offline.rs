@@ -62,8 +62,10 @@ pub fn apply(sandbox: &mut Sandbox, mut configuration: Configuration) -> ApiResu
         remarks.extend(unchecked_rules(&configuration));
     }
 
-    let resources = configuration.resources.take();
-    let resources = resources.map(|entries| Matched::offline(sandbox.state(), tenant, entries));
+    let resources = configuration
+        .resources
+        .take()
+        .map(|entries| Matched::offline(sandbox.state(), tenant, entries));
     let names = match &resources {
         Some(resources) => resources.names(),
         None => assumed_resources(sandbox, &configuration),
@@ -87,10 +89,13 @@ pub fn apply(sandbox: &mut Sandbox, mut configuration: Configuration) -> ApiResu
         .map(|agent| (agent.id, Some(agent.name.as_str())));
     let agents = Index::new("name", defined);
 
-    let policy_paths = state.policies.list(&tenant).filter_map(|policy| {
-        Some((policy.id, planner.path_of(Subject::Policy(policy.id))?.to_owned()))
-    });
-    let policy_paths = policy_paths.collect();
+    let policy_paths = state
+        .policies
+        .list(&tenant)
+        .filter_map(|policy| {
+            Some((policy.id, planner.path_of(Subject::Policy(policy.id))?.to_owned()))
+        })
+        .collect();
     Ok(Applied { state, warnings, agents, policy_paths })
 }
 
@@ -108,7 +113,7 @@ pub fn create_agent(sandbox: &mut Sandbox, body: Value, id: Option<AgentId>) -> 
     Ok(id)
 }
 
-/// Gives an ID to each entry without one, unless its name is repeated, which the planner must reject.
+/// Assigns an ID to each entry without one. Skips duplicate names, which the planner must reject.
 fn assign_agent_ids(sandbox: &mut Sandbox, configuration: &mut Configuration) {
     let entries = configuration.agents.iter_mut().flatten();
     let mut by_name: BTreeMap<&str, Vec<_>> = BTreeMap::new();
@@ -123,8 +128,8 @@ fn assign_agent_ids(sandbox: &mut Sandbox, configuration: &mut Configuration) {
     }
 }
 
-/// Creates the agents that resources and identities refer to, but `agents` lacks. If that section
-/// exists, returns a path and a warning for each.
+/// Creates the agents that resources and identities refer to but `agents` does not list. If that
+/// section exists, returns a path and a warning for each.
 fn add_stand_ins(
     sandbox: &mut Sandbox,
     configuration: &Configuration,
@@ -167,8 +172,8 @@ fn agent_references(configuration: &Configuration) -> Vec<(String, String)> {
     }
 
     for (index, (_, issuer)) in configuration.trusted_issuers.iter().flatten().enumerate() {
-        for (place, identity) in issuer.identities.iter().flatten().enumerate() {
-            let path = format!("trusted_issuers[{index}].identities[{place}].agent");
+        for (position, identity) in issuer.identities.iter().flatten().enumerate() {
+            let path = format!("trusted_issuers[{index}].identities[{position}].agent");
             references.push((path, identity.agent.clone()));
         }
     }
@@ -182,16 +187,16 @@ fn unchecked_rules(configuration: &Configuration) -> Vec<(String, String)> {
 
     let mut warnings = Vec::new();
     for (index, (policy, _)) in configuration.policies.iter().flatten().enumerate() {
-        for (place, rule) in policy.rules.iter().enumerate() {
+        for (position, rule) in policy.rules.iter().enumerate() {
             if rule.resources.is_some() || rule.tools.is_some() {
-                warnings.push((format!("policies[{index}].rules[{place}]"), message.to_owned()));
+                warnings.push((format!("policies[{index}].rules[{position}]"), message.to_owned()));
             }
         }
     }
     warnings
 }
 
-/// Lets every name in a rule or a webhook resolve, except for those that no resource can have.
+/// Assumes that every valid resource name in a rule or a webhook exists.
 fn assumed_resources(sandbox: &mut Sandbox, configuration: &Configuration) -> ResourceNames {
     let rules = configuration.policies.iter().flatten().flat_map(|(policy, _)| &policy.rules);
     let of_rules = rules.flat_map(|rule| rule.resources.iter().flatten());

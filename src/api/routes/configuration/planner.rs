@@ -39,7 +39,7 @@ use crate::limits::{PLAN_MAX_BYTES, PLAN_WARNINGS_MAX};
 
 /// A plan in progress.
 pub(super) struct Planner {
-    /// The node that plans. Without one, see [`Planner::offline`].
+    /// The node, or `None` for [`Planner::offline`].
     pub(super) app: Option<App>,
     pub(super) tenant: Tenant,
     /// The tenant's own issuer.
@@ -115,8 +115,8 @@ impl Planner {
         }
     }
 
-    /// Creates a planner that only builds the resulting state, from one that lacks the configured
-    /// objects. It keeps the IDs that entries give, and no limit on one apply restricts it.
+    /// Creates a planner that only builds the resulting state, starting from one without the
+    /// configured objects. It keeps the entries' IDs, and ignores the size limits of an apply.
     pub(super) fn offline(state: &State, tenant: Tenant, issuer: String) -> Self {
         Self {
             app: None,
@@ -161,10 +161,10 @@ impl Planner {
         if self.is_offline() {
             // An ID belongs to the real environment, so here its object is new.
             let mut seen = BTreeSet::new();
-            for (found, (id, _)) in matches.iter_mut().zip(entries) {
+            for (matched, (id, _)) in matches.iter_mut().zip(entries) {
                 if let Some(id) = id {
                     let listed_twice = ("id", "is listed twice".to_owned());
-                    *found = if seen.insert(id) { Ok(None) } else { Err(listed_twice) };
+                    *matched = if seen.insert(id) { Ok(None) } else { Err(listed_twice) };
                 }
             }
         }
@@ -194,9 +194,11 @@ impl Planner {
         if self.bytes > PLAN_MAX_BYTES {
             return Ok(false);
         }
+
         let before = Draft::new(self.state(), self.at);
         let action = change.to_action();
         let bytes = self.draft.rehearse(self.tenant, &action)?;
+
         if bytes > 0 && !self.is_offline() {
             self.missing.extend(before.missing(self.tenant, &action, self.permissions));
             self.permissions =
@@ -211,7 +213,8 @@ impl Planner {
     pub(super) fn make(
         &mut self,
         subject: Subject<'_>,
-        (phase, change): (Phase, Change),
+        phase: Phase,
+        change: Change,
         describe: impl Fn(&State) -> Option<Entry>,
     ) -> ApiResult<bool> {
         if let Some(id) = &subject.id {
@@ -240,18 +243,22 @@ impl Planner {
             (None, Some(new)) => (PlannedAction::Create, Default::default(), new.short()),
             (_, None) => (PlannedAction::Delete, Default::default(), Default::default()),
         };
-        let fields = new.into_iter().map(|(field, new)| FieldChange {
-            old: old.remove(&field).unwrap_or_default(),
-            field,
-            new,
-        });
+        let fields = new
+            .into_iter()
+            .map(|(field, new)| FieldChange {
+                old: old.remove(&field).unwrap_or_default(),
+                field,
+                new,
+            })
+            .filter(|change| change.old != change.new)
+            .collect();
+
         let Subject { kind, name, id, path } = subject;
         let path = (action != PlannedAction::Delete).then(|| path.to_owned());
-        let fields = fields.filter(|it| it.old != it.new).collect();
         self.changes.push(PlannedChange { action, kind, name, id, path, fields, revokes: None });
     }
 
-    /// Adds a secret to the last change. Both values look the same if only their secret parts differ.
+    /// Adds a secret `field` to the last change, where masking may have hidden the difference.
     pub(super) fn record_hidden(&mut self, field: &str) {
         if let Some(change) = self.changes.last_mut()
             && change.fields.iter().all(|shown| shown.field != field)
@@ -266,15 +273,15 @@ impl Planner {
 
     /// Moves an agent's creation into the switch, which refers to it.
     pub(super) fn create_early(&mut self, agent: AgentId) {
-        let creates = |step: &&mut Step| {
-            let (Change::CreateAgent(CreateAgent { id, .. })
-            | Change::UpdateAgent(UpdateAgent { id, .. })) = &step.change
-            else {
-                return false;
-            };
-            *id == agent && step.phase == Phase::Addition
-        };
-        self.steps.iter_mut().filter(creates).for_each(|step| step.phase = Phase::Switch);
+        for step in &mut self.steps {
+            if let Change::CreateAgent(CreateAgent { id, .. })
+            | Change::UpdateAgent(UpdateAgent { id, .. }) = &step.change
+                && *id == agent
+                && step.phase == Phase::Addition
+            {
+                step.phase = Phase::Switch;
+            }
+        }
     }
 
     /// Plans each entry of a section with `plan`, and records its errors.
@@ -284,8 +291,8 @@ impl Planner {
         entries: impl IntoIterator<Item = T>,
         mut plan: impl FnMut(&mut Self, &str, T) -> ApiResult<()>,
     ) {
-        for (place, entry) in entries.into_iter().enumerate() {
-            let path = format!("{section}[{place}]");
+        for (index, entry) in entries.into_iter().enumerate() {
+            let path = format!("{section}[{index}]");
             if self.errors.len() < limits::FIELD_ERRORS_MAX
                 && let Err(problem) = plan(self, &path, entry)
             {
@@ -368,22 +375,27 @@ impl Planner {
 
     /// Returns the existing agents that the plan changes.
     pub(super) fn updated_agents(&self) -> Vec<AgentId> {
-        let updates = self.changes.iter().filter(|change| change.action == PlannedAction::Update);
-        updates.filter_map(|change| change.id.as_ref()?.parse().ok()).collect()
+        self.changes
+            .iter()
+            .filter(|change| change.action == PlannedAction::Update)
+            .filter_map(|change| change.id.as_ref()?.parse().ok())
+            .collect()
     }
 
     pub(super) fn settings(&mut self, update: UpdateSettings) {
-        let (tenant, path) = (self.tenant, "settings");
+        let tenant = self.tenant;
+        let path = "settings";
         let subject = Subject {
             kind: ConfiguredKind::Settings,
             name: tenant.environment.as_str().into(),
             id: None,
             path,
         };
-        let describe = |state: &State| Some(export::settings(state.organizations.settings(tenant)));
-        if let Err(problem) =
-            self.make(subject, (Phase::Switch, Change::UpdateSettings(update)), describe)
-        {
+
+        let result = self.make(subject, Phase::Switch, Change::UpdateSettings(update), |state| {
+            Some(export::settings(state.organizations.settings(tenant)))
+        });
+        if let Err(problem) = result {
             self.fail(path, problem);
         }
     }
@@ -415,10 +427,16 @@ impl Planner {
         }
         let warnings = self.conclude()?;
 
-        let states = [&self.before, &self.draft.state];
-        revocations::count(&mut self.changes, states, self.tenant, self.at);
+        revocations::count(
+            &mut self.changes,
+            &self.before,
+            &self.draft.state,
+            self.tenant,
+            self.at,
+        );
 
-        let names = BTreeSet::from_iter(self.missing.iter().map(|it| it.as_str()));
+        let names: BTreeSet<_> =
+            self.missing.iter().map(|permission| permission.as_str()).collect();
         let plan = ConfigurationPlan {
             digest: schema::PlanDigest(digest(&self.changes)),
             changes: self.changes,
@@ -444,16 +462,23 @@ pub(super) fn errors_at(path: &str, problem: Problem) -> Vec<FieldError> {
             message: format!("cannot be applied: {}", problem.detail.trim_end_matches('.')),
         }];
     }
-    let nested = |it: FieldError| FieldError { field: format!("{field}.{}", it.field), ..it };
-    problem.errors.into_iter().map(nested).collect()
+
+    problem
+        .errors
+        .into_iter()
+        .map(|error| FieldError { field: format!("{field}.{}", error.field), ..error })
+        .collect()
 }
 
 /// Hashes the changes, except for the IDs of new objects.
 fn digest(changes: &[PlannedChange]) -> String {
-    let hash = changes.iter().fold(Sha256::new(), |hash, it| {
-        let id = it.id.as_ref().filter(|_| it.action != PlannedAction::Create);
-        hash.chain_update(json!([it.action, it.kind, it.name, id, it.fields]).to_string())
-    });
+    let mut hash = Sha256::new();
+    for change in changes {
+        let id = if change.action == PlannedAction::Create { None } else { change.id.as_ref() };
+        hash.update(
+            json!([change.action, change.kind, change.name, id, change.fields]).to_string(),
+        );
+    }
     hex::encode(hash.finalize())
 }
 
@@ -469,10 +494,13 @@ pub(super) fn check_unchanged<T: PartialEq + Copy>(
     new: T,
     noun: &str,
 ) -> ApiResult<()> {
-    let message = || {
-        format!(
-            "differs from that of the existing {noun}, and cannot be changed; replace the {noun} instead"
-        )
-    };
-    if old == new { Ok(()) } else { Err(Problem::invalid_field(field, message())) }
+    if old == new {
+        return Ok(());
+    }
+
+    let message = format!(
+        "differs from that of the existing {noun}, and cannot be changed; replace the {noun} \
+         instead"
+    );
+    Err(Problem::invalid_field(field, message))
 }

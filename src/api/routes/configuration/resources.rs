@@ -54,7 +54,7 @@ impl Matched {
             state.resources.list(&tenant).map(|resource| resource.id).collect();
         let mut ids = vec![None; entries.len()];
 
-        // Each criterion takes what the stronger ones have left.
+        // Each pass considers only the resources that earlier passes left unmatched.
         for (id, (_, extra)) in ids.iter_mut().zip(&entries) {
             *id = extra.id.and_then(|id| unlisted.take(&id));
         }
@@ -122,10 +122,12 @@ pub(super) fn plan(planner: &mut Planner, Matched { entries, unlisted }: Matched
     }
 
     let agents = planner.agents();
-    planner.each("resources", entries, |planner, path, entry| one(planner, path, &agents, entry));
+    planner.each("resources", entries, |planner, path, entry| {
+        plan_entry(planner, path, &agents, entry)
+    });
 }
 
-fn one(
+fn plan_entry(
     planner: &mut Planner,
     path: &str,
     agents: &Index<AgentId>,
@@ -135,12 +137,18 @@ fn one(
         return Err(error);
     }
 
-    let named = extra.agent.map(|it| agents.resolve(&it)).transpose();
-    let agent_id = named.map_err(|why| Problem::invalid_field("agent", why))?.or(entry.agent_id);
-    agent_id.into_iter().for_each(|id| planner.create_early(id));
+    let agent_id = match &extra.agent {
+        Some(name) => {
+            Some(agents.resolve(name).map_err(|why| Problem::invalid_field("agent", why))?)
+        }
+        None => entry.agent_id,
+    };
+    if let Some(agent_id) = agent_id {
+        planner.create_early(agent_id);
+    }
 
-    let upstream = entry.upstream.as_ref().map(|new| upstreams::plan(planner, path, id, new));
-    let upstream = upstream.transpose()?;
+    let upstream =
+        entry.upstream.as_ref().map(|new| upstreams::plan(planner, path, id, new)).transpose()?;
     let sets_secret = upstream.as_ref().is_some_and(|upstream| upstream.client_secret.is_some());
     let replaces_secret = sets_secret && planner.before.resources.contains(&id);
 
@@ -150,12 +158,15 @@ fn one(
     if old.as_ref().is_none_or(|old| *old.key != new.key) {
         check_identifier(planner.state(), planner.tenant.org, &new.key)?;
     }
+
     let change = match old {
         Some(_) => Change::UpdateResource(replacing(new)),
         None => Change::CreateResource(new),
     };
-    let describe = |state: &State| Some(export::resource(state, agents, state.resources.get(&id)?));
-    if planner.make(subject, (Phase::Switch, change), describe)? && replaces_secret {
+    let is_changed = planner.make(subject, Phase::Switch, change, |state| {
+        Some(export::resource(state, agents, state.resources.get(&id)?))
+    })?;
+    if is_changed && replaces_secret {
         planner.record_hidden("upstream.client_secret");
     }
     Ok(())

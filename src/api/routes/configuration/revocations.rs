@@ -14,7 +14,8 @@ use authrai_wire::configuration::plan::{ConfiguredKind, PlannedChange, Revocatio
 /// Fills in `revokes` for the `changes` that lead from `before` to `after` at `at`.
 pub(super) fn count(
     changes: &mut [PlannedChange],
-    [before, after]: [&State; 2],
+    before: &State,
+    after: &State,
     tenant: Tenant,
     at: Millis,
 ) {

@@ -27,7 +27,9 @@ pub(super) fn plan(
         return seal(&app, id, new);
     }
 
-    if let (None, Some(variable)) = (&new.client_secret, &new.client_secret_env) {
+    if new.client_secret.is_none()
+        && let Some(variable) = &new.client_secret_env
+    {
         planner.skip_secret(
             path,
             "client secret",

@@ -29,9 +29,11 @@ use crate::api::routes::webhooks::{blocks_deletion, check_url};
 
 pub(super) fn plan(planner: &mut Planner, entries: Vec<ConfiguredWebhook>, names: &ResourceNames) {
     let before = planner.before.clone();
-    let existing = before.webhooks.list(&planner.tenant).map(|it| (it.id, it.name.as_deref()));
-    let keys: Vec<_> = entries.iter().map(|it| (it.id, it.name.as_deref())).collect();
+    let existing =
+        before.webhooks.list(&planner.tenant).map(|webhook| (webhook.id, webhook.name.as_deref()));
+    let keys: Vec<_> = entries.iter().map(|entry| (entry.id, entry.name.as_deref())).collect();
     let (matches, unlisted) = planner.assign(&Index::new("name", existing), &keys);
+
     for old in planner.pruned(unlisted).iter().filter_map(|id| before.webhooks.get(id)) {
         planner.delete(
             subject(old, "webhooks"),
@@ -39,14 +41,19 @@ pub(super) fn plan(planner: &mut Planner, entries: Vec<ConfiguredWebhook>, names
             Change::DeleteWebhook(DeleteWebhook(old.id)),
         );
     }
-    planner.each("webhooks", entries.into_iter().zip(matches), |planner, path, (entry, found)| {
-        let old = found.map_err(invalid)?.and_then(|id| before.webhooks.get(&id));
-        match (planner.app.clone(), old) {
-            (Some(app), Some(old)) => update(planner, &app, path, old, entry, names),
-            (Some(app), None) => create(planner, &app, path, entry, names),
-            (None, _) => check_offline(entry, names),
-        }
-    });
+
+    planner.each(
+        "webhooks",
+        entries.into_iter().zip(matches),
+        |planner, path, (entry, matched)| {
+            let old = matched.map_err(invalid)?.and_then(|id| before.webhooks.get(&id));
+            match (planner.app.clone(), old) {
+                (Some(app), Some(old)) => update(planner, &app, path, old, entry, names),
+                (Some(app), None) => create(planner, &app, path, entry, names),
+                (None, _) => check_offline(entry, names),
+            }
+        },
+    );
 }
 
 /// Rejects a plan that deletes a resource by which a webhook still filters. Call this after planning
@@ -116,6 +123,7 @@ fn create(
         ),
     })?;
     check_url(app, &url)?;
+
     let new = CreateWebhook {
         url,
         events,
@@ -128,6 +136,7 @@ fn create(
         include_arguments,
     }
     .into_new(names)?;
+
     let (create, _) = app.requests.webhook_creation(planner.tenant, new)?;
     let id = create.id;
     planner.locate(&id, path);
@@ -136,6 +145,7 @@ fn create(
         Phase::Addition,
         Change::UpdateWebhook(UpdateWebhook { id, enabled, ..UpdateWebhook::default() }),
     )?;
+
     if let Some(new) = planner.state().webhooks.get(&id).cloned() {
         let entry = export::webhook(planner.state(), &new);
         planner.record(subject(&new, path), None, Some(entry));
@@ -157,8 +167,13 @@ fn update(
     }
 
     let url = entry.url.filter(|url| old.format.is_chat() || *url != old.url);
-    url.iter().try_for_each(|url| check_url(app, url))?;
-    let moved = url.map(|url| app.requests.webhook_move(old, url)).transpose()?.unwrap_or_default();
+    let moved = match url {
+        Some(url) => {
+            check_url(app, &url)?;
+            app.requests.webhook_move(old, url)?
+        }
+        None => UpdateWebhook::default(),
+    };
     let is_moved = moved.url.is_some();
     let update = UpdateWebhook {
         id: old.id,
@@ -172,8 +187,11 @@ fn update(
         enabled: entry.enabled,
         ..moved
     };
-    let change = (Phase::Addition, Change::UpdateWebhook(update));
-    if planner.make(subject(old, path), change, |state| describe(state, old.id))? && is_moved {
+
+    let change = Change::UpdateWebhook(update);
+    let is_changed = planner
+        .make(subject(old, path), Phase::Addition, change, |state| describe(state, old.id))?;
+    if is_changed && is_moved {
         planner.record_hidden("url");
     }
     Ok(())
