@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use authrai_core::{
-    Action, Decide, Party, State,
+    Action, Decide, Party,
     approval::Approve,
     collections::Span,
     id::ApprovalId,
@@ -41,13 +41,15 @@ pub(crate) fn router() -> Routes {
 /// Rejects a person who lacks the permissions `P`, unless the approval names them. The error
 /// does not reveal whether the approval exists.
 async fn admit<P: Requires>(caller: &Caller<perm::OrNamed<P>>, id: ApprovalId) -> ApiResult<()> {
-    let Err(refusal) = caller.check_permitted() else { return Ok(()) };
-    let own = |state: &State| {
-        let approval = state.approvals.find(caller.tenant(), id)?;
-        state.is_named_in(approval, Party::Person(caller.person()?.id)).then_some(())
-    };
-    let found = caller.find(ApprovalId::KIND, own).await;
-    found.map_err(|problem| if problem.code.status == 404 { refusal } else { problem })
+    let Err(denial) = caller.check_permitted() else { return Ok(()) };
+
+    let result = caller
+        .find(ApprovalId::KIND, |state| {
+            let approval = state.approvals.find(caller.tenant(), id)?;
+            state.is_named_in(approval, Party::Person(caller.person()?.id)).then_some(())
+        })
+        .await;
+    result.map_err(|problem| if problem.code.status == 404 { denial } else { problem })
 }
 
 /// List approvals
@@ -69,7 +71,8 @@ async fn list(
     caller: Caller<perm::OrNamed<perm::ApprovalsRead>>,
     Query((filter, span)): Query<(ApprovalFilter, Span<ApprovalId>)>,
 ) -> ApiResult<Response> {
-    let (app, tenant) = (caller.app.clone(), caller.tenant());
+    let app = caller.app.clone();
+    let tenant = caller.tenant();
     // A person who lacks the permission is limited to the approvals that name them.
     let limited_to = match (caller.check_permitted(), caller.person()) {
         (Ok(()), _) => None,
@@ -81,30 +84,37 @@ async fn list(
     let permissions = caller.permissions();
     let forecaster = app.policies.forecaster(tenant, now_ms(&app, &caller.view().state)).await;
 
-    let make = move |state: &State| {
-        let at = now_ms(&app, state);
-        let viewer = Viewer::new(state, at, &context, permissions);
-        let lists: Vec<_> = filter.statuses().into_iter().map(|status| (tenant, status)).collect();
-        let mut found = match (filter.matcher(&viewer, tenant, limited_to), filter.order) {
-            (None, Order::Ascending) => state.approvals.page_from_oldest(&lists, span),
-            (None, Order::Descending) => state.approvals.page(&lists, span),
-            (Some(is_wanted), Order::Ascending) => {
-                state.approvals.search_from_oldest(&lists, SEARCHED_MAX_ITEMS, span, is_wanted)
-            }
-            (Some(is_wanted), Order::Descending) => {
-                state.approvals.search(&lists, SEARCHED_MAX_ITEMS, span, is_wanted)
-            }
-        };
-        // For up to a second after an approval expires, `total` may still count it as open.
-        found.page.retain(|(_, it)| filter.status.is_none_or(|status| it.status_at(at) == status));
+    caller
+        .list(move |state| {
+            let at = now_ms(&app, state);
+            let viewer = Viewer::new(state, at, &context, permissions);
+            let lists: Vec<_> =
+                filter.statuses().into_iter().map(|status| (tenant, status)).collect();
 
-        let names = found.page.iter().map(|(_, approval)| names_of(state, approval)).collect();
-        let page = List::of(&span, found, |approval| {
-            Approval::new(&viewer, &approval, &forecaster.forecast(&approval, at))
-        });
-        List { names, ..page }
-    };
-    caller.list(make).await
+            let mut results = match (filter.matcher(&viewer, tenant, limited_to), filter.order) {
+                (None, Order::Ascending) => state.approvals.page_from_oldest(&lists, span),
+                (None, Order::Descending) => state.approvals.page(&lists, span),
+                (Some(matcher), Order::Ascending) => {
+                    state.approvals.search_from_oldest(&lists, SEARCHED_MAX_ITEMS, span, matcher)
+                }
+                (Some(matcher), Order::Descending) => {
+                    state.approvals.search(&lists, SEARCHED_MAX_ITEMS, span, matcher)
+                }
+            };
+
+            // For up to a second after an approval expires, `total` may still count it as open.
+            if let Some(status) = filter.status {
+                results.page.retain(|(_, approval)| approval.status_at(at) == status);
+            }
+
+            let names =
+                results.page.iter().map(|(_, approval)| names_of(state, approval)).collect();
+            let page = List::of(&span, results, |approval| {
+                Approval::new(&viewer, &approval, &forecaster.forecast(&approval, at))
+            });
+            List { names, ..page }
+        })
+        .await
 }
 
 /// Get an approval
@@ -123,9 +133,10 @@ async fn get(
     Id(id): Id<ApprovalId>,
 ) -> ApiResult<Json<Approval>> {
     admit(&caller, id).await?;
-    let find = |state: &State| state.approvals.find(caller.tenant(), id).cloned();
-    let approval = caller.find(ApprovalId::KIND, find).await?;
-    Ok(Json(shown(&caller, &approval).await))
+    let approval = caller
+        .find(ApprovalId::KIND, |state| state.approvals.find(caller.tenant(), id).cloned())
+        .await?;
+    Ok(Json(describe(&caller, &approval).await))
 }
 
 /// Approve a token request
@@ -185,11 +196,11 @@ async fn decide<P>(
     command: impl Decide<Reply = Arc<authrai_core::approval::Approval>> + Into<Action>,
 ) -> WriteResult<Approval> {
     let completed = caller.propose(command).await?;
-    let approval = shown(caller, &completed.value).await;
+    let approval = describe(caller, &completed.value).await;
     Ok(Reply::ok(completed.map(|_| approval)))
 }
 
-async fn shown<P>(caller: &Caller<P>, approval: &authrai_core::approval::Approval) -> Approval {
+async fn describe<P>(caller: &Caller<P>, approval: &authrai_core::approval::Approval) -> Approval {
     let at = now_ms(&caller.app, &caller.view().state);
     let forecast = caller.app.policies.forecast(approval, at).await;
 

@@ -146,22 +146,22 @@ impl<'a> CheckedCall<'a> {
             Err(error) => return Err(error.into()),
         };
 
-        let latest = || token.view(app);
         Ok(match completed.value {
             CallOutcome::Granted(admission) => {
                 CallDecision::allowed(admission.seq, ValidToken::new(valid, state, None))
             }
             CallOutcome::Pending(approval) => CallDecision::pending(&approval),
             CallOutcome::Denied(rule) => {
-                CallDecision::denied(call_message(&latest().state, rule), rule)
+                CallDecision::denied(call_message(&token.view(app).state, rule), rule)
             }
             CallOutcome::Unevaluated(error) => CallDecision::unevaluated(&error),
             CallOutcome::Throttled(by, error) => {
-                CallDecision::throttled(&latest().state, &by, error.as_deref())
+                CallDecision::throttled(&token.view(app).state, &by, error.as_deref())
             }
             CallOutcome::Unlisted(name) => CallDecision::denied(name.to_string(), None),
             CallOutcome::NotAllowed(part) => {
-                let hidden = hidden_tool(&latest().state, token.tenant, RequestRef::Call(request));
+                let hidden =
+                    hidden_tool(&token.view(app).state, token.tenant, RequestRef::Call(request));
                 CallDecision::denied(hidden.unwrap_or_else(|| not_allowed(part)), None)
             }
         })
@@ -180,22 +180,26 @@ pub(in crate::api) fn request_for(
     }
     unknown_resource::check(state, token.agent.tenant, target)?;
 
-    let resource = state.resources.at(token.agent.tenant, target);
-    let listed =
-        resource.filter(|it| it.tools.is_some()).map(|it| it.callable_tool(&body.call.tool));
-    let scope = match listed {
+    let resource =
+        state.resources.at(token.agent.tenant, target).filter(|resource| resource.tools.is_some());
+    let tool = resource.and_then(|resource| resource.callable_tool(&body.call.tool));
+    let is_unlisted = resource.is_some() && tool.is_none();
+    let scope = if is_unlisted && body.required_scope.is_empty() {
         // The core denies a tool that is hidden or not listed.
-        Some(None) if body.required_scope.is_empty() => Vec::new(),
-        _ => needed_scope(body.required_scope, listed.flatten().map(|it| &it.scope))
-            .map_err(|rule| Problem::invalid_field("required_scope", rule))?,
+        Vec::new()
+    } else {
+        needed_scope(body.required_scope, tool.map(|tool| &tool.scope))
+            .map_err(|rule| Problem::invalid_field("required_scope", rule))?
     };
-    let is_usable = |one: &String| {
-        token.access.scope.iter().any(|own| scope::covers(own, one))
-            || token.on_approval.contains(one)
-    };
-    if !scope.iter().all(is_usable) {
+
+    let is_covered = scope.iter().all(|needed| {
+        token.access.scope.iter().any(|granted| scope::covers(granted, needed))
+            || token.on_approval.contains(needed)
+    });
+    if !is_covered {
         return Err(insufficient_scope(&scope));
     }
+
     Ok(CallRequest {
         bearer: token.token_id,
         agent: token.agent.id,
@@ -284,7 +288,9 @@ async fn get(
     token: AccessToken,
     Id(id): Id<ApprovalId>,
 ) -> ApiResult<Json<HeldCall>> {
-    find(&app, &token, id, |it, state| HeldCall::new(it, now_ms(&app, state))).await.map(Json)
+    find(&app, &token, id, |approval, state| HeldCall::new(approval, now_ms(&app, state)))
+        .await
+        .map(Json)
 }
 
 /// Renders an approval that `token` could use. It may be newer than this node's view.
@@ -292,20 +298,21 @@ async fn find<T>(
     app: &App,
     token: &AccessToken,
     id: ApprovalId,
-    show: impl Fn(&Arc<authrai_core::approval::Approval>, &State) -> Option<T>,
+    render: impl Fn(&Arc<authrai_core::approval::Approval>, &State) -> Option<T>,
 ) -> ApiResult<T> {
     let look_up = || {
         let view = token.view(app);
         let conditions =
             VerifyRequest { is_for_any_target: true, ..VerifyRequest::of(&token.text) };
         let valid = AccessToken::check(&view, &conditions)?;
-        ApiResult::Ok(
-            view.state.approval_for(valid.token_id, id).and_then(|it| show(it, &view.state)),
-        )
+        let approval = view.state.approval_for(valid.token_id, id);
+        ApiResult::Ok(approval.and_then(|approval| render(approval, &view.state)))
     };
-    if let Some(found) = look_up()? {
-        return Ok(found);
+
+    if let Some(rendered) = look_up()? {
+        return Ok(rendered);
     }
+
     catch_up(app, Client::Calls(token.tenant.org)).await?;
     look_up()?.ok_or_else(|| {
         Code::NOT_FOUND.problem("This token's caller has no held call with this ID.")

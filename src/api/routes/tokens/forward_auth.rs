@@ -105,11 +105,13 @@ impl FromQuery for Conditions {
             parameters
                 .add_error("scope", format!("can have at most {} scopes", limits::SCOPES_MAX));
         }
+
         let resource = parameters.text("resource", 1..=limits::TARGET_SERVICE_MAX_CHARS);
         let target = parameters.text("target", 1..=limits::TARGET_SERVICE_MAX_CHARS);
         if resource.is_some() && target.is_some() {
             parameters.add_error("target", "is implied by resource: omit it");
         }
+
         Self {
             resource,
             target,
@@ -146,49 +148,54 @@ pub(crate) async fn forward_auth(
     Query(conditions): Query<Conditions>,
     request: Request,
 ) -> ApiResult<Response> {
-    let Parts { headers, extensions, .. } = request.into_parts().0;
+    let (Parts { headers, extensions, .. }, _) = request.into_parts();
     reject_lookalikes(&headers)?;
+
     // The other headers are the client's, meant for the upstream service, and are ignored here.
     let client = Client::anonymous(&extensions);
     let resource = match &conditions.resource {
         Some(name) => Some(find_resource(&app, client, name, &conditions).await?),
         None => None,
     };
-    let (tenant, identifier) = resource.as_ref().map(|(tenant, it)| (*tenant, it.as_str())).unzip();
-    let needed = TokenRequirements { scopes: &conditions.scope, resource: identifier };
+    let tenant = resource.as_ref().map(|(tenant, _)| *tenant);
+    let identifier = resource.as_ref().map(|(_, identifier)| identifier.as_str());
+
+    let requirements = TokenRequirements { scopes: &conditions.scope, resource: identifier };
     let request = VerifyRequest {
         required_scope: &conditions.scope,
         target_service: identifier.or(conditions.target.as_deref()),
-        environment: tenant.map(|it| it.environment).or(conditions.env),
-        organization: tenant.map(|it| it.org).or(conditions.org),
-        ..VerifyRequest::of(bearer(&headers).ok_or_else(|| needed.missing())?)
+        environment: tenant.map(|tenant| tenant.environment).or(conditions.env),
+        organization: tenant.map(|tenant| tenant.org).or(conditions.org),
+        ..VerifyRequest::of(bearer(&headers).ok_or_else(|| requirements.missing())?)
     };
-    let question = VerifyParams { request, max_staleness: conditions.max_staleness };
-    Verifier::new(&app, client).verify(question, |finding| show(finding, &needed)).await
+
+    let params = VerifyParams { request, max_staleness: conditions.max_staleness };
+    Verifier::new(&app, client).verify(params, |outcome| respond(outcome, &requirements)).await
 }
 
 /// Handles proxies such as Envoy that append the client's path and query. The client controls that
 /// query, so the conditions come from a header that the proxy adds.
 pub(crate) async fn forward_auth_below(app: State<App>, request: Request) -> ApiResult<Response> {
-    let given = only(request.headers(), &CONDITIONS)
-        .filter(|it| it.bytes().all(|byte| byte.is_ascii_graphic()));
-    let given = given.ok_or_else(|| {
-        let message = "must contain the conditions, as in target=reports&scope=db.read";
-        Problem::invalid_field(CONDITIONS.as_str(), message)
-    })?;
-    forward_auth(app, Query(query::read(given)?), request).await
+    let conditions = single_value(request.headers(), &CONDITIONS)
+        .filter(|value| value.bytes().all(|byte| byte.is_ascii_graphic()))
+        .ok_or_else(|| {
+            let message = "must contain the conditions, as in target=reports&scope=db.read";
+            Problem::invalid_field(CONDITIONS.as_str(), message)
+        })?;
+    forward_auth(app, Query(query::read(conditions)?), request).await
 }
 
-fn show(
+fn respond(
     VerifyOutcome { verdict, state, stale_s }: VerifyOutcome<'_>,
-    needed: &TokenRequirements<'_>,
+    requirements: &TokenRequirements<'_>,
 ) -> Response {
-    let answer = match verdict {
+    let result = match verdict {
         Verdict::Valid(valid) => describe(&valid, state).ok_or_else(internal_error),
-        Verdict::Invalid(reason) => Err(needed.refusal(reason)),
-        Verdict::Unseen => Err(needed.refusal(Reason::NotIssued)),
+        Verdict::Invalid(reason) => Err(requirements.rejection(reason)),
+        Verdict::Unseen => Err(requirements.rejection(Reason::NotIssued)),
     };
-    let mut response = answer.into_response();
+
+    let mut response = result.into_response();
     if let Some(seconds) = stale_s {
         response.headers_mut().insert(&STALE_SECONDS, seconds.into());
     }
@@ -197,10 +204,10 @@ fn show(
 
 /// Returns a header's value only if it occurs exactly once, since a proxy may append its value to
 /// the client's.
-fn only<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Option<&'a str> {
-    let mut given = headers.get_all(name).iter();
-    let first = given.next()?;
-    if given.next().is_some() { None } else { str::from_utf8(first.as_bytes()).ok() }
+fn single_value<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Option<&'a str> {
+    let mut values = headers.get_all(name).iter();
+    let first = values.next()?;
+    if values.next().is_some() { None } else { str::from_utf8(first.as_bytes()).ok() }
 }
 
 /// Rejects a request with a header that a service could mistake for one of `X-AuthRAI-*`.
@@ -209,19 +216,40 @@ fn only<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Option<&'a str> {
 /// 4.1.18), WSGI and similar interfaces turn `-` into `_`, and some do the same for all
 /// punctuation. To them, a client's `X_AuthRAI_Scope` is the same header as `X-AuthRAI-Scope`.
 fn reject_lookalikes(headers: &HeaderMap) -> ApiResult<()> {
-    let is_mark = |c: char| !c.is_ascii_alphanumeric();
-    let is_lookalike = |name: &&str| {
-        name.split(is_mark).take(2).eq(["x", "authrai"])
-            && name.contains(|c| is_mark(c) && c != '-')
-    };
-    let Some(name) = headers.keys().map(HeaderName::as_str).find(is_lookalike) else {
+    let Some(name) = headers.keys().map(HeaderName::as_str).find(|name| is_lookalike(name)) else {
         return Ok(());
     };
+
     Err(Code::FORBIDDEN.problem(format!(
         "The resource could mistake the header {} for one of the X-AuthRAI-* headers, which only the \
          proxy sets. Send the request without it.",
         shortened(name)
     )))
+}
+
+/// Whether `name` has the form `x-authrai-*`, but with some punctuation other than `-`.
+fn is_lookalike(name: &str) -> bool {
+    name.split(|c: char| !c.is_ascii_alphanumeric()).take(2).eq(["x", "authrai"])
+        && name.contains(|c: char| !c.is_ascii_alphanumeric() && c != '-')
+}
+
+/// How the conditions identify their resource.
+#[derive(Clone, Copy)]
+enum ResourceLookup {
+    Id(ResourceId),
+    UrlIn(Tenant),
+}
+
+/// Returns the tenant in which to look up a resource's URL.
+fn tenant_of_url(app: &App, conditions: &Conditions) -> ApiResult<Tenant> {
+    let org = conditions
+        .org
+        .or_else(|| app.root.tenant(&app.views.without_lease().state).map(|root| root.org));
+    let Some(org) = org else {
+        let message = "is a URL, which several organizations can register: use the ID, or add org";
+        return Err(Problem::invalid_field("resource", message));
+    };
+    Ok(Tenant { org, environment: conditions.env.unwrap_or(Environment::Live) })
 }
 
 /// Resolves a resource URL or ID to its tenant and identifier.
@@ -234,53 +262,49 @@ async fn find_resource(
     name: &str,
     conditions: &Conditions,
 ) -> ApiResult<(Tenant, String)> {
-    let rejected = |message| Problem::invalid_field("resource", message);
-    let id = name.parse::<ResourceId>().ok();
-    let root = || app.root.tenant(&app.views.without_lease().state).map(|tenant| tenant.org);
-    let org = id.is_none().then(|| conditions.org.or_else(root)).flatten();
-    if id.is_none() && org.is_none() {
-        return Err(rejected(
-            "is a URL, which several organizations can register: use the ID, or add org",
-        ));
-    }
-    let search = || {
-        let resources = &app.views.without_lease().state.resources;
-        let found = match id {
-            Some(id) => resources.get(&id).filter(|resource| {
-                let Tenant { org, environment } = resource.tenant;
-                conditions.org.is_none_or(|wanted| wanted == org)
-                    && conditions.env.is_none_or(|wanted| wanted == environment)
-            }),
-            None => org.and_then(|org| {
-                let tenant =
-                    Tenant { org, environment: conditions.env.unwrap_or(Environment::Live) };
-                // Most proxies use the normalized URL, and normalizing costs more than the verdict.
-                resources
-                    .with_identifier(tenant, name)
-                    .or_else(|| resources.with_identifier(tenant, &resource_key(name)?))
-            }),
-        };
-        Ok(found.map(|resource| (resource.tenant, resource.identifier.as_ref().to_owned())))
+    let lookup = match name.parse() {
+        Ok(id) => ResourceLookup::Id(id),
+        Err(_) => ResourceLookup::UrlIn(tenant_of_url(app, conditions)?),
     };
-    let found = find(app, client, search).await?;
-    found.ok_or_else(|| {
-        rejected("is not a registered resource: register it with POST /v1/resources")
+
+    let resource = find(app, client, || {
+        let resources = &app.views.without_lease().state.resources;
+        let resource = match lookup {
+            ResourceLookup::Id(id) => resources.get(&id).filter(|resource| {
+                conditions.org.is_none_or(|org| org == resource.tenant.org)
+                    && conditions.env.is_none_or(|env| env == resource.tenant.environment)
+            }),
+            // Most proxies use the normalized URL, and normalizing costs more than the verdict.
+            ResourceLookup::UrlIn(tenant) => resources
+                .with_identifier(tenant, name)
+                .or_else(|| resources.with_identifier(tenant, &resource_key(name)?)),
+        };
+        Ok(resource.map(|resource| (resource.tenant, resource.identifier.as_ref().to_owned())))
+    })
+    .await?;
+
+    resource.ok_or_else(|| {
+        let message = "is not a registered resource: register it with POST /v1/resources";
+        Problem::invalid_field("resource", message)
     })
 }
 
 /// Returns the URL of a resource's metadata (RFC 9728, section 3.1), or `None` if its identifier is
 /// not a web URL.
 fn metadata_url(identifier: &str) -> Option<String> {
-    let url = Url::parse(&resource_key(identifier)?).ok();
-    let url = url.filter(|url| matches!(url.scheme(), "http" | "https"))?;
-    let path = Some(url.path()).filter(|path| *path != "/").unwrap_or_default();
+    let url = Url::parse(&resource_key(identifier)?).ok()?;
+    if !matches!(url.scheme(), "http" | "https") {
+        return None;
+    }
+
+    let path = if url.path() == "/" { "" } else { url.path() };
     let query = url.query().map(|query| format!("?{query}")).unwrap_or_default();
     let origin = url.origin().ascii_serialization();
     Some(format!("{origin}/.well-known/oauth-protected-resource{path}{query}"))
 }
 
 fn bearer(headers: &HeaderMap) -> Option<&str> {
-    let (scheme, token) = only(headers, &header::AUTHORIZATION)?.split_once(' ')?;
+    let (scheme, token) = single_value(headers, &header::AUTHORIZATION)?.split_once(' ')?;
     scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
 }
 
@@ -298,13 +322,14 @@ impl TokenRequirements<'_> {
         self.challenge(Code::MISSING_TOKEN.problem(detail), None)
     }
 
-    fn refusal(&self, reason: Reason) -> Problem {
+    fn rejection(&self, reason: Reason) -> Problem {
         if reason == Reason::InsufficientScope {
             let detail =
                 format!("The request requires a token with the scopes: {}.", self.scopes.join(" "));
             return self
                 .challenge(Code::INSUFFICIENT_SCOPE.problem(detail), Some("insufficient_scope"));
         }
+
         let detail = format!("The token is not valid for this resource: {}.", reason.as_str());
         self.challenge(Code::INVALID_TOKEN.problem(detail), Some("invalid_token"))
     }
@@ -312,17 +337,18 @@ impl TokenRequirements<'_> {
     /// Adds the challenge (RFC 6750, section 3; RFC 9728, section 5.1). Scopes and URLs never need
     /// escaping.
     fn challenge(&self, problem: Problem, error: Option<&str>) -> Problem {
-        let scope = Some(self.scopes.join(" ")).filter(|scope| !scope.is_empty());
-        let metadata = self.resource.and_then(metadata_url);
-        let parts = [
-            ("realm", Some("authrai")),
-            ("error", error),
-            ("resource_metadata", metadata.as_deref()),
-            ("scope", scope.as_deref()),
-        ];
-        let parts =
-            parts.iter().filter_map(|(name, value)| Some(format!("{name}=\"{}\"", (*value)?)));
-        let challenge = format!("Bearer {}", parts.collect::<Vec<_>>().join(", "));
+        let mut parameters = vec![r#"realm="authrai""#.to_owned()];
+        if let Some(error) = error {
+            parameters.push(format!(r#"error="{error}""#));
+        }
+        if let Some(url) = self.resource.and_then(metadata_url) {
+            parameters.push(format!(r#"resource_metadata="{url}""#));
+        }
+        if !self.scopes.is_empty() {
+            parameters.push(format!(r#"scope="{}""#, self.scopes.join(" ")));
+        }
+
+        let challenge = format!("Bearer {}", parameters.join(", "));
         problem.with(Extension::Challenge(challenge))
     }
 }
@@ -330,10 +356,12 @@ impl TokenRequirements<'_> {
 /// Builds the response for a valid token. Empty headers are included, because some proxies
 /// overwrite only the headers present in the response.
 fn describe(valid: &Valid<'_>, state: &authrai_core::State) -> Option<Response> {
-    let (agent, delegation_chain) = (valid.agent, valid.delegation_chain.as_ref());
-    let on_behalf_of = delegation_chain.and_then(|delegation_chain| delegation_chain.on_behalf_of);
+    let agent = valid.agent;
+    let delegation_chain = valid.delegation_chain.as_ref();
+    let on_behalf_of = delegation_chain.and_then(|chain| chain.on_behalf_of);
     let PersonClaims { email, name, groups, sub_id } =
         state.revealed(agent.tenant, &valid.access.target_service, on_behalf_of);
+
     let mut response = Response::default();
     let headers = response.headers_mut();
     // The layer adds two more.
@@ -344,9 +372,10 @@ fn describe(valid: &Valid<'_>, state: &authrai_core::State) -> Option<Response> 
             headers.insert(const { HeaderName::from_static(concat!("x-authrai-", $name)) }, value);
         };
     }
+
     let id = agent.id.text();
     let (subject, holders) = match delegation_chain {
-        Some(it) => (&*it.subject(), &*list(it.holders.iter().map(|id| id.text()))),
+        Some(chain) => (&*chain.subject(), &*list(chain.holders.iter().map(|id| id.text()))),
         None => (&*id, &*id),
     };
     put!("agent", id);
@@ -357,19 +386,21 @@ fn describe(valid: &Valid<'_>, state: &authrai_core::State) -> Option<Response> 
     put!("scope", valid.access.scope.join(" "));
     put!("delegation", holders);
     put!("expires", rfc3339::short_seconds(valid.expires_at));
-    put!("grant", list(on_behalf_of.and_then(|it| it.grant).map(GrantId::text)));
+    put!("grant", list(on_behalf_of.and_then(|person| person.grant).map(GrantId::text)));
     put!("email", list(email));
     put!("name", list(name));
     put!("groups", list(groups.unwrap_or_default()));
-    put!("sub-id", list(sub_id.into_iter().flat_map(|it| [it.iss, it.sub])));
+    put!("sub-id", list(sub_id.into_iter().flat_map(|sub_id| [sub_id.iss, sub_id.sub])));
     Some(response)
 }
 
 /// Encodes arbitrary strings as one header value.
 fn list(texts: impl IntoIterator<Item: Deref<Target = str>>) -> String {
     let mut value = String::new();
-    for (place, text) in texts.into_iter().enumerate() {
-        value.extend((place > 0).then_some(","));
+    for (index, text) in texts.into_iter().enumerate() {
+        if index > 0 {
+            value.push(',');
+        }
         value.extend(utf8_percent_encode(&text, ESCAPED));
     }
     value

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use authrai_core::{
-    State,
     collections::Span,
     grant::{self, EndGrant},
     id::GrantId,
@@ -46,25 +45,29 @@ async fn list(
     caller: Caller<perm::GrantsRead>,
     Query((filter, span)): Query<(GrantFilter, Span<GrantId>)>,
 ) -> ApiResult<Response> {
-    let (app, tenant) = (caller.app.clone(), caller.tenant());
-    let make = move |state: &State| {
-        let at = now_ms(&app, state);
-        let is_wanted = |grant: &grant::Grant| {
-            grant.tenant == tenant
-                && filter.agent_id.is_none_or(|agent| agent == grant.agent)
-                && filter.resource_id.is_none_or(|resource| resource == grant.resource)
-                && state.is_live(grant, at)
-        };
-        let found = match filter.person_id {
-            None => state.grants.search(&[tenant], limits::SEARCHED_MAX_ITEMS, span, is_wanted),
-            Some(person) => {
-                let wanted = state.grants.of_person(person).filter(|grant| is_wanted(grant));
-                span.sort(wanted.map(|grant| (grant.id, Arc::clone(grant))))
-            }
-        };
-        page(state, &span, found)
-    };
-    caller.list(make).await
+    let app = caller.app.clone();
+    let tenant = caller.tenant();
+
+    caller
+        .list(move |state| {
+            let at = now_ms(&app, state);
+            let matches = |grant: &grant::Grant| {
+                grant.tenant == tenant
+                    && filter.agent_id.is_none_or(|agent| agent == grant.agent)
+                    && filter.resource_id.is_none_or(|resource| resource == grant.resource)
+                    && state.is_live(grant, at)
+            };
+
+            let results = match filter.person_id {
+                None => state.grants.search(&[tenant], limits::SEARCHED_MAX_ITEMS, span, matches),
+                Some(person) => {
+                    let grants = state.grants.of_person(person).filter(|grant| matches(grant));
+                    span.sort(grants.map(|grant| (grant.id, Arc::clone(grant))))
+                }
+            };
+            page(state, &span, results)
+        })
+        .await
 }
 
 /// Get a grant
@@ -78,11 +81,13 @@ async fn list(
     security(("api_key" = ["grants:read"])),
 )]
 async fn get(caller: Caller<perm::GrantsRead>, Id(id): Id<GrantId>) -> ApiResult<Json<Grant>> {
-    let find = |state: &State| {
-        let grant = state.grants.find(caller.tenant(), id)?;
-        state.is_live(grant, now_ms(&caller.app, state)).then(|| Grant::new(state, grant))
-    };
-    caller.find(GrantId::KIND, find).await.map(Json)
+    caller
+        .find(GrantId::KIND, |state| {
+            let grant = state.grants.find(caller.tenant(), id)?;
+            state.is_live(grant, now_ms(&caller.app, state)).then(|| Grant::new(state, grant))
+        })
+        .await
+        .map(Json)
 }
 
 /// Revoke a grant

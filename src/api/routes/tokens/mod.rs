@@ -11,7 +11,7 @@ pub mod verify;
 use std::sync::Arc;
 
 use authrai_core::{
-    Rejection, State,
+    Rejection,
     approval::ApprovalStatus,
     collections::Span,
     grant::RevokeRefreshToken,
@@ -133,9 +133,12 @@ async fn issue(
     caller.check_unread_responses()?;
     let app = &caller.app;
     let agent = caller.find_agent(body.agent_id).await?;
-    let now_s = || now_s(app, &caller.view().state);
-    let signed = signature.map(|it| signed::verify(app, &it, &agent, now_s())).transpose()?;
-    let (approval, issuer) = (body.approval_id, caller.issuer());
+    let signed = signature
+        .map(|signature| signed::verify(app, &signature, &agent, now_s(app, &caller.view().state)))
+        .transpose()?;
+
+    let approval = body.approval_id;
+    let issuer = caller.issuer();
     let request = Arc::new(body.into_request(issuer.clone(), signed, mint::salt));
     let view = caller.view();
     request.check_size(&view.state)?;
@@ -147,24 +150,37 @@ async fn issue(
         record_rejection(&caller, &request, part).await;
         return Err(problem);
     }
+
     let allowed = agent.client.allowed_scope.as_ref();
-    let exceeds = allowed.is_some_and(|it| within(&request.scope, it) != request.scope);
-    let (agents, excessive) = (app.requests.agents(), exceeds.then(|| Arc::clone(&request)));
-    let answer = agents.request_token(caller.idempotent_context(), request).await;
-    if let (Some(request), Err(CommandError::Refused(_))) = (excessive, &answer) {
+    let exceeds_scope =
+        allowed.is_some_and(|allowed| within(&request.scope, allowed) != request.scope);
+    let excessive = exceeds_scope.then(|| Arc::clone(&request));
+    let result = app.requests.agents().request_token(caller.idempotent_context(), request).await;
+    if let Some(request) = excessive
+        && matches!(result, Err(CommandError::Refused(_)))
+    {
         record_rejection(&caller, &request, Rejected::Scope).await;
     }
-    let completed = match answer {
-        // The approval is still pending.
+
+    match result {
+        Ok(completed) => respond(&caller, &issuer, completed),
         Err(CommandError::Refused(Rejection::ApprovalWrongStatus(ApprovalStatus::Pending))) => {
-            return Box::pin(still_pending(&caller, approval)).await;
+            Box::pin(still_pending(&caller, approval)).await
         }
-        answer => answer.map_err(|error| with_approval_advice(error.into(), approval.is_some()))?,
-    };
+        Err(error) => Err(with_approval_advice(error.into(), approval.is_some())),
+    }
+}
+
+/// Converts a token request's outcome to its response.
+fn respond<P>(
+    caller: &Caller<P>,
+    issuer: &str,
+    completed: Completed<TokenOutcome>,
+) -> ApiResult<Response> {
     let Completed { index, value, replayed } = completed;
     match value {
         TokenOutcome::Granted(issued) => {
-            let value = IssuedToken::new(&issued, &issuer, replayed);
+            let value = IssuedToken::new(&issued, issuer, replayed);
             Ok(Reply::created(Completed { index, value, replayed }).into_response())
         }
         TokenOutcome::Pending(approval) => Ok(pending(approval.as_ref().into(), index)),
@@ -192,10 +208,12 @@ async fn record_rejection<P>(caller: &Caller<P>, request: &TokenRequest, part: R
 
 /// Returns the same 202 as the request that created the approval.
 async fn still_pending<P>(caller: &Caller<P>, id: Option<ApprovalId>) -> ApiResult<Response> {
-    let find = |state: &State| {
-        Some(PendingApproval::from(state.approvals.find(caller.tenant(), id?)?.as_ref()))
-    };
-    let value = caller.find(ApprovalId::KIND, find).await?;
+    let value = caller
+        .find(ApprovalId::KIND, |state| {
+            let approval = state.approvals.find(caller.tenant(), id?)?;
+            Some(PendingApproval::from(approval.as_ref()))
+        })
+        .await?;
     Ok(pending(value, caller.view().index))
 }
 
@@ -222,15 +240,18 @@ async fn list(
     caller: Caller<perm::TokensRead>,
     Query((filter, span)): Query<(TokenFilter, Span<TokenId>)>,
 ) -> ApiResult<Response> {
-    let (app, tenant) = (caller.app.clone(), caller.tenant());
+    let app = caller.app.clone();
+    let tenant = caller.tenant();
     let issuer = caller.issuer();
-    let make = move |state: &State| {
-        // For up to a second after a token expires, `total` may still count it.
-        let found =
-            state.tokens_page(tenant, &filter.into_search(state, tenant), now_s(&app, state), span);
-        List::of(&span, found, |token| Token::of(&token, state, &issuer))
-    };
-    caller.list(make).await
+
+    caller
+        .list(move |state| {
+            let search = filter.into_search(state, tenant);
+            // For up to a second after a token expires, `total` may still count it.
+            let page = state.tokens_page(tenant, &search, now_s(&app, state), span);
+            List::of(&span, page, |token| Token::of(&token, state, &issuer))
+        })
+        .await
 }
 
 /// Get an active token
@@ -245,12 +266,15 @@ async fn list(
 )]
 async fn get(caller: Caller<perm::TokensRead>, Id(id): Id<TokenId>) -> ApiResult<Json<Token>> {
     let issuer = caller.issuer();
-    let find = |state: &State| {
-        let now_s = now_s(&caller.app, state);
-        let token = state.token(caller.tenant(), id).filter(|token| token.expires_at > now_s)?;
-        Some(Token::of(&token, state, &issuer))
-    };
-    caller.find(TokenId::KIND, find).await.map(Json)
+    caller
+        .find(TokenId::KIND, |state| {
+            let now_s = now_s(&caller.app, state);
+            let token =
+                state.token(caller.tenant(), id).filter(|token| token.expires_at > now_s)?;
+            Some(Token::of(&token, state, &issuer))
+        })
+        .await
+        .map(Json)
 }
 
 /// Revoke a token
@@ -277,22 +301,25 @@ async fn revoke(
     if let Some(secret) = name.grant_secret() {
         return Box::pin(revoke_grant(&caller, &secret)).await;
     }
+
     let token = name.meant(&caller.view().state);
     let id = match token {
         TokenRef::Id(id) => id,
         TokenRef::Text(fingerprint) => fingerprint.id,
     };
-    let count_derived = || {
-        let state = &caller.view().state;
-        state.count_derived(id, now_s(&caller.app, state), limits::DERIVED_COUNTED_MAX)
-    };
     let grant = caller.view().state.tokens.get(&id).and_then(TokenRecord::renewed_by);
     // Count first, since a revoked grant's tokens are no longer counted.
-    let counted = grant.map(|_| count_derived());
+    let counted = grant.is_some().then(|| count_derived(&caller, id));
+
     let completed = caller.propose(authrai_core::token::RevokeToken(token)).await?;
     let ended = grant.filter(|id| caller.view().state.grants.get(id).is_none());
-    let derived = counted.unwrap_or_else(count_derived);
+    let derived = counted.unwrap_or_else(|| count_derived(&caller, id));
     Ok(Reply::ok(completed.map(|revoked| RevokedToken::new(&revoked, ended, derived))))
+}
+
+fn count_derived<P>(caller: &Caller<P>, id: TokenId) -> usize {
+    let state = &caller.view().state;
+    state.count_derived(id, now_s(&caller.app, state), limits::DERIVED_COUNTED_MAX)
 }
 
 /// Revokes the grant that a refresh token or code belongs to.
@@ -300,20 +327,24 @@ async fn revoke_grant(
     caller: &Caller<perm::TokensRevoke>,
     secret: &GrantSecret,
 ) -> WriteResult<RevokedToken> {
-    let (app, revoke) = (&caller.app, RevokeRefreshToken(secret.grant, secret.hash()));
+    let app = &caller.app;
+    let revoke = RevokeRefreshToken(secret.grant, secret.hash());
     let index = match app.requests.propose(caller.context(), revoke).await {
         Ok(completed) => completed.index,
         // A revoked grant leaves no record, so only the MAC shows that this is a retry.
         Err(error @ CommandError::Refused(Rejection::NotFound(_))) => {
             catch_up(app, caller.client()).await?;
-            let (view, issuer) = (caller.view(), caller.issuer());
+            let view = caller.view();
+            let issuer = caller.issuer();
             let is_ours = secret.has_valid_mac(&app.key_file, Binding::to_issuer(&issuer));
-            (is_ours && !view.state.grants.contains(&secret.grant))
-                .then_some(view.index)
-                .ok_or(error)?
+            if !is_ours || view.state.grants.contains(&secret.grant) {
+                return Err(error.into());
+            }
+            view.index
         }
         Err(error) => return Err(error.into()),
     };
+
     let value = RevokedToken::of_grant(secret.grant, now_ms(app, &caller.view().state));
     Ok(Reply::ok(Completed { index, value, replayed: false }))
 }

@@ -61,12 +61,12 @@ pub(crate) async fn verify(
     Json(request): Json<VerifyToken>,
 ) -> ApiResult<Response> {
     Verifier::new(&app, client)
-        .verify(request.to_verify_params(), show)
+        .verify(request.to_verify_params(), respond)
         .await
         .map(ChangesNothing::mark)
 }
 
-fn show(outcome: VerifyOutcome<'_>) -> Response {
+fn respond(outcome: VerifyOutcome<'_>) -> Response {
     Json(VerdictBody::from(outcome)).into_response()
 }
 
@@ -84,13 +84,15 @@ pub(crate) async fn verify_batch(
     State(app): State<App>,
     Json(batch): Json<VerifyBatch>,
 ) -> ApiResult<Response> {
-    let (mut verifier, mut text) = (Verifier::new(&app, client), Vec::from(br#"{"results":"#));
-    for (place, request) in batch.into_requests().iter().enumerate() {
-        if place % VERDICTS_BEFORE_YIELD == VERDICTS_BEFORE_YIELD - 1 {
+    let mut verifier = Verifier::new(&app, client);
+    let mut text = Vec::from(br#"{"results":"#);
+    for (index, request) in batch.into_requests().iter().enumerate() {
+        if index % VERDICTS_BEFORE_YIELD == VERDICTS_BEFORE_YIELD - 1 {
             tokio::task::yield_now().await;
         }
+
         // A batch is never empty.
-        text.push(if place == 0 { b'[' } else { b',' });
+        text.push(if index == 0 { b'[' } else { b',' });
         verifier
             .verify(request.to_verify_params(), |outcome| {
                 serde_json::to_writer(&mut text, &VerdictBody::from(outcome))
@@ -98,6 +100,7 @@ pub(crate) async fn verify_batch(
             .await?
             .map_err(|_| internal_error())?;
     }
+
     text.extend_from_slice(b"]}");
     Ok(ChangesNothing::mark(json_response(text)))
 }
@@ -123,25 +126,27 @@ async fn consume(
     Json(body): Json<ConsumeToken>,
 ) -> ApiResult<Response> {
     let (request, attempt) = body.into_attempt();
-    let mut question = request.to_verify_params();
-    question.request.attempt = Some(attempt);
-    let tenant = match Verifier::new(&app, client).verify(question, show_consumed).await? {
+    let mut params = request.to_verify_params();
+    params.request.attempt = Some(attempt);
+    let tenant = match Verifier::new(&app, client).verify(params, respond_if_settled).await? {
         Ok(response) => return Ok(response),
         Err(tenant) => tenant,
     };
+
     let command = token::ConsumeToken { token: TokenFingerprint::of(&request.token), attempt };
     let context = context_of(app.requests.node_context().actor, tenant.org, &extensions);
     app.requests.consume(tenant, context, command).await?;
+
     // The log may have rejected the token for a reason that no longer applies, such as a pause.
-    let response = Verifier::new(&app, client).verify(question, show_consumed).await?;
+    let response = Verifier::new(&app, client).verify(params, respond_if_settled).await?;
     response.map_err(|_| unavailable(&app))
 }
 
 /// Returns the response, or the token's tenant if its validity depends on this attempt winning in
 /// the log.
-fn show_consumed(outcome: VerifyOutcome<'_>) -> Result<Response, Tenant> {
+fn respond_if_settled(outcome: VerifyOutcome<'_>) -> Result<Response, Tenant> {
     match &outcome.verdict {
         Verdict::Valid(valid) if valid.is_unconsumed => Err(valid.agent.tenant),
-        Verdict::Valid(_) | Verdict::Invalid(_) | Verdict::Unseen => Ok(show(outcome)),
+        Verdict::Valid(_) | Verdict::Invalid(_) | Verdict::Unseen => Ok(respond(outcome)),
     }
 }
