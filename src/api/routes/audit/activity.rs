@@ -56,9 +56,13 @@ async fn list(
     caller: Caller<perm::AuditRead>,
     Query((span, filters)): Query<(Span<EventId>, (ActivityFilter, AuditorFilter))>,
 ) -> ApiResult<Response> {
-    let (filter, more) = filters;
-    let filter = CallFilter { person: more.person_id, policy: more.policy_id, ..filter.into() };
-    page(&caller, Audience::Auditor, &filter, span).await
+    let (filter, auditor_filter) = filters;
+    let filter = CallFilter {
+        person: auditor_filter.person_id,
+        policy: auditor_filter.policy_id,
+        ..filter.into()
+    };
+    render_page(&caller, Audience::Auditor, &filter, span).await
 }
 
 /// Get a call
@@ -74,7 +78,7 @@ async fn get(
     caller: Caller<perm::AuditRead>,
     id: Result<Path<String>, PathRejection>,
 ) -> ApiResult<Response> {
-    one(&caller, event_id(id)?, None).await
+    render_call(&caller, event_id(id)?, None).await
 }
 
 /// List your calls
@@ -92,7 +96,7 @@ async fn list_own(
     Query((span, filter)): Query<(Span<EventId>, ActivityFilter)>,
 ) -> ApiResult<Response> {
     let filter = CallFilter { person: Some(caller.signed_in().person.id), ..filter.into() };
-    page(&caller, Audience::Caller, &filter, span).await
+    render_page(&caller, Audience::Caller, &filter, span).await
 }
 
 /// Get one of your calls
@@ -108,10 +112,10 @@ async fn get_own(
     caller: Caller<perm::AnyPerson>,
     id: Result<Path<String>, PathRejection>,
 ) -> ApiResult<Response> {
-    one(&caller, event_id(id)?, Some(caller.signed_in().person.id)).await
+    render_call(&caller, event_id(id)?, Some(caller.signed_in().person.id)).await
 }
 
-async fn page<P>(
+async fn render_page<P>(
     caller: &Caller<P>,
     audience: Audience,
     filter: &CallFilter,
@@ -122,34 +126,40 @@ async fn page<P>(
 
     let now = now_ms(app, &caller.view().state);
     let listing = app.audit.activity(caller.tenant(), filter, span, now);
-    let found = match timeout(Duration::from_millis(STATS_MAX_MS), listing).await {
-        Ok(Ok(found)) => found,
+    let calls = match timeout(Duration::from_millis(STATS_MAX_MS), listing).await {
+        Ok(Ok(calls)) => calls,
         Ok(Err(ActivityError::Query(error))) => return Err(error.into()),
         Ok(Err(ActivityError::TooManyHeldCalls)) | Err(_) => return Err(too_long()),
     };
 
     let view = caller.view();
     let reader = caller.reader();
-    let make = move || CallList::new(&view.state, &reader, audience, span, &found);
-    app.pages.render(caller.org(), make).await
+    app.pages
+        .render(caller.org(), move || CallList::new(&view.state, &reader, audience, span, &calls))
+        .await
 }
 
-/// Renders a call. With `person`, it must have been made for them.
-async fn one<P>(caller: &Caller<P>, id: EventId, person: Option<PersonId>) -> ApiResult<Response> {
+/// Renders a call. If `person` is set, only a call made on their behalf is found.
+async fn render_call<P>(
+    caller: &Caller<P>,
+    id: EventId,
+    person: Option<PersonId>,
+) -> ApiResult<Response> {
     let app = &caller.app;
     catch_up(app, caller.client()).await?;
 
     let now = now_ms(app, &caller.view().state);
-    let found = app.audit.call(caller.tenant(), id, now).await?;
-    let found = found.filter(|call| person.is_none() || call.event.person == person);
-    let found = found.ok_or_else(no_such_call)?;
+    let call = app
+        .audit
+        .call(caller.tenant(), id, now)
+        .await?
+        .filter(|call| person.is_none() || call.event.person == person)
+        .ok_or_else(no_such_call)?;
 
     let audience = if person.is_some() { Audience::Caller } else { Audience::Auditor };
     let view = caller.view();
     let reader = caller.reader();
-    app.pages
-        .render(caller.org(), move || Call::named(&view.state, &reader, audience, &found))
-        .await
+    app.pages.render(caller.org(), move || Call::named(&view.state, &reader, audience, &call)).await
 }
 
 fn event_id(path: Result<Path<String>, PathRejection>) -> ApiResult<EventId> {

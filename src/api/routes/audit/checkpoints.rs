@@ -25,9 +25,10 @@ pub(super) async fn signed(app: &App, tenant: Tenant, head: &Head) -> Result<Str
     if app.voter {
         return Ok(app.log_signer.checkpoint(&app.views.without_lease().state, tenant, head)?);
     }
-    let question = [&[CHECKPOINT], codec::encode(&(tenant, head.seq)).as_slice()].concat();
-    let within = Duration::from_millis(limits::PROPOSAL_DEADLINE_MS);
-    let response = app.handle.query_voter(question, within).await.ok();
+
+    let query = [&[CHECKPOINT], codec::encode(&(tenant, head.seq)).as_slice()].concat();
+    let timeout = Duration::from_millis(limits::PROPOSAL_DEADLINE_MS);
+    let response = app.handle.query_voter(query, timeout).await.ok();
     response.and_then(|note| String::from_utf8(note).ok()).ok_or_else(|| {
         Code::NO_QUORUM.problem(
             "This node is a learner and has no log key, and no voter signed the checkpoint for \
@@ -40,10 +41,10 @@ pub(super) async fn signed(app: &App, tenant: Tenant, head: &Head) -> Result<Str
 pub struct CheckpointRequests(pub App);
 
 impl QueryHandler for CheckpointRequests {
-    fn answer(&self, from: u64, question: Vec<u8>) -> QueryFuture {
+    fn answer(&self, from: u64, query: Vec<u8>) -> QueryFuture {
         let app = self.0.clone();
         Box::pin(async move {
-            let (tenant, size): (Tenant, u64) = codec::decode(&question).ok()?;
+            let (tenant, size): (Tenant, u64) = codec::decode(&query).ok()?;
             // The learner has caught up with the leader, and may be ahead of this voter.
             if app.audit.head(tenant) < size {
                 catch_up(&app, Client::Node(from)).await.ok()?;

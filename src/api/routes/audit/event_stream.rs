@@ -84,12 +84,13 @@ async fn follow(
     Query((chain, query)): Query<(ChainQuery, StreamQuery)>,
 ) -> ApiResult<Response> {
     let auditor = auditor.of(&chain)?;
-    let (app, tenant) = (&auditor.app, auditor.tenant);
+    let app = &auditor.app;
+    let tenant = auditor.tenant;
     let permit = app.audit.stream_permit(tenant).map_err(|full| too_many(full, "streams"))?;
-    let after = last_event_id.or(query.after_seq);
-    let after = after.unwrap_or_else(|| app.audit.head(tenant));
+    let after = last_event_id.or(query.after_seq).unwrap_or_else(|| app.audit.head(tenant));
     app.audit.check_kept_after(tenant, after)?;
-    let follower = Subscriber {
+
+    let subscriber = Subscriber {
         applied: app.handle.applied_watch(),
         auditor,
         after,
@@ -98,9 +99,11 @@ async fn follow(
         ended: false,
         _permit: permit,
     };
-    let events = stream::unfold(follower, |mut follower| async {
-        follower.next().await.map(|event| (Ok::<_, std::convert::Infallible>(event), follower))
+    let events = stream::unfold(subscriber, |mut subscriber| async {
+        let event = subscriber.next().await?;
+        Some((Ok::<_, std::convert::Infallible>(event), subscriber))
     });
+
     // nginx buffers responses by default, and so do proxies that compress them.
     let unbuffered = [("x-accel-buffering", "no"), ("cache-control", "no-store, no-transform")];
     Ok((unbuffered, Sse::new(events)).into_response())
@@ -138,24 +141,31 @@ struct Subscriber {
 impl Subscriber {
     /// Returns the next message, or `None` at the end of the stream.
     async fn next(&mut self) -> Option<Event> {
-        if !std::mem::replace(&mut self.has_begun, true) {
+        if !self.has_begun {
+            self.has_begun = true;
             // Tells the client immediately that the stream is working.
             return Some(Event::default().comment(format!("after {}", self.after)));
         }
+
         // Changes to other chains also wake the stream, and must not postpone the keepalive.
         let due = Instant::now() + Duration::from_secs(limits::AUDIT_STREAM_KEEP_ALIVE_S);
         loop {
             if let Some(entry) = self.queue.next() {
                 return Some(sse(&entry).unwrap_or_else(|what| {
-                    let (chain, seq) = (self.auditor.tenant, entry.seq);
-                    self.fail(AuditError::Damaged { chain, seq, what })
+                    self.fail(AuditError::Damaged {
+                        chain: self.auditor.tenant,
+                        seq: entry.seq,
+                        what,
+                    })
                 }));
             }
+
             self.applied.borrow_and_update();
             let Auditor { app, tenant, presented, .. } = &self.auditor;
             if self.ended || app.stopping.is_cancelled() {
                 return None;
             }
+
             let read = app.audit.after(*tenant, self.after).await;
             // Checked after every read, so that no event from after the key's revocation is sent.
             let reader = still_permitted::<perm::AuditRead>(app, presented)?;
@@ -170,6 +180,7 @@ impl Subscriber {
                 }
                 Err(error) => return Some(self.fail(error)),
             }
+
             if self.queue.len() == 0 && !self.wait(due).await {
                 return Some(Event::default().comment("alive"));
             }
@@ -207,11 +218,20 @@ async fn names(auditor: &Auditor, reader: Reader, entries: &[Entry]) -> Option<E
     if entries.is_empty() {
         return None;
     }
+
     let json: String = entries.iter().map(|entry| entry.text.as_str()).collect();
     let view = auditor.view();
-    let find = move || Names::in_json(&view.state, &reader, &json);
-    let names = auditor.app.audit.run(auditor.tenant, 1, find).await.ok()?;
-    let data = serde_json::to_string(&names).ok().filter(|_| !names.is_empty())?;
+    let names = auditor
+        .app
+        .audit
+        .run(auditor.tenant, 1, move || Names::in_json(&view.state, &reader, &json))
+        .await
+        .ok()?;
+    if names.is_empty() {
+        return None;
+    }
+
+    let data = serde_json::to_string(&names).ok()?;
     Some(Event::default().event("names").data(data))
 }
 

@@ -116,6 +116,7 @@ impl Auditor {
         if !self.view().state.organizations.contains(&org) {
             return Err(error::not_found(OrgId::KIND));
         }
+
         let environment = chain.environment.unwrap_or(Environment::Live);
         Ok(Self { tenant: Tenant { org, environment }, ..self })
     }
@@ -156,23 +157,26 @@ async fn query(
     let (span, (OrderQuery(order), FilterQuery(filter))) = query;
     let auditor = auditor.of(&chain)?;
     let Auditor { ref app, tenant, reader, .. } = auditor;
+
     // Reserve memory for the page before reading anything.
     let permit = app.pages.permit(tenant.org).await?;
     let actor = name_of_deleted_actor(&auditor, &filter).await?;
-    let found = app.audit.page(tenant, filter, order, span).await?;
-    let make = move || {
-        let state = &auditor.view().state;
-        let page = AuditPage::new(state, tenant.org, &reader, order, span, &found);
-        page.map(|it| AuditPage { names: it.names.and(actor), ..it }).map_err(|error| {
-            log_limited!(
-                error, &error,
-                "the audit log is damaged: an event is not JSON",
-                %error, ?tenant
-            );
-            Code::AUDIT_DAMAGED.problem("An event on this page is damaged: it is not JSON.")
+    let events = app.audit.page(tenant, filter, order, span).await?;
+
+    permit
+        .render(move || {
+            let state = &auditor.view().state;
+            let page = AuditPage::new(state, tenant.org, &reader, order, span, &events);
+            page.map(|page| AuditPage { names: page.names.and(actor), ..page }).map_err(|error| {
+                log_limited!(
+                    error, &error,
+                    "the audit log is damaged: an event is not JSON",
+                    %error, ?tenant
+                );
+                Code::AUDIT_DAMAGED.problem("An event on this page is damaged: it is not JSON.")
+            })
         })
-    };
-    permit.render(make).await
+        .await
 }
 
 /// Returns the ID and name of the filter's actor if that is a deleted API key, as after a leak.
@@ -180,12 +184,17 @@ async fn name_of_deleted_actor(
     Auditor { app, tenant, reader, .. }: &Auditor,
     filter: &Filter,
 ) -> ApiResult<Option<(String, String)>> {
-    let id = filter.actor.as_ref().and_then(|it| it.parse().ok()).filter(|id| {
-        reader.has(Permission::ApiKeysRead, *tenant)
-            && app.requests.views().load().state.api_keys.get(id).is_none()
-    });
-    let Some(id) = id else { return Ok(None) };
-    Ok(name_of_deleted_key(&app.audit, *tenant, id).await?.map(|name| (id.to_string(), name)))
+    let Some(id) = filter.actor.as_ref().and_then(|actor| actor.parse().ok()) else {
+        return Ok(None);
+    };
+    if !reader.has(Permission::ApiKeysRead, *tenant)
+        || app.requests.views().load().state.api_keys.get(&id).is_some()
+    {
+        return Ok(None);
+    }
+
+    let name = name_of_deleted_key(&app.audit, *tenant, id).await?;
+    Ok(name.map(|name| (id.to_string(), name)))
 }
 
 /// Finds the name of an API key in the event that deleted it.
@@ -194,8 +203,11 @@ pub(super) async fn name_of_deleted_key(
     chain: Tenant,
     id: ApiKeyId,
 ) -> ApiResult<Option<String>> {
-    let (events, about) = (vec!["api_key.deleted"], Some(id.to_string()));
-    let filter = Filter { events, about, ..Filter::default() };
+    let filter = Filter {
+        events: vec!["api_key.deleted"],
+        about: Some(id.to_string()),
+        ..Filter::default()
+    };
     let last = match log.page(chain, filter, Order::Descending, Span::new(0, 1)).await {
         // Damaged history must not block a containment.
         Err(QueryError::Audit(AuditError::Lost(_) | AuditError::Damaged { .. })) => {
@@ -203,9 +215,14 @@ pub(super) async fn name_of_deleted_key(
         }
         page => page?,
     };
-    let event = last.events.first().and_then(|it| serde_json::from_str::<Value>(&it.text).ok());
-    let event = event.filter(|it| it["data"]["api_key_id"] == id.to_string());
-    Ok(event.and_then(|it| it["data"]["name"].as_str().map(str::to_owned)))
+
+    let name = last
+        .events
+        .first()
+        .and_then(|entry| serde_json::from_str::<Value>(&entry.text).ok())
+        .filter(|event| event["data"]["api_key_id"] == id.to_string())
+        .and_then(|event| event["data"]["name"].as_str().map(str::to_owned));
+    Ok(name)
 }
 
 /// Export the audit log
@@ -252,13 +269,17 @@ async fn export(
 ) -> ApiResult<Response> {
     let (chain, (FormatQuery(format), FilterQuery(filter))) = query;
     let auditor = auditor.of(&chain)?;
-    let (app, tenant) = (&auditor.app, auditor.tenant);
+    let app = &auditor.app;
+    let tenant = auditor.tenant;
+
     let permit = app.audit.export_permit(tenant).map_err(|full| too_many(full, "exports"))?;
     let export = app.audit.export(tenant, filter, format).await?;
     let bounds = export.bounds();
+
     // Once the first chunk is sent, an error can no longer change the status.
     let first = app.audit.piece(tenant, export).await?;
     let note = checkpoints::signed(app, tenant, &bounds.head).await?;
+
     let Tenant { org, environment } = tenant;
     let name = format!("audit-{org}-{environment}-{}.{}", bounds.head.seq, format.as_str());
     let headers = [
@@ -267,11 +288,11 @@ async fn export(
         (CHECKPOINT.clone(), STANDARD.encode(note)),
         (FIRST_SEQ.clone(), bounds.first_seq().to_string()),
     ];
-    Ok((headers, Body::from_stream(pieces(first, permit, auditor))).into_response())
+    Ok((headers, Body::from_stream(chunks(first, permit, auditor))).into_response())
 }
 
 /// Streams an export, producing each chunk on demand. Fails once the key is no longer valid.
-fn pieces(
+fn chunks(
     first: Option<(Vec<u8>, Export)>,
     permit: Permit<OrgId>,
     auditor: Auditor,
@@ -281,7 +302,7 @@ fn pieces(
         let auditor = Arc::clone(&auditor);
         async move {
             let Auditor { app, tenant, presented, .. } = &*auditor;
-            let piece = match (first, export) {
+            let chunk = match (first, export) {
                 (Some(first), _) => Some(first),
                 (None, Some(export)) => {
                     recheck_permitted::<perm::AuditRead>(app, presented)
@@ -292,7 +313,7 @@ fn pieces(
                 }
                 (None, None) => None,
             };
-            Ok(piece.map(|(piece, export)| (Bytes::from(piece), (None, Some(export), permit))))
+            Ok(chunk.map(|(chunk, export)| (Bytes::from(chunk), (None, Some(export), permit))))
         }
     })
 }
@@ -316,6 +337,7 @@ fn pieces(
 async fn verify(auditor: Auditor, Query(chain): Query<ChainQuery>) -> ApiResult<Response> {
     let Auditor { app, tenant, .. } = auditor.of(&chain)?;
     let permit = app.audit.export_permit(tenant).map_err(|full| too_many(full, "checks"))?;
+
     // A long chain can outlast the request timeout, so the check runs in the body stream.
     let check = async move {
         let _permit = permit;
@@ -328,6 +350,7 @@ async fn verify(auditor: Auditor, Query(chain): Query<ChainQuery>) -> ApiResult<
         let body = serde_json::to_vec(&AuditVerified::from(verdict));
         body.map(Bytes::from).map_err(|error| AuditError::Disk(error.to_string()))
     };
+
     let headers = [("content-type", "application/json"), ("x-accel-buffering", "no")];
     Ok((headers, Body::from_stream(with_keep_alive(check))).into_response())
 }

@@ -93,8 +93,10 @@ async fn receipt(
     auditor: Auditor,
     Query((chain, event)): Query<(ChainQuery, ReceiptQuery)>,
 ) -> ApiResult<String> {
-    let (auditor, seq) = (auditor.of(&chain)?, event.seq);
+    let auditor = auditor.of(&chain)?;
+    let seq = event.seq;
     let head = head_from(&auditor, "seq", seq)?;
+
     let Auditor { app, tenant, .. } = auditor;
     let _permit = app.audit.waiting_permit(tenant)?;
     let (entry, path) = app.audit.receipt(tenant, seq, head.seq).await?;
@@ -147,6 +149,7 @@ async fn keys(State(app): State<App>, parts: Parts) -> ApiResult<impl IntoRespon
     if keys.is_empty() {
         return Err(SignError::NoKey.into());
     }
+
     let lines: String = keys.into_iter().map(|key| key.verifier_key + "\n").collect();
     Ok((Stale(!is_current), [(header::CACHE_CONTROL, "no-cache")], lines))
 }

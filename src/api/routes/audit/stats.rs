@@ -45,21 +45,25 @@ async fn stats(
     caller: Caller<perm::AuditRead>,
     Query(parameters): Query<StatsParameters>,
 ) -> ApiResult<Response> {
-    let (app, tenant, reader) = (&caller.app, caller.tenant(), caller.reader());
+    let app = &caller.app;
+    let tenant = caller.tenant();
+    let reader = caller.reader();
     catch_up(app, caller.client()).await?;
 
     let query = parameters.into_query(now_s(app, &caller.view().state))?;
     let counting = timeout(Duration::from_millis(STATS_MAX_MS), app.audit.stats(tenant, &query));
-    let found = counting.await.map_err(|_| too_long())??;
+    let counts = counting.await.map_err(|_| too_long())??;
+
     let view = caller.view();
     let now_s = now_s(app, &view.state);
-    let make = move || {
-        let of_agent = TokenSearch { agent: query.agent, ..TokenSearch::default() };
-        let live_tokens = view.state.tokens_page(tenant, &of_agent, now_s, Span::new(0, 1)).total;
-        let stats = Stats::new(&query, found, live_tokens);
-        Stats { names: Names::of(&view.state, &reader, &stats.groups), ..stats }
-    };
-    app.pages.render(tenant.org, make).await
+    app.pages
+        .render(tenant.org, move || {
+            let search = TokenSearch { agent: query.agent, ..TokenSearch::default() };
+            let live_tokens = view.state.tokens_page(tenant, &search, now_s, Span::new(0, 1)).total;
+            let stats = Stats::new(&query, counts, live_tokens);
+            Stats { names: Names::of(&view.state, &reader, &stats.groups), ..stats }
+        })
+        .await
 }
 
 fn too_long() -> Problem {

@@ -12,22 +12,23 @@ use crate::limits::ARCHIVE_REPORT_WAIT_MS;
 /// Returns the leader's report if it arrives in time. If the leader reports no failure, this node's
 /// own failure is used.
 pub(super) async fn report(app: &App) -> ArchiveReport {
-    let own = ArchiveReport::clone(&app.archive.newest());
+    let local = ArchiveReport::clone(&app.archive.newest());
     if app.handle.leads() {
-        return own;
+        return local;
     }
+
     let wait = Duration::from_millis(ARCHIVE_REPORT_WAIT_MS);
     let response = app.handle.query_voter(vec![ARCHIVE_REPORT], wait).await.ok();
-    let of_leader: ArchiveReport =
+    let leader: ArchiveReport =
         response.and_then(|response| codec::decode(&response).ok()).unwrap_or_default();
-    ArchiveReport { failure: of_leader.failure.or(own.failure), ..of_leader }
+    ArchiveReport { failure: leader.failure.or(local.failure), ..leader }
 }
 
 /// Serves the leader's archive report to other nodes.
 pub struct ArchiveQueries(pub ArchiveReports);
 
 impl QueryHandler for ArchiveQueries {
-    fn answer(&self, _from: u64, _question: Vec<u8>) -> QueryFuture {
+    fn answer(&self, _from: u64, _query: Vec<u8>) -> QueryFuture {
         let report = codec::encode(&*self.0.newest());
         Box::pin(async move { Some(report) })
     }

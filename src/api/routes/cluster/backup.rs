@@ -6,7 +6,7 @@ use authrai_cluster::{
     Unavailable,
     backup::{Backup, BackupAborted},
 };
-use authrai_core::{State, cluster::ClusterOperation, collections::Span};
+use authrai_core::{cluster::ClusterOperation, collections::Span};
 use authrai_http::{
     app::App,
     auth::{Operator, caller::recheck},
@@ -65,6 +65,7 @@ async fn back_up(operator: Operator, presented: HeaderMap) -> ApiResult<Response
                       changes were made. Send the request to a voter.";
         return Err(Code::CONFLICT.problem(detail));
     }
+
     tracing::warn!(operator = %operator.id(), "an operator requested a backup");
     let Ok(permit) = Arc::clone(&app.backups).try_acquire_owned() else {
         let detail = "This node has reached its limit of concurrent backups. Wait for one to \
@@ -73,9 +74,10 @@ async fn back_up(operator: Operator, presented: HeaderMap) -> ApiResult<Response
     };
     let node_id = app.handle.status().node_id;
     operator.record(ClusterOperation::BackupOrdered(node_id)).await?;
-    let within = Duration::from_millis(limits::PROPOSAL_DEADLINE_MS);
+
+    let timeout = Duration::from_millis(limits::PROPOSAL_DEADLINE_MS);
     let program = format!("authrai {}", env!("CARGO_PKG_VERSION"));
-    let backup = app.handle.backup(program, within).await.map_err(|error| match error {
+    let backup = app.handle.backup(program, timeout).await.map_err(|error| match error {
         Unavailable::ShuttingDown => shutting_down(),
         _ => Code::NO_QUORUM.problem(
             "A majority of the cluster's nodes is unreachable, so this node cannot guarantee that \
@@ -83,13 +85,14 @@ async fn back_up(operator: Operator, presented: HeaderMap) -> ApiResult<Response
              node.",
         ),
     })?;
+
     let origin = backup.origin();
     let name = format!("authrai-{}-{}.backup", &origin.cluster_hex()[..8], origin.index);
     let headers = [
         (header::CONTENT_TYPE, "application/octet-stream".to_owned()),
         (header::CONTENT_DISPOSITION, format!("attachment; filename=\"{name}\"")),
     ];
-    let body = Body::from_stream(pieces(backup, operator.app, presented, permit));
+    let body = Body::from_stream(chunks(backup, operator.app, presented, permit));
     Ok((headers, body).into_response())
 }
 
@@ -97,22 +100,22 @@ async fn back_up(operator: Operator, presented: HeaderMap) -> ApiResult<Response
 const RETRY_AFTER_S: u64 = 60;
 
 /// Streams the backup in chunks. Fails if the node shuts down or the operator key is deleted.
-fn pieces(
+fn chunks(
     backup: Backup,
     app: App,
     presented: HeaderMap,
     permit: OwnedSemaphorePermit,
 ) -> impl Stream<Item = Result<Bytes, io::Error>> {
     stream::unfold((backup, app, presented, permit), |(mut backup, app, presented, permit)| async {
-        let piece = tokio::select! {
-            piece = backup.next() => piece?.map_err(|BackupAborted(why)| io::Error::other(why)),
+        let chunk = tokio::select! {
+            chunk = backup.next() => chunk?.map_err(|BackupAborted(why)| io::Error::other(why)),
             () = app.stopping.cancelled() => Err(io::Error::other("the node is shutting down")),
         };
-        let piece = match recheck(&app, &presented) {
-            Ok(()) => piece.map(Bytes::from),
+        let chunk = match recheck(&app, &presented) {
+            Ok(()) => chunk.map(Bytes::from),
             Err(_) => Err(io::Error::other("the operator's key was deleted")),
         };
-        Some((piece, (backup, app, presented, permit)))
+        Some((chunk, (backup, app, presented, permit)))
     })
 }
 
@@ -132,13 +135,14 @@ fn pieces(
     security(("operator_key" = [])),
 )]
 async fn list(operator: Operator, Query(span): Query<Span<SuspendedId>>) -> ApiResult<Response> {
-    let make = move |state: &State| {
-        let (api_keys, agents) = state.suspended();
-        let total = api_keys + agents + state.suspended_anchors.len() as u64;
-        let found = span.cut(Suspended::after(state, span.after), total);
-        List::of(&span, found, |suspended| suspended)
-    };
-    operator.list(make).await
+    operator
+        .list(move |state| {
+            let (api_keys, agents) = state.suspended();
+            let total = api_keys + agents + state.suspended_anchors.len() as u64;
+            let page = span.cut(Suspended::after(state, span.after), total);
+            List::of(&span, page, |suspended| suspended)
+        })
+        .await
 }
 
 /// Lift suspensions
@@ -161,10 +165,6 @@ async fn lift(
     operator: Operator,
     Json(Lift(suspension)): Json<Lift>,
 ) -> WriteResult<SuspensionsLifted> {
-    Ok(Reply::ok(
-        operator
-            .propose(authrai_core::cluster::LiftSuspension(suspension))
-            .await?
-            .map(SuspensionsLifted::from),
-    ))
+    let completed = operator.propose(authrai_core::cluster::LiftSuspension(suspension)).await?;
+    Ok(Reply::ok(completed.map(SuspensionsLifted::from)))
 }

@@ -9,9 +9,8 @@ pub mod settings;
 
 use std::time::Duration;
 
-use authrai_cluster::{Admission, MemberError, MemberRejection, WaitingNode};
+use authrai_cluster::{Admission, MemberError, MemberRejection};
 use authrai_core::{
-    State,
     cluster::ClusterOperation,
     collections::Span,
     id::{OperatorKeyId, SigningKeyId},
@@ -111,22 +110,27 @@ async fn admit_node(
 ) -> WriteResult<ChangedMember> {
     let AdmitNode { node_id, fingerprint, directory, role: voter, replace } = body;
     let handle = &operator.app.handle;
-    let is_named =
-        |node: &&WaitingNode| (node.fingerprint, node.directory) == (fingerprint, directory);
     let node_id = match node_id {
         Some(node_id) => Some(node_id),
-        None => handle.waiting().await.iter().find(is_named).map(|node| node.id),
+        None => handle
+            .waiting()
+            .await
+            .iter()
+            .find(|node| node.fingerprint == fingerprint && node.directory == directory)
+            .map(|node| node.id),
     };
     let node_id = node_id.ok_or_else(|| {
         let detail = "No waiting node has this fingerprint and data directory. No changes were \
                       made. To admit a node before it tries to join, also send its node_id.";
         Code::CONFLICT.problem(detail)
     })?;
+
     // The operator key may have been deleted while the body was arriving. For other changes, the
     // state machine checks the key when it records them.
     recheck(&operator.app, &presented)?;
     let by = operator.id().to_string();
     tracing::warn!(operator = by, node_id, "an operator is admitting a node");
+
     let admission = Admission { node: node_id, fingerprint, directory, voter };
     let admitted = match replace {
         Some(true) => handle.replace_member(admission, &by, CHANGE_WITHIN).await,
@@ -194,11 +198,14 @@ async fn transfer_leader(
 async fn activate_newest_version(operator: Operator) -> WriteResult<ClusterVersion> {
     tracing::warn!(operator = %operator.id(), "an operator is activating a new version");
     operator.record(ClusterOperation::VersionActivationOrdered(())).await?;
+
     let activated = operator.app.handle.activate_newest_version(CHANGE_WITHIN).await;
-    let rejected = |rejection: MemberRejection| {
-        Code::CONFLICT.problem(format!("The new version was not activated: {rejection}."))
-    };
-    let version = activated.map_err(|error| change_failed(&error, rejected))?;
+    let version = activated.map_err(|error| {
+        change_failed(&error, |rejection| {
+            Code::CONFLICT.problem(format!("The new version was not activated: {rejection}."))
+        })
+    })?;
+
     let index = operator.app.handle.applied_index();
     Ok(Reply::ok(Completed { index, value: ClusterVersion { version }, replayed: false }))
 }
@@ -236,8 +243,9 @@ async fn changed(
     result.map_err(|error| {
         change_failed(&error, |rejection| member_not_changed(rejection, node_id))
     })?;
-    let within = Duration::from_millis(authrai_node::limits::PROPOSAL_DEADLINE_MS);
-    let index = operator.app.handle.read_index(within).await;
+
+    let timeout = Duration::from_millis(authrai_node::limits::PROPOSAL_DEADLINE_MS);
+    let index = operator.app.handle.read_index(timeout).await;
     let index = index.unwrap_or_else(|_| operator.app.handle.applied_index());
     let value = ChangedMember { node_id: schema::NodeId(node_id) };
     Ok(Reply::ok(Completed { index, value, replayed: false }))
@@ -260,7 +268,7 @@ fn member_not_changed(rejection: MemberRejection, node: u64) -> Problem {
 /// Returns the problem for a failed change, using `rejected` for rejections.
 fn change_failed(error: &MemberError, rejected: impl Fn(MemberRejection) -> Problem) -> Problem {
     match error {
-        MemberError::Rejected(refusal) => rejected(*refusal),
+        MemberError::Rejected(rejection) => rejected(*rejection),
         MemberError::ShuttingDown => shutting_down(),
         MemberError::NoQuorum | MemberError::Fatal(_) => Code::NO_QUORUM.problem(
             "No leader completed the change in time, but it may still take effect. Check GET \
@@ -283,11 +291,12 @@ async fn list_keys(
     operator: Operator,
     Query(span): Query<Span<SigningKeyId>>,
 ) -> ApiResult<Response> {
-    let make = move |state: &State| {
-        let keys = span.sort(state.signing_keys.values().map(|key| (key.id, key.as_ref())));
-        List::of(&span, keys, SigningKey::from)
-    };
-    operator.list(make).await
+    operator
+        .list(move |state| {
+            let keys = span.sort(state.signing_keys.values().map(|key| (key.id, key.as_ref())));
+            List::of(&span, keys, SigningKey::from)
+        })
+        .await
 }
 
 /// Rotate a node's signing key

@@ -1,9 +1,7 @@
 //! Operator routes for organizations and their first API keys. Operators cannot read an
 //! organization's other data, except its audit log and what a containment reports.
 
-use authrai_core::{
-    Permission, State, audit::SetRetention, collections::Span, id::OrgId, organization,
-};
+use authrai_core::{Permission, audit::SetRetention, collections::Span, id::OrgId, organization};
 use authrai_http::{
     auth::Operator,
     extract::{Id, Json, List, Page, PathId, Query, Reply, WriteResult},
@@ -53,6 +51,7 @@ async fn create(
     let CreateOrganization { name, plan } = body;
     let plan = plan.unwrap_or_else(|| operator.view().state.plans.default_name().into());
     let id = operator.view().state.organizations.new_id(mint::ulid());
+
     let completed =
         operator.propose_once(organization::CreateOrganization { id, name, plan }).await?;
     let state = &operator.view().state;
@@ -69,10 +68,13 @@ async fn create(
     security(("operator_key" = [])),
 )]
 async fn list(operator: Operator, Query(span): Query<Span<OrgId>>) -> ApiResult<Response> {
-    let page = move |state: &State| {
-        List::of(&span, state.organizations.page(&[()], span), |it| Organization::new(&it, state))
-    };
-    operator.list(page).await
+    operator
+        .list(move |state| {
+            List::of(&span, state.organizations.page(&[()], span), |org| {
+                Organization::new(&org, state)
+            })
+        })
+        .await
 }
 
 /// Get an organization
@@ -89,8 +91,9 @@ async fn get(operator: Operator, Id(id): Id<OrgId>) -> ApiResult<Json<Organizati
 }
 
 async fn find(operator: &Operator, id: OrgId) -> ApiResult<Organization> {
-    let find = |state: &State| Some(Organization::new(state.organizations.get(&id)?, state));
-    operator.find(OrgId::KIND, find).await
+    operator
+        .find(OrgId::KIND, |state| Some(Organization::new(state.organizations.get(&id)?, state)))
+        .await
 }
 
 /// Update an organization
@@ -122,22 +125,25 @@ async fn update(
     let changes_record = name.is_some() || status.is_some() || plan.is_some();
     let suspended = status.map(|status| status == organization::OrganizationStatus::Suspended);
     let update = organization::UpdateOrganization { id, name, suspended, plan };
+
     let Some(retention) = audit_retention else {
         let updated = operator.propose(update).await?;
         let state = &operator.view().state;
         return Ok(Reply::ok(updated.map(|updated| Organization::new(&updated, state))));
     };
+
     let change = SetRetention { org: id, retention, confirmed: confirm == Some(true) };
     let app = &operator.app;
     catch_up(app, Client::Organization(operator.org())).await?;
     check_organization(app, &operator.view().state, change).await?;
+
     // This goes first because it may be rejected.
     if changes_record {
         operator.propose(update).await?;
     }
-    let set = operator.propose(change).await?;
+    let completed = operator.propose(change).await?;
     let organization = find(&operator, id).await?;
-    Ok(Reply::ok(set.map(|()| organization)))
+    Ok(Reply::ok(completed.map(|()| organization)))
 }
 
 /// Delete an organization
@@ -179,8 +185,10 @@ async fn create_api_key(
     Id(id): Id<OrgId>,
     Json(body): Json<CreateApiKey>,
 ) -> WriteResult<ApiKey> {
-    let all_but_plans = Permission::ALL.into_iter().filter(|one| *one != Permission::BillingWrite);
+    let all_but_plans =
+        Permission::ALL.into_iter().filter(|permission| *permission != Permission::BillingWrite);
     let new = body.into_new(id, all_but_plans.collect());
+
     let context = operator.idempotent_context();
     let completed = operator.app.requests.create_api_key(context, new).await?;
     let state = &operator.view().state;

@@ -23,6 +23,7 @@ pub(super) async fn check_cluster(
     if change.confirmed {
         return Ok(());
     }
+
     let mut effects = Vec::new();
     if change.stops_archiving(state) {
         effects.push(format!(
@@ -32,11 +33,14 @@ pub(super) async fn check_cluster(
         ));
     }
     if let Some(new) = change.shortens_to(state) {
-        let inherits = |org| !state.audit.retention_of.contains_key(&org);
         let archives = change.archive_url.as_ref().unwrap_or(&state.audit.archive_url).is_some();
-        let (old, loss) = (state.audit.retention, loss(app, state, inherits, new, archives).await);
+        let old = state.audit.retention;
+        let loss =
+            loss(app, state, |org| !state.audit.retention_of.contains_key(&org), new, archives)
+                .await;
         effects.push(format!("This shortens the cluster's retention from {old} to {new}. {loss}"));
     }
+
     if effects.is_empty() { Ok(()) } else { Err(confirmation_required(effects.join(" "))) }
 }
 
@@ -46,10 +50,15 @@ pub(super) async fn check_organization(
     state: &State,
     change: SetRetention,
 ) -> Result<(), Problem> {
-    let new = change.shortens_to(state).filter(|_| !change.confirmed);
-    let Some((new, org)) = new.zip(state.organizations.get(&change.org)) else { return Ok(()) };
+    if change.confirmed {
+        return Ok(());
+    }
+    let Some(new) = change.shortens_to(state) else { return Ok(()) };
+    let Some(org) = state.organizations.get(&change.org) else { return Ok(()) };
+
     let loss = loss(app, state, |id| id == org.id, new, state.audit.archive_url.is_some()).await;
-    let (name, old) = (&org.name, state.retention(org.id));
+    let name = &org.name;
+    let old = state.retention(org.id);
     Err(confirmation_required(format!(
         "This shortens the retention of {name} from {old} to {new}. {loss}"
     )))
@@ -63,11 +72,16 @@ async fn loss(
     retention: Retention,
     archives: bool,
 ) -> String {
-    let chains: Vec<_> = state.chains.keys().copied().filter(|it| is_affected(it.org)).collect();
-    let stored: u64 =
-        chains.iter().map(|it| state.chain(*it)).map(|it| it.head.seq - it.pruned.seq).sum();
+    let chains: Vec<_> =
+        state.chains.keys().copied().filter(|tenant| is_affected(tenant.org)).collect();
+    let stored: u64 = chains
+        .iter()
+        .map(|tenant| state.chain(*tenant))
+        .map(|chain| chain.head.seq - chain.pruned.seq)
+        .sum();
     let cutoff = retention.seconds().map_or(0, |kept| clock::now_ms().saturating_sub(kept * 1_000));
     let Expired { events, is_exact } = app.audit.count_before(&chains, cutoff).await;
+
     format!(
         "{}{events} of {stored} audit events will be {} now, and any others once they reach that age.",
         if is_exact { "" } else { "At least " },

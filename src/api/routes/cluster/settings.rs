@@ -65,11 +65,13 @@ async fn update(
         retention: audit_retention,
         confirmed: confirm == Some(true),
     };
+
     let app = &operator.app;
     catch_up(app, Client::Organization(operator.org())).await?;
     let view = operator.view();
     let plans = plan_change(&view.state, plans, default_plan.as_deref())?;
     retention::check_cluster(app, &view.state, &audit).await?;
+
     // The core can still reject the plans, so the irreversible part comes last.
     if let Some(plans) = plans {
         operator.propose(plans).await?;
@@ -92,6 +94,7 @@ fn plan_change(
     if plans.is_none() && default.is_none() {
         return Ok(None);
     }
+
     let OfferedPlans(plans) = plans.unwrap_or_else(|| OfferedPlans::from(&state.plans));
     let default = default.unwrap_or(state.plans.default_name());
     let names: Vec<_> = plans.iter().map(|plan| plan.name.as_str()).collect();
@@ -99,5 +102,6 @@ fn plan_change(
         let message = format!("is {default:?}, but must be an offered plan: {}", names.join(", "));
         return Err(Problem::invalid_field("default_plan", message));
     }
+
     Ok(Some(SetPlans::with_default(&plans, default)))
 }
