@@ -1,4 +1,4 @@
-//! The route that shows what has been spent of budgets.
+//! The route that reports budget usage.
 
 use authrai_core::{
     Millis, State,

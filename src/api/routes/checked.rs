@@ -29,13 +29,13 @@ const NO_EPOCH: u64 = u64::MAX;
 pub(super) struct CheckedWrite<'a, P> {
     pub(super) caller: &'a Caller<P>,
     pub(super) context: RequestContext,
-    /// Whether the write may not wait behind the tenant's other writes.
+    /// Whether the write skips the queue of the tenant's other writes.
     pub(super) is_emergency: bool,
     /// A policy, and the revision that it must still have.
     pub(super) expected: Option<(PolicyId, u64)>,
 }
 
-/// What the check of a command found.
+/// The result of checking a command.
 enum Outcome {
     Accepted(Vec<PolicyWarning>),
     /// The core will reject the command, and explain why.
@@ -132,13 +132,16 @@ async fn check<P>(
         return Ok((epoch, Outcome::Rejected(Rejection::PolicyChanged(id).into())));
     }
 
-    let work = move || judge(&view.state, tenant, permissions, &action);
     // Even an ordinary write holds the tenant's turn, which a revocation may be waiting for.
-    let outcome = caller.app.cpu_pool.run_urgent(caller.queue_key(), work).await?;
+    let outcome = caller
+        .app
+        .cpu_pool
+        .run_urgent(caller.queue_key(), move || evaluate(&view.state, tenant, permissions, &action))
+        .await?;
     Ok((epoch, outcome))
 }
 
-fn judge(before: &State, tenant: Tenant, permissions: Permissions, action: &Action) -> Outcome {
+fn evaluate(before: &State, tenant: Tenant, permissions: Permissions, action: &Action) -> Outcome {
     let mut draft = Draft::new(before, before.clock);
     let is_permitted = draft.missing(tenant, action, permissions).is_empty();
     if !is_permitted || draft.rehearse(tenant, action).is_err() {

@@ -51,12 +51,13 @@ async fn preview(
 ) -> ApiResult<Json<Containment>> {
     let scope = Scope::new(&caller, caller.org(), Party::ApiKey(id), since)?;
     let name = scope.name(&caller).await?;
-    let report = scope.inspect(&caller, move |now| Containment {
+
+    let report = scope.inspect(&caller, move |footprint| Containment {
         id: schema::KeyOrPersonId(id.to_string()),
         name,
-        revokes: RevokedAccess::of(now),
-        secrets_seen: now.secrets_seen(),
-        contains: Contained::default().and(&Suspensions::of(now)),
+        revokes: RevokedAccess::of(footprint),
+        secrets_seen: footprint.secrets_seen(),
+        contains: Contained::default().and(&Suspensions::of(footprint)),
     });
     report.await.map(Json)
 }
@@ -133,12 +134,13 @@ impl Scope {
         since: Option<Millis>,
     ) -> ApiResult<Self> {
         let now = now_ms(&caller.app, &caller.view().state);
-        if since > Some(now + CLOCK_SKEW_MS) {
+        if since.is_some_and(|since| since > now + CLOCK_SKEW_MS) {
             return Err(Problem::invalid_field(
                 "since",
                 "is in the future, which would spare everything",
             ));
         }
+
         Ok(Self { org, party, since: since.unwrap_or(0).min(now) })
     }
 
@@ -161,9 +163,12 @@ impl Scope {
             Party::Person(_) => not_found(PersonId::KIND),
         };
 
-        // The event may be pruned or the log busy, and a key that was revoked with its creator has none.
+        // Fall back to the footprint. The event may be pruned, the log may be busy, and a key that
+        // was revoked with its creator has no event.
         let all_time = Self { since: 0, ..self };
-        let name = all_time.inspect(caller, |now| now.has_traces().then(|| now.party.to_string()));
+        let name = all_time.inspect(caller, |footprint| {
+            footprint.has_traces().then(|| footprint.party.to_string())
+        });
         name.await?.ok_or(error)
     }
 
@@ -189,8 +194,13 @@ impl Scope {
         let Self { org, party, since } = self;
         let view = caller.view();
         let at = now_ms(&caller.app, &view.state);
-        let work = move || report(Footprint { state: &view.state, org, party, since, at });
-        caller.app.cpu_pool.run_urgent(caller.queue_key(), work).await
+        caller
+            .app
+            .cpu_pool
+            .run_urgent(caller.queue_key(), move || {
+                report(Footprint { state: &view.state, org, party, since, at })
+            })
+            .await
     }
 
     /// Rejects a caller who could be the thief, and who would lose access halfway.
@@ -250,14 +260,16 @@ impl Scope {
         let agents = caller.app.requests.agents();
         let mut contained = Contained::default();
         loop {
-            let found = self.inspect(caller, Suspensions::of).await?;
-            contained = contained.and(&found);
-            let (parts, last) = found.commands();
+            let suspensions = self.inspect(caller, Suspensions::of).await?;
+            contained = contained.and(&suspensions);
+
+            let (parts, last) = suspensions.commands();
             for part in parts {
                 agents.change(caller.context(), part).await?;
             }
+
             let completed = agents.change(caller.context(), last).await?;
-            if !found.has_credentials {
+            if !suspensions.has_credentials {
                 return Ok(completed.map(|()| contained));
             }
         }

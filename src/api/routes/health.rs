@@ -104,22 +104,21 @@ async fn readyz(State(app): State<App>) -> ApiResult<Json<Readiness>> {
     }
     let (warnings, failures): (Vec<_>, Vec<_>) =
         reasons.iter().partition(|reason| reason.is_warning());
-    let lacks_key = match app.key_file.active() {
-        Ok(_) => (app.voter && !app.keys.can_sign()).then_some(NO_SIGNING_KEY_WHY),
-        Err(_) => Some(MISSED_ROTATION),
-    };
-    let no_key = lacks_key.map(|detail| Check { code: NO_SIGNING_KEY, detail: detail.into() });
-    let failed: Vec<_> = failures.into_iter().map(check).chain(no_key).collect();
-    let Some(first) = failed.first() else {
-        let warnings = warnings
-            .into_iter()
-            .map(check)
-            .chain(snapshot_rejected(&app))
-            .chain(audit_gap(&app))
-            .collect();
-        return Ok(Json(Readiness { status: "ready", warnings }));
-    };
-    Err(Code::NOT_READY.problem(first.detail.clone()).with(Extension::FailedChecks(failed)))
+
+    let mut failed: Vec<_> = failures.into_iter().map(check).collect();
+    failed.extend(missing_signing_key(&app));
+    if let Some(first) = failed.first() {
+        let problem = Code::NOT_READY.problem(first.detail.clone());
+        return Err(problem.with(Extension::FailedChecks(failed)));
+    }
+
+    let warnings = warnings
+        .into_iter()
+        .map(check)
+        .chain(snapshot_rejected(&app))
+        .chain(audit_gap(&app))
+        .collect();
+    Ok(Json(Readiness { status: "ready", warnings }))
 }
 
 /// Check that the node can verify
@@ -132,17 +131,29 @@ async fn readyz(State(app): State<App>) -> ApiResult<Json<Readiness>> {
     security(()),
 )]
 async fn can_verify(State(app): State<App>) -> ApiResult<Json<Health>> {
-    let reason = match (app.stopping.is_cancelled(), app.handle.may_serve()) {
-        (false, true) => return Ok(Json(Health { status: "ok" })),
-        (true, _) => NotReady::Stopping,
-        (false, false) => app.handle.not_ready().unwrap_or(NotReady::CatchingUp),
+    let reason = if app.stopping.is_cancelled() {
+        NotReady::Stopping
+    } else if app.handle.may_serve() {
+        return Ok(Json(Health { status: "ok" }));
+    } else {
+        app.handle.not_ready().unwrap_or(NotReady::CatchingUp)
     };
+
     let failed = Extension::FailedChecks(vec![check(&reason)]);
     Err(Code::NOT_READY.problem(advice(&reason).into_owned()).with(failed))
 }
 
 fn check(reason: &NotReady) -> Check {
     Check { code: reason.name(), detail: advice(reason) }
+}
+
+fn missing_signing_key(app: &App) -> Option<Check> {
+    let detail = match app.key_file.active() {
+        Err(_) => MISSED_ROTATION,
+        Ok(_) if app.voter && !app.keys.can_sign() => NO_SIGNING_KEY_WHY,
+        Ok(_) => return None,
+    };
+    Some(Check { code: NO_SIGNING_KEY, detail: detail.into() })
 }
 
 fn audit_gap(app: &App) -> Option<Check> {
@@ -185,12 +196,17 @@ const NO_SIGNING_KEY_WHY: &str = "This node has no active signing key yet, so it
 async fn jwks(State(app): State<App>) -> ApiResult<impl IntoResponse> {
     let stale = Stale::of(&app);
     let state = &app.views.without_lease().state;
-    let keys = state.signing_keys.published(now_ms(&app, state));
-    let keys: Vec<_> = keys.map(|key| Jwk::ed25519(key.id.to_string(), &key.public_key)).collect();
+    let keys: Vec<_> = state
+        .signing_keys
+        .published(now_ms(&app, state))
+        .map(|key| Jwk::ed25519(key.id.to_string(), &key.public_key))
+        .collect();
+
     // Services replace their keys with this set, so an error is safer than an empty or wrong one.
     if stale.0 && (keys.is_empty() || !is_only_behind(&app)) {
         return Err(unavailable(&app));
     }
+
     // A revoked key must disappear immediately, so caches must revalidate.
     Ok((stale, [(header::CACHE_CONTROL, "no-cache")], Json(Jwks { keys })))
 }

@@ -81,9 +81,12 @@ async fn check<P, T: Send + 'static>(
 /// Describes a policy with its warnings.
 async fn linted<P>(caller: &Caller<P>, policy: Arc<policy::Policy>) -> ApiResult<Policy> {
     let view = caller.view();
-    let lint =
-        move || Policy::linted(&policy, &view.state, &mut Checker::new(&view.state, policy.tenant));
-    caller.scan(lint).await
+    caller
+        .scan(move || {
+            let mut checker = Checker::new(&view.state, policy.tenant);
+            Policy::linted(&policy, &view.state, &mut checker)
+        })
+        .await
 }
 
 /// Describes a policy after a write. Warnings are best effort, since the write has already
@@ -142,16 +145,18 @@ async fn list(
     caller: Caller<perm::PoliciesRead>,
     Query((filter, span)): Query<(PolicyFilter, Span<PolicyId>)>,
 ) -> ApiResult<Response> {
-    let (tenant, most) =
-        (caller.tenant(), limits::POLICIES_PER_TENANT_MAX + limits::EMERGENCY_POLICIES_MAX);
-    let is_wanted =
-        move |policy: &policy::Policy| filter.is_active.is_none_or(|it| policy.is_active == it);
-    let make = move |state: &State| {
-        let (found, mut checker) =
-            (state.policies.search(&[tenant], most, span, is_wanted), Checker::new(state, tenant));
-        List::of(&span, found, |policy| Policy::linted(&policy, state, &mut checker))
-    };
-    caller.list(make).await
+    let tenant = caller.tenant();
+    let policies_max = limits::POLICIES_PER_TENANT_MAX + limits::EMERGENCY_POLICIES_MAX;
+
+    caller
+        .list(move |state| {
+            let page = state.policies.search(&[tenant], policies_max, span, |policy| {
+                filter.is_active.is_none_or(|is_active| policy.is_active == is_active)
+            });
+            let mut checker = Checker::new(state, tenant);
+            List::of(&span, page, |policy| Policy::linted(&policy, state, &mut checker))
+        })
+        .await
 }
 
 /// List an agent's rules
@@ -170,9 +175,13 @@ async fn of_agent(
     Id(id): Id<AgentId>,
 ) -> ApiResult<Response> {
     let agent = caller.find_agent(id).await?;
-    let (view, reader) = (caller.view(), caller.reader());
-    let make = move || AgentRules::new(&view.state, &reader, &agent);
-    caller.app.pages.render(caller.org(), make).await
+    let view = caller.view();
+    let reader = caller.reader();
+    caller
+        .app
+        .pages
+        .render(caller.org(), move || AgentRules::new(&view.state, &reader, &agent))
+        .await
 }
 
 /// Get a policy
@@ -186,8 +195,10 @@ async fn of_agent(
     security(("api_key" = ["policies:read"])),
 )]
 async fn get(caller: Caller<perm::PoliciesRead>, Id(id): Id<PolicyId>) -> ApiResult<Json<Policy>> {
-    let find = |state: &State| state.policies.find(caller.tenant(), id).cloned();
-    Ok(Json(linted(&caller, caller.find(PolicyId::KIND, find).await?).await?))
+    let policy = caller
+        .find(PolicyId::KIND, |state| state.policies.find(caller.tenant(), id).cloned())
+        .await?;
+    linted(&caller, policy).await.map(Json)
 }
 
 /// Update a policy
@@ -250,13 +261,12 @@ async fn check_changes<P>(
     let mut checked = Vec::with_capacity(changes.len());
     for batch in batches(changes) {
         let effort = validation_cost(batch.iter().flat_map(PolicyChange::rules));
-        let placed = batch.into_iter().zip(checked.len()..);
-        let work = |state: &State, tenant| {
-            placed
-                .map(|(one, place)| one.check(state, tenant, place, new_id))
-                .collect::<Result<Vec<_>, _>>()
-        };
-        checked.extend(check(caller, effort, work).await?);
+        let indexed = batch.into_iter().zip(checked.len()..);
+        let commands: Vec<_> = check(caller, effort, |state, tenant| {
+            indexed.map(|(change, index)| change.check(state, tenant, index, new_id)).collect()
+        })
+        .await?;
+        checked.extend(commands);
     }
     Ok(policy::ApplyPolicies(checked))
 }
@@ -264,7 +274,8 @@ async fn check_changes<P>(
 /// Splits changes into batches of at most one policy's worth of rules, to bound how long each
 /// occupies a thread.
 fn batches(changes: Vec<PolicyChange>) -> Vec<Vec<PolicyChange>> {
-    let (mut batches, mut rules) = (Vec::<Vec<_>>::new(), 0);
+    let mut batches: Vec<Vec<_>> = Vec::new();
+    let mut rules = 0;
     for change in changes {
         rules += change.rules().len();
         match batches.last_mut() {
@@ -299,7 +310,7 @@ async fn simulate(
     Json(body): Json<Simulate>,
 ) -> ApiResult<Response> {
     let app = &caller.app;
-    if body.person.as_ref().is_some_and(|it| it.id.is_some())
+    if body.person.as_ref().is_some_and(|person| person.id.is_some())
         && !caller.permissions().contains(Permission::PeopleRead)
     {
         return Err(Problem::invalid_field(
@@ -307,22 +318,30 @@ async fn simulate(
             "requires the permission people:read; specify roles and groups instead",
         ));
     }
-    let (agent, issuer) = (caller.find_agent(body.agent_id).await?, caller.issuer());
+
+    let agent = caller.find_agent(body.agent_id).await?;
+    let issuer = caller.issuer();
     for delegator in body.delegated_by.as_deref().unwrap_or_default() {
         caller.find_agent(*delegator).await?;
     }
+
     let (request, parties, changes) = body.into_request(&caller.view().state, agent, issuer)?;
     let changes = check_changes(&caller, changes).await?;
     if !changes.0.is_empty() {
         // The changes may refer to a policy that was just written through another node.
         catch_up(app, Client::Organization(caller.org())).await?;
     }
-    let simulated = (request.clone(), parties.clone());
-    let show = move |explained: &Explained| {
-        let at = clock::now_ms().max(explained.view.state.clock);
-        serde_json::to_vec(&Simulation::new(explained, at, simulated.0.to_ref(), &simulated.1))
-    };
-    let shown = app.policies.explain(request, parties, changes, show).await?.map_err(|error| {
+
+    let simulation = app.policies.explain(
+        request.clone(),
+        parties.clone(),
+        changes,
+        move |explained: &Explained| {
+            let at = clock::now_ms().max(explained.view.state.clock);
+            serde_json::to_vec(&Simulation::new(explained, at, request.to_ref(), &parties))
+        },
+    );
+    let json = simulation.await?.map_err(|error| {
         log_limited!(
             error, &error,
             "cannot serialize a simulation to JSON: this is a bug in AuthRAI",
@@ -330,8 +349,9 @@ async fn simulate(
         );
         internal_error()
     })?;
-    let kind = [(header::CONTENT_TYPE, "application/json")];
-    Ok((Extension(ChangesNothing), kind, shown).into_response())
+
+    let headers = [(header::CONTENT_TYPE, "application/json")];
+    Ok((Extension(ChangesNothing), headers, json).into_response())
 }
 
 /// Replay past requests
@@ -360,14 +380,18 @@ async fn replay(
     caller: Caller<(perm::PoliciesRead, perm::AuditRead)>,
     Json(body): Json<ReplayPolicies>,
 ) -> ApiResult<Response> {
-    let (app, tenant, begun) = (&caller.app, caller.tenant(), Instant::now());
+    let app = &caller.app;
+    let tenant = caller.tenant();
+    let started = Instant::now();
     caller.check_unread_responses()?;
     // Include every request and policy that any node has already acknowledged.
     catch_up(app, Client::Organization(tenant.org)).await?;
-    let extent = body.extent(clock::now_ms().max(caller.view().state.clock), begun)?;
+
+    let bounds = body.extent(clock::now_ms().max(caller.view().state.clock), started)?;
     let changes = check_changes(&caller, body.changes).await?;
     let resources = body.changed_resources.into_iter().flatten().collect();
-    let replayed = app.policies.replay(&app.audit, tenant, changes, resources, extent).await?;
-    let shown = app.pages.render(tenant.org, move || Replay::new(&replayed, extent)).await?;
-    Ok((Extension(ChangesNothing), shown).into_response())
+    let replayed = app.policies.replay(&app.audit, tenant, changes, resources, bounds).await?;
+
+    let response = app.pages.render(tenant.org, move || Replay::new(&replayed, bounds)).await?;
+    Ok((Extension(ChangesNothing), response).into_response())
 }

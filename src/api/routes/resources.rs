@@ -40,6 +40,7 @@ use crate::api::{
 pub(crate) fn router() -> Routes {
     let for_browsers =
         Routes::new().route(routes!(metadata), Endpoint::READ).layer(from_fn(allow_browsers));
+
     Routes::new()
         .route(
             routes!(create),
@@ -93,12 +94,11 @@ async fn create(
 
 /// Rejects a normalized URL that `org` may not register.
 pub(super) fn check_identifier(state: &State, org: OrgId, key: &str) -> ApiResult<()> {
-    let message = "belongs to another organization's verified domain";
     if is_of_another(state, org, key) {
-        Err(Problem::invalid_field("identifier", message))
-    } else {
-        Ok(())
+        let message = "belongs to another organization's verified domain";
+        return Err(Problem::invalid_field("identifier", message));
     }
+    Ok(())
 }
 
 /// List resources
@@ -119,8 +119,8 @@ async fn list(
 
     caller
         .list(move |state| {
-            let found = state.resources.page(&[tenant], span);
-            List::of(&span, found, |resource| Resource::new(&resource, &public_url))
+            let page = state.resources.page(&[tenant], span);
+            List::of(&span, page, |resource| Resource::new(&resource, &public_url))
         })
         .await
 }
@@ -138,8 +138,9 @@ async fn get(
     caller: Caller<perm::ResourcesRead>,
     Id(id): Id<ResourceId>,
 ) -> ApiResult<Json<Resource>> {
-    let find = |state: &State| state.resources.find(caller.tenant(), id).cloned();
-    let resource = caller.find(ResourceId::KIND, find).await?;
+    let resource = caller
+        .find(ResourceId::KIND, |state| state.resources.find(caller.tenant(), id).cloned())
+        .await?;
     Ok(Json(Resource::new(&resource, &caller.app.public_url)))
 }
 
@@ -165,9 +166,11 @@ async fn update(
     Json(body): Json<PatchResource>,
 ) -> WriteResult<UpdatedResource> {
     caller.check_unread_responses()?;
-    let upstream = body.upstream.as_ref().and_then(Option::as_ref);
-    let upstream = upstream.map(|new| upstream_settings::seal(&caller.app, id, new));
-    let update = body.into_update(id, upstream.transpose()?);
+    let upstream = match &body.upstream {
+        Some(Some(new)) => Some(upstream_settings::seal(&caller.app, id, new)?),
+        Some(None) | None => None,
+    };
+    let update = body.into_update(id, upstream);
     if let Some(identifier) = &update.identifier {
         check_identifier(&caller.view().state, caller.org(), &identifier.key)?;
     }
@@ -229,12 +232,14 @@ async fn metadata(
     Id(id): Id<ResourceId>,
 ) -> ApiResult<(Stale, [(HeaderName, &'static str); 1], Json<ResourceMetadata>)> {
     let stale = Stale::of(&app);
-    let search = || {
+    let resource = find(&app, client, || {
         let state = &app.views.without_lease().state;
         let resource = state.resources.get(&id).cloned();
         Ok(resource.filter(|resource| state.organizations.is_open(resource.tenant.org)))
-    };
-    let resource = find(&app, client, search).await?.ok_or_else(|| not_found(ResourceId::KIND))?;
+    })
+    .await?
+    .ok_or_else(|| not_found(ResourceId::KIND))?;
+
     let issuer = app.issuer_of(&app.views.without_lease().state, resource.tenant);
     let headers = [(header::CACHE_CONTROL, "max-age=300")];
     Ok((stale, headers, Json(ResourceMetadata::new(&resource, issuer))))

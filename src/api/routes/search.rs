@@ -38,15 +38,16 @@ pub(crate) fn router() -> Routes {
     security(("api_key" = []), ("operator_key" = []), ("session" = [])),
 )]
 async fn search(caller: AnyCaller, Query(query): Query<SearchQuery>) -> ApiResult<Response> {
-    let question = read(&query.q.unwrap_or_default())?;
-    if let ParsedQuery::Secret(_) = question {
+    let parsed = read(&query.q.unwrap_or_default())?;
+    if let ParsedQuery::Secret(_) = parsed {
         return Err(Problem::invalid_field(
             "q",
             "contains a secret, and proxies log URLs; send it in the body of POST /v1/search, and \
              consider revoking it",
         ));
     }
-    authrai_search::search(&caller, question, query.kind, query.limit).await
+
+    authrai_search::search(&caller, parsed, query.kind, query.limit).await
 }
 
 /// Search for a secret
@@ -62,8 +63,8 @@ async fn search(caller: AnyCaller, Query(query): Query<SearchQuery>) -> ApiResul
     security(("api_key" = []), ("operator_key" = []), ("session" = [])),
 )]
 async fn search_secret(caller: AnyCaller, Json(body): Json<SearchBody>) -> ApiResult<Response> {
-    let found = authrai_search::search(&caller, read(&body.q)?, None, None).await?;
-    Ok((Extension(ChangesNothing), found).into_response())
+    let results = authrai_search::search(&caller, read(&body.q)?, None, None).await?;
+    Ok((Extension(ChangesNothing), results).into_response())
 }
 
 fn read(text: &str) -> ApiResult<ParsedQuery> {

@@ -1,10 +1,11 @@
 //! Routes for trusted issuers: platforms whose tokens agents can authenticate with.
 
+use std::sync::Arc;
+
 use authrai_core::{
-    State,
     collections::Span,
     id::TrustedIssuerId,
-    trust::{DeleteTrustedIssuer, IssuerKind},
+    trust::{self, DeleteTrustedIssuer, IssuerKind},
 };
 use authrai_http::{
     auth::{Caller, perm},
@@ -56,6 +57,7 @@ async fn create(
 ) -> WriteResult<TrustedIssuer> {
     caller.check_unread_responses()?;
     check_issuer(caller.app.trusted_keys.private_hosts(), &body)?;
+
     let audience = caller.issuer();
     let id = TrustedIssuerId::from_ulid(mint::ulid());
     let completed = caller.propose_once(body.into_command(id, audience)).await?;
@@ -75,8 +77,10 @@ pub(super) fn check_issuer(
         let message = "must not contain a query (?…); if its keys need one, set jwks_uri";
         return Err(Problem::invalid_field("issuer", message));
     }
-    let (has_keys, jwks_uri) = (body.jwks.is_some(), body.jwks_uri.as_deref());
-    check_source_of_keys(allowed, body.kind, &body.issuer, has_keys, jwks_uri)?;
+
+    let has_keys = body.jwks.is_some();
+    let jwks_uri = body.jwks_uri.as_deref();
+    check_key_source(allowed, body.kind, &body.issuer, has_keys, jwks_uri)?;
     if body.dedicated == Some(true) {
         check_not_shared(&body.issuer)?;
     }
@@ -91,16 +95,13 @@ fn check_not_shared(issuer: &str) -> Result<(), Problem> {
 }
 
 /// Checks that an issuer has exactly one usable key source.
-fn check_source_of_keys(
+fn check_key_source(
     allowed: &PrivateHosts,
     kind: IssuerKind,
     issuer: &str,
     has_keys: bool,
     jwks_uri: Option<&str>,
 ) -> Result<(), Problem> {
-    let check = |field: &'static str, url, allowed| {
-        check_url(url, allowed).map(drop).map_err(|why| Problem::invalid_field(field, why))
-    };
     let is_discovered = !has_keys && jwks_uri.is_none();
     match kind {
         IssuerKind::Spiffe if is_discovered => {
@@ -111,16 +112,34 @@ fn check_source_of_keys(
         IssuerKind::Workload => {
             // Without discovery, no node connects to the issuer, so its address may be private.
             let is_only_a_name = !is_discovered && issuer.starts_with("https://");
-            check("issuer", issuer, if is_only_a_name { &PrivateHosts::All } else { allowed })?;
+            let allowed = if is_only_a_name { &PrivateHosts::All } else { allowed };
+            check_url_field("issuer", issuer, allowed)?;
         }
     }
+
     match jwks_uri {
         Some(_) if has_keys => {
             Err(Problem::invalid_field("jwks_uri", "and jwks are mutually exclusive"))
         }
-        Some(url) => check("jwks_uri", url, allowed),
+        Some(url) => check_url_field("jwks_uri", url, allowed),
         None => Ok(()),
     }
+}
+
+fn check_url_field(field: &str, url: &str, allowed: &PrivateHosts) -> ApiResult<()> {
+    check_url(url, allowed).map_err(|why| Problem::invalid_field(field, why))?;
+    Ok(())
+}
+
+/// Looks up a trusted issuer in the caller's tenant.
+async fn find_issuer<P>(
+    caller: &Caller<P>,
+    id: TrustedIssuerId,
+) -> ApiResult<Arc<trust::TrustedIssuer>> {
+    let tenant = caller.tenant();
+    caller
+        .find(TrustedIssuerId::KIND, |state| state.trusted_issuers.find(tenant, id).cloned())
+        .await
 }
 
 /// List trusted issuers
@@ -137,8 +156,9 @@ async fn list(
     Query(span): Query<Span<TrustedIssuerId>>,
 ) -> ApiResult<Response> {
     let tenant = caller.tenant();
-    let find = move |state: &State| state.trusted_issuers.page(&[tenant], span);
-    caller.page::<TrustedIssuer, _, _>(span, find).await
+    caller
+        .page::<TrustedIssuer, _, _>(span, move |state| state.trusted_issuers.page(&[tenant], span))
+        .await
 }
 
 /// Get a trusted issuer
@@ -155,8 +175,8 @@ async fn get(
     caller: Caller<perm::TrustedIssuersRead>,
     Id(id): Id<TrustedIssuerId>,
 ) -> ApiResult<Json<TrustedIssuer>> {
-    let find = |state: &State| state.trusted_issuers.find(caller.tenant(), id).cloned();
-    Ok(Json(caller.find(TrustedIssuerId::KIND, find).await?.as_ref().into()))
+    let issuer = find_issuer(&caller, id).await?;
+    Ok(Json(issuer.as_ref().into()))
 }
 
 /// Update a trusted issuer
@@ -180,15 +200,15 @@ async fn update(
 ) -> WriteResult<TrustedIssuer> {
     caller.check_unread_responses()?;
     let update = body.into_update(id);
-    let find = |state: &State| state.trusted_issuers.find(caller.tenant(), id).cloned();
+
     if update.dedicated == Some(true) {
-        check_not_shared(&caller.find(TrustedIssuerId::KIND, find).await?.issuer)?;
+        check_not_shared(&find_issuer(&caller, id).await?.issuer)?;
     }
     if update.keys.is_some() || update.jwks_uri.is_some() {
-        let old = caller.find(TrustedIssuerId::KIND, find).await?;
+        let old = find_issuer(&caller, id).await?;
         let has_keys = !update.keys.as_ref().unwrap_or(&old.keys).is_empty();
         let jwks_uri = update.jwks_uri.as_ref().unwrap_or(&old.jwks_uri).as_deref();
-        check_source_of_keys(
+        check_key_source(
             caller.app.trusted_keys.private_hosts(),
             old.kind,
             &old.issuer,
@@ -196,6 +216,7 @@ async fn update(
             jwks_uri,
         )?;
     }
+
     let completed = caller.propose(update).await?;
     Ok(Reply::ok(completed.map(|issuer| issuer.as_ref().into())))
 }
@@ -235,9 +256,7 @@ async fn check(
     Id(id): Id<TrustedIssuerId>,
     Json(CheckToken { token }): Json<CheckToken>,
 ) -> ApiResult<Json<CheckedToken>> {
-    let tenant = caller.tenant();
-    let find = |state: &State| state.trusted_issuers.find(tenant, id).cloned();
-    let issuer = caller.find(TrustedIssuerId::KIND, find).await?;
-    let client = Client::Organization(tenant.org);
+    let issuer = find_issuer(&caller, id).await?;
+    let client = Client::Organization(caller.tenant().org);
     try_token(&caller.app, client, &issuer, &token).await.map(Json)
 }

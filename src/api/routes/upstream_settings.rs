@@ -92,7 +92,7 @@ fn check_field(name: &str, url: &str, allowed: &PrivateHosts) -> ApiResult<Url> 
     Ok(parsed)
 }
 
-/// A server could prefer a parameter in the endpoint's own query to the one that a node sends.
+/// Also rejects reserved query parameters, which a server could prefer to those that a node sends.
 fn check_endpoint(name: &str, url: &str, allowed: &PrivateHosts) -> ApiResult<()> {
     for (parameter, _) in check_field(name, url, allowed)?.query_pairs() {
         if OAuthSettings::is_reserved(&parameter) {

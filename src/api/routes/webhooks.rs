@@ -100,10 +100,10 @@ async fn create(
     let names = resource_names(&caller, body.resources.is_some()).await?;
     let new = body.into_new(&names)?;
 
-    let created =
-        caller.app.requests.create_webhook(caller.idempotent_context(), caller.tenant(), new);
-    let (created, view) = (created.await?, caller.view());
-    Ok(Reply::created(created.map(|made| Webhook::with_secret(&view.state, &made))))
+    let context = caller.idempotent_context();
+    let completed = caller.app.requests.create_webhook(context, caller.tenant(), new).await?;
+    let state = &caller.view().state;
+    Ok(Reply::created(completed.map(|created| Webhook::with_secret(state, &created))))
 }
 
 /// List webhooks
@@ -119,13 +119,14 @@ async fn list(
     caller: Caller<perm::WebhooksRead>,
     Query(span): Query<Span<WebhookId>>,
 ) -> ApiResult<Response> {
-    let (tenant, held) = (caller.tenant(), caller.permissions());
-    let make = move |state: &State| {
-        List::of(&span, state.webhooks.page(&[tenant], span), |it| {
-            Webhook::seen_with(state, &it, held)
+    let tenant = caller.tenant();
+    let permissions = caller.permissions();
+    caller
+        .list(move |state| {
+            let page = state.webhooks.page(&[tenant], span);
+            List::of(&span, page, |webhook| Webhook::seen_with(state, &webhook, permissions))
         })
-    };
-    caller.list(make).await
+        .await
 }
 
 /// Get a webhook
@@ -178,7 +179,8 @@ async fn update(
             check_url(&caller.app, &url)?;
             // A chat's URL is compared with the current one, and sealed for its next version.
             catch_up(&caller.app, Client::Organization(caller.org())).await?;
-            caller.app.requests.webhook_move(&*find_webhook(&caller, id).await?, url)?
+            let webhook = find_webhook(&caller, id).await?;
+            caller.app.requests.webhook_move(&webhook, url)?
         }
         None => UpdateWebhook::default(),
     };
@@ -237,20 +239,23 @@ async fn test(
     let webhook = find_webhook(&caller, id).await?;
     let response = caller.app.requests.test_webhook(&webhook).await?;
     let cause = response.fault.map(fault::explain).unwrap_or_default();
-    TestResult::of(response).map(Json).map_err(|target| {
-        let detail = match target.response_status {
-            Some(status @ 300..400) => format!(
-                "The endpoint responded with status {status}, a redirect, which is not followed. \
-                 Register the final URL."
-            ),
-            Some(status) => {
-                let body = target.response_body.as_deref().unwrap_or_default();
-                chat::explain_rejection(webhook.format, status, body)
-            }
-            None => format!("The test failed after {} ms: {cause}.", target.latency_ms),
-        };
-        Code::WEBHOOK_TEST_FAILED.problem(detail).with(Extension::Target(target))
-    })
+    let target = match TestResult::of(response) {
+        Ok(result) => return Ok(Json(result)),
+        Err(target) => target,
+    };
+
+    let detail = match target.response_status {
+        Some(status @ 300..400) => format!(
+            "The endpoint responded with status {status}, a redirect, which is not followed. \
+             Register the final URL."
+        ),
+        Some(status) => {
+            let body = target.response_body.as_deref().unwrap_or_default();
+            chat::explain_rejection(webhook.format, status, body)
+        }
+        None => format!("The test failed after {} ms: {cause}.", target.latency_ms),
+    };
+    Err(Code::WEBHOOK_TEST_FAILED.problem(detail).with(Extension::Target(target)))
 }
 
 /// Rotate a webhook's signing secret
@@ -271,11 +276,13 @@ async fn rotate_secret(
     Id(id): Id<WebhookId>,
     OptionalBody(body): OptionalBody<RotateSecret>,
 ) -> WriteResult<Webhook> {
-    let (context, webhook) = (caller.idempotent_context(), find_webhook(&caller, id).await?);
+    let context = caller.idempotent_context();
+    let webhook = find_webhook(&caller, id).await?;
     let grace_s = body.grace_seconds.unwrap_or(limits::WEBHOOK_GRACE_DEFAULT_S);
     let completed = caller.app.requests.rotate_webhook_secret(context, &webhook, grace_s).await?;
+
     let state = &caller.view().state;
-    Ok(Reply::ok(completed.map(|made| Webhook::with_secret(state, &made))))
+    Ok(Reply::ok(completed.map(|rotated| Webhook::with_secret(state, &rotated))))
 }
 
 /// List deliveries
@@ -293,15 +300,20 @@ async fn deliveries(
     Query(span): Query<Span<DeliveryId>>,
     Id(id): Id<WebhookId>,
 ) -> ApiResult<Response> {
-    let find = |state: &State| {
-        state.webhooks.find(caller.tenant(), id).and_then(|_| state.webhooks.outbox(&id)).cloned()
-    };
-    let outbox = caller.find(WebhookId::KIND, find).await?;
-    let make = move |_: &State| {
-        let found = span.sort(outbox.log.iter().map(|delivery| (delivery.id, delivery.as_ref())));
-        List::of(&span, found, Delivery::from)
-    };
-    caller.list(make).await
+    let outbox = caller
+        .find(WebhookId::KIND, |state| {
+            state.webhooks.find(caller.tenant(), id)?;
+            state.webhooks.outbox(&id).cloned()
+        })
+        .await?;
+
+    caller
+        .list(move |_| {
+            let page =
+                span.sort(outbox.log.iter().map(|delivery| (delivery.id, delivery.as_ref())));
+            List::of(&span, page, Delivery::from)
+        })
+        .await
 }
 
 /// Retry a delivery

@@ -1,7 +1,6 @@
 //! Routes for identities, which map a platform's workloads to an agent.
 
 use authrai_core::{
-    State,
     collections::Span,
     id::{AgentId, IdentityId, TrustedIssuerId},
     trust::{self, RemoveIdentity},
@@ -49,13 +48,16 @@ async fn add(
     Json(body): Json<AddIdentity>,
 ) -> WriteResult<AgentIdentity> {
     caller.check_unread_responses()?;
+
     let AddIdentity { trusted_issuer_id: issuer, claims } = body;
     let tenant = caller.tenant();
-    let find = |state: &State| state.trusted_issuers.find(tenant, issuer).cloned();
-    let known = caller.find(TrustedIssuerId::KIND, find).await?;
-    IssuerTenancy::of(&known.issuer, known.dedicated)
+    let trusted = caller
+        .find(TrustedIssuerId::KIND, |state| state.trusted_issuers.find(tenant, issuer).cloned())
+        .await?;
+    IssuerTenancy::of(&trusted.issuer, trusted.dedicated)
         .check_specificity(&claims)
         .map_err(|why| Code::IDENTITY_TOO_WIDE.problem(format!("{why}.")))?;
+
     let id = IdentityId::from_ulid(mint::ulid());
     let completed = caller.propose_once(trust::AddIdentity { id, agent, issuer, claims }).await?;
     Ok(Reply::created(completed.map(|identity| identity.as_ref().into())))

@@ -82,11 +82,12 @@ async fn list(
 ) -> ApiResult<Response> {
     let (AgentQuery { conditions, sort }, span) = query;
     let tenant = caller.tenant();
-    let make = move |state: &State| {
-        let found = state.agents.search(tenant, &conditions, sort, span);
-        List::of(&span, found, |agent| Agent::of(&agent, state))
-    };
-    caller.list(make).await
+    caller
+        .list(move |state| {
+            let page = state.agents.search(tenant, &conditions, sort, span);
+            List::of(&span, page, |agent| Agent::of(&agent, state))
+        })
+        .await
 }
 
 /// List failed authentications
@@ -102,7 +103,8 @@ async fn list(
 async fn auth_failures(caller: Caller<perm::AgentsRead>) -> ApiResult<Response> {
     let app = &caller.app;
     let report = app.wrong_secrets.report(&app.handle, caller.tenant()).await;
-    let (view, reader) = (caller.view(), caller.reader());
+    let view = caller.view();
+    let reader = caller.reader();
     app.pages
         .render(caller.org(), move || AgentAuthFailures::new(&view.state, &reader, &report))
         .await
@@ -147,14 +149,16 @@ async fn update(
     caller.check_unread_responses()?;
     let before = Box::new(caller.view().state.clone());
     let old = before.agents.get(&id).cloned();
+
     let update = body.into_update(id);
     let completed = if update.name.is_some() {
         CheckedWrite::new(&caller).propose(update).await?
     } else {
         caller.app.requests.agents().change(caller.context(), update).await?
     };
+
     let warnings = match old.filter(|old| old.policy_digest() != completed.value.policy_digest()) {
-        Some(old) => rules_left(&caller, before, old).await,
+        Some(old) => update_warnings(&caller, before, old).await,
         None => Vec::new(),
     };
     let state = &caller.view().state;
@@ -163,25 +167,31 @@ async fn update(
 
 /// Returns warnings for an update. Best effort: the update has succeeded even if the node is too
 /// busy to compute them.
-async fn rules_left(
+async fn update_warnings(
     caller: &Caller<perm::AgentsWrite>,
-    before: Box<authrai_core::State>,
+    before: Box<State>,
     old: Arc<agent::Agent>,
 ) -> Vec<PolicyWarning> {
     let view = caller.view();
     let can_read = caller.permissions().contains(Permission::PoliciesRead);
-    let find = move || {
-        let findings = authrai_policy::check_change(&before, &view.state, old.tenant, &[old.id]);
-        findings
-            .into_iter()
-            .filter(|finding| finding.subject == authrai_policy::Subject::Agent(old.id))
-            .filter_map(|finding| {
-                let policy = view.state.policies.get(&finding.rule?.policy).filter(|_| can_read);
-                PolicyWarning::new(finding, policy.map(|policy| policy.name.as_str()))
-            })
-            .collect()
-    };
-    caller.scan(find).await.unwrap_or_default()
+
+    caller
+        .scan(move || {
+            let findings =
+                authrai_policy::check_change(&before, &view.state, old.tenant, &[old.id]);
+            findings
+                .into_iter()
+                .filter(|finding| finding.subject == authrai_policy::Subject::Agent(old.id))
+                .filter_map(|finding| {
+                    let policy = view.state.policies.get(&finding.rule?.policy);
+                    let name =
+                        if can_read { policy.map(|policy| policy.name.as_str()) } else { None };
+                    PolicyWarning::new(finding, name)
+                })
+                .collect()
+        })
+        .await
+        .unwrap_or_default()
 }
 
 /// Rotate an agent's secret key
@@ -203,7 +213,8 @@ async fn rotate_key(
     caller: Caller<perm::AgentsWrite>,
     Id(id): Id<AgentId>,
 ) -> WriteResult<AgentWithSecret> {
-    let (context, environment) = (caller.idempotent_context(), caller.tenant().environment);
+    let context = caller.idempotent_context();
+    let environment = caller.tenant().environment;
     let completed = caller.app.requests.agents().rotate_key(context, id, environment).await?;
     Ok(Reply::ok(completed.map(AgentWithSecret::of)))
 }

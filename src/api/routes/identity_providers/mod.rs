@@ -5,7 +5,7 @@ pub mod scim_secret;
 use std::{collections::BTreeMap, sync::Arc};
 
 use authrai_core::{
-    Permission, State,
+    Permission,
     collections::Span,
     id::ProviderId,
     identity_provider::{self as core, DeleteIdentityProvider, UpdateIdentityProvider},
@@ -65,14 +65,19 @@ async fn create(
     Json(body): Json<CreateIdentityProvider>,
 ) -> WriteResult<IdentityProvider> {
     caller.check_unread_responses()?;
-    let (app, id, issuer) = (&caller.app, ProviderId::from_ulid(mint::ulid()), body.issuer.clone());
-    let subject_claim = body.subject_claim.clone();
-    let subject_claim = subject_claim.unwrap_or_else(|| default_subject_claim(&issuer).into());
+
+    let app = &caller.app;
+    let id = ProviderId::from_ulid(mint::ulid());
+    let issuer = body.issuer.clone();
+    let subject_claim =
+        body.subject_claim.clone().unwrap_or_else(|| default_subject_claim(&issuer).into());
     let key = app.key_file.active()?;
     let groups_can_approve_if_first = body.groups_can_approve.is_none();
     let settings = body.into_settings(|secret| seal_secret(&key, id, secret));
-    check_width(&issuer, &settings.required_claims)?;
+
+    check_specificity(&issuer, &settings.required_claims)?;
     check_issuer(app, &issuer, &settings)?;
+
     let command = core::CreateIdentityProvider {
         id,
         issuer,
@@ -84,7 +89,7 @@ async fn create(
     Ok(Reply::created(completed.map(|provider| IdentityProvider::new(&provider, &app.public_url))))
 }
 
-fn check_width(issuer: &str, required: &BTreeMap<String, ClaimValue>) -> ApiResult<()> {
+fn check_specificity(issuer: &str, required: &BTreeMap<String, ClaimValue>) -> ApiResult<()> {
     check_provider_specificity(issuer, required)
         .map_err(|why| Code::IDENTITY_TOO_WIDE.problem(why + "."))
 }
@@ -97,6 +102,7 @@ fn check_issuer(app: &App, issuer: &str, settings: &core::ProviderSettings) -> A
         settings.client_id.is_none() && !settings.keys.is_empty() && issuer.starts_with("https://");
     let allowed =
         if is_only_a_name { &PrivateHosts::All } else { app.trusted_keys.private_hosts() };
+
     let why = match check_url(issuer, allowed) {
         Err(why) => why,
         Ok(url) if url.query().is_some() => "must not contain a query (?…)".into(),
@@ -127,12 +133,14 @@ async fn list(
     caller: Caller<perm::IdentityProvidersRead>,
     Query(span): Query<Span<ProviderId>>,
 ) -> ApiResult<Response> {
-    let (org, public_url) = (caller.org(), Arc::clone(&caller.app.public_url));
-    let page = move |state: &State| {
-        let found = state.identity_providers.page(&[org], span);
-        List::of(&span, found, |provider| IdentityProvider::new(&provider, &public_url))
-    };
-    caller.list(page).await
+    let org = caller.org();
+    let public_url = Arc::clone(&caller.app.public_url);
+    caller
+        .list(move |state| {
+            let providers = state.identity_providers.page(&[org], span);
+            List::of(&span, providers, |provider| IdentityProvider::new(&provider, &public_url))
+        })
+        .await
 }
 
 /// Get an identity provider
@@ -150,7 +158,8 @@ async fn get(
     caller: Caller<perm::IdentityProvidersRead>,
     Id(id): Id<ProviderId>,
 ) -> ApiResult<Json<IdentityProvider>> {
-    Ok(Json(IdentityProvider::new(&*find(&caller, id).await?, &caller.app.public_url)))
+    let provider = find(&caller, id).await?;
+    Ok(Json(IdentityProvider::new(&provider, &caller.app.public_url)))
 }
 
 /// Update an identity provider
@@ -172,17 +181,20 @@ async fn update(
     Json(body): Json<PatchIdentityProvider>,
 ) -> WriteResult<IdentityProvider> {
     caller.check_unread_responses()?;
-    let (app, old) = (&caller.app, find(&caller, id).await?);
+    let app = &caller.app;
+    let old = find(&caller, id).await?;
     let changes =
         body.into_changes(|secret| Ok(seal_secret(&app.key_file.active()?, id, secret)))?;
+
     if let Some(required) = &changes.required_claims {
-        check_width(&old.issuer, required)?;
+        check_specificity(&old.issuer, required)?;
     }
     if changes.client_id.is_some() || changes.keys.is_some() {
         let mut settings = old.settings.clone();
         changes.apply(&mut settings);
         check_issuer(app, &old.issuer, &settings)?;
     }
+
     let completed = caller.propose(UpdateIdentityProvider { id, changes }).await?;
     Ok(Reply::ok(completed.map(|provider| IdentityProvider::new(&provider, &app.public_url))))
 }

@@ -33,11 +33,12 @@ pub(crate) fn router() -> Routes {
     security(("api_key" = ["*"])),
 )]
 async fn create(caller: Caller<perm::All>, Id(id): Id<ProviderId>) -> WriteResult<ScimSecret> {
-    let (app, secret) = (&caller.app, Secret::mint(KeyKind::Scim));
+    let app = &caller.app;
+    let secret = Secret::mint(KeyKind::Scim);
     let command = SetScimSecret { id, secret_hash: Some(secret.hash()) };
     let context = caller.idempotent_context();
     let completed = app.requests.propose_with_secret(context, command, &secret).await?;
-    Ok(Reply::created(completed.map(|made| ScimSecret::new(&made, &app.public_url))))
+    Ok(Reply::created(completed.map(|created| ScimSecret::new(&created, &app.public_url))))
 }
 
 /// Delete a SCIM secret

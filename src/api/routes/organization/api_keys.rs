@@ -69,11 +69,13 @@ async fn list(
     caller: Caller<perm::ApiKeysRead>,
     Query(span): Query<Span<ApiKeyId>>,
 ) -> ApiResult<Response> {
-    let (app, tenant) = (caller.app.clone(), caller.tenant());
+    let app = caller.app.clone();
+    let tenant = caller.tenant();
     caller
         .list(move |state| {
-            let (found, at) = (state.api_keys.page_seen_from(tenant, span), now_ms(&app, state));
-            List::of(&span, found, |key| ApiKey::new(state, &key, at))
+            let keys = state.api_keys.page_seen_from(tenant, span);
+            let at = now_ms(&app, state);
+            List::of(&span, keys, |key| ApiKey::new(state, &key, at))
         })
         .await
 }
@@ -100,8 +102,11 @@ fn describe<P>(caller: &Caller<P>, key: &api_key::ApiKey) -> ApiKey {
 
 /// Looks up a key that the caller can see.
 async fn find_key<P>(caller: &Caller<P>, id: ApiKeyId) -> ApiResult<Arc<api_key::ApiKey>> {
-    let is_seen = |key: &Arc<api_key::ApiKey>| key.is_seen_from(caller.tenant());
-    caller.find(ApiKeyId::KIND, |state| state.api_keys.get(&id).cloned().filter(is_seen)).await
+    caller
+        .find(ApiKeyId::KIND, |state| {
+            state.api_keys.get(&id).cloned().filter(|key| key.is_seen_from(caller.tenant()))
+        })
+        .await
 }
 
 /// Update an API key
@@ -168,8 +173,10 @@ async fn rotate(
     OptionalBody(body): OptionalBody<RotateKey>,
 ) -> WriteResult<ApiKey> {
     let key = find_key(&caller, id).await?;
-    let (context, grace_s) = (caller.idempotent_context(), body.grace_seconds.unwrap_or(0));
+    let context = caller.idempotent_context();
+    let grace_s = body.grace_seconds.unwrap_or(0);
     let completed = caller.app.requests.rotate_api_key(context, &key, grace_s).await?;
+
     let state = &caller.view().state;
     Ok(Reply::ok(completed.map(|new| ApiKey::with_secret(state, &new))))
 }

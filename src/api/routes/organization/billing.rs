@@ -1,7 +1,7 @@
 //! Routes for the organization's plan, limits and usage. Live and test keys see the same values,
 //! but only a live key can change the plan.
 
-use authrai_core::{State, collections::Span, id::OrgId};
+use authrai_core::{collections::Span, id::OrgId};
 use authrai_http::{
     auth::{Caller, perm},
     extract::{Json, List, Page, PathId, Query, Reply, WriteResult},
@@ -23,8 +23,11 @@ pub(crate) fn router() -> Routes {
 
 /// Returns billing data for the caller's organization.
 async fn billing<P>(caller: &Caller<P>) -> ApiResult<Billing> {
-    let find = |state: &State| Billing::of(state, caller.org(), clock::now_ms().max(state.clock));
-    caller.find(OrgId::KIND, find).await
+    caller
+        .find(OrgId::KIND, |state| {
+            Billing::of(state, caller.org(), clock::now_ms().max(state.clock))
+        })
+        .await
 }
 
 /// Get plan and usage
@@ -53,14 +56,15 @@ async fn list_plans(
     caller: Caller<perm::BillingRead>,
     Query(span): Query<Span<String>>,
 ) -> ApiResult<Response> {
-    let make = move |state: &State| {
-        let plans = state.plans.all_offered();
-        let named = plans.iter().position(|plan| span.after.as_ref() == Some(&plan.name));
-        let rest = plans.iter().skip(named.map_or(0, |place| place + 1));
-        let found = span.cut(rest.map(|plan| (plan.name.clone(), plan)), plans.len() as u64);
-        List::of(&span, found, |plan| Plan::new(plan))
-    };
-    caller.list(make).await
+    caller
+        .list(move |state| {
+            let plans = state.plans.all_offered();
+            let cursor = plans.iter().position(|plan| span.after.as_ref() == Some(&plan.name));
+            let rest = plans.iter().skip(cursor.map_or(0, |index| index + 1));
+            let page = span.cut(rest.map(|plan| (plan.name.clone(), plan)), plans.len() as u64);
+            List::of(&span, page, |plan| Plan::new(plan))
+        })
+        .await
 }
 
 /// Change the plan

@@ -127,6 +127,7 @@ async fn verify(caller: Caller<perm::DomainsWrite>, Id(id): Id<DomainId>) -> Wri
              Wait for one to finish.",
         )
     })?;
+
     let checked = caller.app.requests.check_domain(caller.context(), id).await;
     let completed = checked.map_err(|error| match error {
         LookupError::Command(error) => error.into(),

@@ -26,7 +26,7 @@ pub(crate) fn router() -> Routes {
 )]
 async fn get(caller: Caller<perm::PoliciesRead>) -> Json<Settings> {
     let view = caller.view();
-    Json(shown(&caller, view.state.organizations.settings(caller.tenant())))
+    Json(describe(&caller, view.state.organizations.settings(caller.tenant())))
 }
 
 /// Update the settings
@@ -43,10 +43,10 @@ async fn update(
     Json(body): Json<PatchSettings>,
 ) -> WriteResult<Settings> {
     let completed = caller.propose(UpdateSettings::from(body)).await?;
-    Ok(Reply::ok(completed.map(|settings| shown(&caller, &settings))))
+    Ok(Reply::ok(completed.map(|settings| describe(&caller, &settings))))
 }
 
-fn shown<P>(caller: &Caller<P>, settings: &authrai_core::organization::Settings) -> Settings {
+fn describe<P>(caller: &Caller<P>, settings: &authrai_core::organization::Settings) -> Settings {
     let tenant = caller.tenant();
     Settings::new(
         settings,

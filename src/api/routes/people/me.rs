@@ -2,7 +2,6 @@
 //! grants, and to see what they can connect to.
 
 use authrai_core::{
-    State,
     collections::Span,
     grant,
     id::{GrantId, ResourceId, SessionId},
@@ -64,13 +63,16 @@ async fn resources(
 ) -> ApiResult<Response> {
     let tenant = caller.tenant();
     let person = caller.signed_in().person.clone();
+
     caller
         .list(move |state| {
             let person = state.facts_of(&person);
-            let all = state.resources.list(&tenant);
-            let open = all.filter(|resource| resource.allowed_people.excludes(&person).is_none());
-            let found = span.sort(open.map(|resource| (resource.id, resource)));
-            List::of(&span, found, |resource| MyResource::new(resource))
+            let allowed = state
+                .resources
+                .list(&tenant)
+                .filter(|resource| resource.allowed_people.excludes(&person).is_none());
+            let page = span.sort(allowed.map(|resource| (resource.id, resource)));
+            List::of(&span, page, |resource| MyResource::new(resource))
         })
         .await
 }
@@ -88,14 +90,18 @@ async fn sessions(
     caller: Caller<perm::AnyPerson>,
     Query(span): Query<Span<SessionId>>,
 ) -> ApiResult<Response> {
-    let (app, own) = (caller.app.clone(), caller.signed_in().session.clone());
+    let app = caller.app.clone();
+    let current = caller.signed_in().session.clone();
+
     caller
         .list(move |state| {
             let at = now_ms(&app, state);
-            let working =
-                state.sessions.list(&own.person).filter(|it| state.person_of(it, at).is_some());
-            let found = span.sort(working.map(|session| (session.id, session)));
-            List::of(&span, found, |session| Session::new(session, own.id))
+            let active = state
+                .sessions
+                .list(&current.person)
+                .filter(|session| state.person_of(session, at).is_some());
+            let page = span.sort(active.map(|session| (session.id, session)));
+            List::of(&span, page, |session| Session::new(session, current.id))
         })
         .await
 }
@@ -132,12 +138,14 @@ async fn grants(
     caller: Caller<perm::AnyPerson>,
     Query(span): Query<Span<GrantId>>,
 ) -> ApiResult<Response> {
-    let (app, person) = (caller.app.clone(), caller.signed_in().person.id);
+    let app = caller.app.clone();
+    let person = caller.signed_in().person.id;
+
     caller
         .list(move |state| {
             let at = now_ms(&app, state);
-            let working = state.grants.of_person(person).filter(|it| state.is_live(it, at));
-            page(state, &span, span.sort(working.map(|grant| (grant.id, grant.as_ref()))))
+            let active = state.grants.of_person(person).filter(|grant| state.is_live(grant, at));
+            page(state, &span, span.sort(active.map(|grant| (grant.id, grant.as_ref()))))
         })
         .await
 }
@@ -154,7 +162,10 @@ async fn grants(
 )]
 async fn end_grant(caller: Caller<perm::AnyPerson>, Id(id): Id<GrantId>) -> WriteResult<Deleted> {
     let person = caller.signed_in().person.id;
-    let own = |state: &State| state.grants.get(&id).filter(|it| it.person == person).map(drop);
-    caller.find(GrantId::KIND, own).await?;
+    caller
+        .find(GrantId::KIND, |state| {
+            state.grants.get(&id).filter(|grant| grant.person == person).map(drop)
+        })
+        .await?;
     Ok(Deleted::reply(caller.propose(grant::EndGrant(id)).await?, id))
 }

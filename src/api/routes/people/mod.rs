@@ -72,8 +72,8 @@ async fn create(
     caller: Caller<perm::All>,
     Json(body): Json<CreatePerson>,
 ) -> WriteResult<PersonWithLink> {
-    let (app, new) = (&caller.app, body.into_new(caller.org()));
-    let completed = app.requests.create_person(caller.idempotent_context(), new).await?;
+    let new = body.into_new(caller.org());
+    let completed = caller.app.requests.create_person(caller.idempotent_context(), new).await?;
     with_link(&caller, completed).await
 }
 
@@ -93,17 +93,19 @@ async fn list(
 ) -> ApiResult<Response> {
     let lists = match filter.status {
         Some(status) => vec![(caller.org(), status)],
-        None => [PersonStatus::Active, PersonStatus::Suspended].map(|it| (caller.org(), it)).into(),
+        None => [PersonStatus::Active, PersonStatus::Suspended]
+            .map(|status| (caller.org(), status))
+            .into(),
     };
+
     caller
         .list(move |state| {
-            let found = match filter.role.is_some() || filter.q.is_some() {
-                true => {
-                    state.people.search(&lists, PEOPLE_SEARCHED_MAX, span, filter.matcher(state))
-                }
-                false => state.people.page(&lists, span),
+            let page = if filter.role.is_some() || filter.q.is_some() {
+                state.people.search(&lists, PEOPLE_SEARCHED_MAX, span, filter.matcher(state))
+            } else {
+                state.people.page(&lists, span)
             };
-            List::of(&span, found, |person| Person::new(state, &person))
+            List::of(&span, page, |person| Person::new(state, &person))
         })
         .await
 }
@@ -119,9 +121,10 @@ async fn list(
 )]
 async fn get(caller: Caller<perm::PeopleRead>, Id(id): Id<PersonId>) -> ApiResult<Json<Person>> {
     let org = caller.org();
-    let found =
-        caller.find(PersonId::KIND, |state| Some(Person::new(state, state.people.of(org, id)?)));
-    Ok(Json(found.await?))
+    caller
+        .find(PersonId::KIND, |state| Some(Person::new(state, state.people.of(org, id)?)))
+        .await
+        .map(Json)
 }
 
 /// Update a person
@@ -147,11 +150,12 @@ async fn update(
     Json(body): Json<PatchPerson>,
 ) -> WriteResult<UpdatedPerson> {
     let completed = caller.propose(body.into_update(id)).await?;
+
     let person = Arc::clone(&completed.value);
     let updated = scope_of(caller.org(), id)
-        .inspect(&caller, move |it| UpdatedPerson {
-            person: Person::new(it.state, &person),
-            secrets_seen: it.secrets_seen(),
+        .inspect(&caller, move |footprint| UpdatedPerson {
+            person: Person::new(footprint.state, &person),
+            secrets_seen: footprint.secrets_seen(),
         })
         .await?;
     Ok(Reply::ok(completed.map(|_| updated)))
@@ -172,11 +176,11 @@ async fn preview_offboarding(
     Id(id): Id<PersonId>,
 ) -> ApiResult<Json<Offboarding>> {
     let person = find_even_if_erased(&caller, id).await?;
-    let report = scope_of(caller.org(), id).inspect(&caller, move |now| Offboarding {
-        person: Person::new(now.state, &person),
-        revokes: RevokedAccess::of(now),
-        secrets_seen: now.secrets_seen(),
-        contains: Contained::default().and(&Suspensions::of(now)),
+    let report = scope_of(caller.org(), id).inspect(&caller, move |footprint| Offboarding {
+        person: Person::new(footprint.state, &person),
+        revokes: RevokedAccess::of(footprint),
+        secrets_seen: footprint.secrets_seen(),
+        contains: Contained::default().and(&Suspensions::of(footprint)),
     });
     report.await.map(Json)
 }
@@ -207,10 +211,10 @@ async fn offboard(
         caller.require(Permissions::administrative().iter())?;
         scope.check_independent(&caller)?;
 
-        let found = find_even_if_erased(&caller, id).await?;
+        let person = find_even_if_erased(&caller, id).await?;
         let completed = scope.contain(&caller).await?;
         let current = caller.view().state.people.of(caller.org(), id).cloned();
-        (current.unwrap_or(found), completed)
+        (current.unwrap_or(person), completed)
     } else {
         let completed = caller.propose(person::OffboardPerson(id)).await?;
         (Arc::clone(&completed.value), completed.map(|_| Contained::default()))
@@ -237,8 +241,10 @@ async fn find_even_if_erased<P>(
         return Ok(Arc::clone(person));
     }
 
-    let erased = scope_of(caller.org(), id).inspect(caller, move |now| {
-        now.has_traces().then(|| Arc::new(person::Person::erased(id, now.org, now.at)))
+    let erased = scope_of(caller.org(), id).inspect(caller, move |footprint| {
+        footprint
+            .has_traces()
+            .then(|| Arc::new(person::Person::erased(id, footprint.org, footprint.at)))
     });
     erased.await?.ok_or_else(|| not_found(PersonId::KIND))
 }
@@ -327,10 +333,13 @@ async fn with_link<P>(
     caller: &Caller<P>,
     completed: Completed<WithSecret<authrai_core::person::Person>>,
 ) -> WriteResult<PersonWithLink> {
-    let (app, id) = (&caller.app, completed.value.value.id);
+    let id = completed.value.value.id;
     if completed.replayed {
         caller.find(PersonId::KIND, |state| state.people.of(caller.org(), id).map(drop)).await?;
     }
+
     let state = &caller.view().state;
-    Ok(Reply::created(completed.map(|new| PersonWithLink::new(state, &app.public_url, &new))))
+    Ok(Reply::created(
+        completed.map(|new| PersonWithLink::new(state, &caller.app.public_url, &new)),
+    ))
 }

@@ -70,17 +70,22 @@ async fn create(State(app): State<App>, parts: Parts) -> ApiResult<(HeaderMap, J
     // Only a key can start a session. Otherwise a stolen cookie could be renewed forever.
     let key = Credential::of_key(&parts.headers)?.text;
     let identity = identify(&app, &parts).await?;
+
     let expires_at_ms = clock::now_ms() + 1_000 * limits::SESSION_MAX_S;
     let proof = session_proof::mint(&app, &parts.headers);
     let sealed = seal(&app.key_file.active()?, key, expires_at_ms, proof.as_deref());
-    let own = cookies::set(&app, CookieOwner::Key, &sealed);
-    let known = Cookies::of(&app, &parts.headers);
-    let replaced =
-        known.of_people().flat_map(|(org, _)| cookies::set(&app, CookieOwner::Person(org), ""));
-    let mut headers = setting(own.into_iter().chain(replaced));
-    headers.extend(
-        proof.and_then(|it| Some((cookies::SESSION_HEADER, HeaderValue::try_from(it).ok()?))),
-    );
+
+    let mut new_cookies = cookies::set(&app, CookieOwner::Key, &sealed);
+    for (org, _) in Cookies::of(&app, &parts.headers).of_people() {
+        new_cookies.extend(cookies::set(&app, CookieOwner::Person(org), ""));
+    }
+
+    let mut headers = set_cookie_headers(new_cookies);
+    if let Some(proof) = proof
+        && let Ok(value) = HeaderValue::try_from(proof)
+    {
+        headers.insert(cookies::SESSION_HEADER, value);
+    }
     Ok((headers, Json(identity)))
 }
 
@@ -114,14 +119,20 @@ async fn delete(
     State(app): State<App>,
     parts: Parts,
 ) -> ApiResult<(HeaderMap, Json<Deleted>)> {
-    let (known, named) = (Cookies::of(&app, &parts.headers), named_organization(&parts.headers)?);
+    let jar = Cookies::of(&app, &parts.headers);
+    let only_org = named_organization(&parts.headers)?;
+
     let mut deleted = cookies::set(&app, CookieOwner::Key, "");
-    for (org, secret) in known.of_people().filter(|(org, _)| named.is_none_or(|it| it == *org)) {
+    for (org, secret) in jar.of_people() {
+        if only_org.is_some_and(|only_org| only_org != org) {
+            continue;
+        }
         cookies::check_proof(&parts.method, &parts.headers)?;
         sign_out(&app, &parts, org, secret).await?;
         deleted.extend(cookies::set(&app, CookieOwner::Person(org), ""));
     }
-    Ok((setting(deleted), Json(Deleted { id: "session".into(), deleted: true })))
+
+    Ok((set_cookie_headers(deleted), Json(Deleted { id: "session".into(), deleted: true })))
 }
 
 async fn sign_out(app: &App, parts: &Parts, org: OrgId, secret: &str) -> ApiResult<()> {
@@ -134,6 +145,7 @@ async fn sign_out(app: &App, parts: &Parts, org: OrgId, secret: &str) -> ApiResu
         Err(problem) if problem.code == Code::ORGANIZATION_SUSPENDED => return Ok(()),
         Err(problem) => return Err(problem),
     };
+
     let context = signed_in.context(parts, Environment::Live);
     match app.requests.propose(context, EndSession(signed_in.session.id)).await {
         // A concurrent request already ended the session.
@@ -146,18 +158,19 @@ async fn identify(app: &App, parts: &Parts) -> ApiResult<Identity> {
     let client = caller::client_of(app, &parts.headers, &parts.extensions);
     wait_for_min_index(app, client, &parts.headers).await?;
     let principal = caller::identify(app, parts)?;
-    let (state, tenant) = (&app.views.without_lease().state, principal.tenant());
-    let issuer = app.issuer_of(state, tenant);
+
+    let state = &app.views.without_lease().state;
+    let issuer = app.issuer_of(state, principal.tenant());
     Ok(match &principal {
         Principal::ApiKey(key) => Identity::of_api_key(state, key, issuer),
-        Principal::Person(it, environment, _) => {
-            Identity::of_person(state, &it.session, &it.person, *environment, issuer)
+        Principal::Person(signed_in, environment, _) => {
+            Identity::of_person(state, &signed_in.session, &signed_in.person, *environment, issuer)
         }
         Principal::Operator(key) => Identity::of_operator_key(key),
     })
 }
 
-fn setting(cookies: impl IntoIterator<Item = HeaderValue>) -> HeaderMap {
+fn set_cookie_headers(cookies: impl IntoIterator<Item = HeaderValue>) -> HeaderMap {
     cookies.into_iter().map(|cookie| (header::SET_COOKIE, cookie)).collect()
 }
 
@@ -171,8 +184,8 @@ fn bearer(key: &str) -> Option<HeaderValue> {
 fn seal(cookie_key: &Key, key: &str, expires_at_ms: u64, proof: Option<&str>) -> String {
     let plain = Zeroizing::new([&expires_at_ms.to_be_bytes(), key.as_bytes()].concat());
     let suffix = session_proof::suffix(proof);
-    URL_SAFE_NO_PAD.encode(cookie_key.seal(&[PURPOSE, suffix.as_bytes()].concat(), &plain))
-        + &suffix
+    let purpose = [PURPOSE, suffix.as_bytes()].concat();
+    URL_SAFE_NO_PAD.encode(cookie_key.seal(&purpose, &plain)) + &suffix
 }
 
 /// Decrypts the result of [`seal`]. Returns `None` if it is invalid or has expired by `now_ms`.
@@ -180,16 +193,21 @@ fn open(cookie_key: &Key, cookie: &str, now_ms: u64) -> Option<Zeroizing<String>
     let (sealed, suffix) = session_proof::split(cookie);
     let purpose = [PURPOSE, suffix.as_bytes()].concat();
     let plain = cookie_key.open(&purpose, &URL_SAFE_NO_PAD.decode(sealed).ok()?).ok()?;
+
     let (expires_at_ms, key) = plain.split_first_chunk::<8>()?;
-    let is_open = now_ms < u64::from_be_bytes(*expires_at_ms);
-    is_open.then(|| String::from_utf8(key.to_vec()).ok().map(Zeroizing::new))?
+    if now_ms >= u64::from_be_bytes(*expires_at_ms) {
+        return None;
+    }
+    String::from_utf8(key.to_vec()).ok().map(Zeroizing::new)
 }
 
 /// Returns whether the request authenticates with a key cookie, which only a node with the key file
 /// can decrypt. Starting and ending a session do not need it.
 pub fn has_key_cookie(app: &App, request: &Request) -> bool {
-    let (headers, path) = (request.headers(), request.uri().path());
+    let headers = request.headers();
+    let path = request.uri().path();
     let starts_or_ends = path == PATH && !request.method().is_safe();
+
     headers.contains_key(header::COOKIE)
         && !headers.contains_key(header::AUTHORIZATION)
         && path.starts_with("/v1/")
@@ -214,11 +232,13 @@ pub fn authorize(app: &App, request: &mut Request) -> ApiResult<()> {
     if !has_key_cookie(app, request) {
         return Ok(());
     }
+
     let sealed = Cookies::of(app, request.headers()).value(CookieOwner::Key)?;
     let proofs = session_proof::in_headers(request.headers());
     let sealed = sealed.filter(|sealed| session_proof::check(sealed, proofs).is_ok());
     let cookie_key = app.key_file.active()?;
     let key = sealed.and_then(|sealed| open(&cookie_key, sealed, clock::now_ms()));
+
     if let Some(authorization) = key.and_then(|key| bearer(&key)) {
         cookies::check_proof(request.method(), request.headers())?;
         request.headers_mut().insert(header::AUTHORIZATION, authorization);
@@ -231,11 +251,16 @@ pub fn authorize(app: &App, request: &mut Request) -> ApiResult<()> {
 /// the cookie.
 fn check_tenant(app: &App, headers: &HeaderMap) -> ApiResult<()> {
     let Some(org) = named_organization(headers)? else { return Ok(()) };
-    let (view, hash) = (app.views.without_lease(), Credential::of_key(headers)?.hash);
+
+    let view = app.views.without_lease();
+    let hash = Credential::of_key(headers)?.hash;
     let tenant = view.state.api_keys.by_secret(&hash).map_or(Tenant::SYSTEM, |key| key.tenant);
-    if tenant.org == org && named_environment(headers)?.is_none_or(|it| it == tenant.environment) {
+    if tenant.org == org
+        && named_environment(headers)?.is_none_or(|environment| environment == tenant.environment)
+    {
         return Ok(());
     }
+
     Err(Code::INVALID_SESSION.problem(
         "This browser is no longer signed in to the requested organization and environment. No \
          changes were made. Sign in again.",
