@@ -16,7 +16,7 @@ use crate::{
     admission::{
         notes::Notes,
         purpose::Purpose,
-        rate::{BucketKey, too_many_of},
+        rate::{BucketKey, RateStatus, too_many_of},
     },
     app::App,
     limits,
@@ -43,6 +43,53 @@ pub enum RatedCaller<'a> {
     Provider(ProviderId, OrgId),
 }
 
+impl RatedCaller<'_> {
+    fn id(self) -> [u8; 16] {
+        match self {
+            Self::ApiKey(key) => key.id.0,
+            Self::Operator(key) => key.id.0,
+            Self::Person(person, _) | Self::SelfService(person) => person.id.0,
+            Self::Agent(agent) => agent.id.0,
+            Self::ToolCaller(id, _) => id,
+            Self::Provider(id, _) => id.0,
+        }
+    }
+
+    /// Returns the organization whose plan sets the limit.
+    fn org(self) -> Option<OrgId> {
+        match self {
+            Self::ApiKey(key) => Some(key.tenant.org),
+            Self::Operator(_) => None,
+            Self::Person(person, _) | Self::SelfService(person) => Some(person.org),
+            Self::Agent(agent) => Some(agent.tenant.org),
+            Self::ToolCaller(_, tenant) => Some(tenant.org),
+            Self::Provider(_, org) => Some(org),
+        }
+    }
+
+    /// Returns the tenant and the name of the caller's group, if it has one.
+    fn group(self) -> Option<(Tenant, &'static str)> {
+        match self {
+            Self::ApiKey(key) => Some((key.tenant, "keys")),
+            Self::Person(_, tenant) => Some((tenant, "people")),
+            Self::Agent(agent) => Some((agent.tenant, "agents")),
+            Self::ToolCaller(_, tenant) => Some((tenant, "callers")),
+            Self::Operator(_) | Self::SelfService(_) | Self::Provider(..) => None,
+        }
+    }
+
+    /// Names the caller at the start of an error message.
+    fn label(self) -> &'static str {
+        match self {
+            Self::ApiKey(_) | Self::Operator(_) => "This key",
+            Self::Person(..) | Self::SelfService(_) => "A person",
+            Self::Agent(_) => "This agent",
+            Self::ToolCaller(..) => "One agent or person",
+            Self::Provider(..) => "This identity provider",
+        }
+    }
+}
+
 /// Counts a request and records the tighter limit's status for the response headers. `is_permitted`
 /// is false if the request will be rejected anyway.
 ///
@@ -56,48 +103,43 @@ pub fn count(
     extensions: &Extensions,
 ) -> Result<(), Problem> {
     let purpose = Purpose::of(extensions);
-    let (id, org, group, one) = match caller {
-        RatedCaller::ApiKey(key) => {
-            (key.id.0, Some(key.tenant.org), Some((key.tenant, "keys")), "This key")
-        }
-        RatedCaller::Operator(key) => (key.id.0, None, None, "This key"),
-        RatedCaller::Person(it, tenant) => {
-            (it.id.0, Some(it.org), Some((tenant, "people")), "A person")
-        }
-        RatedCaller::Provider(id, org) => (id.0, Some(org), None, "This identity provider"),
-        RatedCaller::SelfService(it) => (it.id.0, Some(it.org), None, "A person"),
-        RatedCaller::ToolCaller(id, tenant) => {
-            (id, Some(tenant.org), Some((tenant, "callers")), "One agent or person")
-        }
-        RatedCaller::Agent(it) => {
-            (it.id.0, Some(it.tenant.org), Some((it.tenant, "agents")), "This agent")
-        }
-    };
     let is_urgent = purpose == Purpose::Urgent;
-    let of_plan = org.map_or(limits::OPERATOR_REQUESTS_PER_SECOND_MAX, |org| of_plan(app, org));
-    let per_second = if is_urgent { of_plan.max(limits::URGENT_PER_SECOND_MIN) } else { of_plan };
-    let own = BucketKey::Caller(purpose, id);
-    let mut taken = app.key_rates.take(&own, per_second);
+    let mut per_second = match caller.org() {
+        Some(org) => plan_rate(app, org),
+        None => limits::OPERATOR_REQUESTS_PER_SECOND_MAX,
+    };
+    if is_urgent {
+        per_second = per_second.max(limits::URGENT_PER_SECOND_MIN);
+    }
+
     // A caller that is over its own limit does not count against its group's limit.
-    let group = group.filter(|_| taken.is_ok());
-    if let (Ok(status), Some((tenant, kind))) = (taken, group) {
-        let group = BucketKey::Group { purpose, tenant, kind, are_permitted: is_permitted };
+    let caller_key = BucketKey::Caller(purpose, caller.id());
+    let mut status = app.key_rates.take(&caller_key, per_second).map_err(|status| {
+        record_status(extensions, status);
+        too_many_of(caller.label(), purpose, status)
+    })?;
+
+    if let Some((tenant, kind)) = caller.group() {
+        let group_key = BucketKey::Group { purpose, tenant, kind, are_permitted: is_permitted };
         // One caller must not be able to stop everyone's calls.
         let shares = if purpose == Purpose::Call { limits::CALLER_RATE_SHARES } else { 1 };
-        taken = match app.key_rates.take(&group, per_second.saturating_mul(shares)) {
-            Err(_) if is_urgent && app.key_rates.take_reserve(&own) => Ok(status),
-            of_all => of_all.map(|of_all| status.tighter(of_all)),
-        };
-    }
-    let (Ok(status) | Err(status)) = taken;
-    let _ = Notes::of(extensions).rate.set(status);
-    taken.map(drop).map_err(|status| match group {
-        None => too_many_of(one, purpose, status),
-        Some((_, kind)) => {
-            let all = format!("All {kind} in this organization and environment combined");
-            too_many_of(&all, purpose, status)
+        match app.key_rates.take(&group_key, per_second.saturating_mul(shares)) {
+            Ok(group_status) => status = status.tighter(group_status),
+            Err(_) if is_urgent && app.key_rates.take_reserve(&caller_key) => {}
+            Err(group_status) => {
+                record_status(extensions, group_status);
+                let label = format!("All {kind} in this organization and environment combined");
+                return Err(too_many_of(&label, purpose, group_status));
+            }
         }
-    })
+    }
+
+    record_status(extensions, status);
+    Ok(())
+}
+
+fn record_status(extensions: &Extensions, status: RateStatus) {
+    let _ = Notes::of(extensions).rate.set(status);
 }
 
 /// Counts an upcoming write by the person or grant `id`. `what` describes the write in the error
@@ -108,9 +150,9 @@ pub fn count(
 /// [`Code::RATE_LIMITED`].
 pub fn count_write(app: &App, id: [u8; 16], what: &str) -> Result<(), Problem> {
     app.key_rates.take_write(id).map_err(|wait_s| {
-        let most = limits::OWN_WRITES_PER_MINUTE;
+        let limit = limits::OWN_WRITES_PER_MINUTE;
         let detail = format!(
-            "Too many {what}: each node accepts {most} per minute. No changes were made. Retry in \
+            "Too many {what}: each node accepts {limit} per minute. No changes were made. Retry in \
              {wait_s} s."
         );
         Code::RATE_LIMITED.problem(detail).retry_after(wait_s)
@@ -118,7 +160,7 @@ pub fn count_write(app: &App, id: [u8; 16], what: &str) -> Result<(), Problem> {
 }
 
 /// Returns the requests per second allowed by the plan of `org`.
-fn of_plan(app: &App, org: OrgId) -> u32 {
+fn plan_rate(app: &App, org: OrgId) -> u32 {
     let view = app.views.without_lease();
     let plan = view.state.plan_of(org);
     plan.map_or(authrai_core::limits::REQUESTS_PER_SECOND_MAX, |plan| {

@@ -24,7 +24,7 @@ capacities! {
 
     /// In-flight requests to upstreams' authorization servers. Excess requests wait.
     UPSTREAM_REQUESTS { total: 256, per_key: 64 }
-    /// The same requests, keyed by resource. Only their share is meant to limit them.
+    /// The same requests, keyed by resource. Only the per-resource limit is meant to be reached.
     RESOURCE_UPSTREAM_REQUESTS { total: 4_096, per_key: 16 }
     /// Gateway requests waiting for an upstream token to be refreshed.
     REFRESH_WAITERS { total: 2_048, per_key: 512 }
@@ -132,14 +132,14 @@ pub const URGENT_RESERVED_PER_MINUTE: u32 = 100;
 
 /// How many rate limit and invalid input errors a subnet can get per second before further ones are
 /// delayed.
-pub const REFUSALS_AT_ONCE_PER_SECOND: u32 = 100;
+pub const UNDELAYED_REJECTIONS_PER_SECOND: u32 = 100;
 /// How long such a rejection is delayed, so that the client cannot retry immediately.
-pub const REFUSAL_DELAY_MS: u64 = 500;
+pub const REJECTION_DELAY_MS: u64 = 500;
 
 /// Maximum sign-ins, consents and refreshes per minute for one person or grant, per node.
 pub const OWN_WRITES_PER_MINUTE: u32 = 120;
-/// Maximum clients that one person can have a node register at one upstream, which often allows
-/// only 20 for everyone.
+/// Maximum client registrations per person, upstream and node. Upstreams often allow only 20 in
+/// total.
 pub const UPSTREAM_REGISTRATIONS_PER_HOUR: u32 = 5;
 /// Timeout for a request to an upstream's authorization server. It is generous because abandoning a
 /// refresh can sign the person out.

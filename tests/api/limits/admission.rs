@@ -238,7 +238,7 @@ async fn an_unauthenticated_client_that_keeps_sending_invalid_input_is_delayed()
     let waits = async || {
         let began = Instant::now();
         post(&stranger, "/oauth/token", &[JWT_BEARER, ("assertion", "x")], None).await.expect(400);
-        began.elapsed() >= Duration::from_millis(limits::REFUSAL_DELAY_MS)
+        began.elapsed() >= Duration::from_millis(limits::REJECTION_DELAY_MS)
     };
     let some_wait =
         async || futures_util::future::join_all((0..64).map(|_| waits())).await.contains(&true);

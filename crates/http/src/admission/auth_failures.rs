@@ -28,7 +28,7 @@ pub static FAILED: HeaderName = HeaderName::from_static("authrai-failed-authenti
 
 type Failures = FailureCounter<(RateLimitKey, Proof)>;
 
-/// The kind of credential that a request is checked by first.
+/// The kind of credential that is checked first for a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Proof {
     /// A client secret, key, code or refresh token, which is checked with a hash.
@@ -57,17 +57,17 @@ impl Proof {
 #[derive(Clone)]
 pub struct AuthFailures {
     /// Failures per window before an address is blocked; 0 disables the limit.
-    most: u64,
+    limit: u64,
     addresses: Arc<Mutex<Failures>>,
     /// After this instant no address is over the limit, so attempts can skip the lock.
     blocking_until: Arc<ArcSwap<Instant>>,
 }
 
 impl AuthFailures {
-    /// Creates an empty table that allows `most` failures per second; 0 disables the limit.
-    pub fn new(most: u64) -> Self {
+    /// Creates an empty table that allows `limit` failures per second; 0 disables it.
+    pub fn new(limit: u64) -> Self {
         Self {
-            most,
+            limit,
             // A per-address limit cannot slow an attacker with more addresses than this.
             addresses: Arc::new(Mutex::new(Failures::new(limits::RATED_ADDRESSES_MAX))),
             blocking_until: Arc::new(ArcSwap::from_pointee(Instant::now())),
@@ -105,26 +105,28 @@ impl AuthFailures {
     pub fn check(&self, limit_key: RateLimitKey, proof: Proof) -> Result<(), Problem> {
         let now = Instant::now();
         if now >= **self.blocking_until.load()
-            || self.addresses().count(&(limit_key, proof), now) < self.most
+            || self.addresses().count(&(limit_key, proof), now) < self.limit
         {
             return Ok(());
         }
+
         let detail = format!(
             "{} authentication attempts from your address failed within one second. No changes \
              were made. Check your credentials and retry in a second.",
-            self.most
+            self.limit
         );
         Err(Code::RATE_LIMITED.problem(detail))
     }
 
     fn note(&self, limit_key: RateLimitKey, proof: Proof) {
         // A forwarding node counts its clients' failures itself.
-        if self.most == 0 || limit_key.client.is_node() {
+        if self.limit == 0 || limit_key.client.is_node() {
             return;
         }
+
         let mut addresses = self.addresses();
         let now = Instant::now();
-        if addresses.add((limit_key, proof), now) == Some(self.most) {
+        if addresses.add((limit_key, proof), now) == Some(self.limit) {
             self.blocking_until.store(Arc::new(now + Failures::WINDOW));
         }
     }

@@ -6,7 +6,7 @@
 use std::{
     pin::Pin,
     sync::{Arc, Mutex, PoisonError},
-    task::{Context, Poll, ready},
+    task::{Context, Poll},
 };
 
 use authrai_core::id::OrgId;
@@ -67,10 +67,10 @@ impl Budgets {
     ///
     /// If the client's budget is exhausted.
     pub fn check_unread_responses(&self, client: Client) -> Result<(), Problem> {
-        match self.responses_to(client).is_exhausted_by(&client) {
-            true => Err(too_much_unread(Full::Share)),
-            false => Ok(()),
+        if self.responses_to(client).is_exhausted_by(&client) {
+            return Err(too_much_unread(Full::Share));
         }
+        Ok(())
     }
 
     fn responses_to(&self, client: Client) -> &Limiter<Client> {
@@ -122,17 +122,21 @@ impl BodyCharge {
     /// If a limit is reached.
     pub fn add(&self, bytes: usize) -> Result<(), Problem> {
         let mut charge = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let of_caller = charge.caller.as_mut().map_or(Ok(()), |caller| caller.grow(bytes));
-        of_caller.and_then(|()| charge.client.grow(bytes)).map_err(|full| {
-            Problem::limit_reached(
-                full,
-                "This node has reached its limit for large request bodies. No changes were made. \
-                 Retry, or use another node.",
-                "You have reached your limit for large request bodies on this node. No changes \
-                 were made. Send fewer concurrent requests.",
-            )
-        })
+        if let Some(caller) = &mut charge.caller {
+            caller.grow(bytes).map_err(too_many_bodies)?;
+        }
+        charge.client.grow(bytes).map_err(too_many_bodies)
     }
+}
+
+fn too_many_bodies(full: Full) -> Problem {
+    Problem::limit_reached(
+        full,
+        "This node has reached its limit for large request bodies. No changes were made. Retry, \
+         or use another node.",
+        "You have reached your limit for large request bodies on this node. No changes were \
+         made. Send fewer concurrent requests.",
+    )
 }
 
 /// Charges `response` to `client` until the last byte is sent.
@@ -151,6 +155,7 @@ pub fn charged(
         return Ok(response);
     }
     let Some(bytes) = held_by(&response) else { return Ok(response) };
+
     let charge = match reserved.and_then(|Reserved(charge)| Arc::into_inner(charge)) {
         Some(mut charge) => {
             charge.force(bytes);
@@ -169,6 +174,7 @@ pub fn charged(
             charge
         }
     };
+
     let charge = Arc::new(charge);
     Ok(response.map(|body| Body::new(ChargedBody { body, charge })))
 }
@@ -192,6 +198,7 @@ fn held_by(response: &Response) -> Option<usize> {
             _ => limits::STREAM_HELD_BYTES,
         });
     };
+
     let bytes = usize::try_from(bytes).unwrap_or(usize::MAX);
     (bytes > limits::UNCOUNTED_MAX_BYTES).then_some(bytes)
 }
@@ -222,10 +229,11 @@ impl HttpBody for ChargedBody {
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        let frame = ready!(Pin::new(&mut self.body).poll_frame(cx));
-        let charged =
-            |bytes| Bytes::from_owner(ChargedBytes { bytes, _charge: Arc::clone(&self.charge) });
-        Poll::Ready(frame.map(|frame| frame.map(|frame| frame.map_data(charged))))
+        Pin::new(&mut self.body).poll_frame(cx).map_ok(|frame| {
+            frame.map_data(|bytes| {
+                Bytes::from_owner(ChargedBytes { bytes, _charge: Arc::clone(&self.charge) })
+            })
+        })
     }
 
     fn is_end_stream(&self) -> bool {

@@ -87,11 +87,13 @@ impl CpuPool {
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Problem> {
         let slot = self.callers.take(caller, 1).await;
-        let in_slot = move || {
-            let _slot = slot;
-            work()
-        };
-        self.urgent_threads.run(client.into(), 1, in_slot).await.map_err(|_| internal_error())
+        self.urgent_threads
+            .run(client.into(), 1, move || {
+                let _slot = slot;
+                work()
+            })
+            .await
+            .map_err(|_| internal_error())
     }
 
     /// Waits for the slot of `limit_key` and holds it for `pause`, to account for work that the

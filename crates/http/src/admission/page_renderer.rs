@@ -87,7 +87,9 @@ impl PageRenderer {
         org: OrgId,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> ApiResult<T> {
-        Ok(self.permit(org).await?.run(move || Ok(work())).await?.0)
+        let permit = self.permit(org).await?;
+        let (output, _) = permit.run(move || Ok(work())).await?;
+        Ok(output)
     }
 }
 
@@ -101,7 +103,7 @@ impl PagePermit {
         self,
         make: impl FnOnce() -> ApiResult<T> + Send + 'static,
     ) -> ApiResult<Response> {
-        let written = self.run(move || {
+        let rendering = self.run(move || {
             serde_json::to_vec(&make()?).map_err(|error| {
                 log_limited!(
                     error, &error,
@@ -111,9 +113,10 @@ impl PagePermit {
                 internal_error()
             })
         });
-        let (json, charge) = written.await?;
-        let kind = [(header::CONTENT_TYPE, "application/json")];
-        Ok((Extension(Reserved(Arc::new(charge))), kind, Body::from(json)).into_response())
+        let (json, charge) = rendering.await?;
+
+        let headers = [(header::CONTENT_TYPE, "application/json")];
+        Ok((Extension(Reserved(Arc::new(charge))), headers, Body::from(json)).into_response())
     }
 
     /// Runs `work` on a thread, and returns its result with the reserved bytes.
@@ -124,11 +127,12 @@ impl PagePermit {
         let Self { charge, slot, permit } = self;
         // Hold the thread slot and the queue permit until the work ends, even if the client
         // disconnects.
-        let done = spawn_blocking(move || {
+        let task = spawn_blocking(move || {
             let _held = (slot, permit);
             Ok((work()?, charge))
         });
-        match done.await {
+
+        match task.await {
             Ok(result) => result,
             Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
             Err(_) => Err(shutting_down()),

@@ -65,8 +65,9 @@ impl PlanQueue {
     pub async fn turn(&self, tenant: Tenant) -> ApiResult<PlanTurn> {
         let _waiting = self.waiting.enter(tenant).map_err(too_many)?;
         let deadline = Instant::now() + Duration::from_millis(limits::PLAN_WAIT_MAX_MS);
-        let slot = timeout_at(deadline, self.turns.take(tenant, 1)).await;
-        let slot = slot.map_err(|_| too_many(Full::Share))?;
+        let slot = timeout_at(deadline, self.turns.take(tenant, 1))
+            .await
+            .map_err(|_| too_many(Full::Share))?;
 
         if let Some(wait) = self.time_in_debt(tenant) {
             if Instant::now() + wait > deadline {
@@ -106,11 +107,11 @@ impl PlanTurn {
         work: impl FnOnce() -> T + Send + 'static,
     ) -> ApiResult<T> {
         let turn = self.clone();
-        // The condition parser would otherwise spawn its own threads, which the meter cannot see.
-        let metered = move || authrai_policy::on_parser_stack(|| turn.meter(work));
-
-        let result = self.queue.threads.run(self.tenant.org, 1, metered).await;
-        result.ok().flatten().ok_or_else(internal_error)
+        let job = self.queue.threads.run(self.tenant.org, 1, move || {
+            // The condition parser would otherwise spawn threads that the meter cannot see.
+            authrai_policy::on_parser_stack(|| turn.meter(work))
+        });
+        job.await.ok().flatten().ok_or_else(internal_error)
     }
 
     fn meter<T>(&self, work: impl FnOnce() -> T) -> T {

@@ -86,7 +86,9 @@ impl Purpose {
 /// change to a limit counts as urgent, because we cannot tell whether it is stricter without
 /// reading the state.
 fn is_urgent_patch(patch: &Value) -> bool {
-    let is_urgent = |(name, value): (&String, &Value)| match name.as_str() {
+    let Some(fields) = patch.as_object().filter(|fields| !fields.is_empty()) else { return false };
+
+    fields.iter().all(|(name, value)| match name.as_str() {
         "status" => value == "paused" || value == "suspended",
         "enabled" => value == false,
         "is_active" => value.is_boolean(),
@@ -99,8 +101,7 @@ fn is_urgent_patch(patch: &Value) -> bool {
             value == true
         }
         name => ACCESS_LIMIT_FIELDS.contains(&name),
-    };
-    patch.as_object().is_some_and(|patch| !patch.is_empty() && patch.iter().all(is_urgent))
+    })
 }
 
 /// Returns whether a policy has only deny rules.
@@ -142,22 +143,23 @@ async fn read_body(request: Request, is_urgent: fn(&Value) -> bool) -> (bool, Re
     if request.body().size_hint().lower() > limits::URGENT_BODY_MAX_BYTES as u64 {
         return (false, request);
     }
+
     let (parts, body) = request.into_parts();
-    let (mut start, mut rest) = (Vec::new(), body.into_data_stream());
-    let (is_urgent, body) = loop {
-        match rest.next().await {
-            None => {
-                let value = json::parse(&start, crate::limits::SHORT_BODY_JSON);
-                break (value.is_ok_and(|value| is_urgent(&value)), Body::from(start));
+    let mut chunks = body.into_data_stream();
+    let mut buffer = Vec::new();
+    while let Some(chunk) = chunks.next().await {
+        match chunk {
+            Ok(bytes) if buffer.len() + bytes.len() <= limits::URGENT_BODY_MAX_BYTES => {
+                buffer.extend_from_slice(&bytes);
             }
-            Some(Ok(part)) if start.len() + part.len() <= limits::URGENT_BODY_MAX_BYTES => {
-                start.extend_from_slice(&part);
-            }
-            Some(other) => {
-                let read = stream::iter([Ok(start.into()), other]);
-                break (false, Body::from_stream(read.chain(rest)));
+            last => {
+                let consumed = stream::iter([Ok(buffer.into()), last]);
+                let body = Body::from_stream(consumed.chain(chunks));
+                return (false, Request::from_parts(parts, body));
             }
         }
-    };
-    (is_urgent, Request::from_parts(parts, body))
+    }
+
+    let value = json::parse(&buffer, crate::limits::SHORT_BODY_JSON);
+    (value.is_ok_and(|value| is_urgent(&value)), Request::from_parts(parts, Body::from(buffer)))
 }

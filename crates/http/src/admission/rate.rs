@@ -124,9 +124,10 @@ impl KeyRates {
     }
 
     fn limiter(&self, per_second: u32) -> Arc<RateLimiter<BucketKey>> {
-        if let Some(known) = self.by_rate.load().get(&per_second) {
-            return Arc::clone(known);
+        if let Some(limiter) = self.by_rate.load().get(&per_second) {
+            return Arc::clone(limiter);
         }
+
         let new = Arc::new(RateLimiter::per_second(per_second));
         self.by_rate.rcu(|tables| {
             let mut tables = BTreeMap::clone(tables);
@@ -146,6 +147,7 @@ pub fn too_many_of(callers: &str, purpose: Purpose, status: RateStatus) -> Probl
         Purpose::Call => "calls",
         Purpose::Introspection => "introspections with an assertion",
     };
+
     let detail = format!(
         "{callers} can send {per_second} {requests} per second to this node on the organization's \
          plan. No changes were made. Retry in {reset_s} s, and spread your requests out."
@@ -162,9 +164,12 @@ pub struct AddressRates {
 impl AddressRates {
     /// Returns `None` if `per_second` is 0, which disables the limit.
     pub fn new(per_second: u64) -> Option<Arc<Self>> {
+        if per_second == 0 {
+            return None;
+        }
+
         let per_second = u32::try_from(per_second).unwrap_or(u32::MAX);
-        (per_second > 0)
-            .then(|| Arc::new(Self { per_second, limiter: RateLimiter::per_second(per_second) }))
+        Some(Arc::new(Self { per_second, limiter: RateLimiter::per_second(per_second) }))
     }
 
     /// Counts a request from `client`.
@@ -174,7 +179,10 @@ impl AddressRates {
     /// [`Code::RATE_LIMITED`].
     pub fn check(&self, client: Client) -> Result<(), Problem> {
         let (Client::Anonymous(_) | Client::Node(_)) = client else { return Ok(()) };
-        self.take(client).transpose().map(drop).map_err(too_many_of_address)
+        match self.take(client) {
+            Some(Err(status)) => Err(too_many_of_address(status)),
+            Some(Ok(_)) | None => Ok(()),
+        }
     }
 
     /// Counts a request from `client`. Returns `None` if the table is full: a per-address limit
@@ -198,6 +206,7 @@ pub async fn limit_address(
         Some(Ok(status)) => (status, next.run(request).await),
         Some(Err(status)) => (status, too_many_of_address(status).into_response()),
     };
+
     status.write_to(response.headers_mut());
     response
 }

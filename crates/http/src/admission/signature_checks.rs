@@ -54,10 +54,10 @@ impl SignatureChecks {
         check: impl FnOnce() -> T,
     ) -> T {
         let _turn = self.turns.take(client.into(), 1).await;
-        let found = check();
+        let result = check();
         // Yields before the next turn begins.
         tokio::task::yield_now().await;
-        found
+        result
     }
 }
 

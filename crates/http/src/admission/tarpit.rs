@@ -37,7 +37,7 @@ impl Tarpit {
     pub fn new(connections_per_address: u64) -> Self {
         let per_subnet = usize::try_from(connections_per_address / 4).unwrap_or(usize::MAX);
         Self {
-            at_once: AddressRates::new(limits::REFUSALS_AT_ONCE_PER_SECOND.into()),
+            at_once: AddressRates::new(limits::UNDELAYED_REJECTIONS_PER_SECOND.into()),
             delayed: Limiter::new(limits::DELAYED_REJECTIONS.per_key_at_most(per_subnet)),
         }
     }
@@ -47,7 +47,7 @@ impl Tarpit {
         if self.at_once.as_ref().is_some_and(|rates| rates.check(client).is_err())
             && let Ok(_waiting) = self.delayed.enter(client)
         {
-            tokio::time::sleep(Duration::from_millis(limits::REFUSAL_DELAY_MS)).await;
+            tokio::time::sleep(Duration::from_millis(limits::REJECTION_DELAY_MS)).await;
         }
     }
 }
@@ -65,7 +65,7 @@ mod tests {
             (0..10_000).map(|_| Box::pin(rejections.delay(client(1)))).collect();
         let sent: Vec<bool> = flood.iter_mut().map(|one| poll(one.as_mut()).is_some()).collect();
         assert!(
-            sent[..limits::REFUSALS_AT_ONCE_PER_SECOND as usize].iter().all(|is_sent| *is_sent)
+            sent[..limits::UNDELAYED_REJECTIONS_PER_SECOND as usize].iter().all(|is_sent| *is_sent)
         );
         assert_eq!(sent.iter().filter(|is_sent| !**is_sent).count(), 10);
         assert!(poll(Box::pin(rejections.delay(client(2))).as_mut()).is_some());

@@ -43,20 +43,22 @@ impl<T: Clone + Send + Sync + 'static> Rounds<T> {
         round: impl FnOnce() -> F + Send + 'static,
     ) -> Round<T> {
         let mut next = self.queued.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(next) = &*next {
+            return next.clone();
+        }
+
+        let in_flight = Arc::clone(&self.in_flight);
         // Weak, because the queue holds the round.
-        let (in_flight, queued) = (Arc::clone(&self.in_flight), Arc::downgrade(&self.queued));
-        let begin = || {
-            let in_turn = async move {
-                let _in_flight = in_flight.lock().await;
-                // Later requests need a later round.
-                if let Some(queued) = queued.upgrade() {
-                    *queued.lock().unwrap_or_else(PoisonError::into_inner) = None;
-                }
-                round().await
-            };
-            in_turn.boxed().shared()
+        let queued = Arc::downgrade(&self.queued);
+        let in_turn = async move {
+            let _in_flight = in_flight.lock().await;
+            // Later requests need a later round.
+            if let Some(queued) = queued.upgrade() {
+                *queued.lock().unwrap_or_else(PoisonError::into_inner) = None;
+            }
+            round().await
         };
-        next.get_or_insert_with(begin).clone()
+        next.insert(in_turn.boxed().shared()).clone()
     }
 }
 

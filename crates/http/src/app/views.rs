@@ -43,14 +43,14 @@ impl PublishedViews {
     ) -> Option<Serving> {
         let Staleness { age_ns, latest_ms } = handle.staleness()?;
         let stale_s = age_ns.div_ceil(1_000_000_000).max(1);
+        if stale_s > max_staleness_s {
+            return None;
+        }
+
         // Use only the upper bound. Without a lease the bounds keep drifting apart, so waiting
         // would never settle whether a token has expired.
         let now = TimeBounds { earliest_ms: latest_ms, latest_ms };
-        (stale_s <= max_staleness_s).then(|| Serving {
-            now,
-            stale_s: Some(stale_s),
-            view: self.0.load(),
-        })
+        Some(Serving { now, stale_s: Some(stale_s), view: self.0.load() })
     }
 
     /// Loads this node's latest view, which may be missing a revocation that another node has
