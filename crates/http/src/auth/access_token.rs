@@ -44,7 +44,9 @@ impl FromRequestParts<App> for AccessToken {
         let text = bearer(&parts.headers).map_err(|_| missing())?;
         let client = Client::anonymous(&parts.extensions);
         let holder = Verifier::for_call(app, client).verify(any_target(text), holder_in).await?;
-        if let (Err(_), Some(rates)) = (&holder, &app.address_rates) {
+        if holder.is_err()
+            && let Some(rates) = &app.address_rates
+        {
             rates.check(client)?;
         }
 
@@ -87,7 +89,7 @@ impl AccessToken {
         caller_rate::count(app, caller, true, extensions)
     }
 
-    /// Returns the id of the person, or else the agent, whose share of this node the call uses.
+    /// Returns the ID that the call is charged to: the person's, or else the agent's.
     pub fn caller(&self) -> [u8; 16] {
         caller_id(self.agent, self.person)
     }
@@ -117,7 +119,7 @@ impl AccessToken {
     }
 }
 
-/// Whose share of a node a call uses.
+/// The organization and caller that a call is charged to.
 #[derive(Debug, Clone, Copy)]
 pub struct CallShare {
     pub org: OrgId,

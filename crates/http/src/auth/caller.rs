@@ -49,7 +49,7 @@ pub struct Caller<P, K = Tenant> {
     /// The node that serves the request.
     pub app: App,
     principal: Principal,
-    own: K,
+    scope: K,
     context: RequestContext,
     idempotency: Option<IdempotencyKey>,
     permission: PhantomData<P>,
@@ -73,18 +73,27 @@ impl<P, K> Caller<P, K> {
         let credential = credential_of(app, parts)?;
         let mut principal = Principal::authenticate(app, &credential)?;
         principal.count(app, needed, &parts.extensions)?;
-        let own = check(&principal)?;
+        let scope = check(&principal)?;
+
         let context = principal.context(credential.hash, &parts.extensions);
         if wait_for_min_index(app, waiter(&context), &parts.headers).await? {
             // The caller may have lost a permission while waiting.
             principal = Principal::authenticate(app, &credential)?;
             check(&principal)?;
         }
+
         let idempotency = IdempotencyKey::read(parts, &sender(&principal), credential.text)?;
         if let Principal::ApiKey(key) = &principal {
             app.key_use.note(key.id, clock::now_ms());
         }
-        Ok(Self { app: app.clone(), principal, own, context, idempotency, permission: PhantomData })
+        Ok(Self {
+            app: app.clone(),
+            principal,
+            scope,
+            context,
+            idempotency,
+            permission: PhantomData,
+        })
     }
 
     /// Returns the caller's organization, or [`OrgId::SYSTEM`] for an operator key.
@@ -163,9 +172,9 @@ impl<P, K> Caller<P, K> {
         kind: ResourceKind,
         search: impl Fn(&State) -> Option<T>,
     ) -> ApiResult<T> {
-        let search = || Ok(search(&self.view().state));
-        let found = find(&self.app, waiter(&self.context), search).await?;
-        found.ok_or_else(|| error::not_found(kind))
+        find(&self.app, waiter(&self.context), || Ok(search(&self.view().state)))
+            .await?
+            .ok_or_else(|| error::not_found(kind))
     }
 
     /// Renders the page that `make` selects, with the names that the caller may see.
@@ -173,9 +182,12 @@ impl<P, K> Caller<P, K> {
         &self,
         make: impl FnOnce(&State) -> List<T> + Send + 'static,
     ) -> ApiResult<Response> {
-        let (view, reader) = (self.view(), self.reader());
-        let make = move || make(&view.state).named(&view.state, &reader);
-        self.app.pages.render(self.org(), make).await
+        let view = self.view();
+        let reader = self.reader();
+        self.app
+            .pages
+            .render(self.org(), move || make(&view.state).named(&view.state, &reader))
+            .await
     }
 
     /// Renders the records that `find` selects for `span`, each as a `T`.
@@ -211,7 +223,7 @@ fn sender(principal: &Principal) -> Vec<u8> {
 impl Operator {
     /// Returns the operator key's ID.
     pub fn id(&self) -> OperatorKeyId {
-        self.own
+        self.scope
     }
 
     /// Audits a cluster operation. The operation must not start if this fails.
@@ -223,7 +235,7 @@ impl Operator {
 impl<P> Caller<P> {
     /// Returns the organization and environment that the caller acts in.
     pub fn tenant(&self) -> Tenant {
-        self.own
+        self.scope
     }
 
     /// Returns the key's permissions, or those that the person's roles grant in this environment.
@@ -237,8 +249,12 @@ impl<P> Caller<P> {
     ///
     /// [`Code::MISSING_PERMISSION`], naming the first that the caller lacks.
     pub fn require(&self, needed: impl IntoIterator<Item = Permission>) -> ApiResult<()> {
-        let missing = needed.into_iter().find(|it| !self.permissions().contains(*it));
-        missing.map_or(Ok(()), |it| Err(lacks(&self.principal, it, false)))
+        for permission in needed {
+            if !self.permissions().contains(permission) {
+                return Err(lacks(&self.principal, permission, false));
+            }
+        }
+        Ok(())
     }
 
     /// Returns the `iss` of the tenant's tokens.
@@ -248,7 +264,7 @@ impl<P> Caller<P> {
 
     /// Returns the caller if it is a person.
     pub fn person(&self) -> Option<&Arc<Person>> {
-        self.principal.signed_in().map(|it| &it.person)
+        self.principal.signed_in().map(|signed_in| &signed_in.person)
     }
 
     /// Returns the caller's session, if it is a person.
@@ -271,10 +287,10 @@ impl<P> Caller<P> {
     ///
     /// [`Code::LIMIT_REACHED`] if the organization has too many unread responses.
     pub fn check_unread_responses(&self) -> Result<(), Problem> {
-        match self.context.lane.is_urgent {
-            true => Ok(()),
-            false => self.app.budgets.check_unread_responses(Client::Organization(self.org())),
+        if self.is_urgent() {
+            return Ok(());
         }
+        self.app.budgets.check_unread_responses(Client::Organization(self.org()))
     }
 }
 
@@ -334,6 +350,7 @@ fn credential_of<'a>(app: &App, parts: &'a Parts) -> ApiResult<Credential<'a>> {
     if !parts.uri.path().starts_with("/v1/") {
         return Credential::of_key(&parts.headers);
     }
+
     let credential = Credential::read(app, &parts.headers)?;
     if let Claim::Session(_) = credential.claim {
         cookies::check_proof(&parts.method, &parts.headers)?;
@@ -350,18 +367,25 @@ fn require_permissions<P: Requires>(principal: &Principal) -> ApiResult<Tenant> 
     if let Principal::Operator(_) = principal {
         return Err(wrong_kind("an API key (rai_pk_…)", kind_of(principal)));
     }
-    let (tenant, held) = (principal.tenant(), principal.permissions());
-    let missing = P::permissions().find(|needed| !held.contains(*needed));
-    if let Some(missing) = missing.filter(|_| !(P::ADMITS_ANY_PERSON && is_person)) {
-        let takes_all = P::permissions().collect::<Permissions>() == Permissions::administrative();
-        return Err(lacks(principal, missing, takes_all));
+
+    let held = principal.permissions();
+    let is_exempt = P::ADMITS_ANY_PERSON && is_person;
+    if !is_exempt && let Some(missing) = P::permissions().find(|needed| !held.contains(*needed)) {
+        let requires_all =
+            P::permissions().collect::<Permissions>() == Permissions::administrative();
+        return Err(lacks(principal, missing, requires_all));
     }
-    let takes_live = P::TAKES_LIVE || P::permissions().any(Permission::requires_live_key);
-    match (takes_live && tenant.environment == Environment::Test, is_person) {
-        (false, _) => Ok(tenant),
-        (true, false) => Err(wrong_kind("a live API key (rai_pk_live_…)", "a test key")),
-        (true, true) => Err(wrong_kind("AuthRAI-Environment: live", "the test environment")),
+
+    let tenant = principal.tenant();
+    let requires_live = P::TAKES_LIVE || P::permissions().any(Permission::requires_live_key);
+    if requires_live && tenant.environment == Environment::Test {
+        return Err(if is_person {
+            wrong_kind("AuthRAI-Environment: live", "the test environment")
+        } else {
+            wrong_kind("a live API key (rai_pk_live_…)", "a test key")
+        });
     }
+    Ok(tenant)
 }
 
 /// Returns the principal if `headers` carry a valid credential. Does not count toward rate limits.
@@ -374,7 +398,10 @@ fn principal_in(app: &App, headers: &HeaderMap) -> Option<Principal> {
 
 /// Identifies the client on a route that needs no credential, or before authentication.
 pub fn client_of(app: &App, headers: &HeaderMap, extensions: &Extensions) -> Client {
-    principal_in(app, headers).map_or_else(|| Client::anonymous(extensions), |it| it.client())
+    match principal_in(app, headers) {
+        Some(principal) => principal.client(),
+        None => Client::anonymous(extensions),
+    }
 }
 
 /// Returns the key or person ID if `headers` carry a valid credential.
@@ -449,13 +476,14 @@ const fn kind_of(principal: &Principal) -> &'static str {
     }
 }
 
-fn wrong_kind(wanted: &str, got: &str) -> Problem {
-    Code::WRONG_KIND_OF_KEY.problem(format!("This route requires {wanted}, but you used {got}."))
+fn wrong_kind(expected: &str, actual: &str) -> Problem {
+    Code::WRONG_KIND_OF_KEY
+        .problem(format!("This route requires {expected}, but you used {actual}."))
 }
 
-fn lacks(principal: &Principal, permission: Permission, takes_all: bool) -> Problem {
+fn lacks(principal: &Principal, permission: Permission, requires_all: bool) -> Problem {
     let permission = permission.as_str();
-    Code::MISSING_PERMISSION.problem(match (principal.signed_in(), takes_all) {
+    Code::MISSING_PERMISSION.problem(match (principal.signed_in(), requires_all) {
         (None, false) => {
             format!("This key does not have the permission {permission}. Use a key that has it.")
         }

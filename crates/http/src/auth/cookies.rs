@@ -42,17 +42,24 @@ pub enum CookieOwner {
     Person(OrgId),
 }
 
+impl CookieOwner {
+    fn from_cookie_name(name: &str) -> Option<Self> {
+        if name == OF_KEY {
+            return Some(Self::Key);
+        }
+        name.strip_prefix(OF_PERSON)?.parse().ok().map(Self::Person)
+    }
+}
+
 /// The session cookies of a request.
 pub struct Cookies<'a>(Vec<(CookieOwner, &'a str)>);
 
 impl<'a> Cookies<'a> {
     /// Parses the session cookies in `headers`.
     pub fn of(app: &App, headers: &'a HeaderMap) -> Self {
-        let read = |(name, value): (&str, &'a str)| match name {
-            OF_KEY => Some((CookieOwner::Key, value)),
-            name => Some((CookieOwner::Person(name.strip_prefix(OF_PERSON)?.parse().ok()?), value)),
-        };
-        Self(all(app, headers).filter_map(read).collect())
+        let cookies = all(app, headers)
+            .filter_map(|(name, value)| Some((CookieOwner::from_cookie_name(name)?, value)));
+        Self(cookies.collect())
     }
 
     /// Returns the cookie value for `holder`.
@@ -61,7 +68,8 @@ impl<'a> Cookies<'a> {
     ///
     /// [`Code::INVALID_SESSION`] if the cookie is duplicated.
     pub fn value(&self, holder: CookieOwner) -> Result<Option<&'a str>, Problem> {
-        let mut values = self.0.iter().filter(|(own, _)| *own == holder).map(|(_, value)| *value);
+        let mut values =
+            self.0.iter().filter(|(owner, _)| *owner == holder).map(|(_, value)| *value);
         match (values.next(), values.next()) {
             (value, None) => Ok(value),
             (_, Some(_)) => Err(Code::INVALID_SESSION.problem(
@@ -93,15 +101,23 @@ pub fn all<'a>(
     headers: &'a HeaderMap,
 ) -> impl Iterator<Item = (&'a str, &'a str)> + use<'a> {
     let prefix = if headers.contains_key(header::COOKIE) { prefix(app) } else { "" };
-    let read = move |pair: &'a [u8]| {
-        // The parser trims Unicode whitespace, but browsers treat it as part of the name.
-        let is_disguise = |c: char| c.is_whitespace() && !c.is_ascii_whitespace();
-        let pair = str::from_utf8(pair).ok().filter(|pair| !pair.contains(is_disguise))?;
-        let cookie = Cookie::parse(pair).ok()?;
-        Some((cookie.name_raw()?.strip_prefix(prefix)?, cookie.value_raw()?))
-    };
-    let lines = headers.get_all(header::COOKIE).iter().map(HeaderValue::as_bytes);
-    lines.flat_map(|line| line.split(|byte| *byte == b';')).filter_map(read)
+    headers
+        .get_all(header::COOKIE)
+        .iter()
+        .flat_map(|line| line.as_bytes().split(|byte| *byte == b';'))
+        .filter_map(move |pair| parse_pair(pair, prefix))
+}
+
+/// Parses `name=value`, and strips the required `prefix` from the name.
+fn parse_pair<'a>(pair: &'a [u8], prefix: &str) -> Option<(&'a str, &'a str)> {
+    let pair = str::from_utf8(pair).ok()?;
+    // The parser trims Unicode whitespace, but browsers treat it as part of the name.
+    if pair.contains(|c: char| c.is_whitespace() && !c.is_ascii_whitespace()) {
+        return None;
+    }
+
+    let cookie = Cookie::parse(pair).ok()?;
+    Some((cookie.name_raw()?.strip_prefix(prefix)?, cookie.value_raw()?))
 }
 
 fn is_https(app: &App) -> bool {
@@ -133,21 +149,20 @@ fn prefix(app: &App) -> &'static str {
 
 /// Returns whether a browser sent to `target` would hand its session cookies to another server.
 pub fn would_leak_to(app: &App, target: &str) -> bool {
-    let (Ok(own), Ok(target)) = (Url::parse(&app.public_url), Url::parse(target)) else {
-        return true;
-    };
+    let Ok(own) = Url::parse(&app.public_url) else { return true };
+    let Ok(target) = Url::parse(target) else { return true };
+
     let is_same_host =
         own.host() == target.host() || is_browser_loopback(&own) && is_browser_loopback(&target);
-    let covers = |path: &&str| {
-        target
-            .path()
-            .strip_prefix(path)
-            .is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
-    };
     matches!(target.scheme(), "http" | "https")
         && is_same_host
         && own.origin() != target.origin()
-        && (!uses_paths(app) || PERSON_PATHS.iter().any(covers))
+        && (!uses_paths(app) || PERSON_PATHS.iter().any(|path| is_under(target.path(), path)))
+}
+
+/// Returns whether `path` equals `base`, or continues it with further segments.
+fn is_under(path: &str, base: &str) -> bool {
+    path.strip_prefix(base).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
 /// Returns the `Set-Cookie` headers that sign `holder` in, or out if `value` is empty. A person's
@@ -194,6 +209,7 @@ fn write(
         .secure(is_https(app))
         .http_only(true)
         .same_site(same_site);
+
     let mut header = HeaderValue::try_from(cookie.to_string()).expect("a cookie is visible ASCII");
     header.set_sensitive(true);
     header
@@ -222,18 +238,23 @@ pub fn check_proof(method: &Method, headers: &HeaderMap) -> Result<(), Problem> 
 ///
 /// [`Code::CROSS_SITE_REQUEST`].
 pub fn check_same_origin(app: &App, headers: &HeaderMap) -> Result<(), Problem> {
-    let text = |name: &str| headers.get(name).map(|value| value.to_str().unwrap_or_default());
-    let is_own = |origin: &str| {
-        let rest = app.public_url.strip_prefix(origin).filter(|_| origin.contains("://"));
-        rest.is_some_and(|path| path.is_empty() || path.starts_with('/'))
-            || origin.split_once("://").is_some_and(|(_, host)| text("host") == Some(host))
-    };
-    match (text("sec-fetch-site"), text("origin")) {
+    match (header_text(headers, "sec-fetch-site"), header_text(headers, "origin")) {
         (Some("same-origin"), _) | (None | Some("none"), None) => Ok(()),
-        (None | Some("none"), Some(origin)) if is_own(origin) => Ok(()),
+        (None | Some("none"), Some(origin)) if is_own_origin(app, headers, origin) => Ok(()),
         _ => Err(Code::CROSS_SITE_REQUEST.problem(
             "This form was submitted from another site. No changes were made. Open the page on \
              this server and submit it there.",
         )),
     }
+}
+
+/// Returns whether `origin` matches the public URL or the request's `Host`.
+fn is_own_origin(app: &App, headers: &HeaderMap, origin: &str) -> bool {
+    let Some((_, host)) = origin.split_once("://") else { return false };
+    is_under(&app.public_url, origin) || header_text(headers, "host") == Some(host)
+}
+
+/// Returns a header's value, which is empty unless it is visible ASCII.
+fn header_text<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
+    headers.get(name).map(|value| value.to_str().unwrap_or_default())
 }

@@ -55,12 +55,14 @@ impl<'a> Credential<'a> {
         if headers.contains_key(header::AUTHORIZATION) {
             return Self::of_key(headers);
         }
+
         let cookies = Cookies::of(app, headers);
         // A valid key cookie has already been converted to an `Authorization` header.
         if cookies.are_of_key() {
             return Err(session_ended());
         }
-        let org = chosen(&cookies, headers)?;
+
+        let org = select_organization(&cookies, headers)?;
         let text = cookies.value(CookieOwner::Person(org))?.ok_or_else(session_ended)?;
         session_proof::check(text, session_proof::in_headers(headers))?;
         let environment = named_environment(headers)?.unwrap_or(Environment::Live);
@@ -85,6 +87,7 @@ impl<'a> Credential<'a> {
                  to call this API, send an API key (rai_pk_…).",
             ));
         }
+
         // The checksum detects a truncated or mistyped key without a lookup.
         let (kind, _) = secrets::parse(text)
             .map_err(|why| invalid_key(format!("This is not a complete key: {why}.")))?;
@@ -112,8 +115,11 @@ impl<'a> Credential<'a> {
 /// Copies the credential headers so that they can be rechecked later.
 pub fn presented(headers: &HeaderMap) -> HeaderMap {
     let names = [header::AUTHORIZATION, header::COOKIE, ENVIRONMENT, ORGANIZATION, SESSION_HEADER];
-    let kept = headers.iter().filter(|(name, _)| names.contains(name));
-    kept.map(|(name, value)| (name.clone(), value.clone())).collect()
+    headers
+        .iter()
+        .filter(|(name, _)| names.contains(name))
+        .map(|(name, value)| (name.clone(), value.clone()))
+        .collect()
 }
 
 /// Parses the `AuthRAI-Organization` header.
@@ -132,18 +138,21 @@ pub fn named_organization(headers: &HeaderMap) -> Result<Option<OrgId>, Problem>
 /// [`Code::INVALID_HEADER`].
 pub fn named_environment(headers: &HeaderMap) -> Result<Option<Environment>, Problem> {
     single(headers, &ENVIRONMENT, "live or test", |text| {
-        Environment::ALL.into_iter().find(|known| known.as_str() == text)
+        Environment::ALL.into_iter().find(|environment| environment.as_str() == text)
     })
 }
 
 /// Selects the organization whose session to use. Ended sessions are included, so a page's requests
 /// never silently switch to another organization.
-fn chosen(cookies: &Cookies<'_>, headers: &HeaderMap) -> Result<OrgId, Problem> {
+fn select_organization(cookies: &Cookies<'_>, headers: &HeaderMap) -> Result<OrgId, Problem> {
     let (first, _) = cookies.of_people().next().ok_or_else(missing)?;
-    match (named_organization(headers)?, cookies.of_people().find(|(org, _)| *org != first)) {
-        (Some(named), _) => Ok(named),
-        (None, None) => Ok(first),
-        (None, Some((second, _))) => Err(Code::ORGANIZATION_AMBIGUOUS.problem(format!(
+    if let Some(named) = named_organization(headers)? {
+        return Ok(named);
+    }
+
+    match cookies.of_people().find(|(org, _)| *org != first) {
+        None => Ok(first),
+        Some((second, _)) => Err(Code::ORGANIZATION_AMBIGUOUS.problem(format!(
             "This browser is signed in to several organizations, including {first} and {second}. \
              No changes were made. Specify one in the AuthRAI-Organization header, or sign out."
         ))),
@@ -159,11 +168,14 @@ fn single<T>(
 ) -> Result<Option<T>, Problem> {
     let mut values = headers.get_all(name).iter();
     let Some(value) = values.next() else { return Ok(None) };
-    let parsed = value.to_str().ok().and_then(parse).filter(|_| values.next().is_none());
-    parsed.map(Some).ok_or_else(|| {
-        Code::INVALID_HEADER
-            .problem(format!("Send the header {name} once, with {expected}. No changes were made."))
-    })
+    if let Some(parsed) = value.to_str().ok().and_then(parse)
+        && values.next().is_none()
+    {
+        return Ok(Some(parsed));
+    }
+
+    let detail = format!("Send the header {name} once, with {expected}. No changes were made.");
+    Err(Code::INVALID_HEADER.problem(detail))
 }
 
 /// Returns the bearer token of a request.
@@ -179,6 +191,7 @@ pub fn bearer(headers: &HeaderMap) -> Result<&str, Problem> {
             "The request has more than one Authorization header. Send only one.",
         ));
     }
+
     match value.to_str().ok().and_then(|value| value.trim().split_once(' ')) {
         Some((scheme, text)) if scheme.eq_ignore_ascii_case("bearer") => Ok(text.trim()),
         _ => Err(missing()),

@@ -36,6 +36,7 @@ impl FromRequestParts<App> for Observer {
                 Err(problem) => return Err(problem),
             }
         }
+
         if app.handle.reasons_not_ready().iter().any(is_removed) {
             return Err(unavailable(app));
         }

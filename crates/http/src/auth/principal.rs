@@ -64,7 +64,9 @@ impl Principal {
         now_ms: Millis,
         credential: &Credential<'_>,
     ) -> Result<Self, Problem> {
-        let (hash, at) = (&credential.hash, now_ms.max(state.clock));
+        let hash = &credential.hash;
+        let at = now_ms.max(state.clock);
+
         match credential.claim {
             Claim::ApiKey => api_key(state, at, hash),
             Claim::Session(tenant) => person(state, at, hash, tenant),
@@ -79,8 +81,8 @@ impl Principal {
     pub fn tenant(&self) -> Tenant {
         match self {
             Self::ApiKey(key) => key.tenant,
-            Self::Person(it, environment, _) => {
-                Tenant { org: it.person.org, environment: *environment }
+            Self::Person(signed_in, environment, _) => {
+                Tenant { org: signed_in.person.org, environment: *environment }
             }
             Self::Operator(_) => Tenant::live(OrgId::SYSTEM),
         }
@@ -99,7 +101,7 @@ impl Principal {
     pub fn reader(&self) -> Reader {
         let party = match self {
             Self::ApiKey(key) => Some(Party::ApiKey(key.id)),
-            Self::Person(it, ..) => Some(Party::Person(it.person.id)),
+            Self::Person(signed_in, ..) => Some(Party::Person(signed_in.person.id)),
             Self::Operator(_) => None,
         };
         Reader { tenant: self.tenant(), permissions: self.permissions(), party }
@@ -114,7 +116,7 @@ impl Principal {
     pub fn id(&self) -> [u8; 16] {
         match self {
             Self::ApiKey(key) => key.id.0,
-            Self::Person(it, ..) => it.person.id.0,
+            Self::Person(signed_in, ..) => signed_in.person.id.0,
             Self::Operator(key) => key.id.0,
         }
     }
@@ -139,13 +141,14 @@ impl Principal {
         if Purpose::of(extensions) == Purpose::Introspection {
             return Ok(());
         }
+
         let (caller, is_permitted) = match self {
             Self::ApiKey(key) => (RatedCaller::ApiKey(key), key.permissions.covers(needed)),
-            Self::Person(it, ..) if needed == Permissions::default() => {
-                (RatedCaller::SelfService(&it.person), true)
+            Self::Person(signed_in, ..) if needed == Permissions::default() => {
+                (RatedCaller::SelfService(&signed_in.person), true)
             }
-            Self::Person(it, _, held) => {
-                (RatedCaller::Person(&it.person, self.tenant()), held.covers(needed))
+            Self::Person(signed_in, _, held) => {
+                (RatedCaller::Person(&signed_in.person, self.tenant()), held.covers(needed))
             }
             Self::Operator(key) => (RatedCaller::Operator(key), true),
         };
@@ -155,13 +158,16 @@ impl Principal {
     /// Returns the context for a request's commands. `secret` is the hash of the presented secret.
     pub fn context(&self, secret: Hash, extensions: &Extensions) -> RequestContext {
         use authrai_core::Credential::{ApiKeySecret, Session};
+
         let (actor, credential) = match self {
             Self::ApiKey(key) => (Actor::ApiKey(key.id), Some(ApiKeySecret(secret))),
-            Self::Person(it, environment, _) => {
-                (Actor::Person(it.person.id), Some(Session((it.session.id, *environment))))
-            }
+            Self::Person(signed_in, environment, _) => (
+                Actor::Person(signed_in.person.id),
+                Some(Session((signed_in.session.id, *environment))),
+            ),
             Self::Operator(key) => (Actor::Operator(key.id), None),
         };
+
         let Tenant { org, environment } = self.tenant();
         let lane = Lane {
             is_agent: false,
@@ -184,9 +190,13 @@ fn api_key(state: &State, at: Millis, hash: &Hash) -> Result<Principal, Problem>
 }
 
 fn person(state: &State, at: Millis, hash: &Hash, tenant: Tenant) -> Result<Principal, Problem> {
-    let session = state.sessions.by_secret(hash).filter(|session| session.org == tenant.org);
-    let session = session.ok_or_else(session_ended)?;
+    let session = state
+        .sessions
+        .by_secret(hash)
+        .filter(|session| session.org == tenant.org)
+        .ok_or_else(session_ended)?;
     let person = state.person_of(session, at).ok_or_else(session_ended)?;
+
     match state.organizations.status(tenant.org) {
         OrganizationStatus::Suspended => Err(error::organization_suspended()),
         OrganizationStatus::Deleted => Err(session_ended()),

@@ -47,11 +47,11 @@ pub fn mint_cookie(app: &App, org: OrgId, proof: Option<&str>) -> Zeroizing<Stri
 /// Returns whether this cookie's secret came from [`mint_cookie`].
 pub fn was_minted(app: &App, org: OrgId, cookie: &str) -> bool {
     let (text, _) = session_proof::split(cookie);
+    let Ok((_, bytes)) = secrets::parse(text) else { return false };
+
     // Comparing hashes leaks no timing information about the MAC.
-    secrets::parse(text).is_ok_and(|(_, bytes)| {
-        secret_from(app, org, &bytes[..16]).hash()
-            == Secret::from_bytes(KeyKind::Session, &bytes).hash()
-    })
+    let expected = secret_from(app, org, &bytes[..16]);
+    expected.hash() == Secret::from_bytes(KeyKind::Session, &bytes).hash()
 }
 
 fn secret_from(app: &App, org: OrgId, random: &[u8]) -> Secret {
@@ -89,7 +89,7 @@ impl SignedIn {
         let credential = Credential::of_session(Tenant::live(org), secret);
         let principal = match Principal::authenticate(app, &credential) {
             Err(problem) if problem.code == Code::INVALID_SESSION => return Ok(None),
-            found => found?,
+            result => result?,
         };
         principal.count(app, Permissions::default(), &parts.extensions)?;
         Ok(principal.signed_in().cloned())
@@ -127,12 +127,14 @@ impl SignedIn {
         let cookie =
             Cookies::of(app, &parts.headers).value(CookieOwner::Person(self.person.org))?;
         session_proof::check(cookie.ok_or_else(session_ended)?, form.get(session_proof::FIELD))?;
+
         let token = form.get(FORM_TOKEN_FIELD).unwrap_or_default();
         let token = URL_SAFE_NO_PAD.decode(token).unwrap_or_default();
         let key = app.key_file.active()?;
         let genuine = token.split_first_chunk().filter(|(expires_s, mac)| {
             key.has_mac(FORM_TOKEN, &self.signed(purpose, bound_to, expires_s), mac)
         });
+
         match genuine.map(|(expires_s, _)| Seconds::from_be_bytes(*expires_s)) {
             Some(expires_s) if cluster_time_s(app) < expires_s => Ok(()),
             Some(_) => Err(Code::FORM_EXPIRED.problem(format!(

@@ -63,6 +63,7 @@ pub fn check(cookie: &str, proofs: Option<&str>) -> Result<(), Problem> {
     if expected.is_empty() || proofs.any(|proof| suffix(Some(proof)) == expected) {
         return Ok(());
     }
+
     Err(Code::INVALID_SESSION.problem(
         "This session works only in the browser that signed in, at the same address and port, and \
          with JavaScript enabled. No changes were made. Sign in again at /sign-in.",

@@ -21,13 +21,19 @@ pub async fn is_signed_by_any(
 ) -> Result<bool, Problem> {
     let is_short =
         keys.is_empty() || keys.len() <= limits::SHORT_KEYS_MAX && jws.is_quick_to_check();
-    let check = move |jws: &Jws<'_>| keys.iter().any(|key| jws.is_signed_by(key));
     if is_short {
-        return app.signature_checks.run(limit_key, || check(jws)).await;
+        return app.signature_checks.run(limit_key, || check(jws, &keys)).await;
     }
+
     let text = jws.compact.to_owned();
-    let check = move || Jws::read(&text, text.len()).iter().any(check);
-    Box::pin(app.cpu_pool.run(limit_key, check)).await
+    let job = app
+        .cpu_pool
+        .run(limit_key, move || Jws::read(&text, text.len()).iter().any(|jws| check(jws, &keys)));
+    Box::pin(job).await
+}
+
+fn check(jws: &Jws<'_>, keys: &[PublicKey]) -> bool {
+    keys.iter().any(|key| jws.is_signed_by(key))
 }
 
 /// Like [`is_signed_by_any`], but tries only the key matching `kid`, if the JWT has one.
