@@ -27,7 +27,7 @@ use super::{
 use crate::{
     admission::{budget::BodyCharge, cpu_pool::CpuPool, notes::Notes},
     limits,
-    problem::{Code, FieldError, Problem, internal_error},
+    problem::{Code, Problem, internal_error},
     request::{body_timeout::in_time, client::Client},
 };
 
@@ -85,6 +85,7 @@ impl<S: Send + Sync, T: FromFields> FromRequest<S> for OptionalBody<T> {
         if bytes.is_empty() {
             return read(&parts, b"{}".to_vec(), false).await.map(Self);
         }
+
         check_content_type(&parts.headers)?;
         read(&parts, bytes, false).await.map(Self)
     }
@@ -115,19 +116,21 @@ pub async fn read<T: FromFields>(
     bytes: Vec<u8>,
     is_signed: bool,
 ) -> Result<T, Problem> {
-    let most = BodyLimit::of(&parts.extensions).json.unwrap_or(limits::SHORT_BODY_JSON);
+    let json_limits = BodyLimit::of(&parts.extensions).json.unwrap_or(limits::SHORT_BODY_JSON);
     let notes = parts.headers.contains_key(&IDEMPOTENCY_KEY).then(|| Notes::of(&parts.extensions));
-    let large = parts.extensions.get::<LargeBody>().filter(|_| {
-        bytes.len() > limits::SHORT_BODY_MAX_BYTES
-            || json::values_at_most(&bytes) > limits::SHORT_BODY_JSON.values
-    });
+    let large = match parts.extensions.get::<LargeBody>() {
+        Some(large) if is_slow_to_parse(&bytes) => Some(large),
+        _ => None,
+    };
+
     let work = move || {
-        let value = parse(&bytes, most)?;
+        let value = parse(&bytes, json_limits)?;
         if let Some(notes) = notes {
             let _ = notes.body.set(digest(&value, &bytes, is_signed));
         }
         fields::read_with_source(value, Some(bytes)).map_err(Problem::invalid)
     };
+
     match large {
         None => work(),
         Some(large) if large.is_rate_counted(&parts.extensions) => {
@@ -137,42 +140,49 @@ pub async fn read<T: FromFields>(
     }
 }
 
+fn is_slow_to_parse(bytes: &[u8]) -> bool {
+    bytes.len() > limits::SHORT_BODY_MAX_BYTES
+        || json::values_at_most(bytes) > limits::SHORT_BODY_JSON.values
+}
+
 /// Parses a JSON object on the current thread.
 ///
 /// # Errors
 ///
 /// A 400 for malformed JSON, or a 422 for too many values or invalid fields.
-pub fn from_slice<T: FromFields>(bytes: &[u8], most: Limits) -> Result<T, Problem> {
-    let value = parse(bytes, most)?;
+pub fn from_slice<T: FromFields>(bytes: &[u8], json_limits: Limits) -> Result<T, Problem> {
+    let value = parse(bytes, json_limits)?;
     fields::read_with_source(value, Some(bytes.to_vec())).map_err(Problem::invalid)
 }
 
-fn parse(bytes: &[u8], most: Limits) -> Result<Value, Problem> {
-    let invalid = |path: &str, message: String| {
-        let field = if path.is_empty() { "body".to_owned() } else { fields::shortened(path) };
-        Problem::invalid(vec![FieldError { field, message }])
-    };
-    json::parse(bytes, most).map_err(|error| match error {
+fn parse(bytes: &[u8], json_limits: Limits) -> Result<Value, Problem> {
+    json::parse(bytes, json_limits).map_err(|error| match error {
         JsonError::Malformed(error) => {
-            let member = json::member_with_error(bytes, most);
-            let place = member.map(|it| format!(" in {}", fields::shortened(&it)));
+            let member = json::member_with_error(bytes, json_limits);
+            let location = member.map(|name| format!(" in {}", fields::shortened(&name)));
             Code::INVALID_JSON.problem(format!(
                 "The body is not valid JSON{}: {error}. Send one JSON object in UTF-8.",
-                place.unwrap_or_default()
+                location.unwrap_or_default()
             ))
         }
         JsonError::NumberTooLarge(path) => {
-            invalid(&path, "is a number outside every supported range".into())
+            invalid_at(&path, "is a number outside every supported range".into())
         }
         JsonError::TooManyValues(member) => {
-            let (most, object) = (most.values, json::OBJECT_VALUES);
             let message = format!(
-                "has too many values: this route accepts at most {most}, and each object counts \
-                 as {object}"
+                "has too many values: this route accepts at most {}, and each object counts as {}",
+                json_limits.values,
+                json::OBJECT_VALUES
             );
-            invalid(&member, message)
+            invalid_at(&member, message)
         }
     })
+}
+
+/// Returns the 422 for the value at `path`, or for the whole body if `path` is empty.
+fn invalid_at(path: &str, message: String) -> Problem {
+    let field = if path.is_empty() { "body".to_owned() } else { fields::shortened(path) };
+    Problem::invalid_field(field, message)
 }
 
 /// Requires `application/json` or `application/…+json`, as used by merge patches.
@@ -181,6 +191,7 @@ pub fn check_content_type(headers: &HeaderMap) -> Result<(), Problem> {
     if declared.is_some_and(|value| value == "application/json") {
         return Ok(());
     }
+
     let declared = declared.and_then(|value| value.to_str().ok());
     let mut parts = declared.unwrap_or_default().split(';').map(str::trim);
     let essence = parts.next().unwrap_or_default().to_ascii_lowercase();
@@ -193,24 +204,25 @@ pub fn check_content_type(headers: &HeaderMap) -> Result<(), Problem> {
     if is_json && is_utf8 {
         return Ok(());
     }
+
     let detail =
         "This route requires JSON in UTF-8. Send the header Content-Type: application/json.";
     Err(Code::WRONG_CONTENT_TYPE.problem(detail))
 }
 
-/// Returns how much to read of a body that exceeds `most` bytes.
-fn drain_max_bytes(most: usize) -> usize {
-    limits::BODY_DRAIN_MAX_BYTES.max(2 * most)
+/// Returns how much to read of a body that exceeds `max_bytes`.
+fn drain_max_bytes(max_bytes: usize) -> usize {
+    limits::BODY_DRAIN_MAX_BYTES.max(2 * max_bytes)
 }
 
 /// Receives the whole body.
 pub async fn receive(parts: &Parts, body: Body) -> Result<Vec<u8>, Problem> {
     let declared = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
-    let most = BodyLimit::of(&parts.extensions).max_bytes;
-    if declared > drain_max_bytes(most) {
-        return Err(too_large(most));
+    let max_bytes = BodyLimit::of(&parts.extensions).max_bytes;
+    if declared > drain_max_bytes(max_bytes) {
+        return Err(too_large(max_bytes));
     }
-    in_time(collect(body, declared, most, &parts.extensions)).await?
+    in_time(collect(body, declared, max_bytes, &parts.extensions)).await?
 }
 
 /// Collects the body. If it is too large, drains some bytes past the limit, because closing a
@@ -218,15 +230,17 @@ pub async fn receive(parts: &Parts, body: Body) -> Result<Vec<u8>, Problem> {
 async fn collect(
     mut body: Body,
     declared: usize,
-    most: usize,
+    max_bytes: usize,
     extensions: &Extensions,
 ) -> Result<Vec<u8>, Problem> {
     let large = extensions.get::<LargeBody>();
     let unpaid = large.filter(|large| !large.is_rate_counted(extensions));
     let mut paid = limits::SHORT_BODY_MAX_BYTES;
     // Cap what Content-Length alone can make us allocate.
-    let mut whole = Vec::with_capacity(declared.min(limits::UNCOUNTED_MAX_BYTES));
-    let (mut received, mut counted) = (0, limits::UNCOUNTED_MAX_BYTES);
+    let mut buffer = Vec::with_capacity(declared.min(limits::UNCOUNTED_MAX_BYTES));
+    let mut received = 0;
+    let mut counted = limits::UNCOUNTED_MAX_BYTES;
+
     while !body.is_end_stream()
         && let Some(frame) = body.frame().await
     {
@@ -239,7 +253,8 @@ async fn collect(
             Box::pin(large.work.pay(large.client.into(), pause)).await?;
             paid += limits::SHORT_BODY_MAX_BYTES;
         }
-        if received <= most {
+
+        if received <= max_bytes {
             if received > counted
                 && let Some(large) = large
             {
@@ -248,12 +263,13 @@ async fn collect(
                 large.charge.add(step)?;
                 counted += step;
             }
-            whole.extend_from_slice(&data);
-        } else if received > drain_max_bytes(most) {
+            buffer.extend_from_slice(&data);
+        } else if received > drain_max_bytes(max_bytes) {
             break;
         }
     }
-    if received > most { Err(too_large(most)) } else { Ok(whole) }
+
+    if received > max_bytes { Err(too_large(max_bytes)) } else { Ok(buffer) }
 }
 
 /// Returns the error for a truncated body or malformed chunks.
@@ -264,13 +280,14 @@ fn incomplete(error: &axum::Error) -> Problem {
     ))
 }
 
-fn too_large(most: usize) -> Problem {
-    let fix = if most == authrai_node::limits::CONFIGURATION_MAX_BYTES {
+fn too_large(max_bytes: usize) -> Problem {
+    let fix = if max_bytes == authrai_node::limits::CONFIGURATION_MAX_BYTES {
         " Send fewer objects at once, or remove the descriptions from tool schemas, which are not stored."
     } else {
         ""
     };
-    Code::BODY_TOO_LARGE.problem(format!("The request body must be at most {most} bytes.{fix}"))
+    Code::BODY_TOO_LARGE
+        .problem(format!("The request body must be at most {max_bytes} bytes.{fix}"))
 }
 
 #[cfg(test)]

@@ -67,8 +67,8 @@ impl BodyLimit {
 
 /// Returns whether the operation needs no credential.
 fn is_open(operation: &Value) -> bool {
-    let mut ways = operation["security"].as_array().into_iter().flatten();
-    ways.any(|way| members(way).next().is_none())
+    let mut requirements = operation["security"].as_array().into_iter().flatten();
+    requirements.any(|requirement| members(requirement).next().is_none())
 }
 
 fn members(object: &Value) -> impl Iterator<Item = (&String, &Value)> {
@@ -84,30 +84,48 @@ fn largest(document: &Value, schema: &Value) -> Limits {
     if schema["additionalProperties"] == true {
         return BODY_JSON;
     }
-    let of = |schema: &Value| largest(document, schema);
-    let listed = |name: &str| schema[name].as_array().into_iter().flatten().map(of);
-    let repeated = |name: &str, bound: &str| {
-        let one = of(schema.get(name).filter(|inner| inner.is_object())?);
-        let times = schema[bound].as_f64().map_or(BODY_JSON.values, |times| times as usize);
-        Some(Limits { values: one.values.saturating_mul(times).min(BODY_JSON.values), ..one })
-    };
-    let around =
-        |own: usize, inner: Limits| Limits { values: own + inner.values, depth: inner.depth + 1 };
-    let properties = members(&schema["properties"]).map(|(_, property)| of(property));
-    let object = properties.chain(repeated("additionalProperties", "maxProperties")).reduce(both);
-    let forms = [
-        object.map(|inner| around(OBJECT_VALUES, inner)),
-        repeated("items", "maxItems").map(|inner| around(1, inner)),
-        listed("allOf").reduce(both),
-    ];
-    let forms = forms.into_iter().flatten().chain(listed("oneOf")).chain(listed("anyOf"));
-    forms.fold(Limits { values: 1, depth: 0 }, either)
+
+    let object = members(&schema["properties"])
+        .map(|(_, property)| largest(document, property))
+        .chain(repeated(document, &schema["additionalProperties"], &schema["maxProperties"]))
+        .reduce(both)
+        .map(|contents| nested(OBJECT_VALUES, contents));
+    let array = repeated(document, &schema["items"], &schema["maxItems"])
+        .map(|contents| nested(1, contents));
+    let intersection = largest_of_each(document, &schema["allOf"]).reduce(both);
+
+    [object, array, intersection]
+        .into_iter()
+        .flatten()
+        .chain(largest_of_each(document, &schema["oneOf"]))
+        .chain(largest_of_each(document, &schema["anyOf"]))
+        .fold(Limits { values: 1, depth: 0 }, either)
 }
 
-fn both(one: Limits, other: Limits) -> Limits {
-    Limits { values: one.values + other.values, depth: one.depth.max(other.depth) }
+fn largest_of_each(document: &Value, schemas: &Value) -> impl Iterator<Item = Limits> {
+    schemas.as_array().into_iter().flatten().map(|schema| largest(document, schema))
 }
 
-fn either(one: Limits, other: Limits) -> Limits {
-    Limits { values: one.values.max(other.values), depth: one.depth.max(other.depth) }
+/// Returns the size of `count` values that match `schema`, or `None` if there is no schema.
+fn repeated(document: &Value, schema: &Value, count: &Value) -> Option<Limits> {
+    if !schema.is_object() {
+        return None;
+    }
+
+    let item = largest(document, schema);
+    let count = count.as_f64().map_or(BODY_JSON.values, |count| count as usize);
+    Some(Limits { values: item.values.saturating_mul(count).min(BODY_JSON.values), ..item })
+}
+
+/// Returns the size of a container that itself counts as `overhead` values.
+fn nested(overhead: usize, contents: Limits) -> Limits {
+    Limits { values: overhead + contents.values, depth: contents.depth + 1 }
+}
+
+fn both(left: Limits, right: Limits) -> Limits {
+    Limits { values: left.values + right.values, depth: left.depth.max(right.depth) }
+}
+
+fn either(left: Limits, right: Limits) -> Limits {
+    Limits { values: left.values.max(right.values), depth: left.depth.max(right.depth) }
 }

@@ -23,7 +23,10 @@ pub trait FromFields: Sized + Send + 'static {
 /// An object with the fields of both.
 impl<A: FromFields, B: FromFields> FromFields for (A, B) {
     fn read(fields: &mut Fields) -> Option<Self> {
-        A::read(fields).zip(B::read(fields))
+        // Read both before the first `?`, so that every error is reported.
+        let first = A::read(fields);
+        let second = B::read(fields);
+        Some((first?, second?))
     }
 }
 
@@ -98,7 +101,9 @@ macro_rules! request_body {
         impl $crate::extract::FromFields for $name {
             fn read(fields: &mut $crate::extract::Fields) -> Option<Self> {
                 // Read all fields before the first `?`, so that every error is reported.
-                let ($($field,)+) = ($( fields.$presence(stringify!($field), $rule), )+);
+                let values = ($( fields.$presence(stringify!($field), $rule), )+);
+                // Bind them only now, because a field's name could shadow a later field's rule.
+                let ($($field,)+) = values;
                 Some(Self { $( $field $(: $field $or_return)? ),+ })
             }
         }
@@ -112,11 +117,13 @@ pub use request_body;
 pub struct FieldErrors(pub Vec<(String, String)>);
 
 impl FieldErrors {
-    /// Adds the errors for the value at `place`, up to the per-response limit.
-    pub fn add(&mut self, place: &str, inner: impl Into<Self>) {
-        let named = limits::FIELD_ERRORS_MAX.saturating_sub(self.0.len());
-        let inner = inner.into().0.into_iter().take(named);
-        self.0.extend(inner.map(|(at, message)| (format!("{place}{at}"), message)));
+    /// Adds the errors for the value at `path`, up to the per-response limit.
+    pub fn add(&mut self, path: &str, inner: impl Into<Self>) {
+        let room = limits::FIELD_ERRORS_MAX.saturating_sub(self.0.len());
+        let Self(inner) = inner.into();
+        for (subpath, message) in inner.into_iter().take(room) {
+            self.0.push((format!("{path}{subpath}"), message));
+        }
     }
 }
 
@@ -136,7 +143,7 @@ pub struct Fields {
     unread: Vec<(String, Value)>,
     /// The JSON that the object was parsed from, if it is known.
     source: Option<Vec<u8>>,
-    faults: FieldErrors,
+    errors: FieldErrors,
     /// The field names read so far, when called from [`names_of`].
     names: Option<Vec<String>>,
 }
@@ -155,12 +162,14 @@ pub(super) fn read_with_source<T: FromFields>(
     body: Value,
     source: Option<Vec<u8>>,
 ) -> Result<T, Vec<FieldError>> {
-    read_inner(body, source).map_err(|faults| {
-        let named = |(field, message): (String, String)| FieldError {
-            field: if field.is_empty() { "body".into() } else { field },
-            message,
-        };
-        faults.0.into_iter().map(named).collect()
+    read_inner(body, source).map_err(|FieldErrors(errors)| {
+        errors
+            .into_iter()
+            .map(|(field, message)| FieldError {
+                field: if field.is_empty() { "body".into() } else { field },
+                message,
+            })
+            .collect()
     })
 }
 
@@ -171,27 +180,29 @@ pub fn object<T: FromFields>(value: Value) -> Checked<T> {
 
 /// Accepts an [`object`] whose verbatim fields come from `source`, the JSON of `value`.
 pub fn object_with_source<T: FromFields>(value: Value, source: Option<&str>) -> Checked<T> {
-    read_inner(value, source.map(Vec::from)).map_err(|FieldErrors(faults)| {
-        FieldErrors(faults.into_iter().map(|(place, message)| (nested(&place), message)).collect())
+    read_inner(value, source.map(Vec::from)).map_err(|FieldErrors(errors)| {
+        FieldErrors(errors.into_iter().map(|(path, message)| (nested(&path), message)).collect())
     })
 }
 
-fn nested(place: &str) -> String {
-    if place.is_empty() || place.starts_with('[') { place.into() } else { format!(".{place}") }
+fn nested(path: &str) -> String {
+    if path.is_empty() || path.starts_with('[') { path.into() } else { format!(".{path}") }
 }
 
 fn read_inner<T: FromFields>(value: Value, source: Option<Vec<u8>>) -> Checked<T> {
     let Value::Object(unread) = value else {
         return Err(format!("must be a JSON object; got {}", a_kind(&value)).into());
     };
+
     let mut fields = Fields { unread: unread.into_iter().collect(), source, ..Fields::default() };
-    let read = T::read(&mut fields);
+    let parsed = T::read(&mut fields);
     if !fields.unread.is_empty() {
         fields.report_unread(&names_of::<T>());
     }
-    match read {
-        Some(read) if fields.has_no_errors() => Ok(read),
-        _ => Err(fields.faults),
+
+    match parsed {
+        Some(parsed) if fields.has_no_errors() => Ok(parsed),
+        _ => Err(fields.errors),
     }
 }
 
@@ -217,8 +228,11 @@ pub fn a_kind(value: &Value) -> &'static str {
 /// Truncates a client-supplied name for an error message.
 pub fn shortened(name: &str) -> String {
     const SHOWN_MAX_CHARS: usize = 64;
-    let visible = |c: char| if c.is_control() { '\u{fffd}' } else { c };
-    let mut text: String = name.chars().take(SHOWN_MAX_CHARS).map(visible).collect();
+    let mut text: String = name
+        .chars()
+        .take(SHOWN_MAX_CHARS)
+        .map(|c| if c.is_control() { '\u{fffd}' } else { c })
+        .collect();
     if name.chars().nth(SHOWN_MAX_CHARS).is_some() {
         text.push('…');
     }
@@ -230,22 +244,25 @@ impl Fields {
         if let Some(names) = &mut self.names {
             names.push(name.to_owned());
         }
-        let place = self.unread.iter().position(|(given, _)| given == name)?;
-        Some(self.unread.remove(place).1)
+
+        let index = self.unread.iter().position(|(key, _)| key == name)?;
+        let (_, value) = self.unread.remove(index);
+        Some(value)
     }
 
     /// Records an error for each unknown field. A misspelled required field is reported once, with
     /// a suggestion.
-    fn report_unread(&mut self, known: &[String]) {
-        let named = limits::FIELD_ERRORS_MAX.saturating_sub(self.faults.0.len());
-        for (place, (name, _)) in self.unread.iter().take(named).enumerate() {
+    fn report_unread(&mut self, valid_names: &[String]) {
+        let room = limits::FIELD_ERRORS_MAX.saturating_sub(self.errors.0.len());
+        for (index, (name, _)) in self.unread.iter().take(room).enumerate() {
             let mut message = authrai_core::wording::UNKNOWN_FIELD.to_owned();
-            let known = known.iter().map(String::as_str).filter(|_| place < SUGGESTIONS_MAX);
-            if let Some(nearest) = nearest(name, known) {
+            if index < SUGGESTIONS_MAX
+                && let Some(nearest) = nearest(name, valid_names.iter().map(String::as_str))
+            {
                 message += &format!("; did you mean {nearest}?");
-                self.faults.0.retain(|(field, message)| field != nearest || message != MISSING);
+                self.errors.0.retain(|(field, message)| field != nearest || message != MISSING);
             }
-            self.faults.0.push((shortened(name), message));
+            self.errors.0.push((shortened(name), message));
         }
     }
 
@@ -338,12 +355,12 @@ impl Fields {
 
     /// Records an error that depends on several fields.
     pub fn add_error(&mut self, name: &str, message: impl Into<String>) {
-        self.faults.0.push((name.into(), message.into()));
+        self.errors.0.push((name.into(), message.into()));
     }
 
     /// Whether no errors have been recorded.
     pub fn has_no_errors(&self) -> bool {
-        self.faults.0.is_empty()
+        self.errors.0.is_empty()
     }
 
     /// Scans the source again, so only requests that have the field pay for it.
@@ -365,7 +382,7 @@ impl Fields {
             let json = value.to_string();
             rule(value, &json)
         };
-        checked.map_err(|faults| self.faults.add(name, faults)).ok()
+        checked.map_err(|errors| self.errors.add(name, errors)).ok()
     }
 
     fn check<T>(
@@ -374,7 +391,7 @@ impl Fields {
         value: Value,
         rule: impl FnOnce(Value) -> Checked<T>,
     ) -> Option<T> {
-        rule(value).map_err(|faults| self.faults.add(name, faults)).ok()
+        rule(value).map_err(|errors| self.errors.add(name, errors)).ok()
     }
 }
 

@@ -42,6 +42,7 @@ impl IdempotencyKey {
         if parts.method != Method::POST {
             return Ok(None);
         }
+
         let Some(name) = header(&parts.headers)? else { return Ok(None) };
         let key = ReplayKey::derive(secret, record(id, parts.uri.path(), name));
         Ok(Some(Self { key, notes: Notes::of(&parts.extensions) }))
@@ -59,12 +60,13 @@ impl IdempotencyKey {
 fn header(headers: &HeaderMap) -> Result<Option<&[u8]>, Problem> {
     let mut values = headers.get_all(&IDEMPOTENCY_KEY).iter();
     let Some(value) = values.next() else { return Ok(None) };
-    let fits = (1..=limits::IDEMPOTENCY_KEY_MAX_BYTES).contains(&value.len())
+    let is_valid = (1..=limits::IDEMPOTENCY_KEY_MAX_BYTES).contains(&value.len())
         && value.as_bytes().iter().all(u8::is_ascii_graphic)
         && values.next().is_none();
-    if fits {
+    if is_valid {
         return Ok(Some(value.as_bytes()));
     }
+
     Err(Code::INVALID_HEADER.problem(format!(
         "Send one Idempotency-Key of 1 to {} visible ASCII characters without spaces, such as a \
          UUID.",
@@ -87,7 +89,7 @@ fn record(id: &[u8], path: &str, name: &[u8]) -> Hash {
 /// Hashes the canonical JSON of a body, so member order does not matter, along with whether the
 /// agent signed the request. If that form would round a number, hashes the body's `source` instead.
 pub fn digest(body: &Value, source: &[u8], is_signed: bool) -> Hash {
-    let canonical = serde_json_canonicalizer::to_vec(body).ok().filter(|_| is_exact(body));
+    let canonical = if is_exact(body) { serde_json_canonicalizer::to_vec(body).ok() } else { None };
     let json = canonical.as_deref().unwrap_or(source);
     Sha256::new().chain_update([is_signed.into()]).chain_update(json).finalize().into()
 }

@@ -83,21 +83,26 @@ impl<T: Serialize> List<T> {
     pub fn of<Id: Display, R>(
         span: &Span<Id>,
         found: Found<Id, R>,
-        mut show: impl FnMut(R) -> T,
+        mut convert: impl FnMut(R) -> T,
     ) -> Self {
         let Found { page, mut next, total, searched } = found;
-        let (mut data, mut limit) = (Vec::new(), span.limit);
-        let (mut bytes, mut last) = (0, None);
+        let mut data = Vec::new();
+        let mut limit = span.limit;
+        let mut bytes = 0;
+        let mut last = None;
+
         for (id, item) in page {
-            let result = show(item);
+            let result = convert(item);
             bytes += written_bytes(&result);
             if bytes > authrai_node::limits::PAGE_MAX_BYTES && !data.is_empty() {
-                (limit, next) = (data.len(), last);
+                limit = data.len();
+                next = last;
                 break;
             }
             data.push(result);
             last = Some(id);
         }
+
         Self {
             data,
             names: Names::default(),

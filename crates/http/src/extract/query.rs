@@ -62,18 +62,18 @@ pub fn read<T: FromQuery>(query: &str) -> Result<T, Problem> {
         let detail = format!("The query string has more than {PARAMETERS_MAX} parameters.");
         return Err(Code::INVALID_QUERY.problem(detail));
     }
+
     for pair in pairs.filter(|pair| !pair.is_empty()) {
-        let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
-        let (Some(name), Some(value)) = (decode(name), decode(value)) else {
-            let detail = "The query string is not percent-encoded UTF-8.";
-            return Err(Code::INVALID_QUERY.problem(detail));
-        };
-        parameters.unread.push((name, value));
+        parameters.unread.push(decode_pair(pair).ok_or_else(|| {
+            Code::INVALID_QUERY.problem("The query string is not percent-encoded UTF-8.")
+        })?);
     }
-    let read = T::read(&mut parameters);
+
+    let parsed = T::read(&mut parameters);
     for name in parameters.names_after("") {
         parameters.add_error(&name, "is not a parameter of this route");
     }
+
     if !parameters.unreadable.is_empty() {
         let problem = Code::INVALID_QUERY.problem("The query string is malformed; see errors.");
         return Err(Problem { errors: parameters.unreadable, ..problem });
@@ -81,7 +81,12 @@ pub fn read<T: FromQuery>(query: &str) -> Result<T, Problem> {
     if !parameters.invalid.is_empty() {
         return Err(Problem::invalid(parameters.invalid));
     }
-    Ok(read)
+    Ok(parsed)
+}
+
+fn decode_pair(pair: &str) -> Option<(Cow<'_, str>, Cow<'_, str>)> {
+    let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
+    Some((decode(name)?, decode(value)?))
 }
 
 /// Decodes a name or value, treating `+` as a space. Returns `None` for invalid UTF-8 or an
@@ -90,12 +95,17 @@ fn decode(text: &str) -> Option<Cow<'_, str>> {
     if !text.bytes().any(|byte| matches!(byte, b'%' | b'+')) {
         return Some(text.into());
     }
-    let is_escape = |rest: &str| {
-        rest.as_bytes().get(..2).is_some_and(|digits| digits.iter().all(u8::is_ascii_hexdigit))
-    };
+    if !text.split('%').skip(1).all(starts_with_hex_pair) {
+        return None;
+    }
+
     let text = text.replace('+', " ");
     let decoded = percent_decode_str(&text).decode_utf8().ok()?;
-    text.split('%').skip(1).all(is_escape).then(|| decoded.into_owned().into())
+    Some(decoded.into_owned().into())
+}
+
+fn starts_with_hex_pair(text: &str) -> bool {
+    text.as_bytes().get(..2).is_some_and(|digits| digits.iter().all(u8::is_ascii_hexdigit))
 }
 
 impl<'a> Parameters<'a> {
@@ -110,14 +120,14 @@ impl<'a> Parameters<'a> {
 
     /// Records an error if the parameter is absent.
     pub fn require(&mut self, name: &str) {
-        if self.unread.iter().all(|(given, _)| given != name) {
+        if self.unread.iter().all(|(key, _)| key != name) {
             self.add_error(name, "is required");
         }
     }
 
     /// Takes all values of a repeatable parameter.
     pub fn repeated(&mut self, name: &str) -> impl Iterator<Item = Cow<'a, str>> {
-        self.unread.extract_if(.., move |(given, _)| given == name).map(|(_, text)| text)
+        self.unread.extract_if(.., move |(key, _)| key == name).map(|(_, text)| text)
     }
 
     /// Reads an integer in `range`.
@@ -129,11 +139,12 @@ impl<'a> Parameters<'a> {
             self.unreadable.push(FieldError { field: name.into(), message });
             return None;
         }
+
         let number = text.parse().ok().filter(|number| range.contains(number));
         if number.is_none() {
-            let (least, most) = (range.start(), range.end());
+            let (min, max) = range.into_inner();
             let got = shortened(&text);
-            self.add_error(name, format!("must be between {least} and {most}; got {got}"));
+            self.add_error(name, format!("must be between {min} and {max}; got {got}"));
         }
         number
     }
@@ -146,8 +157,10 @@ impl<'a> Parameters<'a> {
         word: fn(T) -> &'static str,
     ) -> Option<T> {
         self.read_with(name, |text| {
-            let found = values.into_iter().find(|value| word(*value) == text);
-            found.ok_or_else(|| format!("must be one of: {}", values.map(word).join(", ")))
+            values
+                .into_iter()
+                .find(|value| word(*value) == text)
+                .ok_or_else(|| format!("must be one of: {}", values.map(word).join(", ")))
         })
     }
 

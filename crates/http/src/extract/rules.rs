@@ -58,22 +58,24 @@ fn check_text(
     chars: &RangeInclusive<usize>,
     is_forbidden: impl Fn(char) -> bool,
 ) -> Result<(), String> {
-    let (least, most) = (*chars.start(), *chars.end());
+    let min = *chars.start();
+    let max = *chars.end();
     let length = text.chars().count();
-    if length > most {
-        return Err(format!("must be at most {most} characters; got {length}"));
+
+    if length > max {
+        return Err(format!("must be at most {max} characters; got {length}"));
     }
-    if let Some(place) = text.chars().position(is_forbidden) {
+    if let Some(index) = text.chars().position(is_forbidden) {
         return Err(format!(
             "must not contain control characters; found one at character {}",
-            place + 1
+            index + 1
         ));
     }
-    if least > 0 && text.trim().is_empty() {
+    if min > 0 && text.trim().is_empty() {
         return Err("must not be empty or blank".into());
     }
-    if length < least {
-        return Err(format!("must be at least {least} characters; got {length}"));
+    if length < min {
+        return Err(format!("must be at least {min} characters; got {length}"));
     }
     Ok(())
 }
@@ -92,10 +94,12 @@ pub fn integer(range: RangeInclusive<u64>, unit: &str) -> impl Fn(Value) -> Chec
                 return Err(format!("must be a whole number; got {number}").into());
             }
         };
+
         whole.filter(|whole| range.contains(whole)).ok_or_else(|| {
-            let (least, most) = (range.start(), range.end());
+            let min = range.start();
+            let max = range.end();
             let unit = if unit.is_empty() { String::new() } else { format!(" {unit}") };
-            format!("must be between {least} and {most}{unit}; got {number}").into()
+            format!("must be between {min} and {max}{unit}; got {number}").into()
         })
     }
 }
@@ -121,8 +125,8 @@ pub fn one_of<T: Copy, const N: usize>(
     move |value| {
         let text = string(value)?;
         values.into_iter().find(|value| word(*value) == text).ok_or_else(|| {
-            let known = values.map(|value| format!("\"{}\"", word(value)));
-            format!("must be {}", known.join(" or ")).into()
+            let choices = values.map(|value| format!("\"{}\"", word(value)));
+            format!("must be {}", choices.join(" or ")).into()
         })
     }
 }
@@ -147,19 +151,21 @@ pub fn array<T>(
             return Err(format!("must be an array; got {}", a_kind(&value)).into());
         };
         if !count.contains(&items.len()) {
-            let (least, most) = (count.start(), count.end());
+            let min = count.start();
+            let max = count.end();
             let got = items.len();
-            return Err(format!("must have between {least} and {most} items; got {got}").into());
+            return Err(format!("must have between {min} and {max} items; got {got}").into());
         }
-        let mut read = Vec::with_capacity(items.len());
-        let mut faults = FieldErrors::default();
-        for (place, value) in items.into_iter().enumerate() {
+
+        let mut parsed = Vec::with_capacity(items.len());
+        let mut errors = FieldErrors::default();
+        for (index, value) in items.into_iter().enumerate() {
             match item(value) {
-                Ok(value) => read.push(value),
-                Err(inner) => faults.add(&format!("[{place}]"), inner),
+                Ok(value) => parsed.push(value),
+                Err(inner) => errors.add(&format!("[{index}]"), inner),
             }
         }
-        if faults.0.is_empty() { Ok(read) } else { Err(faults) }
+        if errors.0.is_empty() { Ok(parsed) } else { Err(errors) }
     }
 }
 
@@ -176,12 +182,15 @@ pub fn set<T: Ord>(
     let items = array(count, item);
     move |value| {
         let items = items(value)?;
+
         let mut seen = BTreeSet::new();
-        let repeated = items.iter().enumerate().filter(|(_, item)| !seen.insert(*item));
-        let faults: Vec<_> = repeated
-            .map(|(place, _)| (format!("[{place}]"), "repeats an earlier item".to_owned()))
-            .collect();
-        if faults.is_empty() { Ok(items) } else { Err(FieldErrors(faults)) }
+        let mut errors = Vec::new();
+        for (index, item) in items.iter().enumerate() {
+            if !seen.insert(item) {
+                errors.push((format!("[{index}]"), "repeats an earlier item".to_owned()));
+            }
+        }
+        if errors.is_empty() { Ok(items) } else { Err(FieldErrors(errors)) }
     }
 }
 
@@ -199,22 +208,23 @@ pub fn map<T>(
             let got = entries.len();
             return Err(format!("must have at most {entries_max} entries; got {got}").into());
         }
-        let mut read = BTreeMap::new();
-        let mut faults = FieldErrors::default();
+
+        let mut parsed = BTreeMap::new();
+        let mut errors = FieldErrors::default();
         for (key, entry) in entries {
-            let place = format!(".{}", shortened(&key));
+            let path = format!(".{}", shortened(&key));
             if let Err(message) = check_line(&key, &key_chars) {
-                faults.add(&place, format!("as a key {message}"));
+                errors.add(&path, format!("as a key {message}"));
                 continue;
             }
             match value(entry) {
                 Ok(entry) => {
-                    read.insert(key, entry);
+                    parsed.insert(key, entry);
                 }
-                Err(inner) => faults.add(&place, inner),
+                Err(inner) => errors.add(&path, inner),
             }
         }
-        if faults.0.is_empty() { Ok(read) } else { Err(faults) }
+        if errors.0.is_empty() { Ok(parsed) } else { Err(errors) }
     }
 }
 

@@ -7,7 +7,7 @@ use authrai_core::{Rejection, Seconds, agent::Agent, limits, token::SignedReques
 use authrai_token::signature::{self, Message, RequestSignature};
 use axum::{
     extract::{FromRequest, Request},
-    http::{HeaderMap, HeaderName, Method, Uri, header},
+    http::{HeaderMap, Method, Uri, header},
 };
 use sha2::{Digest, Sha256};
 
@@ -47,20 +47,11 @@ fn read_signature(
     headers: &HeaderMap,
     body: &[u8],
 ) -> Result<Option<RequestSignature>, Problem> {
-    let header = |name: &str| {
-        let lines: Result<Vec<&str>, _> =
-            headers.get_all(name).iter().map(|value| value.to_str()).collect();
-        match lines {
-            Ok(lines) if lines.is_empty() => Ok(None),
-            Ok(lines) => Ok(Some(lines.join(", "))),
-            Err(_) => Err(Code::INVALID_SIGNATURE.problem(format!(
-                "The header {name} contains characters other than visible ASCII."
-            ))),
-        }
-    };
-    let (input, signature, digest) =
-        (header("signature-input")?, header("signature")?, header("content-digest")?);
+    let input = joined_header(headers, "signature-input")?;
+    let signature = joined_header(headers, "signature")?;
+    let digest = joined_header(headers, "content-digest")?;
     let fields = if input.is_some() { fields(uri, headers) } else { Vec::new() };
+
     let message = Message {
         method: method.as_str(),
         path: uri.path(),
@@ -74,15 +65,35 @@ fn read_signature(
     RequestSignature::read(&message).map_err(|error| invalid(&error))
 }
 
+/// Returns all values of a header, joined with commas.
+fn joined_header(headers: &HeaderMap, name: &str) -> Result<Option<String>, Problem> {
+    let lines: Result<Vec<_>, _> =
+        headers.get_all(name).iter().map(|value| value.to_str()).collect();
+    match lines {
+        Ok(lines) if lines.is_empty() => Ok(None),
+        Ok(lines) => Ok(Some(lines.join(", "))),
+        Err(_) => Err(Code::INVALID_SIGNATURE
+            .problem(format!("The header {name} contains characters other than visible ASCII."))),
+    }
+}
+
 /// Returns the headers whose values are visible ASCII. HTTP/2 carries the host in the URI.
 fn fields<'a>(uri: &Uri, headers: &'a HeaderMap) -> Vec<(&'a str, String)> {
-    let value = |name: &HeaderName| {
-        let lines = headers.get_all(name).iter().map(|line| line.to_str().map(str::trim));
-        lines.collect::<Result<Vec<_>, _>>().ok().map(|lines| lines.join(", "))
-    };
-    let known = headers.keys().filter_map(|name| Some((name.as_str(), value(name)?)));
-    let authority = uri.authority().filter(|_| !headers.contains_key(header::HOST));
-    known.chain(authority.map(|host| ("host", host.to_string()))).collect()
+    let mut fields = Vec::new();
+    for name in headers.keys() {
+        let lines: Result<Vec<_>, _> =
+            headers.get_all(name).iter().map(|line| line.to_str().map(str::trim)).collect();
+        if let Ok(lines) = lines {
+            fields.push((name.as_str(), lines.join(", ")));
+        }
+    }
+
+    if !headers.contains_key(header::HOST)
+        && let Some(host) = uri.authority()
+    {
+        fields.push(("host", host.to_string()));
+    }
+    fields
 }
 
 /// Checks that the signature is from `agent` and unexpired at `now_s`, which must not be ahead of
@@ -100,15 +111,18 @@ pub fn verify(
              its own requests.",
         ));
     }
+
     signature
         .verify(&agent.public_key)
         .inspect_err(|_| app.wrong_secrets.note(agent))
         .map_err(|error| invalid(&error))?;
+
     let is_expired = now_s > signature.created_s.saturating_add(limits::SIGNATURE_WINDOW_S)
         || signature.expires_s.is_some_and(|end| now_s >= end);
     if is_expired {
         return Err(Rejection::SignatureOutsideWindow(now_s).into());
     }
+
     Ok(SignedRequest {
         key_epoch: agent.key_epoch,
         created_s: signature.created_s,

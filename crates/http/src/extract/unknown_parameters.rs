@@ -76,17 +76,18 @@ impl Parameterless {
     ///
     /// A 422 that lists each parameter, if the route takes none.
     pub fn check(&self, request: &Request) -> Result<(), Problem> {
-        let Some(given) = request.uri().query().filter(|it| !it.is_empty()) else { return Ok(()) };
-        match self.route(request).is_some_and(|route| !route.has_query) {
-            true => query::read::<()>(given),
-            false => Ok(()),
+        let query = request.uri().query().unwrap_or_default();
+        if query.is_empty() || self.route(request).is_none_or(|route| route.has_query) {
+            return Ok(());
         }
+        query::read::<()>(query)
     }
 }
 
 async fn expect_no_fields(request: Request) -> Result<Request, Problem> {
     let (parts, body) = request.into_parts();
     let bytes = receive(&parts, body).await?;
+
     if bytes.len() > NAMED_MAX_BYTES {
         return Err(Problem::invalid_field("body", "must be empty: this route takes no body"));
     }
