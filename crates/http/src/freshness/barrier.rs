@@ -19,6 +19,7 @@ use crate::{app::App, caller_rate::count_write, problem::Problem};
 /// If holders of such secrets exceed their rate limit, or the cluster cannot commit.
 pub async fn await_all_nodes(app: &App, org: OrgId) -> Result<(), Problem> {
     count_write(app, org.0, "retried revocations in one organization")?;
+
     // This command is only a barrier. The core rejects it because a node proposed it, but every
     // node must still see it first.
     let context = RequestContext { org, ..app.requests.node_context() };

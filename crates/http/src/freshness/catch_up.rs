@@ -30,11 +30,14 @@ pub async fn catch_up(app: &App, client: Client) -> Result<(), Problem> {
     wait_applied(app, committed).await
 }
 
-/// Like [`catch_up`], for a client that has presented one of `org`'s secrets. Wrong secrets can fill the
-/// share of its `address`, so it falls back to that of the organization's token holders.
+/// Like [`catch_up`], for a client that has presented one of `org`'s secrets. Requests with wrong
+/// secrets can fill the share for its `address`, so it falls back to the share for `org`'s calls.
 pub async fn catch_up_with_secret(app: &App, address: Client, org: OrgId) -> Result<(), Problem> {
-    let permit = app.rounds.enter(address).or_else(|_| app.rounds.enter(Client::Calls(org)));
-    let permit = permit.map_err(too_many_wait)?;
+    let permit = app
+        .rounds
+        .enter(address)
+        .or_else(|_| app.rounds.enter(Client::Calls(org)))
+        .map_err(too_many_wait)?;
 
     let committed = committed_index(app, *permit.key()).await?;
     wait_applied(app, committed).await
@@ -48,9 +51,10 @@ pub async fn find<T>(
     client: Client,
     search: impl Fn() -> Result<Option<T>, Problem>,
 ) -> Result<Option<T>, Problem> {
-    if let Some(found) = search()? {
-        return Ok(Some(found));
+    if let Some(record) = search()? {
+        return Ok(Some(record));
     }
+
     serve(app)?;
     Box::pin(catch_up(app, client)).await?;
     search()
@@ -63,22 +67,24 @@ pub async fn wait_for_min_index(
     client: Client,
     headers: &HeaderMap,
 ) -> Result<bool, Problem> {
-    let Some(wanted) = min_index(headers)? else { return Ok(false) };
-    if app.handle.applied_index() >= wanted {
+    let Some(index) = min_index(headers)? else { return Ok(false) };
+    if app.handle.applied_index() >= index {
         return Ok(false);
     }
+
     let _permit = app.rounds.enter(client).map_err(too_many_wait)?;
-    if app.handle.last_log_index() < wanted {
+    if app.handle.last_log_index() < index {
         let committed = committed_index(app, client).await?;
         let last = committed.max(app.handle.last_log_index());
-        if last < wanted {
+        if last < index {
             return Err(Code::INDEX_UNKNOWN.problem(format!(
-                "AuthRAI-Min-Index is {wanted}, but this cluster's log ends at {last}. Send the \
+                "AuthRAI-Min-Index is {index}, but this cluster's log ends at {last}. Send the \
                  AuthRAI-Log-Index returned by a write to this cluster."
             )));
         }
     }
-    wait_applied(app, wanted).await?;
+
+    wait_applied(app, index).await?;
     Ok(true)
 }
 
@@ -90,11 +96,12 @@ pub async fn catch_up_for_min_index(
     client: Client,
     headers: &HeaderMap,
 ) -> Result<(), Problem> {
-    let Some(wanted) = min_index(headers)? else { return Ok(()) };
+    let Some(index) = min_index(headers)? else { return Ok(()) };
     let _permit = app.rounds.enter(client).map_err(too_many_wait)?;
     let committed = committed_index(app, client).await?;
     wait_applied(app, committed).await?;
-    if is_far_beyond(wanted, committed) {
+
+    if is_far_beyond(index, committed) {
         return Err(Code::INDEX_UNKNOWN.problem(
             "AuthRAI-Min-Index is far beyond the end of this cluster's log. Send the \
              AuthRAI-Log-Index returned by a write to this cluster.",
@@ -107,20 +114,20 @@ pub async fn catch_up_for_min_index(
 /// this factor.
 const FAR_FACTOR: u128 = 1_024;
 
-/// Rounds `last` up to a power of [`FAR_FACTOR`], and returns whether `wanted` is more than
+/// Rounds `last` up to a power of [`FAR_FACTOR`], and returns whether `index` is more than
 /// [`FAR_FACTOR`] times the result. Probing with many indexes reveals only the rounded value.
-fn is_far_beyond(wanted: u64, last: u64) -> bool {
+fn is_far_beyond(index: u64, last: u64) -> bool {
     let mut power = FAR_FACTOR;
     while power < u128::from(last) {
         power *= FAR_FACTOR;
     }
-    u128::from(wanted) > power * FAR_FACTOR
+    u128::from(index) > power * FAR_FACTOR
 }
 
 fn min_index(headers: &HeaderMap) -> Result<Option<u64>, Problem> {
     let Some(value) = headers.get(&MIN_INDEX) else { return Ok(None) };
-    let wanted = value.to_str().ok().and_then(|text| text.parse().ok());
-    wanted.map(Some).ok_or_else(|| {
+    let index = value.to_str().ok().and_then(|text| text.parse().ok());
+    index.map(Some).ok_or_else(|| {
         Code::INVALID_HEADER.problem(
             "AuthRAI-Min-Index must be a whole number: the AuthRAI-Log-Index returned by a write.",
         )
@@ -140,8 +147,9 @@ fn too_many_wait(full: Full) -> Problem {
 /// Returns the leader's commit index. The caller must hold a queue permit.
 async fn committed_index(app: &App, client: Client) -> Result<u64, Problem> {
     let handle = app.handle.clone();
-    let round = move || async move { handle.read_index(MIN_INDEX_WAIT).await };
-    match app.rounds.of(client).next(round).await {
+    let round =
+        app.rounds.of(client).next(move || async move { handle.read_index(MIN_INDEX_WAIT).await });
+    match round.await {
         Ok(index) => Ok(index),
         Err(Unavailable::ShuttingDown) => Err(shutting_down()),
         Err(_) => Err(unavailable(app)),

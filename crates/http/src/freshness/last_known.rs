@@ -44,8 +44,7 @@ pub fn is_removed(reason: &NotReady) -> bool {
 
 /// Returns whether this node is merely lagging and can still catch up.
 pub fn is_only_behind(app: &App) -> bool {
-    let is_lost = |reason: &NotReady| {
+    !app.handle.reasons_not_ready().iter().any(|reason| {
         is_removed(reason) || matches!(reason, NotReady::Diverged | NotReady::Rebuilding)
-    };
-    !app.handle.reasons_not_ready().iter().any(is_lost)
+    })
 }

@@ -35,6 +35,7 @@ pub fn now_ms(app: &App, state: &State) -> u64 {
 /// the client is not authenticated.
 pub fn unavailable(app: &App) -> Problem {
     metrics::unavailable();
+
     let reason = app.handle.not_ready();
     let advice = reason.as_ref().map_or_else(String::new, |reason| format!(" {}", advice(reason)));
     let problem = Code::VERIFICATION_UNAVAILABLE.problem(format!(

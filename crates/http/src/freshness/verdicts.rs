@@ -45,7 +45,7 @@ pub struct VerifyOutcome<'a> {
 /// The result of one evaluation against the latest view.
 enum Evaluation<T> {
     /// The final verdict, already rendered.
-    Shown(T),
+    Rendered(T),
     /// The token is not in the view, and its signature has not been checked.
     Unknown,
     /// The signature is valid, but only a newer view can show whether the token was issued.
@@ -78,20 +78,20 @@ impl<'a> Verifier<'a> {
         Self { app, client, permit: None, has_caught_up: false, has_priority: false }
     }
 
-    /// Verifies a token, counts the verdict, and renders it with `show`.
+    /// Verifies a token, counts the verdict, and passes it to `render`.
     ///
     /// # Errors
     ///
     /// If this node cannot be sure of the verdict, or the client's share of a queue is exhausted.
     pub async fn verify<T>(
         &mut self,
-        question: VerifyParams<'_>,
-        mut show: impl FnMut(VerifyOutcome<'_>) -> T,
+        params: VerifyParams<'_>,
+        mut render: impl FnMut(VerifyOutcome<'_>) -> T,
     ) -> Result<T, Problem> {
-        if let Evaluation::Shown(response) = self.look_up(&question, &mut show)? {
+        if let Evaluation::Rendered(response) = self.look_up(&params, &mut render)? {
             return Ok(response);
         }
-        Box::pin(self.settle(&question, show)).await
+        Box::pin(self.settle(&params, render)).await
     }
 
     /// Like [`Self::verify`], but returns `None` if the verdict takes more than one lookup.
@@ -102,31 +102,34 @@ impl<'a> Verifier<'a> {
     pub fn try_verify<T>(
         &self,
         params: VerifyParams<'_>,
-        show: impl FnMut(VerifyOutcome<'_>) -> T,
+        render: impl FnMut(VerifyOutcome<'_>) -> T,
     ) -> Result<Option<T>, Problem> {
-        Ok(match self.look_up(&params, show)? {
-            Evaluation::Shown(response) => Some(response),
+        Ok(match self.look_up(&params, render)? {
+            Evaluation::Rendered(response) => Some(response),
             Evaluation::Unknown | Evaluation::Unseen | Evaluation::Expiring(_) => None,
         })
     }
 
     async fn settle<T>(
         &mut self,
-        question: &VerifyParams<'_>,
-        mut show: impl FnMut(VerifyOutcome<'_>) -> T,
+        params: &VerifyParams<'_>,
+        mut render: impl FnMut(VerifyOutcome<'_>) -> T,
     ) -> Result<T, Problem> {
-        let (checks, client) = (&self.app.signature_checks, self.client);
+        let checks = &self.app.signature_checks;
+        let client = self.client;
+
         for _ in 0..SETTLE_TRIES_MAX {
-            let mut evaluation = self.look_up(question, &mut show)?;
+            let mut evaluation = self.look_up(params, &mut render)?;
             if matches!(evaluation, Evaluation::Unknown) {
                 if self.permit.is_none() {
                     self.permit = Some(checks.enter(client)?);
                 }
                 evaluation =
-                    checks.in_turn(client, || self.check_signature(question, &mut show)).await?;
+                    checks.in_turn(client, || self.check_signature(params, &mut render)).await?;
             }
+
             match evaluation {
-                Evaluation::Shown(response) => return Ok(response),
+                Evaluation::Rendered(response) => return Ok(response),
                 Evaluation::Unknown | Evaluation::Unseen => {
                     catch_up(self.app, client).await?;
                     self.has_caught_up = true;
@@ -136,54 +139,60 @@ impl<'a> Verifier<'a> {
                 }
             }
         }
+
         Err(unavailable(self.app))
     }
 
     fn look_up<T>(
         &self,
-        question: &VerifyParams<'_>,
-        show: impl FnMut(VerifyOutcome<'_>) -> T,
+        params: &VerifyParams<'_>,
+        render: impl FnMut(VerifyOutcome<'_>) -> T,
     ) -> Result<Evaluation<T>, Problem> {
-        self.evaluate(question, show, |view, ms| decide_hit(view, ms, &question.request))
+        self.evaluate(params, render, |view, ms| decide_hit(view, ms, &params.request))
     }
 
     /// Evaluates again, checking the signature if the token is still not in the view.
     fn check_signature<T>(
         &self,
-        question: &VerifyParams<'_>,
-        show: impl FnMut(VerifyOutcome<'_>) -> T,
+        params: &VerifyParams<'_>,
+        render: impl FnMut(VerifyOutcome<'_>) -> T,
     ) -> Result<Evaluation<T>, Problem> {
         let decide = if self.has_caught_up { decide_settled } else { decide };
-        self.evaluate(question, show, |view, ms| {
-            Some(decide(view, &self.app.issuer, ms, &question.request))
+        self.evaluate(params, render, |view, ms| {
+            Some(decide(view, &self.app.issuer, ms, &params.request))
         })
     }
 
     /// Applies `decide` to the latest view at both bounds of cluster time.
     fn evaluate<T>(
         &self,
-        question: &VerifyParams<'_>,
-        mut show: impl FnMut(VerifyOutcome<'_>) -> T,
+        params: &VerifyParams<'_>,
+        mut render: impl FnMut(VerifyOutcome<'_>) -> T,
         decide: impl Fn(&View, u64) -> Option<Verdict<'_>>,
     ) -> Result<Evaluation<T>, Problem> {
         let app = self.app;
-        let stale = || app.views.serve_stale(&app.handle, question.max_staleness?);
-        let serving =
-            app.views.serve(&app.handle).or_else(stale).ok_or_else(|| unavailable(app))?;
-        let (view, now, stale_s) = (serving.view(), serving.now(), serving.stale_s());
+        let serving = app
+            .views
+            .serve(&app.handle)
+            .or_else(|| app.views.serve_stale(&app.handle, params.max_staleness?))
+            .ok_or_else(|| unavailable(app))?;
+        let view = serving.view();
+        let now = serving.now();
+        let stale_s = serving.stale_s();
         if self.has_priority {
             app.requests.agents().note_verification();
         }
+
         let Some(verdict) = decide(view, now.latest_ms) else { return Ok(Evaluation::Unknown) };
-        let has_surely_expired =
-            || matches!(decide(view, now.earliest_ms), Some(Verdict::Invalid(Reason::Expired)));
         match &verdict {
             // The token and its signing key may be newer than the view.
             Verdict::Unseen | Verdict::Invalid(Reason::UnknownKey) if stale_s.is_some() => {
                 return Err(unavailable(app));
             }
             Verdict::Unseen => return Ok(Evaluation::Unseen),
-            Verdict::Invalid(Reason::Expired) if !has_surely_expired() => {
+            Verdict::Invalid(Reason::Expired)
+                if !is_expired(decide(view, now.earliest_ms).as_ref()) =>
+            {
                 return Ok(Evaluation::Expiring(now.latest_ms.saturating_sub(now.earliest_ms) + 1));
             }
             Verdict::Invalid(reason) => metrics::verdict(Some(*reason)),
@@ -191,6 +200,11 @@ impl<'a> Verifier<'a> {
             Verdict::Valid(valid) if valid.is_unconsumed => {}
             Verdict::Valid(_) => metrics::verdict(None),
         }
-        Ok(Evaluation::Shown(show(VerifyOutcome { verdict, state: &view.state, stale_s })))
+
+        Ok(Evaluation::Rendered(render(VerifyOutcome { verdict, state: &view.state, stale_s })))
     }
+}
+
+fn is_expired(verdict: Option<&Verdict<'_>>) -> bool {
+    matches!(verdict, Some(Verdict::Invalid(Reason::Expired)))
 }

@@ -16,6 +16,7 @@ pub async fn in_time<T>(receiving: impl Future<Output = T>) -> Result<T, Problem
     if let Poll::Ready(received) = poll!(receiving.as_mut()) {
         return Ok(received);
     }
+
     let limit = Duration::from_secs(limits::BODY_TIMEOUT_S);
     tokio::time::timeout(limit, receiving).await.map_err(|_| {
         Code::REQUEST_TOO_SLOW.problem(format!(

@@ -53,8 +53,10 @@ pub struct ForwardedFor(pub IpAddr);
 
 /// Returns the address of the original client, behind any trusted proxy or learner.
 pub fn address(extensions: &Extensions) -> Option<IpAddr> {
-    let direct = extensions.get::<ConnectInfo<SocketAddr>>().map(|it| it.ip());
-    direct.or_else(|| Some(extensions.get::<ForwardedFor>()?.0)).map(|it| it.to_canonical())
+    if let Some(ConnectInfo(peer)) = extensions.get::<ConnectInfo<SocketAddr>>() {
+        return Some(peer.ip().to_canonical());
+    }
+    extensions.get::<ForwardedFor>().map(|ForwardedFor(ip)| ip.to_canonical())
 }
 
 /// Who is charged, up front, for checking a credential or reading a body.
@@ -91,7 +93,7 @@ impl Client {
     /// so use it only for limits that protect another server.
     pub fn first_sender(parts: &Parts) -> Self {
         let direct = Self::anonymous(&parts.extensions);
-        address(&parts.extensions).map_or(direct, |it| Self::Anonymous(network(it)))
+        address(&parts.extensions).map_or(direct, |ip| Self::Anonymous(network(ip)))
     }
 
     /// Returns the client to charge for a route that consumes `share`.

@@ -20,18 +20,14 @@ pub fn check<B: HttpBody>(request: &Request<B>) -> Result<(), Problem> {
              or a chunk or trailer line does not end in CRLF. No changes were made.",
         ));
     }
-    let mut hosts = request.headers().get_all(header::HOST).iter();
-    let (host, second) = (hosts.next(), hosts.next());
-    let authority = request.uri().authority().filter(|_| request.version() == Version::HTTP_2);
-    let differs = host.zip(authority).is_some_and(|(host, authority)| {
-        !host.as_bytes().eq_ignore_ascii_case(authority.as_str().as_bytes())
-    });
-    if second.is_some() || differs {
+
+    if has_several_hosts(request) {
         return Err(Code::BAD_REQUEST.problem(
             "The request specifies more than one host. No changes were made. Send one Host \
              header, or one :authority in HTTP/2.",
         ));
     }
+
     // Ignore the encoding if there is no body: a forward-auth proxy copies the original request's
     // headers but not its body.
     if !request.body().is_end_stream() && !is_identity(request.headers()) {
@@ -43,13 +39,28 @@ pub fn check<B: HttpBody>(request: &Request<B>) -> Result<(), Problem> {
     Ok(())
 }
 
+/// Whether `Host` is repeated, or differs from HTTP/2's `:authority`.
+fn has_several_hosts<B>(request: &Request<B>) -> bool {
+    let mut hosts = request.headers().get_all(header::HOST).iter();
+    let Some(host) = hosts.next() else { return false };
+    if hosts.next().is_some() {
+        return true;
+    }
+
+    request.version() == Version::HTTP_2
+        && request.uri().authority().is_some_and(|authority| {
+            !host.as_bytes().eq_ignore_ascii_case(authority.as_str().as_bytes())
+        })
+}
+
 /// Whether the body is unencoded (RFC 9110, section 8.4).
 fn is_identity(headers: &HeaderMap) -> bool {
-    let codings = headers.get_all(header::CONTENT_ENCODING).iter();
-    codings.flat_map(|value| value.as_bytes().split(|byte| *byte == b',')).all(|coding| {
-        let coding = coding.trim_ascii();
-        coding.is_empty() || coding.eq_ignore_ascii_case(b"identity")
-    })
+    headers
+        .get_all(header::CONTENT_ENCODING)
+        .iter()
+        .flat_map(|value| value.as_bytes().split(|byte| *byte == b','))
+        .map(<[u8]>::trim_ascii)
+        .all(|coding| coding.is_empty() || coding.eq_ignore_ascii_case(b"identity"))
 }
 
 #[cfg(test)]

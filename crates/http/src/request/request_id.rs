@@ -19,17 +19,12 @@ impl RequestId {
 
     /// Uses the client's `X-Request-Id` if it is short visible ASCII, or generates a new ID.
     pub fn from_headers(headers: &HeaderMap) -> Self {
-        let is_valid = |given: &&HeaderValue| {
-            (1..=limits::REQUEST_ID_MAX_BYTES).contains(&given.len())
-                && given.as_bytes().iter().all(u8::is_ascii_graphic)
+        let id = match headers.get(&X_REQUEST_ID).map(HeaderValue::as_bytes) {
+            Some(id) if is_valid(id) => id,
+            _ => &generate(),
         };
-        // A clone would keep the connection's whole buffer alive.
-        let copy =
-            |bytes: &[u8]| HeaderValue::from_bytes(bytes).expect("visible ASCII is a valid value");
-        match headers.get(&X_REQUEST_ID).filter(is_valid) {
-            Some(given) => Self(copy(given.as_bytes())),
-            None => Self(copy(&generate())),
-        }
+        // Copy the bytes, because a clone would keep the connection's whole buffer alive.
+        Self(HeaderValue::from_bytes(id).expect("visible ASCII is a valid value"))
     }
 
     /// Returns the ID as a string.
@@ -41,6 +36,10 @@ impl RequestId {
     pub fn write_to(self, headers: &mut HeaderMap) {
         headers.insert(X_REQUEST_ID.clone(), self.0);
     }
+}
+
+fn is_valid(id: &[u8]) -> bool {
+    (1..=limits::REQUEST_ID_MAX_BYTES).contains(&id.len()) && id.iter().all(u8::is_ascii_graphic)
 }
 
 /// Returns the next value of a 96-bit per-thread counter with a random start.
