@@ -29,11 +29,15 @@ pub(super) fn describe() {
 /// Updates the gauges from this node's latest report.
 pub(super) fn measure(app: &App) {
     let report = app.archive.newest();
-    let age_s = |at: Option<u64>| at.map_or(0, |at| clock::now_ms().saturating_sub(at) / 1_000);
     gauge!(FAILING).set(u8::from(report.failure.is_some()));
     gauge!(BACKLOG).set(app.views.without_lease().state.archive_backlog() as f64);
     gauge!(BACKLOG_AGE).set(age_s(report.backlog_since) as f64);
     gauge!(HELD_AGE).set(age_s(report.holds.first().map(|hold| hold.oldest_at)) as f64);
+}
+
+/// Returns the seconds since `at_ms`, or 0 if there is no such time.
+fn age_s(at_ms: Option<u64>) -> u64 {
+    at_ms.map_or(0, |at_ms| clock::now_ms().saturating_sub(at_ms) / 1_000)
 }
 
 #[cfg(test)]

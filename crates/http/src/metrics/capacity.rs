@@ -29,6 +29,7 @@ pub(super) fn measure(state: &State) {
         gauge!(USED, "kind" => kind).set(used as f64);
         gauge!(LIMIT, "kind" => kind).set(limit.map_or(f64::INFINITY, |bytes| bytes as f64));
     }
+
     for owner in ShareOwner::ALL {
         counter!(CAPACITY_REJECTIONS_METRIC, "limit" => owner.as_str()).increment(0);
     }

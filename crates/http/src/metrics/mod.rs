@@ -30,7 +30,7 @@ use axum::{
     routing::get,
 };
 use metrics::{counter, describe_counter, describe_gauge, describe_histogram, gauge};
-use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusHandle};
+use metrics_exporter_prometheus::{BuildError, Matcher, PrometheusBuilder, PrometheusHandle};
 
 use super::{
     admission::budget::{self, Budgets},
@@ -72,19 +72,21 @@ const DELIVERY_BUCKETS_S: &[f64] =
 /// The global recorder, installed on first use. `None` if another recorder is already installed.
 static RECORDER: LazyLock<Option<PrometheusHandle>> = LazyLock::new(install_recorder);
 
+fn recorder_builder() -> Result<PrometheusBuilder, BuildError> {
+    PrometheusBuilder::new()
+        .set_buckets_for_metric(Matcher::Full(ATTEMPT_SECONDS_METRIC.into()), DELIVERY_BUCKETS_S)?
+        .set_buckets_for_metric(
+            Matcher::Full(REVOKE_WAIT_SECONDS_METRIC.into()),
+            REVOKE_WAIT_BUCKETS_S,
+        )
+}
+
 fn install_recorder() -> Option<PrometheusHandle> {
-    let histograms = [
-        (ATTEMPT_SECONDS_METRIC, DELIVERY_BUCKETS_S),
-        (REVOKE_WAIT_SECONDS_METRIC, REVOKE_WAIT_BUCKETS_S),
-    ];
-    let builder =
-        histograms.into_iter().try_fold(PrometheusBuilder::new(), |all, (name, buckets)| {
-            all.set_buckets_for_metric(Matcher::Full(name.into()), buckets)
-        });
-    let handle = builder
+    let handle = recorder_builder()
         .and_then(PrometheusBuilder::install_recorder)
         .inspect_err(|error| tracing::warn!(%error, "no metrics: another recorder is installed"))
         .ok()?;
+
     describe_counter!(CONNECTIONS_SHED, "Connections rejected or closed by the node, by reason.");
     describe_counter!(
         ATTEMPTS_METRIC,
@@ -98,6 +100,7 @@ fn install_recorder() -> Option<PrometheusHandle> {
     describe_cluster();
     archive::describe();
     capacity::describe();
+
     start_upkeep(handle.clone());
     Some(handle)
 }
@@ -105,12 +108,15 @@ fn install_recorder() -> Option<PrometheusHandle> {
 /// Starts a thread that drains samples into the histograms. The recorder buffers every sample, so
 /// it would otherwise grow until the next scrape.
 fn start_upkeep(recorder: PrometheusHandle) {
-    let every = Duration::from_secs(limits::METRICS_UPKEEP_EVERY_S);
-    let work = move || loop {
-        std::thread::sleep(every);
-        recorder.run_upkeep();
-    };
-    if let Err(error) = std::thread::Builder::new().name("metrics".into()).spawn(work) {
+    let interval = Duration::from_secs(limits::METRICS_UPKEEP_EVERY_S);
+    let spawned = std::thread::Builder::new().name("metrics".into()).spawn(move || {
+        loop {
+            std::thread::sleep(interval);
+            recorder.run_upkeep();
+        }
+    });
+
+    if let Err(error) = spawned {
         tracing::error!(
             %error,
             "cannot start the metrics thread, so memory grows between scrapes: scrape /metrics \
@@ -131,6 +137,7 @@ fn describe_cluster() {
         "Snapshots that failed read-back verification, so the previous one was kept."
     );
     describe_counter!(UNAVAILABLE, "Responses with 503 verification_unavailable.");
+
     describe_gauge!(MAY_SERVE, "1 while this node holds a lease and can verify.");
     describe_gauge!(LEASE_LEFT, "Time remaining on this node's lease, in seconds.");
     describe_gauge!(AUDIT_LOST, "Audit events that this node lost to disk damage.");
@@ -141,6 +148,7 @@ fn describe_cluster() {
     describe_gauge!(APPLIED, "Index of the last log entry that this node has applied.");
     describe_gauge!(LOG_END, "Index of the last entry in this node's log.");
     describe_counter!(MESSAGES, "Messages sent to other nodes, by kind.");
+
     describe_gauge!(DISK_FREE, "Free space on the data directory's disk, in bytes.");
     describe_gauge!(DISK_TOTAL, "Size of the data directory's disk, in bytes.");
     describe_gauge!(
@@ -167,11 +175,13 @@ pub fn metrics_router(app: &App, budgets: Budgets) -> Router {
 /// A subset of the API's middleware: checks the request, renders problems and charges the response.
 async fn layer(State(budgets): State<Budgets>, request: Request, next: Next) -> Response {
     let id = RequestId::from_headers(request.headers());
-    let (method, client) = (request.method().clone(), Client::anonymous(request.extensions()));
+    let method = request.method().clone();
+    let client = Client::anonymous(request.extensions());
     let response = match malformed::check(&request) {
         Err(problem) => problem.into_response(),
         Ok(()) => next.run(request).await,
     };
+
     let response = with_problem_body(response, id.as_str());
     let charged = budget::charged(&budgets, client, &method, response);
     charged.unwrap_or_else(|problem| with_problem_body(problem.into_response(), id.as_str()))
@@ -181,22 +191,25 @@ async fn layer(State(budgets): State<Budgets>, request: Request, next: Next) -> 
 fn measure(handle: &Handle<AuthMachine>) {
     let status = handle.status();
     let node = status.node_id.to_string();
-    let show = |name, value: f64| gauge!(name, "node" => node.clone()).set(value);
-    show(MAY_SERVE, f64::from(u8::from(handle.may_serve())));
-    show(LEASE_LEFT, Duration::from_millis(status.lease_left_ms).as_secs_f64());
+    let set = |name, value: f64| gauge!(name, "node" => node.clone()).set(value);
+    set(MAY_SERVE, f64::from(u8::from(handle.may_serve())));
+    set(LEASE_LEFT, Duration::from_millis(status.lease_left_ms).as_secs_f64());
+
     let journal = handle.journal();
-    show(AUDIT_LOST, Gap::all(&journal.gaps()).map(|gap| gap.events()).sum::<u64>() as f64);
-    show(AUDIT_REPAIRING, f64::from(u8::from(journal.is_repairing())));
-    show(LEADS, f64::from(u8::from(status.role == Role::Leader)));
-    show(APPLIED, status.applied_index as f64);
-    show(LOG_END, status.last_log_index as f64);
+    set(AUDIT_LOST, Gap::all(&journal.gaps()).map(|gap| gap.events()).sum::<u64>() as f64);
+    set(AUDIT_REPAIRING, f64::from(u8::from(journal.is_repairing())));
+    set(LEADS, f64::from(u8::from(status.role == Role::Leader)));
+    set(APPLIED, status.applied_index as f64);
+    set(LOG_END, status.last_log_index as f64);
+
     let unready = handle.not_ready().filter(|reason| !reason.is_warning());
-    show(READY, f64::from(u8::from(unready.is_none())));
+    set(READY, f64::from(u8::from(unready.is_none())));
     let current = unready.as_ref().map(NotReady::name);
     for reason in NotReady::names() {
         let holds = f64::from(u8::from(current == Some(reason)));
         gauge!(NOT_READY, "node" => node.clone(), "reason" => reason).set(holds);
     }
+
     for (kind, count) in handle.messages_sent() {
         counter!(MESSAGES, "node" => node.clone(), "kind" => kind).absolute(count);
     }
@@ -218,6 +231,7 @@ async fn render(State(app): State<App>) -> impl IntoResponse {
     archive::measure(&app);
     capacity::measure(&app.views.without_lease().state);
     measure_host(&app.host.status());
+
     let mut text = RECORDER.as_ref().map(PrometheusHandle::render).unwrap_or_default();
     // Writing to a string cannot fail.
     let _ = requests::render(&mut text);

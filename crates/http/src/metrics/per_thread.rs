@@ -16,7 +16,9 @@ pub struct Counters<K, const N: usize>(Mutex<BTreeMap<K, Vec<Arc<Cells<N>>>>>);
 
 /// One cache-aligned copy of a key's counters.
 #[repr(align(128))]
-struct Cells<const N: usize>([AtomicU64; N]);
+struct Cells<const N: usize> {
+    counts: [AtomicU64; N],
+}
 
 /// A copy owned by one thread. Its counts are kept after it is dropped.
 pub struct LocalCounters<const N: usize>(Arc<Cells<N>>);
@@ -32,21 +34,19 @@ impl<K: Ord + Clone, const N: usize> Counters<K, N> {
     pub fn own(&self, key: K) -> LocalCounters<N> {
         let mut all = self.all();
         let copies = all.entry(key).or_default();
-        let unused = copies.iter_mut().position(|copy| Arc::get_mut(copy).is_some());
-        let place = unused.unwrap_or_else(|| {
-            copies.push(Arc::new(Cells(array::from_fn(|_| AtomicU64::new(0)))));
-            copies.len() - 1
-        });
-        LocalCounters(Arc::clone(&copies[place]))
+        for copy in copies.iter_mut() {
+            if Arc::get_mut(copy).is_some() {
+                return LocalCounters(Arc::clone(copy));
+            }
+        }
+
+        let copy = Arc::new(Cells { counts: array::from_fn(|_| AtomicU64::new(0)) });
+        copies.push(Arc::clone(&copy));
+        LocalCounters(copy)
     }
 
     /// Returns the sums over all copies, ordered by key.
     pub fn sums(&self) -> Vec<(K, [u64; N])> {
-        let sum = |copies: &[Arc<Cells<N>>]| {
-            array::from_fn(|place| {
-                copies.iter().map(|it| it.0[place].load(Ordering::Relaxed)).sum()
-            })
-        };
         self.all().iter().map(|(key, copies)| (key.clone(), sum(copies))).collect()
     }
 
@@ -55,10 +55,16 @@ impl<K: Ord + Clone, const N: usize> Counters<K, N> {
     }
 }
 
+fn sum<const N: usize>(copies: &[Arc<Cells<N>>]) -> [u64; N] {
+    array::from_fn(|index| {
+        copies.iter().map(|copy| copy.counts[index].load(Ordering::Relaxed)).sum()
+    })
+}
+
 impl<const N: usize> LocalCounters<N> {
-    /// Adds `number` to the counter at `place`, if there is one.
-    pub fn add(&mut self, place: usize, number: u64) {
-        if let Some(cell) = self.0.0.get(place) {
+    /// Adds `number` to the counter at `index`, if there is one.
+    pub fn add(&mut self, index: usize, number: u64) {
+        if let Some(cell) = self.0.counts.get(index) {
             cell.store(cell.load(Ordering::Relaxed) + number, Ordering::Relaxed);
         }
     }

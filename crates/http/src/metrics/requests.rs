@@ -29,8 +29,16 @@ const BOUNDS_US: [u64; 14] = [
 /// The index of the latency sum (in microseconds), which follows the bucket counts.
 const SUM: usize = BOUNDS_US.len() + 1;
 
-/// Responses by route, method and status.
-static RESPONSES: Counters<(String, &str, StatusCode), { SUM + 1 }> = Counters::new();
+/// The labels of a response. Series sort by route, then method, then status.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Labels {
+    route: String,
+    method: &'static str,
+    status: StatusCode,
+}
+
+/// Latency buckets and their sum, per set of labels.
+static RESPONSES: Counters<Labels, { SUM + 1 }> = Counters::new();
 /// Valid verdicts, followed by one counter per reason.
 static BY_VERDICT: Counters<(), { 1 + Reason::ALL.len() }> = Counters::new();
 
@@ -42,8 +50,12 @@ static BY_VERDICT: Counters<(), { 1 + Reason::ALL.len() }> = Counters::new();
 pub fn register(routes: &[Route]) {
     for route in routes {
         let Ok(method) = route.method.parse::<Method>() else { continue };
-        for status in route.statuses.iter().filter_map(|it| StatusCode::from_u16(*it).ok()) {
-            RESPONSES.own((route.path.clone(), known(&method), status));
+        for status in route.statuses.iter().filter_map(|code| StatusCode::from_u16(*code).ok()) {
+            RESPONSES.own(Labels {
+                route: route.path.clone(),
+                method: method_label(&method),
+                status,
+            });
         }
     }
     BY_VERDICT.own(());
@@ -51,29 +63,38 @@ pub fn register(routes: &[Route]) {
 
 /// Counts a completed request. `route` is the path pattern.
 pub fn request(method: &Method, route: &str, status: StatusCode, took: Duration) {
-    type OfRoute = BTreeMap<(StatusCode, &'static str), LocalCounters<{ SUM + 1 }>>;
-    thread_local!(static OWN: RefCell<HashMap<String, OfRoute, foldhash::fast::RandomState>> = RefCell::default());
-    let (method, us) = (known(method), (took.as_nanos() as u64 + 500) / 1_000);
-    OWN.with_borrow_mut(|routes| {
-        let of_route = match routes.get_mut(route) {
-            Some(of_route) => of_route,
+    type RouteCounters = BTreeMap<(StatusCode, &'static str), LocalCounters<{ SUM + 1 }>>;
+    type ByRoute = HashMap<String, RouteCounters, foldhash::fast::RandomState>;
+    thread_local!(static LOCAL: RefCell<ByRoute> = RefCell::default());
+
+    let method = method_label(method);
+    let took_us = (took.as_nanos() as u64 + 500) / 1_000;
+    let bucket = BOUNDS_US.iter().take_while(|bound| **bound < took_us).count();
+
+    LOCAL.with_borrow_mut(|routes| {
+        let by_status = match routes.get_mut(route) {
+            Some(by_status) => by_status,
             None => routes.entry(route.to_owned()).or_default(),
         };
-        let own = of_route.entry((status, method));
-        let own = own.or_insert_with(|| RESPONSES.own((route.to_owned(), method, status)));
-        own.add(BOUNDS_US.iter().take_while(|bound| **bound < us).count(), 1);
-        own.add(SUM, us);
+        let counters = by_status
+            .entry((status, method))
+            .or_insert_with(|| RESPONSES.own(Labels { route: route.to_owned(), method, status }));
+        counters.add(bucket, 1);
+        counters.add(SUM, took_us);
     });
 }
 
 /// Counts a verdict. `None` means valid.
 pub fn verdict(reason: Option<Reason>) {
-    thread_local!(static OWN: RefCell<LocalCounters<{ 1 + Reason::ALL.len() }>> = RefCell::new(BY_VERDICT.own(())));
-    OWN.with_borrow_mut(|own| own.add(reason.map_or(0, |reason| reason as usize + 1), 1));
+    type VerdictCounters = LocalCounters<{ 1 + Reason::ALL.len() }>;
+    thread_local!(static LOCAL: RefCell<VerdictCounters> = RefCell::new(BY_VERDICT.own(())));
+
+    let index = reason.map_or(0, |reason| reason as usize + 1);
+    LOCAL.with_borrow_mut(|counters| counters.add(index, 1));
 }
 
 /// Maps a method to a bounded set of labels, since clients can send any token as a method.
-fn known(method: &Method) -> &'static str {
+fn method_label(method: &Method) -> &'static str {
     match *method {
         Method::GET => "GET",
         Method::POST => "POST",
@@ -90,24 +111,28 @@ fn known(method: &Method) -> &'static str {
 pub(super) fn render(text: &mut String) -> fmt::Result {
     let responses = RESPONSES.sums();
     describe(text, REQUESTS, "counter", "Completed requests, by route and status.")?;
-    for ((route, method, status), counts) in &responses {
-        let (status, count) = (status.as_u16(), counts[..SUM].iter().sum::<u64>());
+    for (Labels { route, method, status }, counts) in &responses {
+        let status = status.as_u16();
+        let count: u64 = counts[..SUM].iter().sum();
         writeln!(
             text,
             r#"{REQUESTS}{{method="{method}",route="{route}",status="{status}"}} {count}"#
         )?;
     }
+
     describe(text, REQUEST_SECONDS, "histogram", "Request latency, in seconds.")?;
-    for statuses in
-        responses.chunk_by(|(one, _), (other, _)| (&one.0, one.1) == (&other.0, other.1))
-    {
-        let ((route, method, _), _) = &statuses[0];
-        let sum = |place: usize| statuses.iter().map(|(_, counts)| counts[place]).sum();
-        render_histogram(text, &format!(r#"method="{method}",route="{route}""#), sum)?;
+    for series in responses.chunk_by(|(a, _), (b, _)| a.route == b.route && a.method == b.method) {
+        let (Labels { route, method, .. }, _) = &series[0];
+        let labels = format!(r#"method="{method}",route="{route}""#);
+        render_histogram(text, &labels, |index| {
+            series.iter().map(|(_, counts)| counts[index]).sum()
+        })?;
     }
+
     describe(text, VERDICTS, "counter", "Tokens verified, by verdict: valid, or the reason.")?;
     let verdicts = iter::once("valid").chain(Reason::ALL.iter().map(|reason| reason.as_str()));
-    for (verdict, count) in verdicts.zip(BY_VERDICT.sums().into_iter().flat_map(|((), it)| it)) {
+    let counts = BY_VERDICT.sums().into_iter().flat_map(|((), counts)| counts);
+    for (verdict, count) in verdicts.zip(counts) {
         writeln!(text, r#"{VERDICTS}{{verdict="{verdict}"}} {count}"#)?;
     }
     Ok(())
@@ -123,13 +148,17 @@ fn render_histogram(
     labels: &str,
     counted: impl Fn(usize) -> u64,
 ) -> fmt::Result {
-    let seconds = |us: u64| us as f64 / 1e6;
     let bounds = BOUNDS_US.iter().map(|us| seconds(*us).to_string()).chain(["+Inf".to_owned()]);
     let mut count = 0;
-    for (place, bound) in bounds.enumerate() {
-        count += counted(place);
+    for (index, bound) in bounds.enumerate() {
+        count += counted(index);
         writeln!(text, r#"{REQUEST_SECONDS}_bucket{{{labels},le="{bound}"}} {count}"#)?;
     }
+
     writeln!(text, "{REQUEST_SECONDS}_sum{{{labels}}} {}", seconds(counted(SUM)))?;
     writeln!(text, "{REQUEST_SECONDS}_count{{{labels}}} {count}")
+}
+
+fn seconds(us: u64) -> f64 {
+    us as f64 / 1e6
 }

@@ -48,28 +48,34 @@ impl History {
     /// Adds another node's history.
     pub fn merge(&mut self, other: Self) {
         self.client_accepted_at = self.client_accepted_at.max(other.client_accepted_at);
-        other.entries.into_iter().for_each(|entry| self.add(entry));
+        for entry in other.entries {
+            self.add(entry);
+        }
     }
 
     fn add(&mut self, mut new: Entry) {
         if let Some(index) =
-            self.entries.iter().position(|it| it.kind == new.kind && it.cause == new.cause)
+            self.entries.iter().position(|entry| entry.kind == new.kind && entry.cause == new.cause)
         {
             let old = self.entries.remove(index);
-            (new.count, new.last_at) =
-                (new.count.saturating_add(old.count), new.last_at.max(old.last_at));
+            new.count = new.count.saturating_add(old.count);
+            new.last_at = new.last_at.max(old.last_at);
         }
-        let (topic, mut seen) = (new.topic.clone(), 0);
-        self.entries.insert(self.entries.partition_point(|it| it.last_at > new.last_at), new);
-        self.entries.retain(|it| {
-            seen += usize::from(it.topic == topic);
-            it.topic != topic || seen <= FAILURES_PER_TOPIC_MAX
+
+        let topic = new.topic.clone();
+        let index = self.entries.partition_point(|entry| entry.last_at > new.last_at);
+        self.entries.insert(index, new);
+
+        let mut seen = 0;
+        self.entries.retain(|entry| {
+            seen += usize::from(entry.topic == topic);
+            entry.topic != topic || seen <= FAILURES_PER_TOPIC_MAX
         });
     }
 
     fn expire(&mut self) {
         let oldest = clock::now_ms().saturating_sub(FAILURE_MEMORY_S * 1000);
-        self.entries.retain(|it| it.last_at > oldest);
+        self.entries.retain(|entry| entry.last_at > oldest);
     }
 }
 
@@ -81,15 +87,16 @@ impl FailureLog {
     /// Records a failure. `topic` must come from a fixed set, and `cause` must hold no personal
     /// data.
     pub fn record(&self, provider: ProviderId, kind: FailureKind, topic: &str, cause: &str) {
-        let (topic, cause) = (topic.to_owned(), shortened(cause, FAILURE_MAX_CHARS));
-        self.change(provider, |it| {
-            it.add(Entry { kind, topic, cause, count: 1, last_at: clock::now_ms() });
+        let topic = topic.to_owned();
+        let cause = shortened(cause, FAILURE_MAX_CHARS);
+        self.change(provider, |history| {
+            history.add(Entry { kind, topic, cause, count: 1, last_at: clock::now_ms() });
         });
     }
 
     /// Records that the provider accepted our client credentials.
     pub fn client_accepted(&self, provider: ProviderId) {
-        self.change(provider, |it| it.client_accepted_at = clock::now_ms());
+        self.change(provider, |history| history.client_accepted_at = clock::now_ms());
     }
 
     pub fn history(&self, provider: ProviderId) -> History {
@@ -99,15 +106,17 @@ impl FailureLog {
     }
 
     fn change(&self, provider: ProviderId, change: impl FnOnce(&mut History)) {
-        let mut all = self.lock();
-        if all.len() >= FAILING_PROVIDERS_MAX
-            && !all.contains_key(&provider)
-            && let Some((&quietest, _)) =
-                all.iter().min_by_key(|(_, it)| it.entries.first().map(|it| it.last_at))
+        let mut histories = self.lock();
+        if histories.len() >= FAILING_PROVIDERS_MAX
+            && !histories.contains_key(&provider)
+            && let Some((&quietest, _)) = histories
+                .iter()
+                .min_by_key(|(_, history)| history.entries.first().map(|entry| entry.last_at))
         {
-            all.remove(&quietest);
+            histories.remove(&quietest);
         }
-        let history = all.entry(provider).or_default();
+
+        let history = histories.entry(provider).or_default();
         history.expire();
         change(history);
     }
@@ -118,9 +127,8 @@ impl FailureLog {
 }
 
 impl QueryHandler for FailureLog {
-    fn answer(&self, _from: u64, question: Vec<u8>) -> QueryFuture {
-        let history =
-            question.try_into().ok().map(|id| codec::encode(&self.history(ProviderId(id))));
+    fn answer(&self, _from: u64, query: Vec<u8>) -> QueryFuture {
+        let history = query.try_into().ok().map(|id| codec::encode(&self.history(ProviderId(id))));
         Box::pin(async move { history })
     }
 }

@@ -101,24 +101,25 @@ impl Keys {
         if !(self.is_voter)(node) || !(self.record)(node).await || !(self.is_voter)(node) {
             return None;
         }
+
         log_limited!(warn, format_args!("node {node}"), "sending the key file to a voter", node);
         Some(self.file.text().as_bytes().to_vec())
     }
 }
 
 impl<R: QueryHandler> QueryHandler for Handover<R> {
-    fn answer(&self, from: u64, mut question: Vec<u8>) -> QueryFuture {
-        match question.first() {
+    fn answer(&self, from: u64, mut query: Vec<u8>) -> QueryFuture {
+        match query.first() {
             Some(&FORWARDED_REQUEST) => {
-                question.remove(0);
-                self.requests.answer(from, question)
+                query.remove(0);
+                self.requests.answer(from, query)
             }
-            Some(&WRONG_SECRETS) => self.wrong_secrets.answer(from, question.split_off(1)),
-            Some(&CHECKPOINT) => self.checkpoints.answer(from, question.split_off(1)),
-            Some(&PROVIDER_FAILURES) => self.provider_failures.answer(from, question.split_off(1)),
-            Some(&ARCHIVE_REPORT) => self.archive.answer(from, question),
-            Some(&FETCH_KEY) => self.key_offers.answer(from, question.split_off(1)),
-            Some(&KEY_FILE) if self.keys.has(&question[1..]) => {
+            Some(&WRONG_SECRETS) => self.wrong_secrets.answer(from, query.split_off(1)),
+            Some(&CHECKPOINT) => self.checkpoints.answer(from, query.split_off(1)),
+            Some(&PROVIDER_FAILURES) => self.provider_failures.answer(from, query.split_off(1)),
+            Some(&ARCHIVE_REPORT) => self.archive.answer(from, query),
+            Some(&FETCH_KEY) => self.key_offers.answer(from, query.split_off(1)),
+            Some(&KEY_FILE) if self.keys.has(&query[1..]) => {
                 let keys = Arc::clone(&self.keys);
                 Box::pin(async move { keys.send_to(from).await })
             }
@@ -128,33 +129,34 @@ impl<R: QueryHandler> QueryHandler for Handover<R> {
     }
 }
 
-/// Waits until node `own` is a voter, requests the key file and saves it at `path`.
+/// Waits until this node is a voter, requests the key file and saves it at `path`.
 ///
 /// # Errors
 ///
 /// If no member sends the key file, it cannot be saved, or the node fails.
 pub async fn fetch<M: Machine>(
     node: &Node<M>,
-    own: u64,
+    node_id: u64,
     path: &Path,
 ) -> Result<KeyFile, HandoverError> {
     let handle = node.handle();
-    let given = tokio::select! {
-        given = ask(&handle, own) => given.map_err(HandoverError::NotGiven)?,
+    let bytes = tokio::select! {
+        bytes = request_key_file(&handle, node_id) => bytes.map_err(HandoverError::NotGiven)?,
         fatal = node.fatal() => return Err(HandoverError::Stopped(fatal)),
     };
-    let keys = KeyFile::import(path, &given)?;
+
+    let keys = KeyFile::import(path, &bytes)?;
     tracing::info!(path = %path.display(), "received the key file from another node");
     Ok(keys)
 }
 
-/// Requests the key file once node `own` is a voter, however long that takes.
-async fn ask<M: Machine>(
+/// Requests the key file once this node is a voter, however long that takes.
+async fn request_key_file<M: Machine>(
     handle: &Handle<M>,
-    own: u64,
+    node_id: u64,
 ) -> Result<Zeroizing<Vec<u8>>, PeerQueryError> {
     let mut next_reminder = Instant::now() + FETCH_TIMEOUT;
-    while !handle.is_voter(own) {
+    while !handle.is_voter(node_id) {
         if Instant::now() >= next_reminder {
             tracing::warn!(
                 "this node is not a voter yet: it must catch up with the log, and an operator \
@@ -165,13 +167,14 @@ async fn ask<M: Machine>(
         }
         sleep(POLL_INTERVAL).await;
     }
-    let until = Instant::now() + FETCH_TIMEOUT;
+
+    let deadline = Instant::now() + FETCH_TIMEOUT;
     loop {
-        let left = until.saturating_duration_since(Instant::now());
+        let left = deadline.saturating_duration_since(Instant::now());
         match handle.query_voter(vec![KEY_FILE], left).await {
             // Receiving the file twice is harmless.
-            Err(PeerQueryError::Unknown) if Instant::now() < until => sleep(POLL_INTERVAL).await,
-            answer => return answer.map(Zeroizing::new),
+            Err(PeerQueryError::Unknown) if Instant::now() < deadline => sleep(POLL_INTERVAL).await,
+            result => return result.map(Zeroizing::new),
         }
     }
 }

@@ -74,8 +74,10 @@ struct Tenants {
 impl Tenants {
     /// Once an hour, drops tenants without recent failures, including deleted ones.
     fn sweep(&mut self, now: Millis) {
-        if std::mem::replace(&mut self.swept_hour, now / HOUR_MS) != now / HOUR_MS {
-            self.by_id.retain(|_, agents| agents.values().any(|it| it.count(now) > 0));
+        let hour = now / HOUR_MS;
+        if self.swept_hour != hour {
+            self.swept_hour = hour;
+            self.by_id.retain(|_, agents| agents.values().any(|history| history.count(now) > 0));
         }
     }
 }
@@ -95,11 +97,12 @@ impl WrongSecrets {
     fn add(&self, tenant: Tenant, agent: AgentId, now: Millis) {
         let mut tenants = self.lock();
         tenants.sweep(now);
+
         let agents = tenants.by_id.entry(tenant).or_default();
         if agents.len() >= FAILING_AGENTS_PER_TENANT_MAX
             && !agents.contains_key(&agent)
             && let Some((&quietest, _)) =
-                agents.iter().min_by_key(|(_, it)| (it.count(now), it.last_at))
+                agents.iter().min_by_key(|(_, history)| (history.count(now), history.last_at))
         {
             agents.remove(&quietest);
         }
@@ -108,10 +111,14 @@ impl WrongSecrets {
 
     fn local(&self, tenant: Tenant, now: Millis) -> Vec<(AgentId, Failures)> {
         let tenants = self.lock();
-        let agents = tenants.by_id.get(&tenant).into_iter().flatten();
-        let all =
-            agents.map(|(id, it)| (*id, Failures { count: it.count(now), last_at: it.last_at }));
-        all.filter(|(_, failures)| failures.count > 0).collect()
+        let Some(agents) = tenants.by_id.get(&tenant) else { return Vec::new() };
+        agents
+            .iter()
+            .map(|(id, history)| {
+                (*id, Failures { count: history.count(now), last_at: history.last_at })
+            })
+            .filter(|(_, failures)| failures.count > 0)
+            .collect()
     }
 
     /// Adds up the counts from this node and the other voters.
@@ -121,14 +128,13 @@ impl WrongSecrets {
         let responses = handle.query_other_voters(request, wait).await.into_iter();
         let mut nodes: Vec<_> = responses.map(|bytes| codec::decode(&bytes?).ok()).collect();
         nodes.push(Some(self.local(tenant, clock::now_ms())));
+
         let mut report =
             Report { agents: BTreeMap::new(), is_complete: nodes.iter().all(Option::is_some) };
         for (agent, Failures { count, last_at }) in nodes.into_iter().flatten().flatten() {
             let sum = report.agents.entry(agent).or_default();
-            *sum = Failures {
-                count: sum.count.saturating_add(count),
-                last_at: sum.last_at.max(last_at),
-            };
+            sum.count = sum.count.saturating_add(count);
+            sum.last_at = sum.last_at.max(last_at);
         }
         report
     }
@@ -139,8 +145,8 @@ impl WrongSecrets {
 }
 
 impl QueryHandler for WrongSecrets {
-    fn answer(&self, _from: u64, question: Vec<u8>) -> QueryFuture {
-        let tenant = codec::decode(&question).ok();
+    fn answer(&self, _from: u64, query: Vec<u8>) -> QueryFuture {
+        let tenant = codec::decode(&query).ok();
         let counts = tenant.map(|tenant| codec::encode(&self.local(tenant, clock::now_ms())));
         Box::pin(async move { counts })
     }
