@@ -9,10 +9,9 @@ use super::schema::HISTORY_PREFIXES;
 
 /// Whether `text` is the ID of an event or of an object with a history.
 pub fn is_id(text: &str) -> bool {
-    text.split_once('_').is_some_and(|(prefix, ulid)| {
-        (prefix == "evt" || HISTORY_PREFIXES.contains(&prefix))
-            && Ulid::from_string(ulid).is_ok_and(|it| it.to_string().to_lowercase() == ulid)
-    })
+    let Some((prefix, ulid)) = text.split_once('_') else { return false };
+    (prefix == "evt" || HISTORY_PREFIXES.contains(&prefix))
+        && Ulid::from_string(ulid).is_ok_and(|parsed| parsed.to_string().to_lowercase() == ulid)
 }
 
 /// Returns the IDs in `text`, which may be JSON, a condition or a log line.

@@ -11,7 +11,7 @@ use utoipa::ToSchema;
 
 use crate::{
     limits::NAMES_MAX_BYTES,
-    objects::{Reader, ids_in},
+    objects::{Object, Reader, ids_in},
 };
 
 /// The current name of each referenced object, keyed by ID or, for registered resources, also by
@@ -29,25 +29,36 @@ impl Names {
 
     /// Like [`Self::of`], for serialized JSON. Stops at [`NAMES_MAX_BYTES`].
     pub fn in_json(state: &State, reader: &Reader, json: &str) -> Self {
-        let (mut seen, mut bytes) = (HashSet::new(), 0);
-        let keys = ids_in(json).chain(urls(json)).filter(|key| seen.insert(*key));
-        let named = keys.filter_map(|key| Some((key, reader.find(state, key)?.label()?)));
-        let fitting = named.take_while(|(key, name)| {
+        let mut names = BTreeMap::new();
+        let mut seen = HashSet::new();
+        let mut bytes = 0;
+
+        for key in ids_in(json).chain(urls(json)) {
+            if !seen.insert(key) {
+                continue;
+            }
+            let Some(name) = reader.find(state, key).and_then(Object::label) else {
+                continue;
+            };
+
             bytes += key.len() + name.len();
-            bytes <= NAMES_MAX_BYTES
-        });
-        Self(fitting.map(|(key, name)| (key.to_owned(), name.into_owned())).collect())
+            if bytes > NAMES_MAX_BYTES {
+                break;
+            }
+            names.insert(key.to_owned(), name.into_owned());
+        }
+        Self(names)
     }
 
     /// Returns the names for these IDs and URLs in `tenant`, regardless of the caller's
     /// permissions. Never falls back to an email address.
     pub fn revealed(state: &State, tenant: Tenant, keys: impl IntoIterator<Item = String>) -> Self {
         let reader = Reader::administrator(tenant);
-        let named = |key: String| {
+        let names = keys.into_iter().filter_map(|key| {
             let name = reader.find(state, &key)?.name()?.into_owned();
             Some((key, name))
-        };
-        Self(keys.into_iter().filter_map(named).collect())
+        });
+        Self(names.collect())
     }
 
     /// Adds names, each with its ID.
@@ -65,13 +76,12 @@ impl Names {
 
 impl FromIterator<Self> for Names {
     fn from_iter<I: IntoIterator<Item = Self>>(parts: I) -> Self {
-        Self(parts.into_iter().flat_map(|part| part.0).collect())
+        Self(parts.into_iter().flat_map(|Self(names)| names).collect())
     }
 }
 
 /// Returns the strings that may be URLs.
 fn urls(json: &str) -> impl Iterator<Item = &str> {
-    let begins_with_scheme =
-        |text: &&str| text.starts_with(|c: char| c.is_ascii_alphabetic()) && text.contains(':');
-    json.split('"').filter(begins_with_scheme)
+    json.split('"')
+        .filter(|text| text.starts_with(|c: char| c.is_ascii_alphabetic()) && text.contains(':'))
 }

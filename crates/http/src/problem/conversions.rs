@@ -114,10 +114,12 @@ impl From<CheckError> for Problem {
     fn from(error: CheckError) -> Self {
         match error {
             CheckError::Command(error) => error.into(),
-            CheckError::FieldErrors(faults) => {
-                let to_field_error = |RuleError { field, message }| FieldError { field, message };
-                Self::invalid(faults.into_iter().map(to_field_error).collect())
-            }
+            CheckError::FieldErrors(errors) => Self::invalid(
+                errors
+                    .into_iter()
+                    .map(|RuleError { field, message }| FieldError { field, message })
+                    .collect(),
+            ),
         }
     }
 }

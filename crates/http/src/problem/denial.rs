@@ -29,7 +29,8 @@ pub fn denied(
     parties: &Parties,
     rule: Option<RuleRef>,
 ) -> Problem {
-    let (agent, target) = (&parties.agent, &request.target_service);
+    let agent = &parties.agent;
+    let target = &request.target_service;
     let mut problem = match (Baseline::of(state, RequestRef::Token(request), parties), rule) {
         (Baseline::Excluded(why), _) => return Code::POLICY_DENIED.problem(excluded(target, why)),
         (Baseline::Environment(_) | Baseline::Covered, None) if !parties.on_approval.is_empty() => {
@@ -47,6 +48,7 @@ pub fn denied(
             agent.name
         )),
     };
+
     let rule = rule.and_then(|at| state.policies.rule_at(at));
     if let Some(Err(why)) = parties.person.as_ref().map(|person| &person.groups)
         && rule.is_none_or(Rule::reads_groups)
@@ -68,10 +70,11 @@ pub fn by_rule(state: &State, rule: Option<RuleRef>) -> Problem {
         return preceded_by(Some(NO_SUBJECT.to_owned()), policy_denied(rule));
     }
 
-    let found = rule.and_then(|at| state.policies.rule_at(at));
-    let message = found.and_then(|it| {
-        it.message.clone().or_else(|| it.tools.is_some().then(|| call_message(state, rule)))
-    });
+    let message = match rule.and_then(|at| state.policies.rule_at(at)) {
+        Some(Rule { message: Some(message), .. }) => Some(message.clone()),
+        Some(Rule { tools: Some(_), .. }) => Some(call_message(state, rule)),
+        _ => None,
+    };
     preceded_by(message, policy_denied(rule))
 }
 
@@ -106,9 +109,9 @@ pub fn by_throttle(state: &State, by: &Throttled, error: Option<&EvaluationError
         return preceded_by(Some(unevaluated_throttle_message(error)), policy_throttled(by));
     }
 
-    let is_explained = |rule: &&Rule| rule.message.is_some() || rule.tools.is_some();
-    let message =
-        state.policies.rule_at(by.rule).filter(is_explained).map(|_| throttle_message(state, by));
+    let rule = state.policies.rule_at(by.rule);
+    let is_explained = rule.is_some_and(|rule| rule.message.is_some() || rule.tools.is_some());
+    let message = is_explained.then(|| throttle_message(state, by));
     preceded_by(message, policy_throttled(by))
 }
 
@@ -126,6 +129,7 @@ pub fn call_message(state: &State, rule: Option<RuleRef>) -> String {
     let Some(rule) = rule.and_then(|at| state.policies.rule_at(at)) else {
         return "The caller is not allowed to make this call.".to_owned();
     };
+
     match (&rule.effect, &rule.message) {
         (Effect::Throttle(_), _) => format!(
             "This call is denied because it matches more than {} budgets.",
@@ -149,6 +153,7 @@ pub fn throttle_message(state: &State, by: &Throttled) -> String {
         Some(name) => format!("budget {name}"),
         None => "budget".to_owned(),
     };
+
     let unit = state.budget_unit(by.rule);
     let cost = amount(by.cost, unit);
     match throttle.filter(|throttle| by.cost > throttle.limit) {

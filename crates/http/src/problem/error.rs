@@ -22,7 +22,7 @@ use quotas::{approval_backlog, budget_spent, events_spent, plan_limit_reached, p
 impl From<CommandError> for Problem {
     fn from(error: CommandError) -> Self {
         match error {
-            CommandError::Refused(refusal) => refusal.into(),
+            CommandError::Refused(rejection) => rejection.into(),
             CommandError::Unrecoverable => Code::IDEMPOTENCY_UNRECOVERABLE.unchanged(
                 "This request already succeeded. Only the API key that sent it, using the same \
                  secret, can retrieve the secret in the response again.",
@@ -125,8 +125,8 @@ impl From<Rejection> for Problem {
                 "The token repeatedly expired before the cluster could commit it. No token was \
                  issued. Retry, or request a longer ttl.",
             ),
-            Rejection::TtlTooLong(most) => {
-                Problem::invalid_field("ttl", format!("must be at most {most} seconds"))
+            Rejection::TtlTooLong(limit) => {
+                Problem::invalid_field("ttl", format!("must be at most {limit} seconds"))
             }
             Rejection::TooMany(LimitReached { limit, what }) => Code::LIMIT_REACHED
                 .problem(format!(
@@ -164,7 +164,7 @@ impl From<Rejection> for Problem {
                  approval have changed, a reviewer has lost permission to approve, or the access \
                  behind the request has ended.",
             ),
-            Rejection::ApprovalWrongStatus(status) => approval_not(status),
+            Rejection::ApprovalWrongStatus(status) => wrong_approval_status(status),
             Rejection::ApprovalDenied(reason) => {
                 Code::APPROVAL_DENIED.problem(reviewer_message(reason.as_deref()))
             }
@@ -177,10 +177,10 @@ impl From<Rejection> for Problem {
                 "is an approval for a different request; send the request exactly as it was \
                  approved",
             ),
-            Rejection::PoliciesTooExpensive(most) => Problem::invalid_field(
+            Rejection::PoliciesTooExpensive(limit) => Problem::invalid_field(
                 "rules",
                 format!(
-                    "would bring the combined cost of all active policies above {most} evaluation \
+                    "would bring the combined cost of all active policies above {limit} evaluation \
                      steps; use fewer conditions and patterns, or deactivate a policy"
                 ),
             ),
@@ -232,8 +232,8 @@ impl From<Rejection> for Problem {
                 "The trusted issuer's token was already used or has expired, or the issuer or the \
                  agent's identity changed during the request. Get a new token from the issuer.",
             ),
-            Rejection::PersonRejected(why) => person_refused(why),
-            Rejection::GrantRejected(why) => grant_refused(why),
+            Rejection::PersonRejected(why) => person_rejected(why),
+            Rejection::GrantRejected(why) => grant_rejected(why),
             Rejection::UpstreamRejected(why) => upstream_rejected(why),
             Rejection::CallerSuspended(()) => api_key_suspended(),
             Rejection::OrganizationSuspended(()) => organization_suspended(),
@@ -300,7 +300,7 @@ pub fn not_found(kind: ResourceKind) -> Problem {
     ))
 }
 
-fn person_refused(why: PersonRejection) -> Problem {
+fn person_rejected(why: PersonRejection) -> Problem {
     match why {
         PersonRejection::ProviderChanged => Code::PROVIDER_CHANGED.problem(
             "The identity provider changed during the request, or is disabled or suspended. Try \
@@ -331,7 +331,7 @@ fn person_refused(why: PersonRejection) -> Problem {
     }
 }
 
-fn grant_refused(why: GrantRejection) -> Problem {
+fn grant_rejected(why: GrantRejection) -> Problem {
     let cause = match why {
         GrantRejection::Ended => {
             "The grant is no longer valid: it was revoked, or its person or resource is gone"
@@ -381,7 +381,7 @@ fn agent_not_active(status: AgentStatus) -> Problem {
     }
 }
 
-fn approval_not(status: ApprovalStatus) -> Problem {
+fn wrong_approval_status(status: ApprovalStatus) -> Problem {
     let (code, detail) = match status {
         ApprovalStatus::Pending => {
             (Code::APPROVAL_PENDING, "The approval is still pending. Wait, or contact a reviewer.")
@@ -397,7 +397,7 @@ fn approval_not(status: ApprovalStatus) -> Problem {
 
 /// Tells the caller that a reviewer denied the request, and why.
 pub fn reviewer_message(reason: Option<&str>) -> String {
-    match reason.map(str::trim).filter(|it| !it.is_empty()) {
+    match reason.map(str::trim).filter(|reason| !reason.is_empty()) {
         Some(reason) => format!("A reviewer denied this request: \"{reason}\""),
         None => "A reviewer denied this request.".to_owned(),
     }
@@ -405,18 +405,23 @@ pub fn reviewer_message(reason: Option<&str>) -> String {
 
 /// Adds advice to the error for a token request whose approval is closed. During a cooldown,
 /// retrying without an approval ID still matches the closed approval.
-pub fn with_approval_advice(problem: Problem, has_named_it: bool) -> Problem {
-    let stands = |seconds: u64| {
-        format!("The same request gets this response for {seconds} seconds. After that, the")
-    };
-    let until = match problem.code {
-        Code::APPROVAL_DENIED => stands(limits::APPROVAL_DENIAL_COOLDOWN_S),
-        Code::APPROVAL_EXPIRED => stands(limits::APPROVAL_EXPIRY_COOLDOWN_S),
-        Code::APPROVAL_CONSUMED | Code::APPROVAL_STALE => "The".to_owned(),
+pub fn with_approval_advice(problem: Problem, has_approval_id: bool) -> Problem {
+    let cooldown_s = match problem.code {
+        Code::APPROVAL_DENIED => Some(limits::APPROVAL_DENIAL_COOLDOWN_S),
+        Code::APPROVAL_EXPIRED => Some(limits::APPROVAL_EXPIRY_COOLDOWN_S),
+        Code::APPROVAL_CONSUMED | Code::APPROVAL_STALE => None,
         _ => return problem,
     };
-    let how = if has_named_it { " without approval_id" } else { "" };
-    let detail = format!("{} {until} request{how} asks for a new approval.", problem.detail);
+
+    let request = if has_approval_id { "request without approval_id" } else { "request" };
+    let advice = match cooldown_s {
+        Some(seconds) => format!(
+            "The same request gets this response for {seconds} seconds. After that, the {request} \
+             asks for a new approval."
+        ),
+        None => format!("The {request} asks for a new approval."),
+    };
+    let detail = format!("{} {advice}", problem.detail);
     Problem { detail: detail.into(), ..problem }
 }
 

@@ -268,23 +268,7 @@ impl Problem {
     }
 
     fn body(&self, request_id: &str) -> Vec<u8> {
-        let (mut policy_id, mut target, mut plan_limit, mut reason) = (None, None, None, None);
-        let (mut failed_checks, mut first_seq): (&[Check], _) = (&[], None);
-        match self.extension.as_deref() {
-            Some(Extension::Policy(id)) => policy_id = Some(id.to_string()),
-            Some(Extension::Target(response)) => target = Some(response),
-            Some(Extension::PlanLimit(limit)) => plan_limit = Some(limit),
-            Some(Extension::NotReady(why)) => reason = Some(*why),
-            Some(Extension::FirstSeq(seq)) => first_seq = Some(*seq),
-            Some(Extension::FailedChecks(checks)) => {
-                reason = checks.first().map(|check| check.code);
-                failed_checks = checks;
-            }
-            Some(Extension::OAuth(error)) => return self.oauth_body(error, request_id),
-            Some(Extension::Challenge(_) | Extension::ScimType(_) | Extension::Explanation(_))
-            | None => {}
-        };
-        let body = ProblemBody {
+        let mut body = ProblemBody {
             kind: format!("urn:authrai:problem:{}", self.code.name),
             title: self.code.title,
             status: self.code.status,
@@ -292,26 +276,47 @@ impl Problem {
             code: self.code.name,
             request_id,
             errors: &self.errors,
-            policy_id,
-            target,
-            reason,
-            first_seq,
-            failed_checks,
-            plan_limit,
+            policy_id: None,
+            target: None,
+            reason: None,
+            first_seq: None,
+            failed_checks: &[],
+            plan_limit: None,
         };
+
+        match self.extension.as_deref() {
+            Some(Extension::Policy(id)) => body.policy_id = Some(id.to_string()),
+            Some(Extension::Target(response)) => body.target = Some(response),
+            Some(Extension::PlanLimit(limit)) => body.plan_limit = Some(limit),
+            Some(Extension::NotReady(why)) => body.reason = Some(*why),
+            Some(Extension::FirstSeq(seq)) => body.first_seq = Some(*seq),
+            Some(Extension::FailedChecks(checks)) => {
+                body.reason = checks.first().map(|check| check.code);
+                body.failed_checks = checks;
+            }
+            Some(Extension::OAuth(error)) => return self.oauth_body(error, request_id),
+            Some(Extension::Challenge(_) | Extension::ScimType(_) | Extension::Explanation(_))
+            | None => {}
+        }
+
         serde_json::to_vec(&body).unwrap_or_default()
     }
 
     fn oauth_body(&self, error: &OAuthError, request_id: &str) -> Vec<u8> {
-        // The characters that RFC 6749 allows in a description.
-        let is_plain = |c: &char| matches!(c, ' '..='~') && !matches!(c, '"' | '\\');
+        // Keep only the characters that RFC 6749 allows in a description.
+        let description: String = self
+            .detail
+            .chars()
+            .filter(|c| matches!(c, ' '..='~') && !matches!(c, '"' | '\\'))
+            .collect();
         let mut body = json!({
             "error": error.error,
-            "error_description": self.detail.chars().filter(is_plain).collect::<String>(),
+            "error_description": description,
             "code": self.code.name,
             "request_id": request_id,
         });
-        // It may quote a reviewer or a rule in any language.
+
+        // The detail may quote a reviewer or a rule in any language.
         if !self.detail.is_ascii() {
             body["detail"] = json!(self.detail);
         }
@@ -329,12 +334,14 @@ impl Problem {
         let (mut parts, _) = response.into_parts();
         parts.status = self.status();
         parts.headers.remove(header::CONTENT_LENGTH);
+
         let is_oauth = matches!(self.extension.as_deref(), Some(Extension::OAuth(_)));
         let media_type = if is_oauth { "application/json" } else { MEDIA_TYPE };
         parts.headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(media_type));
         if let Some(seconds) = self.retry_after_s {
             parts.headers.insert(header::RETRY_AFTER, HeaderValue::from(seconds));
         }
+
         let challenge = match self.extension.as_deref() {
             Some(Extension::Challenge(challenge)) => HeaderValue::from_str(challenge).ok(),
             _ => self.challenge.map(HeaderValue::from_static),
@@ -342,6 +349,7 @@ impl Problem {
         if let Some(challenge) = challenge {
             parts.headers.insert(header::WWW_AUTHENTICATE, challenge);
         }
+
         Response::from_parts(parts, Body::from(self.body(request_id)))
     }
 
@@ -389,12 +397,15 @@ pub fn take_problem(response: &mut Response) -> Option<Problem> {
     if let Some(problem) = response.extensions_mut().remove::<Problem>() {
         return Some(problem);
     }
+
     let status = response.status();
-    let kind = response.headers().get(header::CONTENT_TYPE);
-    let is_for_people = kind.is_some_and(|kind| kind.as_bytes().starts_with(b"text/html"));
-    if !status.is_client_error() && !status.is_server_error() || is_for_people {
+    let is_error = status.is_client_error() || status.is_server_error();
+    let content_type = response.headers().get(header::CONTENT_TYPE);
+    let is_page = content_type.is_some_and(|value| value.as_bytes().starts_with(b"text/html"));
+    if !is_error || is_page {
         return None;
     }
+
     Some(match status {
         StatusCode::METHOD_NOT_ALLOWED => Code::METHOD_NOT_ALLOWED.problem(
             "This method is not allowed for this path. See the Allow header for the supported \

@@ -38,11 +38,11 @@ fn fix(state: &State, tenant: Tenant, target: &str) -> String {
         .iter()
         .flat_map(|resource| [without_scheme(&resource.key), folded_name(&resource.name)])
         .collect();
-    let wanted = folded_name(&without_scheme(&normalized(target)));
-    let similar = nearest(&wanted, spellings.iter().map(String::as_str))
+    let folded = folded_name(&without_scheme(&normalized(target)));
+    let similar = nearest(&folded, spellings.iter().map(String::as_str))
         .and_then(|similar| spellings.iter().position(|spelling| spelling == similar));
 
-    match similar.map(|place| resources[place / 2]) {
+    match similar.map(|index| resources[index / 2]) {
         Some(resource) => format!(
             "Did you mean {} ({})? Otherwise, register it with `authrai apply`.",
             resource.identifier,

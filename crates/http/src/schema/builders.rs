@@ -41,12 +41,12 @@ pub fn map(key: ObjectBuilder, value: impl Into<Schema>) -> ObjectBuilder {
     object().property_names(Some(Schema::from(key))).additional_properties(Some(values))
 }
 
-pub fn list(item: ObjectBuilder, most: usize) -> ArrayBuilder {
-    ArrayBuilder::new().items(item).min_items(Some(1)).max_items(Some(most))
+pub fn list(item: ObjectBuilder, max_items: usize) -> ArrayBuilder {
+    ArrayBuilder::new().items(item).min_items(Some(1)).max_items(Some(max_items))
 }
 
-pub fn set(item: ObjectBuilder, most: usize) -> ArrayBuilder {
-    list(item, most).unique_items(true)
+pub fn set(item: ObjectBuilder, max_items: usize) -> ArrayBuilder {
+    list(item, max_items).unique_items(true)
 }
 
 /// A string without control characters.
@@ -73,9 +73,9 @@ pub fn words(words: impl IntoIterator<Item = &'static str>) -> ObjectBuilder {
     string().enum_values(Some(words))
 }
 
-pub fn integer(least: u64, most: u64) -> ObjectBuilder {
+pub fn integer(min: u64, max: u64) -> ObjectBuilder {
     ObjectBuilder::new()
         .schema_type(Type::Integer)
-        .minimum(Some(least as f64))
-        .maximum(Some(most as f64))
+        .minimum(Some(min as f64))
+        .maximum(Some(max as f64))
 }

@@ -18,15 +18,15 @@ pub(super) const PUBLIC_KEY: &str = "^[A-Za-z0-9_-]{42}[AEIMQUYcgkosw048]$";
 pub(super) const DOMAIN: &str =
     "^([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\\.)+[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$";
 
-pub(super) fn scopes(least: usize) -> ArrayBuilder {
+pub(super) fn scopes(min_items: usize) -> ArrayBuilder {
     let scope = string().pattern(Some(SCOPE)).max_length(Some(limits::SCOPE_MAX_BYTES));
     set(scope, limits::SCOPES_MAX)
-        .min_items(Some(least))
+        .min_items(Some(min_items))
         .examples([json!(["secrets.read", "db.write"])])
 }
 
-pub(super) fn client_urls(most: usize, example: &str) -> ArrayBuilder {
-    set(not_blank(limits::CLIENT_URL_MAX_CHARS, example), most)
+pub(super) fn client_urls(max_items: usize, example: &str) -> ArrayBuilder {
+    set(not_blank(limits::CLIENT_URL_MAX_CHARS, example), max_items)
         .min_items(Some(0))
         .examples([json!([example])])
 }

@@ -88,14 +88,17 @@ pub const fn webhook_status(is_enabled: bool) -> &'static str {
 type Word = &'static str;
 
 fn role_mapping() -> ObjectBuilder {
-    let mapping = object().property("group", GroupName::schema()).property("role", Role::schema());
-    let closed = Some(AdditionalProperties::FreeForm(false));
-    mapping.required("group").required("role").additional_properties(closed)
+    object()
+        .property("group", GroupName::schema())
+        .property("role", Role::schema())
+        .required("group")
+        .required("role")
+        .additional_properties(Some(AdditionalProperties::FreeForm(false)))
 }
 
 fn unit() -> ObjectBuilder {
-    let most = limits::UNIT_LABEL_MAX_CHARS + "/1".len() + limits::UNIT_DECIMALS_MAX;
-    matching("^[^/0-9 ][^/]*(/10*)?$", most, "EUR/100")
+    let chars_max = limits::UNIT_LABEL_MAX_CHARS + "/1".len() + limits::UNIT_DECIMALS_MAX;
+    matching("^[^/0-9 ][^/]*(/10*)?$", chars_max, "EUR/100")
 }
 
 schemas! {
@@ -166,10 +169,10 @@ schemas! {
     FutureTimestamp = limited(crate::limits::TIMESTAMP_MAX_BYTES, "2099-01-01T00:00:00Z")
         .format(Some(SchemaFormat::KnownFormat(KnownFormat::DateTime)));
     /// An API key permission.
-    Permission(Word) = words(authrai_core::Permission::ALL.iter().map(|known| known.as_str()));
+    Permission(Word) = words(authrai_core::Permission::ALL.iter().map(|permission| permission.as_str()));
     /// A set of permissions.
     Permissions = set(
-        words(authrai_core::Permission::ALL.iter().map(|known| known.as_str())),
+        words(authrai_core::Permission::ALL.iter().map(|permission| permission.as_str())),
         authrai_core::Permission::ALL.len(),
     )
         .examples([json!(["agents:read", "tokens:issue"])]);
