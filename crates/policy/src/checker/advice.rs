@@ -50,7 +50,7 @@ pub fn check<'a>(
         issues.extend(catalog.check(selector)?);
     }
 
-    // An entry that matches nothing would explain these warnings.
+    // Skip these checks if there is already a warning, which would likely have the same cause.
     if issues.iter().all(|issue| issue.level == Level::Note) {
         issues.extend(check_scopes(rule, catalog)?);
 

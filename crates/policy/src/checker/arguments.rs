@@ -18,7 +18,7 @@ use super::{
     issue::{Cause, Issue},
     tools::no_list,
     typing::{self, Fix, Outcome, Site, TypeError, TypeErrorKind},
-    wording::{Speller, letters, list, quoted_list},
+    wording::{Speller, fold_name, list, quoted_list},
 };
 use crate::condition::{Outline, Selection};
 
@@ -39,7 +39,7 @@ pub struct Expression<'r, 'a> {
 #[derive(Default)]
 struct Tally<'g, 'a> {
     has_pass: bool,
-    /// Whether a tool may pass, because it does not say what it accepts.
+    /// Whether some tool's schema is too loose to decide the check.
     is_undecided: bool,
     /// Keyed by the problem's description.
     errors: BTreeMap<String, SharedError<'g, 'a>>,
@@ -80,8 +80,8 @@ impl<'a> Expression<'_, 'a> {
         let mut seen = BTreeSet::new();
         for tally in tallies.values() {
             for shared in tally.errors.values() {
-                // `has(x) && x > 1` makes one mistake, not two.
                 let verdict = self.verdict(tally, shared, has_hidden_tool);
+                // Report `has(x) && x > 1` once, although it uses `x` twice.
                 if seen.insert((&shared.error.problem, verdict.level)) {
                     budget.spend(verdict.groups.iter().map(|group| verdict.steps(group)).sum())?;
                     issues.push(self.describe(&shared.error, &verdict, &mut inventory.speller));
@@ -287,7 +287,7 @@ fn enum_value(json: &str) -> String {
     serde_json::from_str(json).unwrap_or_else(|_| json.to_owned())
 }
 
-/// Suggests what was meant by a name that `object` does not have.
+/// Suggests a replacement for a name that `object` does not declare.
 fn suggest_name(
     given: &str,
     object: ObjectType<'_>,
@@ -302,7 +302,7 @@ fn suggest_name(
         return hint;
     }
 
-    let folded_name = letters(given);
+    let folded_name = fold_name(given);
     if let Some(path) = roots(&verdict.groups).find_map(|root| path_to(&folded_name, root, speller))
     {
         return format!(" Did you mean call.arguments{path}?");
@@ -323,7 +323,7 @@ fn path_to(folded_name: &str, object: ObjectType<'_>, speller: &mut Speller) -> 
         if !speller.can_search(TERM_STEPS) {
             return None;
         }
-        if letters(name) == folded_name {
+        if fold_name(name) == folded_name {
             return Some(Selection(name).to_string());
         }
         if let Type::Object(inner) = property.ty()

@@ -7,20 +7,22 @@ pub const VALUE_STEPS: usize = 8;
 #[derive(Debug, Clone, Copy)]
 pub struct OverBudget;
 
-/// The remaining steps.
-pub struct Budget(usize);
+/// A limit on the checker's work.
+pub struct Budget {
+    steps_left: usize,
+}
 
 impl Budget {
     pub const fn new(steps: usize) -> Self {
-        Self(steps)
+        Self { steps_left: steps }
     }
 
     pub fn spend(&mut self, steps: usize) -> Result<(), OverBudget> {
-        self.0 = self.0.checked_sub(steps).ok_or(OverBudget)?;
+        self.steps_left = self.steps_left.checked_sub(steps).ok_or(OverBudget)?;
         Ok(())
     }
 
-    /// Like [`Iterator::any`], at `steps` per item.
+    /// Like [`Iterator::any`], but charges `steps` per item.
     pub fn any(
         &mut self,
         steps: usize,

@@ -23,7 +23,7 @@ use super::{
     issue::Issue,
     known::Known,
     selector::{Kind, Selector},
-    wording::{Speller, is_part, letters},
+    wording::{Speller, fold_name, is_part},
 };
 use crate::{agents::AgentLists, target_pattern::TargetPattern};
 
@@ -92,12 +92,12 @@ impl<'a> Catalog<'a> {
     /// Whether an unregistered target looks like a mistaken reference to a resource. Tokens may
     /// legitimately have other targets.
     fn resembles_resource(&mut self, target: &str) -> Result<bool, OverBudget> {
-        let host = letters(host_of(target));
+        let host = fold_name(host_of(target));
         for resource in self.state.resources.list(&self.tenant) {
             self.budget.spend(8 * VALUE_STEPS)?;
             let resource_host = host_of(&resource.key);
             let names = [resource_host, resource.name.as_str()];
-            if is_part(&host, &letters(resource_host))
+            if is_part(&host, &fold_name(resource_host))
                 || self.speller.mistyped(&host, names).is_some()
             {
                 return Ok(true);

@@ -102,8 +102,11 @@ impl<'a> AffectedRules<'a> {
                     old.is_active && (!is_changed || old.rules.contains(task.rule))
                 });
                 if policy.is_active && was_active {
-                    task.duty =
-                        if impact == Impact::MayBreak { Duty::Threatened } else { Duty::Standing };
+                    task.duty = if impact == Impact::MayBreak {
+                        Duty::Threatened
+                    } else {
+                        Duty::Unaffected
+                    };
                 }
 
                 if is_changed {
@@ -135,7 +138,7 @@ fn impact_on(
     Ok(impact)
 }
 
-/// Tells new errors from old ones, and blames the resource that caused them.
+/// Separates new errors from preexisting ones, and attributes each new one to a resource.
 struct Classifier<'r, 'a> {
     /// The resources before the change.
     earlier: Inventory<'a>,
@@ -162,8 +165,8 @@ impl<'a> Classifier<'_, 'a> {
         let Checker { outlines, budget, .. } = checker;
         let _ = references::check(task.rule, outlines, &mut self.earlier, budget, &mut earlier);
 
-        // An excused error counts here: the excuse is for changes that only hide tools, and those
-        // never threaten a rule.
+        // Excused errors count too. They are only excused for changes that just hide tools, and
+        // such changes never get here.
         let mut findings = Vec::new();
         for issue in issues {
             let is_error = issue.level == Level::Error || issue.is_excused;
@@ -190,7 +193,7 @@ impl<'a> Classifier<'_, 'a> {
         issue
     }
 
-    /// Reports a new error in an unchanged rule against the resource that caused it.
+    /// Attributes a new error in an unchanged rule to the resource that caused it.
     fn blame(&self, task: &Task<'_>, issue: Issue<'a>) -> Finding {
         let Some(culprit) = self.culprit(task, &issue.cause) else {
             return task.finding(Issue { level: Level::Error, ..issue });

@@ -73,7 +73,7 @@ impl<'a> Comparison<'a> {
         }
     }
 
-    /// Whether no value passes both, ignoring negations.
+    /// Whether the two comparisons are mutually exclusive, ignoring negation.
     fn excludes(&self, other: &Self) -> bool {
         let is_same_subject = match (&self.subject, &other.subject) {
             (Subject::Variable(left), Subject::Variable(right)) => left == right,

@@ -2,7 +2,7 @@
 
 use authrai_core::policy::{Effect, Rule};
 
-/// Whether `other` restricts the callers of a tool as much as `rule` does, given that both select it.
+/// Whether `other` is at least as strict as `rule` for a tool that both select.
 pub fn is_as_strict(other: &Rule, rule: &Rule) -> bool {
     // No `..`, so that a new field cannot be overlooked.
     let Rule {

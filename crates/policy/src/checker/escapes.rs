@@ -50,7 +50,7 @@ enum Mover<'a> {
     Agent { old: &'a Agent, new: &'a Agent },
 }
 
-/// How an object leaves a rule.
+/// Why an object may stop matching a rule.
 #[derive(Clone, Copy)]
 enum Exit {
     /// Its new identifier or name no longer matches this field of the rule.
@@ -91,8 +91,8 @@ impl<'a> Escapes<'_, 'a> {
         });
     }
 
-    /// Checks each mover against the active rules that are `relevant`. Only the conditions that
-    /// contain `word` can compare its identifier or name.
+    /// Checks each changed object against the `relevant` active rules. Only conditions that contain
+    /// `word` are parsed, since no others can test its identifier or name.
     fn check(&mut self, movers: &[Mover<'a>], word: &str, relevant: fn(&Rule) -> bool) {
         if movers.is_empty() {
             return;

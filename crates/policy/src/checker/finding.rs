@@ -27,7 +27,7 @@ impl Level {
     }
 }
 
-/// The object that has a finding's `field`.
+/// The object that a finding's `field` belongs to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Subject {
     /// The message does not repeat the policy's name or the field.

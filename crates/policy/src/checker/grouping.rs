@@ -8,7 +8,7 @@ use super::{
     budget::{Budget, OverBudget, VALUE_STEPS},
     coverage::Coverage,
     inventory::{Inventory, ListedTool, ROOT},
-    wording::letters,
+    wording::fold_name,
 };
 use crate::condition::{Form, Matcher, Outline, Test};
 
@@ -18,14 +18,14 @@ pub struct Member<'a> {
     pub tool: &'a Tool,
 }
 
-/// What a rule demands of a tool.
+/// How a rule selects a tool, which determines the arguments that the tool must declare.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Role {
     /// The rule names it, so it must declare every argument.
     Named,
     /// A pattern matches it, so another tool may declare an argument instead.
     Matched,
-    /// It may declare an argument, but need not.
+    /// It is hidden, so missing arguments are not reported for it.
     Hidden,
 }
 
@@ -52,7 +52,7 @@ enum Distinction {
 }
 
 impl Partition {
-    /// Returns the part for the tools in `part` that also have this distinction. All start in 0.
+    /// Returns the subpart of `part` whose tools have `distinction`. All tools start in part 0.
     fn split(&mut self, part: usize, distinction: Distinction) -> usize {
         let key = (part, distinction);
         if let Some((latest, split)) = self.latest
@@ -139,5 +139,5 @@ fn mentioned_names(outline: &Outline) -> BTreeSet<String> {
         Form::Member(_, name) => Some(name.as_str()),
         _ => term.tested_member().map(|(_, name)| name),
     });
-    names.chain([ROOT]).map(letters).collect()
+    names.chain([ROOT]).map(fold_name).collect()
 }

@@ -17,7 +17,7 @@ use authrai_core::{
 
 use super::{
     budget::{Budget, OverBudget},
-    wording::{Speller, letters},
+    wording::{Speller, fold_name},
 };
 
 /// Cost of indexing one tool or argument.
@@ -26,7 +26,7 @@ const INDEX_STEPS: usize = 30;
 /// Stands for the arguments object itself in an [`ArgumentIndex`].
 pub const ROOT: &str = "";
 
-/// For each folded name, at any depth: the positions of the tools that declare it, and its class.
+/// Maps each folded argument name, at any depth, to its `(tool position, class)` pairs.
 pub type ArgumentIndex = HashMap<String, Vec<(usize, usize)>>;
 
 /// A resource that lists its tools.
@@ -139,14 +139,14 @@ impl<'a> Inventory<'a> {
             let mut declared = vec![(ROOT, class)];
             self.add_members(root, class, &mut declared, budget)?;
             for (name, class) in declared {
-                index.entry(letters(name)).or_default().push((position, class));
+                index.entry(fold_name(name)).or_default().push((position, class));
             }
         }
 
         Ok(listing.arguments.get_or_init(|| index))
     }
 
-    /// Recurses at most as deeply as a signature can nest.
+    /// Indexes an object's members recursively. The signature's nesting limit bounds the depth.
     fn add_members(
         &mut self,
         object: ObjectType<'a>,

@@ -7,7 +7,7 @@ use super::Level;
 #[derive(Debug, Clone)]
 pub struct Issue<'a> {
     pub level: Level,
-    /// Whether this warning would be an error if the rule's pattern matched no hidden tool.
+    /// Whether this error was downgraded to a warning because the rule matches a hidden tool.
     pub is_excused: bool,
     /// The path within the rule, such as `tools[0]`. Empty for the whole rule.
     pub field: String,
@@ -19,10 +19,10 @@ pub struct Issue<'a> {
 /// What a rule conflicts with.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Cause<'a> {
-    /// Nothing in particular: the rule needs something that none of its resources has.
+    /// The rule needs something that none of its resources has.
     Absence,
     MissingResource(ResourceId),
-    /// The rule has this resource's name where an identifier belongs.
+    /// The rule uses this resource's name instead of its identifier.
     ResourceName(ResourceId),
     /// The signatures of these tools, which are sorted.
     Tools(Vec<(ResourceId, &'a str)>),
@@ -52,8 +52,8 @@ impl<'a> Issue<'a> {
         Self { cause, ..self }
     }
 
-    /// Whether the same rule had this error before a change, given its issues at that time. An error
-    /// that a hidden tool used to excuse is new.
+    /// Whether this error is among the rule's `earlier` issues, from before the change. A
+    /// previously excused error counts as new.
     pub fn is_among(&self, earlier: &[Issue<'_>]) -> bool {
         let mut causes = earlier
             .iter()

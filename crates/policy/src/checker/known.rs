@@ -12,7 +12,7 @@ pub struct Known {
 }
 
 impl Known {
-    /// What a node knows.
+    /// A node's state is complete for every kind.
     pub(super) const ALL: Self = Self { agents: true, resources: true, people: true };
 
     /// Whether the state lists every value of this kind, so that a missing one does not exist.

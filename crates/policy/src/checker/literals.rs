@@ -7,7 +7,7 @@ use cel::common::ast::operators as op;
 use super::{contradictions, issue::Issue};
 use crate::condition::{Form, Literal, Outline, Term};
 
-/// A part of the time, and the values that it takes.
+/// A timestamp accessor and its range of values.
 struct Accessor {
     name: &'static str,
     values: RangeInclusive<i64>,
@@ -58,7 +58,8 @@ fn wildcard(term: &Term) -> Option<String> {
     ))
 }
 
-/// False for the stars that tools do receive, as in `*`, `SELECT *`, `count(*)` and `s3:*`.
+/// Whether `text` looks like a glob. Excludes common literal uses of `*`, such as `SELECT *`,
+/// `count(*)`, `s3:*` and a lone `*`.
 fn looks_like_pattern(text: &str) -> bool {
     text.contains('*')
         && text.contains(char::is_alphanumeric)
@@ -66,7 +67,7 @@ fn looks_like_pattern(text: &str) -> bool {
         && (text.contains("://") || !text.contains(':'))
 }
 
-/// Returns the items of a list, or any other term by itself.
+/// Returns a list's items. Any other term is treated as a one-item list.
 fn items(term: &Term) -> &[Term] {
     match &term.form {
         Form::List(items) => items,
@@ -74,7 +75,7 @@ fn items(term: &Term) -> &[Term] {
     }
 }
 
-/// A comparison of a part of `now` with integers.
+/// A comparison such as `now.getHours() < 8`.
 struct TimeTest<'a> {
     accessor: &'static Accessor,
     zone: Option<String>,

@@ -136,7 +136,8 @@ impl<'a> Checker<'a> {
         report: &mut Report,
         mut classify: impl FnMut(&Task<'_>, Vec<Issue<'a>>, &mut Self) -> Vec<Finding>,
     ) {
-        // Rules that cannot reject the configuration must not use up the budget of those that can.
+        // Check the rules that can reject the configuration first, so the others cannot starve
+        // them.
         let (binding, others): (Vec<&Task<'_>>, _) =
             tasks.iter().partition(|task| task.is_binding());
         let mut reported_limits = BTreeSet::new();

@@ -37,7 +37,7 @@ impl Outlines {
     pub fn load<'a>(&mut self, texts: impl Iterator<Item = &'a str>, budget: &mut Budget) {
         let missing: Vec<_> = texts.filter(|text| !self.by_text.contains_key(*text)).collect();
         if !missing.is_empty() {
-            // Whatever is not parsed is reported by `get`.
+            // Errors are ignored here, because `get` fails for any expression that was not parsed.
             on_parser_stack(|| missing.iter().try_for_each(|text| self.parse(text, budget)));
         }
     }

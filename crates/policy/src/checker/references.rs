@@ -102,8 +102,8 @@ fn check_targets<'a>(
     Ok(())
 }
 
-/// Returns the resource whose name or ID `target` is. Patterns and URLs never count, so that naming
-/// a resource after one cannot make it unusable in rules.
+/// Looks up `target` as a resource's name or ID. Patterns and URLs are skipped, so that a resource
+/// with such a name cannot make them invalid as targets.
 fn named_resource<'a>(inventory: &Inventory<'a>, target: &str) -> Option<&'a ProtectedResource> {
     if target == ANY_TARGET || target.contains('*') || target.contains("://") {
         return None;

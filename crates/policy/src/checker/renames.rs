@@ -105,7 +105,8 @@ impl<'a> Renames<'_, 'a> {
         Ok(())
     }
 
-    /// Finds the tools that move to a resource outside a rule, as when a service is split.
+    /// Reports tools that move to a resource that their rule does not cover, as when a service is
+    /// split.
     fn check_moves(
         &mut self,
         tasks: &[Task<'_>],
@@ -137,7 +138,7 @@ impl<'a> Renames<'_, 'a> {
         Ok(())
     }
 
-    /// Whether `rule`, or a copy of it for other resources and tools, restricts `tool` at `destination`.
+    /// Whether `rule`, or one at least as strict, restricts `tool` at `destination`.
     fn has_counterpart(
         &mut self,
         rule: &Rule,
@@ -322,7 +323,7 @@ impl<'a> Renames<'_, 'a> {
     }
 }
 
-/// Returns a use of an argument that fit the tool before, and no longer does.
+/// Returns the first type error in a check that passed before the change.
 fn new_error<'t, 'a>(before: &Typed<'_>, after: &'t Typed<'a>) -> Option<&'t TypeError<'a>> {
     let passed: BTreeSet<_> = before.passed().collect();
     after.outcomes.iter().find_map(|(site, outcome)| match outcome {
@@ -331,13 +332,13 @@ fn new_error<'t, 'a>(before: &Typed<'_>, after: &'t Typed<'a>) -> Option<&'t Typ
     })
 }
 
-/// Whether the rule reads something that the tool gains, which may be the new name.
+/// Whether any check passes only after the change, which suggests that the rule reads the new name.
 fn finds_more(before: &Typed<'_>, after: &Typed<'_>) -> bool {
     let passed: BTreeSet<_> = before.passed().collect();
     after.passed().any(|site| !passed.contains(&site))
 }
 
-/// Returns a tested argument that valid calls always had before, and can now lack.
+/// Returns an argument that the rule tests for, and that the change makes optional.
 fn newly_optional<'t>(before: &Typed<'_>, after: &'t Typed<'_>) -> Option<&'t String> {
     after
         .tested

@@ -40,7 +40,7 @@ impl Report {
         list.push(finding);
     }
 
-    /// Adds a warning, unless the same place has an error.
+    /// Adds a warning, unless there is already an error at the same location.
     pub fn add_unless_explained(&mut self, warning: Finding) {
         let is_explained = self.errors.iter().any(|error| {
             error.rule == warning.rule
@@ -62,7 +62,7 @@ impl Report {
         self.omitted.is_some() && self.errors.len() == limits::FIELD_ERRORS_MAX
     }
 
-    /// Returns the findings by level, and then by rule.
+    /// Returns the findings, sorted by level and then by rule.
     pub fn finish(self) -> Vec<Finding> {
         let mut findings = self.errors;
         findings.extend(self.others);

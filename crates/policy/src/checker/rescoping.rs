@@ -172,7 +172,7 @@ impl Rescoped<'_, '_> {
                 .is_some_and(|text| text.split(['\'', '"']).any(|part| part == scope))
     }
 
-    /// A renamed or moved tool is left to [`super::renames`].
+    /// Whether the new scope exempts the tool. [`super::renames`] handles renamed and moved tools.
     fn becomes_exempt(&self, rule: &Rule) -> bool {
         let lowercase = self.new.name.to_ascii_lowercase();
         self.is_in_place()
@@ -253,7 +253,7 @@ impl Rescoped<'_, '_> {
     }
 }
 
-/// Whether `replacement` is a token rule at least as strict as the `original` that a tool left.
+/// Whether `replacement` is a token rule that is at least as strict as `original`.
 fn is_as_strict(replacement: &Task<'_>, original: &Task<'_>) -> bool {
     replacement.rule.tools.is_none()
         && access_condition(replacement.rule).is_none()

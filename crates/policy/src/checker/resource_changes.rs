@@ -97,7 +97,7 @@ impl<'a> ResourceChange<'a> {
         rule.resources.as_ref().is_none_or(|ids| ids.contains(&self.id))
     }
 
-    /// Returns the tools that are added, even as hidden ones, and those that are unhidden.
+    /// Returns the tools that are added (hidden or not) or unhidden.
     pub fn arrivals(&self) -> impl Iterator<Item = &'a Tool> {
         self.tools.iter().filter_map(|tool| {
             tool.new.filter(|new| tool.old.is_none_or(|old| old.hidden && !new.hidden))
@@ -106,8 +106,11 @@ impl<'a> ResourceChange<'a> {
 
     /// Returns the tools that stop being callable.
     pub fn withdrawals(&self) -> impl Iterator<Item = &'a Tool> {
-        let absent = self.tools.iter().filter(|tool| tool.new.is_none_or(|new| new.hidden));
-        absent.filter_map(|tool| tool.old.filter(|old| !old.hidden))
+        self.tools
+            .iter()
+            .filter(|tool| tool.new.is_none_or(|new| new.hidden))
+            .filter_map(|tool| tool.old)
+            .filter(|old| !old.hidden)
     }
 
     /// Returns the path of a tool within the changed resource, such as `tools[2]`.
@@ -123,7 +126,7 @@ impl<'a> ResourceChange<'a> {
             && self.tools.iter().all(ToolChange::is_withheld)
     }
 
-    /// Reports that the changed tools could not be checked. That never blocks hiding one.
+    /// Reports that the changed tools could not be checked. Only a warning if they are just hidden.
     pub fn over_budget(&self) -> Finding {
         let message = "The changed tools could not be compared with every rule, because there is too much \
                        to compare at once. Change fewer tools at a time.";
@@ -180,7 +183,8 @@ impl<'a> ResourceChange<'a> {
 }
 
 impl ToolChange<'_> {
-    /// Rules can still name a hidden tool, and demand nothing of its arguments.
+    /// Whether the tool is now hidden. That breaks no rule: its name stays valid, and its arguments
+    /// are not checked.
     fn is_withheld(&self) -> bool {
         self.new.is_some_and(|tool| tool.hidden)
     }

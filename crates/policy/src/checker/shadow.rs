@@ -1,6 +1,6 @@
 //! Finds a restricting token rule that never decides, because an earlier `allow` covers all of it.
 //!
-//! An `allow` that covers only part of a rule is how exceptions are written, and gets no warning.
+//! Partial overlap gets no warning, since that is how exceptions are written.
 
 use authrai_core::{
     State,

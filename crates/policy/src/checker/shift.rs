@@ -13,7 +13,7 @@ pub enum Shift {
     Escapes,
 }
 
-/// A variable's change, and how a test is applied to one of its values.
+/// A variable's old and new values. `holds` evaluates a test against either one.
 pub struct Change<'a> {
     pub variable: &'a str,
     pub old: &'a str,
@@ -26,7 +26,9 @@ pub struct Change<'a> {
 struct Movement {
     old: Option<bool>,
     new: Option<bool>,
+    /// Whether it may go from true to false.
     may_fall: bool,
+    /// Whether it may go from false to true.
     may_rise: bool,
 }
 
@@ -63,7 +65,7 @@ impl Change<'_> {
             }
             // For a list with one item, `all` and `exists` are their test.
             Form::Loop(each) if let Some(test) = self.test_of_items(each) => self.movement(test),
-            // Anything else may turn a test either way, as in `ttl > (name == 'a' ? 60 : 600)`.
+            // Any other term may flip in either direction, as in `ttl > (name == 'a' ? 60 : 600)`.
             _ => {
                 let mut operands = term.operands().into_iter().map(|term| self.movement(term));
                 let moves = operands.any(|movement| movement.may_fall || movement.may_rise);
@@ -72,11 +74,11 @@ impl Change<'_> {
         }
     }
 
-    /// Returns the test of a loop over the variable, unless the loop builds a list.
+    /// Returns the loop's predicate, if it iterates over the variable and does not build a list.
     fn test_of_items<'t>(&self, each: &'t Loop) -> Option<&'t Term> {
         let is_over_variable =
             matches!(&each.range.form, Form::Variable(name, _) if name == self.variable);
-        each.filter.as_ref().filter(|_| is_over_variable && each.collects.is_none())
+        if is_over_variable && each.collects.is_none() { each.filter.as_ref() } else { None }
     }
 
     fn is_read_opaquely(&self, term: &Term) -> bool {
@@ -125,7 +127,7 @@ impl Movement {
         Self::all(operands.into_iter().map(Self::negated)).negated()
     }
 
-    /// Rules out the movements that the known values contradict.
+    /// Clears `may_fall` and `may_rise` where the known values rule them out.
     fn settled(mut self) -> Self {
         self.may_fall &= self.old != Some(false) && self.new != Some(true);
         self.may_rise &= self.old != Some(true) && self.new != Some(false);

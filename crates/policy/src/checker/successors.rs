@@ -8,7 +8,7 @@ use authrai_core::protected_resource::{Property, Signature, Tool, Type};
 use super::{
     budget::{Budget, OverBudget, VALUE_STEPS},
     resource_changes::ResourceChange,
-    wording::{is_part, letters},
+    wording::{fold_name, is_part},
 };
 
 /// Cost of comparing two names.
@@ -30,14 +30,14 @@ impl Succession<'_> {
     }
 }
 
-/// A tool that one resource withdraws while another gains its name.
+/// A tool that is removed or hidden at one resource, and added under the same name at another.
 pub struct Move<'r, 'a> {
     pub destination: &'r ResourceChange<'a>,
     pub old: &'a Tool,
     pub new: &'a Tool,
 }
 
-/// The tools that arrive at any resource, by the [`letters`] of their names.
+/// The tools added or unhidden across all resources, keyed by folded name (see [`fold_name`]).
 pub struct Arrivals<'r, 'a> {
     by_name: HashMap<String, Vec<(&'r ResourceChange<'a>, &'a Tool)>>,
 }
@@ -47,7 +47,7 @@ impl<'r, 'a> Arrivals<'r, 'a> {
         let mut by_name: HashMap<_, Vec<_>> = HashMap::new();
         for resource in resources {
             for tool in resource.arrivals() {
-                by_name.entry(letters(&tool.name)).or_default().push((resource, tool));
+                by_name.entry(fold_name(&tool.name)).or_default().push((resource, tool));
             }
         }
         Self { by_name }
@@ -61,7 +61,7 @@ impl<'r, 'a> Arrivals<'r, 'a> {
     ) -> Result<Vec<Move<'r, 'a>>, OverBudget> {
         let mut moves = Vec::new();
         for old in source.withdrawals() {
-            let Some(arrivals) = self.by_name.get(&letters(&old.name)) else { continue };
+            let Some(arrivals) = self.by_name.get(&fold_name(&old.name)) else { continue };
             for &(destination, new) in arrivals {
                 budget.spend(NAME_STEPS)?;
                 if destination.id != source.id {
@@ -117,11 +117,11 @@ pub fn of_tools<'a>(
 
 /// Returns the `tools` that resemble `old` in both name and arguments or, failing that, in either.
 fn most_similar<'a>(old: &Tool, tools: &[&'a Tool]) -> Vec<&'a Tool> {
-    let name = letters(&old.name);
+    let name = fold_name(&old.name);
     let mut both = Vec::new();
     let mut either = Vec::new();
     for &tool in tools {
-        let has_similar_name = is_part(&name, &letters(&tool.name));
+        let has_similar_name = is_part(&name, &fold_name(&tool.name));
         let has_same_arguments =
             has_distinctive_arguments(old) && argument_names(old).eq(argument_names(tool));
         if has_similar_name && has_same_arguments {

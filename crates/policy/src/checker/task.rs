@@ -16,7 +16,7 @@ pub enum Duty {
     /// It was already active, and a change to its resources may break it.
     Threatened,
     /// It was already active, and the change cannot break it.
-    Standing,
+    Unaffected,
     /// It is part of a configuration that is checked as a whole.
     Stored,
     /// It is only displayed.
@@ -69,7 +69,7 @@ impl<'p> Task<'p> {
                 issue.level = Level::Warning;
                 issue.message += " The policy cannot be activated until this is fixed.";
             }
-            Duty::Threatened | Duty::Standing if issue.level == Level::Error => {
+            Duty::Threatened | Duty::Unaffected if issue.level == Level::Error => {
                 issue.level = Level::Warning;
                 issue.message += " This error is older than the change.";
             }
@@ -96,7 +96,7 @@ impl<'p> Task<'p> {
         format!("rules[{}]{dot}{field}", self.at.rule)
     }
 
-    /// Names the rule in a message about something else.
+    /// Describes the rule, for use in a message about another object.
     pub fn describe(&self) -> String {
         let number = rule_number(self.at.rule);
         format!(
@@ -106,13 +106,13 @@ impl<'p> Task<'p> {
         )
     }
 
-    /// Names one of the rule's fields in a message about something else.
+    /// Describes one of the rule's fields, for use in a message about another object.
     pub fn describe_field(&self, field: &str) -> String {
         format!("{} of the policy {:?}", path_in_words(&self.path(field)), self.policy.name)
     }
 
-    /// Reports that the rule's references could not be checked. That fails closed, except that a
-    /// denial without a condition must stay savable in an emergency.
+    /// Reports that the rule's references could not be checked. This fails closed, except for an
+    /// unconditional `deny`, which may be needed in an emergency.
     pub fn over_budget(&self) -> Finding {
         let is_emergency = self.rule.effect == Effect::Deny(()) && self.rule.condition.is_none();
         let level = if self.is_binding() && !is_emergency { Level::Error } else { Level::Warning };

@@ -56,10 +56,12 @@ impl ToolNames<'_, '_> {
 
         // Without `resources`, a listed name is assumed to refer to the resource that lists it.
         let is_reported = coverage.entries.contains(&EntryMatch::Nothing);
-        if self.rule.resources.is_some() && !coverage.unlisted.is_empty() && !is_reported {
-            if entries.iter().all(|entry| is_catch_all(entry)) {
-                return;
-            }
+        let names_tools = entries.iter().any(|entry| !is_catch_all(entry));
+        if self.rule.resources.is_some()
+            && !coverage.unlisted.is_empty()
+            && !is_reported
+            && names_tools
+        {
             let message = format!("The rule's tools are partly unchecked, {}", no_list(coverage));
             self.issues.push(Issue::warning("tools", message));
         }
@@ -112,11 +114,12 @@ impl ToolNames<'_, '_> {
             }
         }
 
-        let listings = self.coverage.listed.iter().map(|selection| &selection.listing);
-        let count = listings.map(|listing| listing.tools.len()).sum();
+        let count =
+            self.coverage.listed.iter().map(|selection| selection.listing.tools.len()).sum();
         if count == 0 {
             return " Add the tool to the resource first.".to_owned();
         }
+
         let names = quoted_list(count, self.coverage.all_tools().map(|tool| tool.name.as_str()));
         format!(" Choose from {names}, or add the tool to its resource first.")
     }
@@ -252,7 +255,7 @@ fn scopes<'a>(coverage: &Coverage<'a>) -> impl Iterator<Item = &'a str> {
     resources.flat_map(|resource| &resource.scopes).map(|scope| scope.name.as_str())
 }
 
-/// Completes a sentence that says that something is unchecked, and gives the fix.
+/// Returns the "because …" clause and the fix for a warning about a missing tool list.
 pub fn no_list(coverage: &Coverage<'_>) -> String {
     if coverage.unlisted.is_empty() {
         return "because the rule covers no registered resource that lists it. Register the \

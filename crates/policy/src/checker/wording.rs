@@ -7,7 +7,7 @@ use authrai_core::{limits, protected_resource::ProtectedResource};
 
 use super::budget::Budget;
 
-/// The most items that a message lists.
+/// Maximum items listed in a message.
 const LISTED_MAX: usize = 10;
 /// The minimum similarity for a suggestion, where 1 means identical.
 const SIMILARITY_MIN: f64 = 0.8;
@@ -40,7 +40,7 @@ pub fn the_resources(resources: &[&ProtectedResource]) -> String {
 }
 
 /// Folds a name for comparison: lowercases it, and removes `_` and `-`.
-pub fn letters(name: &str) -> String {
+pub fn fold_name(name: &str) -> String {
     name.chars().filter(|c| !matches!(c, '_' | '-')).flat_map(char::to_lowercase).collect()
 }
 
@@ -61,7 +61,7 @@ impl Speller {
         name: &str,
         candidates: impl IntoIterator<Item = &'a str>,
     ) -> Option<&'a str> {
-        let folded_name = letters(name).replace('*', "");
+        let folded_name = fold_name(name).replace('*', "");
         let mut best = None;
         let mut best_score = SIMILARITY_MIN;
 
@@ -69,7 +69,7 @@ impl Speller {
             if self.budget.spend(30 + name.len() * candidate.len() / 8).is_err() {
                 break;
             }
-            let score = similarity(&folded_name, &letters(candidate));
+            let score = similarity(&folded_name, &fold_name(candidate));
             if score > best_score {
                 best = Some(candidate);
                 best_score = score;
@@ -96,7 +96,7 @@ impl Speller {
         candidates: impl IntoIterator<Item = &'a str>,
     ) -> Option<&'a str> {
         let nearest = self.nearest(name, candidates)?;
-        (strsim::osa_distance(&letters(name), &letters(nearest)) <= 1).then_some(nearest)
+        (strsim::osa_distance(&fold_name(name), &fold_name(nearest)) <= 1).then_some(nearest)
     }
 
     /// Whether a search that takes `steps` is affordable.
@@ -111,7 +111,7 @@ fn similarity(name: &str, candidate: &str) -> f64 {
     if is_part(name, candidate) { score.max(SIMILARITY_MIN + score / 10.0 + 0.01) } else { score }
 }
 
-/// Whether one name contains the other, and is too long for that to be chance.
+/// Whether one name contains the other. Very short names are ignored, since they match by chance.
 pub fn is_part(left: &str, right: &str) -> bool {
     left.len().min(right.len()) > 3 && (left.contains(right) || right.contains(left))
 }

@@ -1,14 +1,14 @@
 //! Works out what can be assumed about a call when a term affects the result.
 //!
 //! In CEL, `false && x` and `x && false` are both false even if `x` fails. So an operand of `&&`
-//! only matters if all the others are true, wherever they stand, and likewise for `||`.
+//! only matters if all the others are true, regardless of order. The reverse holds for `||`.
 
 use crate::condition::{Form, Term};
 
-/// A term and the truth value that it has.
+/// A term and its assumed truth value.
 pub type Assumption<'t> = (&'t Term, bool);
 
-/// Returns the term's value for every call to `tool`, if the tool's name decides it.
+/// Returns the term's value if it depends only on the tool's name.
 pub fn truth(term: &Term, tool: &str) -> Option<bool> {
     match &term.form {
         Form::Test(test) if test.variable == "call.tool" => Some(test.holds_for(tool)),
@@ -47,7 +47,8 @@ pub fn proves_presence(assumption: Assumption<'_>, object: &Term, name: &str, to
     match (&term.form, value) {
         (Form::Not(operand), _) => proves_presence((operand, !value), object, name, tool),
         (Form::And(operands), true) | (Form::Or(operands), false) => operands.iter().any(proves),
-        // Any operand may be the one with this value, unless the tool's name rules it out.
+        // Any operand could have produced this value, so each must prove presence, except those
+        // that the tool's name rules out.
         (Form::And(operands), false) | (Form::Or(operands), true) => {
             operands.iter().filter(|operand| truth(operand, tool) != Some(!value)).all(proves)
         }

@@ -7,12 +7,12 @@ use super::{
     value::{Ty, Value},
 };
 use crate::{
-    checker::wording::letters,
+    checker::wording::fold_name,
     condition::{Form, Selection, Term},
 };
 
 impl<'a> Typer<'_, 'a> {
-    /// Types `term`, which reads or tests the member `name` of `object`, which is typed as `parent`.
+    /// Type-checks `term`, which reads or tests `object.name`. `parent` is the type of `object`.
     pub(super) fn member(
         &mut self,
         term: &Term,
@@ -140,10 +140,10 @@ impl<'a> Typer<'_, 'a> {
 
         // Evaluation fails on another spelling of a name, even in an open object.
         self.typed.extra_steps += 8 * count;
-        let folded_name = letters(name);
+        let folded_name = fold_name(name);
         let is_misspelled = declared
             .properties()
-            .any(|(other, _)| letters(other) == folded_name && edges(other) == edges(name));
+            .any(|(other, _)| fold_name(other) == folded_name && edges(other) == edges(name));
 
         let is_top_level = matches!(object.form, Form::Arguments);
         let mut problem = if is_top_level {
@@ -170,7 +170,7 @@ impl<'a> Typer<'_, 'a> {
     }
 }
 
-/// Counts the `_` and `-` at each end of a name. Only inner ones are a matter of spelling.
+/// Counts a name's leading and trailing `_` and `-`. Unlike inner ones, these are significant.
 fn edges(name: &str) -> [usize; 2] {
     let separators = ['_', '-'];
     let leading = name.len() - name.trim_start_matches(separators).len();

@@ -1,4 +1,4 @@
-//! Types a condition or cost against the signature of one tool.
+//! Type-checks a condition or cost against one tool's signature.
 //!
 //! The static check has accepted the expression for arguments of any type, so every mismatch here
 //! involves an argument. It mirrors evaluation, and reports each use that fails on valid calls.
@@ -27,11 +27,11 @@ pub struct Site {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Check {
-    /// The term's operands fit it.
+    /// The term's operands have valid types.
     Operands,
     /// The argument that it reads is always present.
     Presence,
-    /// The term fits where it is used.
+    /// The term has the type that its context expects.
     Use,
     /// The literal is one of an enum's values.
     Enum,
@@ -86,9 +86,9 @@ pub struct Typed<'a> {
     pub outcomes: Vec<(Site, Outcome<'a>)>,
     /// Whether calls to the tool can reach a term that reads an argument.
     pub reads_arguments: bool,
-    /// The arguments that the expression tests for, and whether a valid call can leave each absent.
+    /// Maps each argument that the expression tests for to whether it is optional.
     pub tested: BTreeMap<String, bool>,
-    /// The work that does not depend on the expression's size alone, in steps.
+    /// Steps spent in addition to the fixed cost per term.
     pub extra_steps: usize,
 }
 
@@ -245,7 +245,7 @@ impl<'t, 'a> Typer<'t, 'a> {
         self.reject(term, Check::Use, problem, advice);
     }
 
-    /// Types `&&`, which `false` decides, or `||`, which `true` decides.
+    /// Type-checks `&&` or `||`. `decisive` is the value that short-circuits the operator.
     fn junction(&mut self, operands: &'t [Term], decisive: bool) -> Ty<'a> {
         self.typed.extra_steps += self.outline.size;
         if operands.iter().any(|operand| guards::truth(operand, &self.tool.name) == Some(decisive))
@@ -253,7 +253,7 @@ impl<'t, 'a> Typer<'t, 'a> {
             return Ty::Bool;
         }
 
-        // An operand proves nothing about itself, so each is taken out while it is typed.
+        // Check each operand under the assumptions about the others, but not about itself.
         let outer = self.assumptions.len();
         self.assumptions.extend(operands.iter().map(|operand| (operand, !decisive)));
         for (index, operand) in operands.iter().enumerate() {

@@ -15,7 +15,7 @@ struct Operand<'t, 'a> {
     value: Value<'a>,
 }
 
-/// Why operands do not fit, and what to do about it.
+/// An operand type mismatch, and how to fix it.
 struct Mismatch {
     problem: String,
     advice: String,
@@ -187,7 +187,7 @@ impl<'a> Operand<'_, 'a> {
         matches!(self.term.form, Form::Literal(_))
     }
 
-    /// Returns how an example refers to the operand.
+    /// Returns the operand as code for a suggested fix, or `…` if it is a complex expression.
     fn code(&self) -> String {
         if self.term.is_path() || self.is_literal() {
             self.term.to_string()
@@ -197,7 +197,7 @@ impl<'a> Operand<'_, 'a> {
     }
 }
 
-/// Orders two operands so that the one to blame, an argument, comes first.
+/// Puts the operand that is a call argument first, so that the error is reported against it.
 fn argument_first<'o, 't, 'a>(
     left: &'o Operand<'t, 'a>,
     right: &'o Operand<'t, 'a>,

@@ -15,7 +15,7 @@ pub struct Value<'a> {
 
 #[derive(Clone)]
 pub enum Ty<'a> {
-    /// The term has a type error, or is never evaluated. Nothing more is said about it.
+    /// The term has a type error or is never evaluated. Suppresses further errors about it.
     Skipped,
     /// The tool does not say what it accepts here.
     Undeclared,
@@ -110,8 +110,8 @@ impl<'a> Ty<'a> {
         }
     }
 
-    /// Returns the type of a value that is either of the two, or `None` if they are unrelated.
-    /// Values can be compared exactly if their types can be joined.
+    /// Returns the common type of the two, or `None` if there is none. Two values are comparable if
+    /// and only if they have a common type.
     pub fn join(&self, other: &Self) -> Option<Self> {
         Some(match (self, other) {
             (Self::Skipped, _) | (_, Self::Skipped) => Self::Skipped,
