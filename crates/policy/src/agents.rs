@@ -47,17 +47,18 @@ impl AgentLists {
     }
 
     pub fn matches(&self, agent: &Agent) -> bool {
+        let model_provider = agent.model_provider.as_deref().unwrap_or_default();
+        let model_name = agent.model_name.as_deref().unwrap_or_default();
+        let framework = agent.framework.as_deref().unwrap_or_default();
+
         list_matches(&self.owners, &agent.owner)
-            && list_matches(
-                &self.model_providers,
-                agent.model_provider.as_deref().unwrap_or_default(),
-            )
-            && list_matches(&self.model_names, agent.model_name.as_deref().unwrap_or_default())
-            && list_matches(&self.frameworks, agent.framework.as_deref().unwrap_or_default())
+            && list_matches(&self.model_providers, model_provider)
+            && list_matches(&self.model_names, model_name)
+            && list_matches(&self.frameworks, framework)
             && self.matches_name(agent)
     }
 
-    /// Returns whether the agent matches `agents`, whatever the other lists say.
+    /// Returns whether the agent matches `agents`, ignoring the other lists.
     pub fn matches_name(&self, agent: &Agent) -> bool {
         any(self.agents.as_ref(), |pattern| pattern.matches(agent))
     }

@@ -60,7 +60,7 @@ impl<'a> BudgetMatcher<'a> {
         let agents = AgentLists::of(rule);
         let person = person.map(|person| self.state.facts_of(person));
 
-        // A budget for all token requests says nothing about one resource.
+        // A budget that covers all token requests is not listed under any one resource.
         let is_about_resources =
             rule.tools.is_some() || rule.resources.is_some() || rule.target_services.is_some();
 

@@ -1,4 +1,4 @@
-//! Finds the days, weeks and months of calendar budgets, in the time zone data that is compiled in.
+//! Computes the periods of calendar budgets, using the bundled time zone database.
 //!
 //! A period starts at the first instant of its first local day. That is the earlier midnight if
 //! clocks repeat it, and the end of the gap if they skip it.
@@ -12,10 +12,10 @@ use authrai_core::{
 use chrono::{DateTime, Datelike, Days, Months, NaiveDate, NaiveTime, TimeZone, Weekday};
 use chrono_tz::{GapInfo, TZ_VARIANTS, Tz};
 
-/// The time zone of a budget that names none.
+/// The time zone used when a budget does not specify one.
 pub const DEFAULT_TIME_ZONE: &str = "UTC";
 
-/// How similar a zone's name must be to a misspelled one to be suggested.
+/// The minimum similarity for suggesting a time zone.
 const SIMILARITY_MIN: f64 = 0.7;
 
 /// Returns the periods that may contain the commit time of a request evaluated at `at`, or `None`
@@ -54,7 +54,7 @@ pub(crate) fn is_unknown_zone(name: &str) -> bool {
 ///
 /// # Errors
 ///
-/// The cause and the fix, as the continuation of a sentence that starts with the field.
+/// A message with the cause and the fix, worded to follow the field's name.
 pub(crate) fn check_time_zone(name: &str) -> Result<(), String> {
     const EXAMPLE: &str = "use an IANA name, such as Europe/Berlin, America/New_York or UTC";
 
@@ -65,7 +65,7 @@ pub(crate) fn check_time_zone(name: &str) -> Result<(), String> {
         return Err(format!("is not a time zone; {EXAMPLE}"));
     }
 
-    // The zone nearest to `UTC+2` is `Etc/GMT+2`, which is two hours behind UTC.
+    // Never suggest a zone for an offset: `UTC+2` would get `Etc/GMT+2`, which is *behind* UTC.
     let is_offset = name.contains(|c: char| c.is_ascii_digit());
     match nearest_zone(name) {
         Some(zone) if !is_offset => {
@@ -109,7 +109,7 @@ fn period_at(period: Period, zone: Tz, at: Millis) -> Option<Range<Millis>> {
         Period::Month => today.with_day(1)?,
     };
 
-    // Clocks that go back across midnight show a date whose period has already ended.
+    // If clocks go back across midnight, the local date's period may already have ended.
     loop {
         let next = match period {
             Period::Day => first_day.checked_add_days(Days::new(1)),

@@ -193,8 +193,8 @@ impl FieldErrors {
         if self.all.len() >= limits::FIELD_ERRORS_MAX {
             return;
         }
-        let field = format!("rules[{}].{field}", self.rule);
 
+        let field = format!("rules[{}].{field}", self.rule);
         self.all.push(RuleError { field, message: message.into() });
     }
 }
@@ -362,7 +362,8 @@ fn foreign_fields(draft: &RuleDraft) -> Vec<(&'static str, bool, &'static str)> 
     ]
 }
 
-/// Rejects fields that belong to the other kind of rule, and a budget that is too vague.
+/// Rejects fields that belong to the other kind of rule, and call budgets that lack a required
+/// field.
 fn check_stage(draft: &RuleDraft, errors: &mut FieldErrors) {
     for (field, is_given, error) in foreign_fields(draft) {
         if is_given {

@@ -47,7 +47,7 @@ pub struct Matched {
     pub effect: Effect,
     /// The agent that the rule matched: the requester, or one that delegated to it.
     pub agent: AgentId,
-    /// The error of the rule's cost, or of its condition if that is why the rule matched.
+    /// Why the rule's cost or condition failed to evaluate, if either did.
     pub error: Option<String>,
     /// For a throttle: what the request costs, or `None` if its `cost` failed.
     pub cost: Option<u64>,
@@ -159,7 +159,7 @@ impl PolicySet {
         Some(self.decide_with(input, default, &calls))
     }
 
-    /// Returns the worst-case cost of the token rules for `input`, which no argument affects.
+    /// Returns the worst-case cost of the token rules for `input`. Call arguments do not affect it.
     pub fn token_steps(&self, input: &PolicyInput<'_>) -> u64 {
         if token_stage(input).is_some() { self.tokens.steps } else { 0 }
     }

@@ -13,7 +13,7 @@ use authrai_core::{
 
 use crate::{CallInput, PolicyInput, rule::CompiledRule};
 
-/// The rules of a tenant that can make a call with an access token wait for approval.
+/// A tenant's rules that may require approval for a call made with an access token.
 #[derive(Debug)]
 pub struct ApprovalForecast {
     rules: Vec<CompiledRule>,
@@ -21,7 +21,7 @@ pub struct ApprovalForecast {
 }
 
 impl ApprovalForecast {
-    /// The most steps that one forecast spends on all of its tools.
+    /// Maximum steps per forecast, across all tools.
     pub const STEPS_MAX: u64 = limits::CALL_RUN_STEPS_MAX;
 
     /// Collects the rules of the active `policies`.

@@ -62,8 +62,8 @@ impl RequestOrigin {
             RequestRef::Token(request) => {
                 (request.source.grant.as_str(), request.source.client_auth.as_str())
             }
-            // Token rules see a call only for scopes that its grant allows with an approval. The
-            // rules that withheld those scopes from the grant's tokens must match again.
+            // Token rules apply to a call only for scopes that need approval on each use. Treat it
+            // as a refresh, so that the rules that withheld those scopes match again.
             RequestRef::Call(_) => (GrantType::RefreshToken.as_str(), ClientAuth::None.as_str()),
         }
     }
@@ -78,7 +78,7 @@ pub struct CallInput<'a> {
     pub arguments: &'a Arc<Visible>,
     /// The other agents in the delegation chain.
     pub delegators: &'a [Arc<Agent>],
-    /// Whether the call is made with an access token, on which the token rules already decided.
+    /// Whether the call is made with an access token, which has already passed the token rules.
     pub has_token: bool,
 }
 

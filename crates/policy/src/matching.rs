@@ -27,7 +27,7 @@ pub struct Match<'a> {
 }
 
 impl Match<'_> {
-    /// Returns why the rule's cost could not be evaluated or, failing that, its condition.
+    /// Returns the rule's evaluation error. A cost error takes precedence over a condition error.
     pub fn error(&self) -> Option<&Failure> {
         self.cost.as_ref().err().or(self.failure.as_ref())
     }
@@ -66,8 +66,8 @@ impl TokenRules {
             .filter(Match::is_failed_allow)
     }
 
-    /// Returns the matching rules in order. They have their own allowance, so that a call's
-    /// arguments cannot make them fail.
+    /// Returns the matching rules in order. Token rules have their own step limit, so that large
+    /// call arguments cannot make them fail.
     pub fn matching<'a>(&'a self, input: PolicyInput<'a>) -> impl Iterator<Item = Match<'a>> {
         let mut session = Session::default();
         self.rules.iter().filter_map(move |rule| evaluate(rule, &input, &mut session))

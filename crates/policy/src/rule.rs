@@ -202,8 +202,8 @@ impl CompiledRule {
         }
     }
 
-    /// Whether the called tool is listed under one of the rule's `except_scopes`. The scopes that
-    /// the caller claims to need play no part.
+    /// Whether the called tool is listed under one of the rule's `except_scopes`. Caller-supplied
+    /// scopes are ignored.
     fn exempts_scope_of(&self, listed: Option<&Tool>) -> bool {
         listed.is_some_and(|tool| self.except_scopes.iter().any(|glob| glob.matches(&tool.scope)))
     }

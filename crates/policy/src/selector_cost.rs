@@ -30,7 +30,7 @@ pub fn selector_steps(rule: &Rule) -> u64 {
     limits::RULE_STEPS + (plain + scopes + groups) * limits::PATTERN_STEPS + resources
 }
 
-/// Returns the cost of finding out that a call's tool is not among the rule's `tools`.
+/// Returns the worst-case cost of matching a tool name against the rule's `tools`.
 pub fn tool_steps(rule: &Rule) -> u64 {
     searches(rule.tools.as_deref(), 1).div_ceil(TOOL_SEARCHES_PER_STEP)
 }

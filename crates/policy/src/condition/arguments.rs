@@ -1,7 +1,7 @@
 //! Reads the objects in a call's arguments as the tool will.
 //!
-//! Every way to reach a member goes through [`Object::member`]. It supplies the declared default of
-//! an omitted member, and fails if the object has another spelling of the name.
+//! All member access goes through [`Object::member`]. It supplies the declared default for an
+//! omitted member, and fails if the object has another spelling of the name.
 
 use std::collections::BTreeSet;
 

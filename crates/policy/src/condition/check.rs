@@ -211,7 +211,7 @@ impl Checker {
                 Ok(Part { shape, steps: operand.steps + 2 })
             }
             Shape::Dynamic(_, bytes) => {
-                // A test compares the name with all others, ignoring case.
+                // `has()` compares the name with every other member's, ignoring case.
                 let scan = if select.test { dynamic::read_cost(&operand.shape) } else { 0 };
                 let shape = selection_shape(select, Shape::json(bytes));
                 Ok(Part { shape, steps: operand.steps + 2 + scan })
@@ -463,8 +463,8 @@ fn check_time_zone(accessor: &CallExpr, zone: &IdedExpr) -> Result<(), PartError
     Ok(())
 }
 
-/// Rejects the requested scopes as an operand that is indexed or passed on. The checks in
-/// [`wildcards`] could not follow them.
+/// Rejects indexing `request.scope` or building another value from it, because the checks in
+/// [`wildcards`] cannot track scopes through those operations.
 fn check_no_scopes(at: u64, operands: &[IdedExpr]) -> Result<(), PartError> {
     let message = "the requester chooses the order of the scopes and may use wildcards, so they can \
                    only be compared, counted or looped over; use `'x' in request.scope`";

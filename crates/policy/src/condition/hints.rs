@@ -1,4 +1,4 @@
-//! What to write in CEL, for people who know Python, JavaScript or SQL.
+//! Suggests CEL equivalents for Python, JavaScript and SQL syntax.
 
 use super::fields::Stage;
 
@@ -17,7 +17,7 @@ pub fn for_syntax(text: &str, error: &str) -> Option<&'static str> {
         );
     }
 
-    // Every second piece is inside a string.
+    // After splitting at quotes, every other piece is a string literal. Skip those.
     let mut code = text.split(['\'', '"']).step_by(2).flat_map(str::split_whitespace);
     code.find_map(|word| match word.trim_start_matches('(').to_lowercase().as_str() {
         "and" | "&" => Some("join conditions with `&&`"),

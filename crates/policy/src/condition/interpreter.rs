@@ -41,7 +41,7 @@ impl<'a, 's> Interpreter<'a, 's> {
     /// Evaluates a whole condition or cost. Greater results are stricter.
     ///
     /// Many servers replace a `null` with the argument's default, so `force != null && force` could
-    /// be evaded. This fails if that reading would give a stricter result.
+    /// be evaded. Evaluation therefore fails if using the default would give a stricter result.
     pub fn run<T: Ord>(
         mut self,
         root: &'a Node,
@@ -201,7 +201,8 @@ impl<'a, 's> Interpreter<'a, 's> {
         };
         let Some(sent) = sent else { return Ok(member) };
 
-        // A server may replace one null but not another, and two passes cannot cover that.
+        // The two passes in `run` handle only one ambiguous null, since a server may replace some
+        // nulls but not others.
         let (first, _) = *self.ambiguous_null.get_or_insert((sent, node));
         if !std::ptr::eq(first, sent) {
             return Err(Cause::NullForDefault);
@@ -240,7 +241,8 @@ impl<'a, 's> Interpreter<'a, 's> {
     }
 
     fn run_loop(&mut self, each: &'a Loop) -> Evaluated<'a, Value<'a>> {
-        // An object is not a list of its names: a tool may read it as a list of its values.
+        // Unlike in CEL, looping over an object fails, because a tool may read its values as a
+        // list.
         let list = match self.value(&each.range)? {
             Value::List(list) => list,
             Value::Metadata(entries) => {
@@ -260,9 +262,10 @@ impl<'a, 's> Interpreter<'a, 's> {
         };
 
         // Blame the list for an exceeded limit, rather than the operation that happened to hit it.
-        result.map_err(
-            |error| if error.cause.is_limit() { error.cause.at(&each.range) } else { error },
-        )
+        match result {
+            Err(error) if error.cause.is_limit() => Err(error.cause.at(&each.range)),
+            result => result,
+        }
     }
 
     /// Evaluates a part of a loop's body for one item.

@@ -5,11 +5,11 @@
 //! request, and for arguments of a nominal size. The `cel` crate parses it, and [`check`] proves
 //! these properties.
 //!
-//! We have our own [`interpreter`], because the crate's copies its inputs, cannot be interrupted,
-//! and leaks values into its errors. Ours borrows the arguments, charges a [`meter`] before each
-//! operation, and reports a [`Failure`] that names the argument. It leaves conversions and time
-//! arithmetic to the crate. Where that deviates from the CEL language definition, [`functions`] and
-//! [`re2`] correct it.
+//! We use our own [`interpreter`], because the one in `cel` copies its inputs, cannot be
+//! interrupted, and leaks values into its errors. Ours borrows the arguments, charges a [`meter`]
+//! before each operation, and reports a [`Failure`] that names the argument. Conversions and time
+//! arithmetic are still delegated to `cel`. [`functions`] and [`re2`] correct its deviations from
+//! the CEL language definition.
 
 mod arguments;
 mod call;

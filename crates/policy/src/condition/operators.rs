@@ -226,8 +226,8 @@ fn order(left: &Value<'_>, right: &Value<'_>, meter: &mut Meter) -> Result<Order
     ordering.ok_or(Cause::NoResult)
 }
 
-/// Compares two values. A difference does not end the comparison, since a later part may have the
-/// wrong type.
+/// Compares two values. Does not short-circuit on a difference, so that later type errors are still
+/// reported.
 fn equals<'a>(left: &Value<'a>, right: &Value<'a>, session: &mut Session) -> Result<bool, Cause> {
     session.meter.charge(1)?;
 
@@ -266,7 +266,8 @@ fn objects_equal<'a>(
     right: &Object<'a>,
     session: &mut Session,
 ) -> Result<bool, Cause> {
-    // The tool may ignore an extra name, or the spelling of a name.
+    // Different keys are an error rather than `false`, since the tool may ignore extra keys or
+    // their spelling.
     let names = left.names(&mut session.meter)?;
     if names != right.names(&mut session.meter)? {
         return Err(Cause::DifferentNames);

@@ -134,7 +134,7 @@ impl Test {
 }
 
 impl Outline {
-    /// Returns every term, each before its operands.
+    /// Returns every term, in pre-order.
     pub fn terms(&self) -> impl Iterator<Item = &Term> {
         let mut pending = vec![&self.root];
         std::iter::from_fn(move || {

@@ -18,7 +18,7 @@ pub enum Node {
     Arguments,
     /// A loop's variable.
     Item {
-        /// The number of loops around that loop.
+        /// The nesting depth of the loop that binds it, starting at 0.
         depth: usize,
         source: Option<Source>,
     },
@@ -93,7 +93,7 @@ impl Source {
         Self { is_derived: true, ..self }
     }
 
-    /// Returns the source of a member or item. The inside of a computed value has no path.
+    /// Returns the source of a member or item. A derived source keeps its path unchanged.
     pub fn extended(mut self, segment: &str) -> Self {
         if !self.is_derived {
             self.path.push_str(segment);

@@ -52,7 +52,7 @@ pub fn rewrite(part: &mut IdedExpr) {
     }
 }
 
-/// Returns the operands of `node` that a condition's author wrote.
+/// Returns the operands of `node`, skipping the bookkeeping that macro expansion adds to loops.
 pub fn children(node: &mut IdedExpr) -> Vec<&mut IdedExpr> {
     match &mut node.expr {
         Expr::Call(call) => call.target.as_deref_mut().into_iter().chain(&mut call.args).collect(),

@@ -42,8 +42,8 @@ pub fn divided(dividend: i64, divisor: i64) -> Option<i64> {
     Some(if is_exact { quotient } else { quotient + dividend.signum() * divisor.signum() })
 }
 
-/// Rounds away from zero, but ignores the error of binary fractions: `1.1 * 100.0` is slightly more
-/// than 110.
+/// Rounds away from zero, ignoring floating-point error: `1.1 * 100.0` is slightly above 110, but
+/// must not round to 111.
 pub fn rounded(number: f64) -> f64 {
     let nearest = number.round();
     let tolerance = nearest.abs() * 2.0 * f64::EPSILON;

@@ -1,9 +1,9 @@
-//! The state that the conditions of one request share.
+//! Per-request evaluation state.
 
 use super::{meter::Meter, spelling::Spellings};
 
-/// What the conditions of one request share: its remaining steps, and an index of its arguments.
-/// It must not be used for another request.
+/// State shared by all conditions evaluated for one request: the step meter and an index of
+/// argument names. Must not be reused across requests.
 #[derive(Debug)]
 pub struct Session {
     pub(crate) meter: Meter,
@@ -11,7 +11,7 @@ pub struct Session {
 }
 
 impl Session {
-    /// Starts an attempt that is abandoned instead of taking more than `steps`.
+    /// Starts an attempt that is abandoned if it would exceed `steps`.
     pub(crate) fn within(steps: u64) -> Self {
         Self { meter: Meter::new(steps), spellings: Spellings::default() }
     }

@@ -14,8 +14,8 @@ const CHAR_MAX_BYTES: u64 = 4;
 const SCALAR_BYTES: u64 = 8;
 /// The shortest JSON list item, including its comma.
 const JSON_ITEM_MIN: &str = "0,";
-/// The length of a JSON list for which a loop's cost is computed. Charging for the 1,024 items that
-/// fit in the nominal arguments would leave too few steps for a useful loop body.
+/// The list length assumed when costing a loop over JSON. The nominal arguments could hold 1,024
+/// items, but charging for that many would leave too few steps for a useful loop body.
 const NOMINAL_LOOP_ITEMS: u64 = 64;
 
 /// A value's type and maximum size.

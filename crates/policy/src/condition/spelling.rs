@@ -15,7 +15,7 @@ use super::{cause::Cause, meter::Meter};
 
 const SEPARATORS: [char; 2] = ['_', '-'];
 
-/// An object is indexed if it has more names than this, or a longer one.
+/// Objects that exceed either of these limits are indexed instead of scanned.
 const SCANNED_NAMES_MAX: usize = 16;
 const SCANNED_NAME_MAX_BYTES: usize = 64;
 
@@ -101,7 +101,8 @@ const fn is_short_ascii(name: &str) -> bool {
     name.len() <= SCANNED_NAME_MAX_BYTES && name.is_ascii()
 }
 
-/// A name, split where its outer separators end. Those are significant: `_id` is not `id`.
+/// A name with its leading and trailing separators split off. They are significant: `_id` is not
+/// `id`.
 struct Parts<'a> {
     leading: &'a str,
     inner: &'a str,

@@ -43,7 +43,7 @@ fn accepts_tool(call: &CallExpr) -> bool {
         }
         ("startsWith" | "endsWith" | "contains", _) => is_plain(right) && !is_tool(right),
         (MATCHES, Expr::Literal(LiteralValue::String(text))) => ignores_case(text.inner()),
-        // A key in another case is missing, which is an error.
+        // Indexing with the wrong case finds no key, and so fails closed.
         (operators::INDEX, _) => true,
         _ => false,
     }

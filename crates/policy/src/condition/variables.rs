@@ -107,7 +107,7 @@ fn roles<'a>(input: &PolicyInput<'a>, meter: &mut Meter) -> Result<Value<'a>, Ca
 
 fn groups<'a>(input: &PolicyInput<'a>, meter: &mut Meter) -> Result<Value<'a>, Cause> {
     let Some(person) = input.person else { return Ok(Value::List(List::Texts(&[]))) };
-    let groups = person.groups.as_ref().map_err(|why| Cause::UnknownGroups(*why))?;
+    let groups = person.groups.as_ref().map_err(|reason| Cause::UnknownGroups(*reason))?;
 
     meter.charge(groups.len() as u64)?;
     Ok(groups.iter().map(|group| Value::from(group.as_str())).collect())

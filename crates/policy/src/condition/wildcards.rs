@@ -85,8 +85,8 @@ pub fn guard(node: &mut IdedExpr, item: Option<&str>) {
     }
 }
 
-/// Whether `call` is the step by which `filter` adds its variable to its result. That result is
-/// checked wherever it is used.
+/// Whether `call` is the `@result + [item]` step of a `filter`. It needs no check, because the
+/// resulting list is checked wherever it is used.
 fn keeps_item(call: &CallExpr) -> bool {
     let [result, IdedExpr { expr: Expr::List(added), .. }] = call.args.as_slice() else {
         return false;

@@ -63,7 +63,7 @@ fn error_of(matched: &Match<'_>) -> Option<Arc<EvaluationError>> {
     matched.error().map(|failure| Arc::new(failure.of_rule(matched.rule.at)))
 }
 
-/// Returns one error for each of the `failed` rules that `is_relevant`.
+/// Returns one error per relevant rule in `failed`.
 fn errors_of(
     failed: &[Match<'_>],
     is_relevant: impl Fn(&Match<'_>) -> bool,
