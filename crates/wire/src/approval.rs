@@ -59,7 +59,7 @@ impl From<&authrai_core::approval::Approval> for PendingApproval {
 /// The token request or call that needs approval.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct ApprovalRequest {
-    /// The ID of the agent that asks.
+    /// The ID of the requesting agent.
     pub agent_id: schema::AgentId,
     /// The requested scopes.
     pub scope: Vec<String>,
@@ -184,7 +184,7 @@ pub struct Review {
     pub comment: Option<String>,
 }
 
-/// The current details of the agent that asks.
+/// The requesting agent's current details.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct ApprovalAgent {
     /// The agent's name.
@@ -244,7 +244,7 @@ pub fn grant_of<'a>(
 /// A part of a call's headline.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct SummaryPart {
-    /// What the part is.
+    /// The kind of part.
     pub kind: schema::SummaryPartKind,
     /// The text to show, on one line and with invisible characters escaped. A value longer than 60
     /// characters is truncated, and ends in `…`.
@@ -275,12 +275,12 @@ pub struct Approval {
     /// They fill in the tool's current `summary`, name the resource, and count the other arguments.
     #[schema(required)]
     pub summary: Option<Vec<SummaryPart>>,
-    /// The call's values, in the order in which to show them: short before long, and declared before
+    /// The call's argument values in display order: short before long, and declared before
     /// undeclared. Empty if the request has no call.
     pub arguments: Vec<Argument>,
     /// How many values the call has, at any depth.
     pub argument_count: u64,
-    /// Whether the request is short enough to show in full among others. If not, open it alone.
+    /// Whether the request is short enough to review in a batch. If false, review it individually.
     pub fits_batch: bool,
     /// The token request or call.
     pub request: ApprovalRequest,
@@ -290,10 +290,9 @@ pub struct Approval {
     /// The agent's current details, or null if it no longer exists.
     #[schema(required)]
     pub agent: Option<ApprovalAgent>,
-    /// Whether the agent has changed since the token was requested, in these or any other fields
-    /// that policies can use, or the called tool has another `input_schema` or other `units`, or the
-    /// access behind an open request has ended, or an approved one has lost a review that it needs. A
-    /// stale approval is void: make the request again.
+    /// Whether the approval is void, so the request must be made again. This happens if an agent
+    /// field that policies can use changes, the tool's `input_schema` or `units` change, an open
+    /// request loses the access it relies on, or an approved request loses a required review.
     pub stale: bool,
     /// The ID of the first policy that requires the approval. `requirements` lists all.
     pub policy_id: schema::PolicyId,
@@ -308,7 +307,7 @@ pub struct Approval {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub evaluation_error: Option<EvaluationError>,
-    /// The open requirements in words, or null if all are met.
+    /// A human-readable summary of the unmet requirements, or null if all are met.
     #[schema(required, examples("1 reviewer in dba"))]
     pub waiting_for: Option<String>,
     /// Why your review would not count, or null if it would.
@@ -317,9 +316,9 @@ pub struct Approval {
     /// The budgets that the request would be charged to if it ran now. Empty unless the approval is
     /// `pending` or `approved`, and its rules are unchanged.
     pub budgets: Vec<ApprovalBudget>,
-    /// Why the request would not succeed now even with all its reviews, or that this is unknown.
-    /// Null if nothing stands in the way, or the approval is neither `pending` nor `approved`. A list
-    /// spends less time on this check than a request for one approval.
+    /// Why the request would fail now even if fully approved, or a note that it could not be
+    /// checked. Null if nothing blocks it, or if the approval is neither `pending` nor `approved`.
+    /// This check has a lower time limit in list responses.
     #[schema(required, examples("A policy now denies this request, even with approval."))]
     pub obstacle: Option<String>,
     /// The reviews that count, oldest first.

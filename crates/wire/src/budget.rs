@@ -37,8 +37,8 @@ pub struct BudgetFilter {
     /// agents that they have connected.
     #[param(value_type = Option<schema::PersonId>)]
     pub person_id: Option<PersonId>,
-    /// Only return budgets that cover this resource, except those for all token requests. Accepts its
-    /// ID or its identifier.
+    /// Only return budgets that cover this resource, given by ID or identifier. Excludes budgets
+    /// that apply to all token requests.
     #[param(value_type = Option<schema::TargetService>)]
     pub resource: Option<String>,
     /// Only return budgets that cover this tool.
@@ -65,8 +65,8 @@ impl FromQuery for BudgetFilter {
     }
 }
 
-/// What one agent, person, owner or organization has spent of a budget, which is a rule with the
-/// effect `throttle`.
+/// One agent's, person's, owner's or organization's spending against a budget. A budget is a rule
+/// with the effect `throttle`.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct Budget {
     /// The ID of the policy that contains the rule.
@@ -97,20 +97,20 @@ pub struct Budget {
     /// The length of a window that starts with its first call. Null if the budget has a `period`.
     #[schema(required)]
     pub window_seconds: Option<u64>,
-    /// The unit of the calendar that the budget follows, or null.
+    /// The calendar period after which the budget resets, or null.
     #[schema(required)]
     pub period: Option<schema::Period>,
     /// The time zone of `period`, or null.
     #[schema(required)]
     pub time_zone: Option<String>,
-    /// The resources that the rule names. Empty if it names none, and so covers all.
+    /// The resources that the rule is limited to. Empty if it covers all resources.
     pub resource_ids: Vec<schema::ResourceId>,
     /// The rule's tool patterns. Empty if it limits token requests instead of calls.
     pub tools: Vec<String>,
 }
 
-/// Budgets, with one entry per counter. A counter exists from its first charge until it resets, and
-/// a budget without one is listed once, with nothing spent.
+/// A list of budgets, with one entry per counter. A counter exists from its first charge until it
+/// resets. A budget with no counters is listed once, with `spent` set to 0.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct BudgetList {
     /// The counters, those closest to their limit first.

@@ -51,8 +51,8 @@ request_body! {
             rules::text(ATTEMPT_ID_MIN_CHARS..=ATTEMPT_ID_MAX_CHARS),
         /// Distinguishes calls with equal arguments, so that each needs its own approval.
         optional call_id: String as schema::CallId = rules::string,
-        /// The approval to consume. With it, the call is admitted in no other way, and never opens
-        /// another approval.
+        /// The approval to consume. If set, only this approval can admit the call, and no new
+        /// approval is created.
         optional approval_id: ApprovalId as schema::ApprovalId =
             rules::parsed("an approval ID (apr_ followed by 26 characters)"),
         /// The environment that the resource belongs to. Take it from your configuration, never from
@@ -155,7 +155,7 @@ pub enum CallDecision<'a> {
     Pending(PendingCall),
 }
 
-/// An admitted call, and its caller as a verification reports it.
+/// An allowed call, with the same caller details as a token verification.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct AllowedCall<'a> {
     /// Always `allowed`.
@@ -195,7 +195,7 @@ pub struct ThrottledCall {
     message: String,
     /// The number of seconds until the budget resets.
     retry_after: u64,
-    /// What is left of the budget until then.
+    /// The amount left in the budget until it resets.
     remaining: u64,
     /// The ID of the policy with the budget.
     policy_id: schema::PolicyId,
@@ -205,7 +205,7 @@ pub struct ThrottledCall {
     evaluation_error: Option<EvaluationError>,
 }
 
-/// A call that has not run because it needs approval. Repeat it once it is approved.
+/// A call that has not run because it needs approval. Retry it once it is approved.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct PendingCall {
     /// Always `pending`.
@@ -215,7 +215,7 @@ pub struct PendingCall {
     approval_id: schema::ApprovalId,
     /// The URL of the page where a reviewer approves or denies the call.
     approval_url: String,
-    /// The deadline for approving and repeating the call.
+    /// The deadline for approving and retrying the call.
     expires_at: schema::Timestamp,
     /// Present if a rule requires the approval only because it could not be evaluated.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -301,7 +301,7 @@ pub struct HeldCall {
     reason: Option<String>,
     /// The URL of the page where a reviewer approves or denies the call.
     approval_url: String,
-    /// The deadline for approving and repeating the call.
+    /// The deadline for approving and retrying the call.
     expires_at: schema::Timestamp,
 }
 

@@ -54,7 +54,7 @@ impl BatchedCall {
     ///
     /// # Errors
     ///
-    /// A 422 that quotes nothing from the item, which may hold a token anywhere.
+    /// A 422 that never echoes the item, since any part of it may contain a token.
     pub fn parse(item: &RawValue) -> ApiResult<Self> {
         from_object(item.get()).ok_or_else(|| {
             let rule = "must contain objects with exactly one token, as a string, and one call";
@@ -137,7 +137,7 @@ pub struct FailedCall {
     error: BatchedCallError,
 }
 
-/// An error of `POST /v1/calls`, or `send_alone`.
+/// Any error that `POST /v1/calls` can return, or `send_alone`.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct BatchedCallError {
     /// The error's HTTP status code.

@@ -28,7 +28,7 @@ pub struct ActivityFilter {
     /// Only return calls to this tool. Case-sensitive.
     #[param(value_type = Option<schema::ToolName>)]
     pub tool: Option<String>,
-    /// Only return calls with this decision. The totals still count all four.
+    /// Only return calls with this decision. Does not affect `totals`.
     #[param(value_type = Option<schema::ActivityDecision>)]
     pub decision: Option<Decision>,
     /// Only return calls at or after this time.
@@ -74,8 +74,8 @@ pub struct AuditorFilter {
     /// Only return calls made for this person.
     #[param(value_type = Option<schema::PersonId>)]
     pub person_id: Option<PersonId>,
-    /// Only return calls that a rule of this policy decided or held. An allowed call does not name
-    /// the budgets that it was charged to.
+    /// Only return calls that this policy decided or held. Does not match allowed calls that were
+    /// only charged to its budgets.
     #[param(value_type = Option<schema::PolicyId>)]
     pub policy_id: Option<PolicyId>,
 }

@@ -31,28 +31,29 @@ use crate::schema;
 
 pub use self::reason::Audience;
 
-/// A tool call and what became of it, or several identical denied calls.
+/// A tool call and its outcome, or a group of identical denied calls.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct Call {
-    /// The ID of the call's audit event. Recent repeats have a provisional ID until their event is
-    /// written, and a held call gets a new one when it is allowed. The old ID still finds the call.
+    /// The ID of the call's audit event. Recent retries have a provisional ID until their event is
+    /// written, and a held call gets a new ID when it is allowed. Lookups by the old ID still work.
     pub id: schema::EventId,
-    /// The `seq` of that event or, for recent repeats, of the first denial. Null in your own calls,
-    /// and if there is no such event yet.
+    /// The audit event's `seq`. Recent retries use the first denial's. Null if the event does not
+    /// exist yet, or when you list your own calls.
     #[schema(required, minimum = 1)]
     pub seq: Option<u64>,
     /// When the call was recorded, with millisecond precision.
     pub at: schema::Timestamp,
-    /// What became of the call. A held call is `pending` until it is repeated and `allowed`, or is
-    /// `denied` because a reviewer denied it or its approval expired or was canceled.
+    /// The call's outcome. A held call is `pending` until it is retried and `allowed`. It becomes
+    /// `denied` if its approval is denied, expires or is canceled.
     pub decision: schema::ActivityDecision,
-    /// The number of identical calls. Only the repeats of a denied or throttled call are coalesced.
+    /// The number of identical calls in this entry. Only retries of a denied or throttled call are
+    /// grouped.
     #[schema(minimum = 1)]
     pub count: u64,
-    /// When the first of the coalesced repeats was made. Null for other calls.
+    /// When the first retry in the group was made. Null if the entry is not a group.
     #[schema(required)]
     pub first_at: Option<schema::Timestamp>,
-    /// When the last of the coalesced repeats was made. Null for other calls.
+    /// When the last retry in the group was made. Null if the entry is not a group.
     #[schema(required)]
     pub last_at: Option<schema::Timestamp>,
     /// The ID of the agent that made the call.
@@ -65,12 +66,12 @@ pub struct Call {
     pub client_name: Option<String>,
     /// Whether that client registered itself, and so could choose any name.
     pub is_client_unverified: bool,
-    /// The identifier of the resource that runs the tool. Empty if `tool` is.
+    /// The identifier of the resource that runs the tool. Empty if `tool` is empty.
     pub target_service: String,
     /// The ID of the resource that has this identifier now, or null.
     #[schema(required)]
     pub resource_id: Option<schema::ResourceId>,
-    /// The name of the tool. Empty if the agent was denied so often that the calls were only counted.
+    /// The name of the tool. Empty if the agent had too many denials to record their details.
     pub tool: String,
     /// The tool's current title, or null.
     #[schema(required)]
@@ -81,28 +82,29 @@ pub struct Call {
     /// time. Null if the call was allowed.
     #[schema(required)]
     pub reason: Option<String>,
-    /// The ID of the policy with the rule that decided or held the call, or null. Always null in your
+    /// The ID of the policy that decided or held the call, or null. Always null when you list your
     /// own calls.
     #[schema(required)]
     pub policy_id: Option<schema::PolicyId>,
-    /// The zero-based index of that rule at the time, or null.
+    /// The deciding rule's zero-based index at the time of the call, or null.
     #[schema(required, maximum = 99)]
     pub rule: Option<u16>,
     /// That rule's condition at the time, or null.
     #[schema(required)]
     pub condition: Option<String>,
-    /// Whether the rule has since been edited, moved or deleted, so that `rule` no longer refers to it.
+    /// Whether the rule has been edited, moved or deleted since the call. If so, `rule` is
+    /// outdated.
     pub rule_changed: bool,
-    /// The ID of the approval that the call opened, used or repeated, or null.
+    /// The ID of the approval associated with the call, or null.
     #[schema(required)]
     pub approval_id: Option<schema::ApprovalId>,
     /// That approval's status, or null.
     #[schema(required)]
     pub approval_status: Option<schema::ApprovalStatus>,
-    /// The IDs of the people or API keys that approved an allowed call, or denied a denied one. Empty
-    /// in your own calls.
+    /// The IDs of the people or API keys that approved or denied the call. Empty when you list your
+    /// own calls.
     pub reviewed_by: Vec<String>,
-    /// Display names of the objects referenced in the call. Only present outside a list.
+    /// Display names of the objects referenced in the call. Omitted in list responses.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub names: Option<Names>,
@@ -122,7 +124,7 @@ pub struct AuditedArgument {
     pub amount: Option<String>,
 }
 
-/// The number of calls with each decision, including coalesced repeats.
+/// The number of calls with each decision, including grouped retries.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct CallTotals {
     /// The number of allowed calls, with or without an approval.
@@ -142,9 +144,9 @@ pub struct CallList {
     pub data: Vec<Call>,
     /// Display names of the objects referenced in the calls, including deleted policies.
     pub names: Names,
-    /// The calls on all pages, regardless of the `decision` filter.
+    /// Call counts across all pages, ignoring the `decision` filter.
     pub totals: CallTotals,
-    /// The number of entries across all pages. Coalesced repeats are one entry.
+    /// The number of entries across all pages. A group of retries counts as one entry.
     pub total: u64,
     /// The `limit` that was applied. Smaller than requested if the page reached 1 MiB.
     pub limit: u64,
@@ -287,7 +289,7 @@ impl AuditedArgument {
     }
 }
 
-/// Returns the display names for `calls`. People need no permission for those in their own calls.
+/// Returns the display names for `calls`. People can always see the names in their own calls.
 fn names(
     state: &State,
     reader: &Reader,

@@ -205,7 +205,7 @@ fn ended(end: &ApprovalEnd) -> String {
     }
 }
 
-/// Explains why repeating a held call was denied.
+/// Explains why the retry of a held call was denied.
 fn repeated(end: &ApprovalEnd) -> String {
     match end {
         ApprovalEnd::Denied { reason, .. } => {

@@ -4,11 +4,11 @@ use authrai_node::call_layout::{self, ArgumentKind};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-/// One value of a call, ready to show. Display `path` and `text` as they are, left to right and with
-/// their whitespace.
+/// One argument value, formatted for display. Show `path` and `text` verbatim and left to right,
+/// preserving whitespace.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct Argument {
-    /// Where the value is. A name that is not plain ASCII is quoted, as in `headers["a.b"]`.
+    /// The value's path. A name that is not plain ASCII is quoted, as in `headers["a.b"]`.
     #[schema(examples("items[2].sku"))]
     pub path: String,
     /// The whole value. A string is quoted if it could be mistaken for another value. Invisible
@@ -27,9 +27,9 @@ pub struct Argument {
     /// Whether this is the declared default of an argument that the call omits. Rules assume it, but
     /// the call is not changed. `items[].count` stands for every item that omits it.
     pub assumed: bool,
-    /// Whether `path` is a label rather than an argument. `order in PATH` lists the members of a
-    /// nested object as written, if its rows are in another order. `the whole call` is the JSON of
-    /// a call with more than 500 values, of which only the first few have rows.
+    /// Whether `path` is a label rather than an argument. The label `order in PATH` shows a nested
+    /// object's original member order, if its rows were reordered. The label `the whole call` shows
+    /// the full JSON of a call with more than 500 values, since only the first few get rows.
     pub note: bool,
 }
 

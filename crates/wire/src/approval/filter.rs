@@ -37,8 +37,8 @@ pub struct ApprovalFilter {
     /// Only return calls to this tool.
     #[param(value_type = Option<schema::ToolName>, nullable = false)]
     pub tool: Option<String>,
-    /// Only return requests with all of these words, in any case, in the agent's name or owner, the tool,
-    /// the scopes, or the resource's name or URL.
+    /// Only return requests that match all of these words. Searches the agent's name and owner, the
+    /// tool, the scopes, and the resource's name and URL. Case-insensitive.
     #[param(value_type = Option<schema::Name>, nullable = false)]
     pub q: Option<String>,
     /// `asc` for oldest first. Defaults to `desc`, newest first.

@@ -21,22 +21,23 @@ pub struct ApprovalBudget {
     pub name: Option<String>,
     /// What the request costs.
     pub cost: u64,
-    /// What is spent, without this request. Null if the budget is shared with other people, and you
-    /// see the approval only because the agent acts for you.
+    /// The amount already spent, excluding this request. Null if the budget is shared with other
+    /// people and you can see the approval only because the agent acts for you.
     #[schema(required)]
     pub spent: Option<u64>,
-    /// The limit. Null if `spent` is.
+    /// The budget's limit. Null if `spent` is null.
     #[schema(required)]
     pub limit: Option<u64>,
     /// The unit of the amounts, as the tools declare it, or null.
     #[schema(required, examples("EUR/100"))]
     pub unit: Option<String>,
-    /// When the budget resets. Null if nothing is spent, or `spent` is null and there is room.
+    /// When the budget resets. Null if nothing has been spent, or if `spent` is null and the
+    /// request is within budget.
     #[schema(required)]
     pub resets_at: Option<schema::Timestamp>,
     /// Whether the request would be throttled.
     pub exceeded: bool,
-    /// The amounts in words, with their unit.
+    /// A human-readable summary of the amounts, with their unit.
     #[schema(examples("Costs 149.00 EUR. 300.00 EUR of 500.00 EUR is spent."))]
     pub text: String,
 }

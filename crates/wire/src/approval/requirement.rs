@@ -33,14 +33,14 @@ pub struct ApprovalRule {
     pub message: Option<String>,
 }
 
-/// One requirement of an approval. Rules with equal `approvers` share one.
+/// A requirement that an approval must meet. Rules with the same `approvers` share a requirement.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct ApprovalRequirement {
     /// Who must approve.
     pub approvers: Approvers,
-    /// The rules that ask for it.
+    /// The rules that impose this requirement.
     pub rules: Vec<ApprovalRule>,
-    /// The IDs of the API keys and people whose approval counts for it, oldest first.
+    /// The IDs of the API keys and people whose reviews count toward it, oldest first.
     pub approved_by: Vec<schema::PartyId>,
     /// How many more approvals it needs. 0 means that it is met.
     #[schema(maximum = 3)]
@@ -54,7 +54,7 @@ pub(super) fn all(
     progress: &[Progress<'_>],
     forecast: &Forecast,
 ) -> Vec<ApprovalRequirement> {
-    // After an edit, a stored position may hold another rule, which would give a false reason.
+    // After a policy edit, a stored index may point to a different rule.
     let current = match forecast {
         Forecast::Unchanged { requirements, .. } => requirements.clone(),
         Forecast::RulesChanged | Forecast::Denied | Forecast::Unknown => {

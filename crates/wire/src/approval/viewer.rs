@@ -11,7 +11,7 @@ use authrai_core::{
 use authrai_http::problem::Problem;
 use authrai_node::actors::{CommandError, RequestContext};
 
-/// Any of these shows every condition and budget behind an approval.
+/// Any of these permissions reveals all of an approval's conditions and budgets.
 const OVERSEEING: [Permission; 3] =
     [Permission::ApprovalsRead, Permission::ApprovalsWrite, Permission::PoliciesRead];
 
@@ -53,7 +53,7 @@ impl<'a> Viewer<'a> {
         }
     }
 
-    /// Whether the caller may read the conditions of the rules that ask for `approvers`.
+    /// Whether the caller may read the conditions of rules that require `approvers`.
     pub(super) fn sees_conditions(&self, approval: &Approval, approvers: &Approvers) -> bool {
         self.oversees || self.reviewer.is_among(approval, approvers)
     }

@@ -27,8 +27,8 @@ request_body! {
         /// The number of reviewers required. Defaults to 1.
         #[serde(skip_serializing_if = "Option::is_none")]
         omittable count: u64 as schema::ReviewerCount = rules::integer(1..=limits::REVIEWERS_MAX.into(), ""),
-        /// Whether a local person counts as independent of whoever issued their sign-in link, who
-        /// could have used it. Defaults to false.
+        /// Whether a local person counts as independent of whoever issued their sign-in link.
+        /// Defaults to false, because the issuer could have used the link to sign in as them.
         #[serde(skip_serializing_if = "Option::is_none")]
         omittable allow_local: bool,
     }

@@ -9,14 +9,14 @@ use authrai_http::problem::FieldError;
 use authrai_policy::{Finding, Subject};
 use authrai_sys::untrusted::quoted;
 
-/// Whoever receives findings about `state`.
+/// The caller that findings are formatted for.
 pub struct Reader<'a> {
     pub state: &'a State,
     pub can_read_policies: bool,
 }
 
 impl Reader<'_> {
-    /// Describes a finding for a reader who is looking at its subject's field.
+    /// Formats a finding for display next to the field it concerns.
     pub fn at_field(&self, finding: &Finding) -> String {
         match (finding.subject, finding.rule) {
             (Subject::Agent(_), Some(at)) => {
@@ -33,7 +33,7 @@ impl Reader<'_> {
         }
     }
 
-    /// Describes a finding about a policy for a reader who is not looking at that policy.
+    /// Formats a finding for display outside its policy, so the message names the policy.
     pub fn elsewhere(&self, finding: &Finding) -> String {
         let Subject::Policy(id) = finding.subject else { return self.at_field(finding) };
 
@@ -72,7 +72,7 @@ pub fn with_position(finding: &Finding) -> String {
     }
 }
 
-/// Turns complete sentences into the continuation of one that starts with `field`.
+/// Builds a field error that reads "`field` is not valid. `sentences`".
 pub fn field_error(field: String, sentences: &str) -> FieldError {
     FieldError { field, message: format!("is not valid. {}", sentences.trim_end_matches('.')) }
 }

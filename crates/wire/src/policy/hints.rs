@@ -63,8 +63,10 @@ fn fixes_for(
     object: &Value,
     fix_for: fn(&str, &Value) -> Option<&'static str>,
 ) -> Vec<(String, &'static str)> {
-    let members = object.as_object().into_iter().flatten();
-    members
+    object
+        .as_object()
+        .into_iter()
+        .flatten()
         .filter_map(|(field, value)| fix_for(field, value).map(|fix| (format!(".{field}"), fix)))
         .collect()
 }

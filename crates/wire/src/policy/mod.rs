@@ -30,9 +30,9 @@ use self::{
 use super::{bool_name, description, name, schema, time};
 
 request_body! {
-    /// A policy rule. With `tools` it applies to calls, and without to token requests. It matches
-    /// if all of its fields match; an omitted field matches everything. In lists, `*` matches any
-    /// sequence of characters.
+    /// A policy rule. It applies to calls if it has `tools`, and to token requests otherwise. It
+    /// matches if all of its fields match; an omitted field matches everything. In lists, `*`
+    /// matches any sequence of characters.
     #[derive(Clone, Serialize)]
     pub struct Rule {
         /// What the rule does to matching requests.
@@ -41,11 +41,11 @@ request_body! {
         /// they cannot `allow`, and priority does not apply to them.
         #[serde(skip_serializing_if = "Option::is_none")]
         omittable tools: Vec<String> as schema::ToolPatterns = patterns,
-        /// Only for call rules: the tools to which the rule does not apply, in their exact case.
+        /// Only for call rules: the tools to exempt. Case-sensitive.
         #[serde(skip_serializing_if = "Option::is_none")]
         omittable except_tools: Vec<String> as schema::ToolPatterns = patterns,
-        /// Only for call rules: skips the tools that their resource lists under these scopes. With
-        /// `tools: ["*"]`, the rule then also covers every new or reclassified tool.
+        /// Only for call rules: exempts tools whose `scope` matches one of these. With
+        /// `tools: ["*"]`, the rule also covers new or reclassified tools in any other scope.
         #[serde(skip_serializing_if = "Option::is_none")]
         omittable except_scopes: Vec<String> as schema::ScopePatterns = patterns,
         /// The registered resources to match, by name or ID, without wildcards. The rule follows
@@ -96,8 +96,8 @@ request_body! {
         /// Shown to a caller whom the rule denies or throttles.
         #[serde(skip_serializing_if = "Option::is_none")]
         omittable message: String as schema::RuleMessage = rules::string,
-        /// Only for `throttle`: names the budget, so that edits keep what was spent. Required
-        /// in a call rule.
+        /// Only for `throttle`: the budget's name, which preserves its spending across edits.
+        /// Required in a call rule.
         #[serde(skip_serializing_if = "Option::is_none")]
         omittable name: String as schema::Name = rules::string,
         /// Only for `throttle` in a call rule: what a call costs, as a CEL expression. A call is

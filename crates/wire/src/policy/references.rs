@@ -54,7 +54,7 @@ impl ResourceNames {
     ///
     /// # Errors
     ///
-    /// The cause and the fix, as the continuation of a sentence that starts with the field.
+    /// A message with the cause and the fix, worded to follow the field's name.
     pub fn resolve(&self, reference: &str) -> Result<ResourceId, String> {
         if let Ok(id) = reference.parse() {
             return Ok(id);

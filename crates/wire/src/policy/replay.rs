@@ -79,7 +79,7 @@ impl ReplayPolicies {
 /// How policy changes would have affected the token requests and calls in a period.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct Replay {
-    /// What the replay concludes. Do not infer this from `changed`.
+    /// The overall result. Do not infer this from `changed`.
     pub verdict: ReplayVerdict,
     /// The start of the period.
     pub from: schema::Timestamp,
@@ -103,9 +103,9 @@ pub struct Replay {
     /// The number of examined requests whose real outcome may differ, because a rule reads the
     /// resource, and events do not record its userinfo, query or fragment.
     pub uncertain: u64,
-    /// The number of calls whose outcome depends on an argument that their event does not record in
-    /// full. They count as neither examined nor changed. List the argument in the tool's
-    /// `audit_arguments` to judge future calls.
+    /// The number of calls whose outcome depends on an argument that was not fully recorded. They
+    /// count as neither examined nor changed. To make future calls replayable, add the argument to
+    /// the tool's `audit_arguments`.
     pub unjudged: u64,
     /// Requests that were skipped because they would now be rejected before policy evaluation.
     pub not_replayed: NotReplayed,
@@ -114,14 +114,13 @@ pub struct Replay {
     pub groups: Vec<ReplayGroup>,
     /// The number of changed requests whose groups did not fit in the response.
     pub ungrouped: u64,
-    /// The rules that the changes affect and that the replay could not evaluate, proposed ones first.
-    /// At most 200.
+    /// Up to 200 affected rules that the replay could not evaluate, proposed ones first.
     pub skipped_rules: Vec<SkippedRule>,
     /// The number of additional skipped rules.
     pub more_skipped_rules: u64,
 }
 
-/// What a replay concludes about the requests that it covers.
+/// The overall result of a replay.
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ReplayVerdict {
@@ -207,8 +206,8 @@ pub struct ReplayGroup {
 pub struct ReplayOutcome {
     /// The decision. Never `throttle`.
     pub decision: schema::Effect,
-    /// The ID of the deciding policy, or null if the default applies. The ID shown for a new policy
-    /// is never used.
+    /// The ID of the deciding policy, or null if the default applies. A proposed new policy has a
+    /// placeholder ID.
     #[schema(required)]
     pub policy_id: Option<schema::PolicyId>,
     /// That policy's name.
@@ -258,7 +257,7 @@ pub struct SkippedRule {
     /// - `shortened_target`: a request's outcome depends on a part of its URL that its event lacks.
     /// - `resource`: the rule covers a resource that does not exist yet, is in `changed_resources`,
     ///   or may have been at another URL.
-    /// - `approvers`: a request needs approval either way, but on other terms.
+    /// - `approvers`: a request still needs approval, but the requirements differ.
     pub reason: schema::SkipReason,
     /// Whether the rule is active after the changes. If false, it exists only in the current
     /// policies.
@@ -284,10 +283,12 @@ impl Replay {
 
         let skipped_rules = SkippedRule::first(replayed);
         let more_skipped_rules = (replayed.skipped.len() - skipped_rules.len()) as u64;
-        let verdict = match tally.changed() {
-            _ if !skipped_rules.is_empty() => ReplayVerdict::Incomplete,
-            0 => ReplayVerdict::Unchanged,
-            1.. => ReplayVerdict::Changed,
+        let verdict = if !skipped_rules.is_empty() {
+            ReplayVerdict::Incomplete
+        } else if tally.changed() == 0 {
+            ReplayVerdict::Unchanged
+        } else {
+            ReplayVerdict::Changed
         };
 
         Self {

@@ -76,8 +76,8 @@ request_body! {
         #[schema(max_items = 7)]
         optional delegated_by: Vec<AgentId> as Vec<schema::AgentId> =
             rules::array(0..=CHAIN_TOKENS_MAX - 1, rules::parsed(AN_AGENT_ID)),
-        /// Policy changes, at most one per policy. The simulation runs as if they had
-        /// been applied. The ID shown for a new policy is never used.
+        /// Policy changes, at most one per policy. The simulation runs as if they had been applied.
+        /// A new policy gets a placeholder ID.
         #[schema(max_items = 1000)]
         optional changes: Vec<PolicyChange> as Vec<PolicyChange> = changes,
     }
@@ -163,8 +163,7 @@ fn set_source(source: RequestSource, request: &mut TokenRequest, parties: &mut P
     match_resource(request, parties);
 }
 
-/// Turns an API key's request into `call`, made with an access token that the agents in
-/// `delegated_by` held before.
+/// Converts a token request to a call, made with an access token delegated through `delegated_by`.
 fn as_call(
     state: &State,
     delegated_by: &[AgentId],
@@ -418,7 +417,7 @@ fn outcome(
         PolicyDecision::RequireApproval(rules) => {
             match state.policies.unapprovable(&rules, person.is_some()) {
                 Some(reason) => reason,
-                None if request.call().iter().all(|call| call.is_reviewable()) => {
+                None if request.call().is_none_or(|call| call.is_reviewable()) => {
                     return (require_approval, Some(rules.first()), None);
                 }
                 None => DenialReason::NotAllowed(Rejected::Arguments),

@@ -52,12 +52,12 @@ pub fn of_parameter(text: &str) -> ApiResult<ToolCall> {
 pub fn shown(call: &Call) -> Option<schema::AuthorizationDetails> {
     let arguments = call.arguments.as_deref()?;
     let tool = json!(call.tool);
-    let rest = match &call.call_id {
-        None => format!(r#","arguments":{arguments}}}"#),
-        Some(id) => format!(r#","call_id":{},"arguments":{arguments}}}"#, json!(id)),
+    let call_id = match &call.call_id {
+        Some(id) => format!(r#","call_id":{}"#, json!(id)),
+        None => String::new(),
     };
 
-    RawValue::from_string(format!(r#"[{{"type":{tool}{rest}]"#))
+    RawValue::from_string(format!(r#"[{{"type":{tool}{call_id},"arguments":{arguments}}}]"#))
         .ok()
         .map(schema::AuthorizationDetails)
 }

@@ -146,7 +146,7 @@ pub struct Token {
     /// The token's stated purpose.
     #[schema(required)]
     pub intent: Option<String>,
-    /// The tool of the one call that the token authorizes. Omitted if it is not bound to a call.
+    /// The tool that the token authorizes a call to. Omitted if the token is not bound to a call.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub tool: Option<String>,

@@ -77,7 +77,7 @@ pub struct ValidToken<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, value_type = Option<schema::GrantId>)]
     pub grant_id: Option<ShortText>,
-    /// Further scopes that the token's calls can use with `POST /v1/calls`, each time with an
+    /// Additional scopes that the token can use with `POST /v1/calls`. Each such call needs
     /// approval. Omitted if there are none.
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     #[schema(required = false, value_type = Vec<String>)]
