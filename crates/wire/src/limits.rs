@@ -41,7 +41,7 @@ pub const TEST_NAME_MAX_CHARS: usize = 200;
 pub const TEST_STEPS_MAX: usize = 100;
 /// Maximum requests in a test's `before`, counting repeats.
 pub const TEST_REPEATS_MAX: u64 = 10_000;
-/// The time of a test that sets none: 2026-07-01T12:00:00Z, a Wednesday.
+/// The default request time in a test: 2026-07-01T12:00:00Z, a Wednesday.
 pub const TEST_TIME_DEFAULT_MS: u64 = 1_782_907_200_000;
 /// The latest time of a test, at the end of 2099. Token expiries are stored in 32 bits.
 pub const TEST_TIME_MAX_MS: u64 = 4_102_444_799_999;

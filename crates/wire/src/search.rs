@@ -107,7 +107,7 @@ fn pasted(value: Value) -> Checked<String> {
 pub struct SearchResult {
     /// The object's kind.
     pub kind: SearchKind,
-    /// The object's ID. For a tool, this is its resource's.
+    /// The object's ID. For a tool, this is its resource's ID.
     #[schema(examples("agent_01j1qz4zk8e6m2v7x9c3b5n0ah"))]
     pub id: String,
     /// The object's name. Tokens and approvals use their agent's name, grants their client's, and

@@ -8,7 +8,7 @@ use authrai_http::{
 use serde::Serialize;
 use utoipa::ToSchema;
 
-/// More refreshes than fit in a grant's lifetime.
+/// An upper bound on the number of refreshes in a grant's lifetime.
 const GENERATION_MAX: u64 = 1_000_000_000;
 
 request_body! {
@@ -19,7 +19,7 @@ request_body! {
         /// Where the gateway will send the upstream token. Must equal the resource's `upstream.url`.
         #[schema(min_length = 1, max_length = 500)]
         required upstream_url: String as String = rules::text(1..=UPSTREAM_TEXT_MAX_CHARS),
-        /// The `generation` of a token to which the upstream responded with 401.
+        /// The `generation` of a token that the upstream rejected with a 401.
         #[schema(maximum = 1000000000)]
         optional rejected_generation: u64 as u64 = rules::integer(0..=GENERATION_MAX, ""),
     }
@@ -32,7 +32,7 @@ pub struct UpstreamToken {
     pub access_token: String,
     /// Increases with each refresh.
     pub generation: u64,
-    /// For how many milliseconds the token can be reused, or null if it has no known expiry.
+    /// How long the token can be reused, in milliseconds, or null if it has no known expiry.
     #[schema(required)]
     pub refresh_in_ms: Option<u64>,
 }

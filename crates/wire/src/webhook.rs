@@ -12,9 +12,8 @@ use authrai_http::{
     extract::{Checked, request_body, rules},
     problem::{ApiResult, Problem, TargetAnswer},
 };
-use authrai_node::delivery::fault;
 use authrai_node::{
-    delivery::DeliveryResult,
+    delivery::{DeliveryResult, fault},
     requests::{NewWebhook, WebhookWithSecret},
 };
 use authrai_protocol::webhook::format_of;
@@ -37,15 +36,15 @@ request_body! {
         /// Required, except for Slack and Teams: there it defaults to `approval.requested`, which
         /// includes each approval's outcome.
         optional events: BTreeSet<String> as schema::WebhookEvents = events,
-        /// Sends only the events about these resources, given by name or ID, and those that are about
-        /// no particular resource. The filter follows a resource that is renamed or moved.
+        /// Only send events about these resources, given by name or ID. Events unrelated to any
+        /// resource are still sent. Renaming or moving a resource does not affect the filter.
         optional resources: Vec<String> as schema::WebhookResources = resources,
-        /// Of approvals, sends only those that need a reviewer in one of these groups.
+        /// Only send an approval's events if it needs a reviewer from one of these groups.
         optional approver_groups: BTreeSet<String> as schema::WebhookGroups = approver_groups,
-        /// Whether to send the events of approvals that only the person the agent acts for must
-        /// confirm. Defaults to false.
+        /// Whether to send events for self-confirmations, where the only approver is the person the
+        /// agent acts for. Defaults to false.
         optional include_self_confirmations: bool,
-        /// The webhook's name. Lists show its URL's host if it has none.
+        /// The webhook's name. If omitted, lists show the URL's host.
         optional name: String as schema::Name = name,
         /// `slack` or `teams` for an incoming webhook of that service, whose URL is then stored encrypted
         /// and never shown again. Recognized from the URL by default. Cannot be changed later.
@@ -173,13 +172,13 @@ request_body! {
         changeable url: String as schema::WebhookUrl = rules::string,
         /// The names of the events to send, or `*` for all. Add `audit.checkpoint` for checkpoints.
         changeable events: BTreeSet<String> as schema::WebhookEvents = events,
-        /// Sends only the events about these resources, given by name or ID, and those that are about
-        /// no particular resource. The filter follows a resource that is renamed or moved.
+        /// Only send events about these resources, given by name or ID. Events unrelated to any
+        /// resource are still sent. Renaming or moving a resource does not affect the filter.
         clearable resources: Vec<String> as schema::WebhookResources = resources,
-        /// Of approvals, sends only those that need a reviewer in one of these groups.
+        /// Only send an approval's events if it needs a reviewer from one of these groups.
         clearable approver_groups: BTreeSet<String> as schema::WebhookGroups = approver_groups,
-        /// Whether to send the events of approvals that only the person the agent acts for must
-        /// confirm.
+        /// Whether to send events for self-confirmations, where the only approver is the person the
+        /// agent acts for.
         changeable include_self_confirmations: bool,
         /// The webhook's name.
         clearable name: String as schema::Name = name,
@@ -210,25 +209,26 @@ pub struct Webhook {
     /// The webhook's unique identifier.
     pub id: schema::WebhookId,
     /// The URL that receives the events. Its path may contain a secret, so callers without
-    /// `webhooks:write` see only its origin. For Slack and Teams, nobody sees more.
+    /// `webhooks:write` see only its origin. Slack and Teams URLs always show only the origin.
     pub url: schema::WebhookUrl,
     /// The webhook's name, or null.
     #[schema(required)]
     pub name: Option<String>,
-    /// What the webhook receives.
+    /// The message format.
     pub format: schema::WebhookFormat,
     /// Whether Slack and Teams messages show the arguments of calls.
     pub include_arguments: bool,
     /// The names of the events to send, or `*` for all, and `audit.checkpoint` for checkpoints.
     pub events: schema::WebhookEvents,
-    /// The names of the only resources whose events are sent, or null for all. Events that are about
-    /// no particular resource are sent either way.
+    /// The names of the resources that events are limited to, or null for all. Events unrelated to
+    /// any resource are still sent.
     #[schema(required)]
     pub resources: Option<Vec<String>>,
     /// An approval's events are sent only if it needs a reviewer in one of these groups. Null for all.
     #[schema(required)]
     pub approver_groups: Option<Vec<String>>,
-    /// Whether the events of approvals that only the person the agent acts for must confirm are sent.
+    /// Whether to send events for self-confirmations, where the only approver is the person the
+    /// agent acts for.
     pub include_self_confirmations: bool,
     /// What the webhook is for.
     #[schema(required)]

@@ -23,14 +23,14 @@ pub struct AgentFilter {
     /// Only return agents with this status.
     #[param(value_type = Option<schema::AgentStatus>, nullable = false)]
     pub status: Option<AgentStatus>,
-    /// Only return agents with this owner, in any case.
+    /// Only return agents with this owner. Case-insensitive.
     #[param(value_type = Option<schema::Name>, nullable = false)]
     pub owner: Option<String>,
-    /// Only return agents whose name starts with this string, in any case.
+    /// Only return agents whose name starts with this string. Case-insensitive.
     #[param(value_type = Option<schema::Name>, nullable = false)]
     pub name: Option<String>,
-    /// Only return agents with all of these words, in any case, in their name or owner, or with this
-    /// ID.
+    /// Only return agents whose name or owner contains all of these words (case-insensitive), or
+    /// the agent with this ID.
     #[param(value_type = Option<schema::Name>, nullable = false)]
     pub q: Option<String>,
     /// Only return agents with this metadata: `metadata.<key>=<value>` for each entry.

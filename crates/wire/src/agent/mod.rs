@@ -68,9 +68,9 @@ request_body! {
         /// a person's device. Defaults to false, or to true if `client_metadata_url` is set and
         /// `jwks` is not.
         optional public_client: bool,
-        /// The URL of the metadata document of the MCP host that this agent represents. If
-        /// `redirect_uris` is also set, the host is pinned and the document is never fetched.
-        /// Cannot be changed later.
+        /// The metadata document URL of the MCP host that this agent represents. If `redirect_uris`
+        /// is also set, the host is pinned and the document is never fetched. Cannot be changed
+        /// later.
         optional client_metadata_url: String as schema::ClientMetadataUrl = client_metadata_url,
     }
 }
@@ -263,11 +263,11 @@ pub struct Agent {
     pub redirect_uris: Vec<String>,
     /// Whether the agent redeems codes and refresh tokens without a credential.
     pub public_client: bool,
-    /// The URL of the metadata document of the MCP host that this agent represents, or null.
+    /// The metadata document URL of the MCP host that this agent represents, or null.
     #[schema(required)]
     pub client_metadata_url: Option<String>,
-    /// Whether the agent was created by a consent, for one MCP host or for all dynamically
-    /// registered clients. Nobody has its key, and it gets tokens only through grants.
+    /// Whether the agent was created automatically during consent, to represent one MCP host or all
+    /// dynamically registered clients. Nobody has its key, and it gets tokens only through grants.
     pub is_host: bool,
     /// The agent's status. Only an `active` agent can get and use tokens. `revoked` is permanent.
     pub status: schema::AgentStatus,
@@ -357,10 +357,9 @@ pub struct AgentRevoked {
     pub status: schema::AgentStatus,
     /// When the agent was first revoked.
     pub revoked_at: schema::Timestamp,
-    /// The number of active tokens revoked with the agent. If its tokens derive from more than
-    /// 1,000 parent tokens and grants, this may include some that were already invalidated through
-    /// those.
-    /// The same applies if more than 64 predate the creation, move or deletion of a resource.
+    /// The number of active tokens revoked. May include tokens that were already invalid if the
+    /// agent's tokens derive from more than 1,000 parent tokens and grants, or if more than 64 were
+    /// issued before a resource was created, moved or deleted.
     pub tokens_invalidated: u64,
 }
 
@@ -382,9 +381,9 @@ pub struct TokensRevoked {
     pub id: schema::AgentId,
     /// When the tokens were revoked.
     pub revoked_at: schema::Timestamp,
-    /// The number of active tokens revoked. If they derive from more than 1,000 parent tokens and
-    /// grants, this may include some that were already invalidated through those.
-    /// The same applies if more than 64 predate the creation, move or deletion of a resource.
+    /// The number of active tokens revoked. May include tokens that were already invalid if the
+    /// agent's tokens derive from more than 1,000 parent tokens and grants, or if more than 64 were
+    /// issued before a resource was created, moved or deleted.
     pub tokens_invalidated: u64,
 }
 

@@ -144,7 +144,7 @@ impl ClusterMember {
             applied_index: status.map(|status| status.applied_index),
             lag: status.map(|status| longest.saturating_sub(status.applied_index)),
             lease_left_ms: status.map(|status| status.lease_left_ms),
-            lease_rejected: lease_rejected.map(|why| schema::LeaseRejection(why.as_str())),
+            lease_rejected: lease_rejected.map(|reason| schema::LeaseRejection(reason.as_str())),
             newest_version: status.map(|status| status.newest_version),
             round_trip_max_ms: status.map(|status| status.round_trip_max_ms),
             round_trips: round_trips

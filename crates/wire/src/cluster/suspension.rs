@@ -31,8 +31,8 @@ pub struct Restored {
     /// The number of agents that are still suspended. They cannot get tokens until an operator
     /// lifts their suspension.
     pub suspended_agents: u64,
-    /// The number of trusted issuers, identities, resources with an agent or upstream, domains, webhooks, identity
-    /// providers and local people that are still suspended.
+    /// The number of trust anchors that are still suspended: trusted issuers, identities, resources
+    /// with an agent or upstream, domains, webhooks, identity providers and local people.
     pub suspended_trust_anchors: u64,
 }
 

@@ -41,7 +41,8 @@ request_body! {
     pub struct Configuration {
         /// The settings. Omitted fields keep their values.
         optional settings: PatchSettings as PatchSettings = fields::object,
-        /// The agents, matched by `id` or else by name. Revoked agents and those of MCP hosts are ignored.
+        /// The agents, matched by `id`, then by name. Revoked agents and MCP hosts' agents are
+        /// ignored.
         #[schema(max_items = 20000)]
         optional agents: Vec<(CreateAgent, ConfiguredAgent)> as Vec<ConfiguredAgent> = entries(CONFIGURED_AGENTS_MAX),
         /// The resources, matched by `id`, then by name, then by `identifier`.
@@ -111,17 +112,17 @@ request_body! {
         optional url: String as schema::WebhookUrl = rules::string,
         /// The environment variable from which the CLI reads `url`, so that files hold no secret.
         optional url_env: String as schema::VariableName = rules::text(1..=2 * limits::NAME_MAX_CHARS),
-        /// What the webhook receives. Cannot be changed later.
+        /// The message format. Cannot be changed later.
         optional format: WebhookFormat as schema::WebhookFormat = format,
         /// The names of the events to send, or `*` for all. For Slack and Teams, defaults to `approval.requested`.
         optional events: BTreeSet<String> as schema::WebhookEvents = events,
-        /// Sends only the events about these resources, given by name or ID, and those that are about
-        /// no particular resource. The filter follows a resource that is renamed or moved.
+        /// Only send events about these resources, given by name or ID. Events unrelated to any
+        /// resource are still sent. Renaming or moving a resource does not affect the filter.
         optional resources: Vec<String> as schema::WebhookResources = crate::webhook::resources,
-        /// Of approvals, sends only those that need a reviewer in one of these groups.
+        /// Only send an approval's events if it needs a reviewer from one of these groups.
         optional approver_groups: BTreeSet<String> as schema::WebhookGroups = crate::webhook::approver_groups,
-        /// Whether to send the events of approvals that only the person the agent acts for must
-        /// confirm. Defaults to false.
+        /// Whether to send events for self-confirmations, where the only approver is the person the
+        /// agent acts for. Defaults to false.
         optional include_self_confirmations: bool,
         /// Whether Slack and Teams messages show the arguments of calls. Defaults to false.
         optional include_arguments: bool,
@@ -253,8 +254,8 @@ request_body! {
         /// Whether to delete the objects that a section of `configuration` does not list. Agents are
         /// revoked. Defaults to false.
         optional prune: bool,
-        /// The names or IDs of objects whose `conflicts` to accept. This restores access that was
-        /// withdrawn by hand.
+        /// The names or IDs of objects to overwrite despite `conflicts`. This restores access that
+        /// was manually revoked.
         #[schema(max_items = 1000)]
         optional overwrite: BTreeSet<String> as Vec<schema::Reference> = overwrite,
     }
@@ -268,8 +269,8 @@ request_body! {
         /// Whether to delete the objects that a section of `configuration` does not list. Agents are
         /// revoked. Defaults to false.
         optional prune: bool,
-        /// The names or IDs of objects whose `conflicts` to accept. This restores access that was
-        /// withdrawn by hand.
+        /// The names or IDs of objects to overwrite despite `conflicts`. This restores access that
+        /// was manually revoked.
         #[schema(max_items = 1000)]
         optional overwrite: BTreeSet<String> as Vec<schema::Reference> = overwrite,
         /// The `digest` of the plan that you reviewed. The request fails if the changes would now differ.

@@ -11,25 +11,26 @@ use crate::{policy::change::PolicyChange, schema};
 pub struct ConfigurationPlan {
     /// The changes. Empty if the environment matches.
     pub changes: Vec<PlannedChange>,
-    /// Up to 100 things that are valid, but probably not intended.
+    /// Up to 100 warnings about entries that are valid, but probably unintended.
     pub warnings: Vec<PlanWarning>,
-    /// Up to 1,000 changes that would restore access that was withdrawn by hand. An apply fails
+    /// Up to 1,000 changes that would restore manually revoked access. The plan cannot be applied
     /// unless this is empty.
     pub conflicts: Vec<PlanConflict>,
-    /// The number of secret URLs and client secrets that the configuration does not supply, and that may differ.
+    /// The number of secret URLs and client secrets that could not be compared, because the
+    /// configuration omits them.
     pub uncompared: usize,
-    /// The number of objects that `prune` would delete. 0 if it is set.
+    /// The number of objects that `prune` would delete, or 0 if `prune` is set.
     pub unlisted: usize,
-    /// The permissions that applying the changes requires and the caller lacks.
+    /// The additional permissions that the caller needs to apply the changes.
     pub missing_permissions: Vec<schema::Permission>,
-    /// The changes to policies, as `POST /v1/policies/replay` takes them.
+    /// The policy changes, in the format that `POST /v1/policies/replay` accepts.
     #[schema(value_type = Vec<PolicyChange>)]
     pub policy_changes: Vec<Value>,
     /// Identifies the changes. Send it with the apply request.
     pub digest: schema::PlanDigest,
 }
 
-/// A change that would restore access that was withdrawn by hand.
+/// A change that would restore manually revoked access.
 #[derive(Debug, PartialEq, Eq, Serialize, ToSchema)]
 pub struct PlanConflict {
     /// The object's name. To make the change anyway, add it to `overwrite`.
@@ -67,13 +68,13 @@ pub struct PlannedChange {
 /// The tokens, grants and approvals for a resource's old and new identifier.
 #[derive(Debug, Default, Serialize, ToSchema)]
 pub struct Revocations {
-    /// The number of live tokens. Tokens that were exchanged for them are revoked too.
+    /// The number of live tokens. Tokens derived from them are revoked too.
     pub tokens: u64,
     /// The number of grants.
     pub grants: u64,
     /// The number of approvals that are pending or unused.
     pub approvals: u64,
-    /// False if the environment has more than 100,000 tokens or grants, and only so many were
+    /// False if the counts are partial, because only 100,000 tokens and 100,000 grants are
     /// examined.
     pub is_complete: bool,
 }
@@ -114,9 +115,9 @@ pub struct FieldChange {
 /// A part of a configuration that is probably not intended.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct PlanWarning {
-    /// How serious it is.
+    /// The severity.
     pub level: PlanWarningLevel,
-    /// The place in the configuration.
+    /// The path within the configuration.
     #[schema(examples("policies[0].rules[1].agents[0]"))]
     pub path: String,
     /// What is wrong, as a complete sentence.

@@ -20,8 +20,8 @@ use crate::{
 request_body! {
     /// The tests of a configuration.
     pub struct TestSection {
-        /// Requests, and the outcome that the files must give each. `authrai check` runs them
-        /// without a node, and so do `plan` and `apply`. They are not stored.
+        /// Requests and their expected outcomes. `authrai check`, `plan` and `apply` run them
+        /// locally. They are not stored.
         required tests: Vec<(TestRequest, Test)> as Vec<Test> = rules::array(0..=TESTS_MAX, fields::object),
     }
 }
@@ -29,25 +29,25 @@ request_body! {
 request_body! {
     /// A call or a token request, and its expected outcome.
     pub struct Test {
-        /// What the test shows.
+        /// A description of what the test checks.
         required name: String as String = rules::text(1..=TEST_NAME_MAX_CHARS),
         /// The expected outcome.
         required expect: Outcome as Outcome = rules::one_of(Outcome::ALL, Outcome::as_str),
         /// Whether the outcome must come from a rule that cannot be evaluated. Defaults to false.
         optional error: bool,
-        /// The requests that come first, in order. They spend budgets.
+        /// Requests to make first, in order. They count against budgets.
         optional before: Vec<(TestRequest, EarlierRequest)> as Vec<EarlierRequest> =
             rules::array(0..=TEST_STEPS_MAX, fields::object),
     }
 }
 
 request_body! {
-    /// A request that precedes a test's own, and takes omitted fields from it.
+    /// A request that runs before the test's main request, and inherits omitted fields from it.
     pub struct EarlierRequest {
         /// How many times the request is made. Defaults to 1.
         #[schema(minimum = 1, maximum = 10000)]
         optional repeat: u64 as u64 = rules::integer(1..=TEST_REPEATS_MAX, ""),
-        /// The outcome that it must have each time. Defaults to `allowed`.
+        /// The expected outcome of each repetition. Defaults to `allowed`.
         optional expect: Outcome as Outcome = rules::one_of(Outcome::ALL, Outcome::as_str),
     }
 }
@@ -93,7 +93,7 @@ request_body! {
 }
 
 request_body! {
-    /// A person in a test. Equal descriptions are the same person.
+    /// A person in a test. Entries with identical fields refer to the same person.
     #[derive(Clone, PartialEq, Eq)]
     pub struct TestPerson {
         /// Tells people apart, for budgets with `per: person`.
@@ -116,7 +116,7 @@ impl TestPerson {
     }
 }
 
-/// The name of an agent in the files, or the description of one that they do not define.
+/// The name of an agent in the configuration files, or an inline agent definition.
 #[derive(Debug, Clone, Serialize, ToSchema)]
 #[serde(untagged)]
 pub enum TestAgent {

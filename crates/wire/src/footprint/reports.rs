@@ -37,7 +37,7 @@ request_body! {
 pub struct UpdatedPerson {
     #[serde(flatten)]
     pub person: Person,
-    /// Secrets that the person has seen and that stay valid without them.
+    /// Secrets that the person has seen, and that stay valid after they leave.
     pub secrets_seen: SeenSecrets,
 }
 
@@ -57,8 +57,9 @@ pub struct Offboarding {
 request_body! {
     /// Parameters for containing a leaked key.
     pub struct ContainApiKey {
-        /// The earliest time at which the key may have leaked. Spares what it did before then, except
-        /// secrets that it could still replay with an `Idempotency-Key`. By default, nothing is spared.
+        /// The earliest time the key may have leaked. Its earlier actions are trusted, except for
+        /// secrets that it could still retrieve by replaying an `Idempotency-Key`. By default, none
+        /// are trusted.
         optional since: Millis as schema::GivenTimestamp = timestamp,
     }
 }
@@ -68,7 +69,8 @@ request_body! {
     pub struct ContainActor {
         /// The ID of the API key or person, as in the organization's audit log.
         required actor: Party as schema::KeyOrPersonId = rules::parsed("an API key ID or a person ID"),
-        /// The earliest time at which it may have been compromised. By default, nothing is spared.
+        /// The earliest time the actor may have been compromised. By default, none of its actions
+        /// are trusted.
         optional since: Millis as schema::GivenTimestamp = timestamp,
     }
 }
@@ -77,8 +79,9 @@ request_body! {
 #[derive(Debug, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub struct LeakedSince {
-    /// The earliest time at which the key may have leaked. Spares what it did before then, except secrets
-    /// that it could still replay with an `Idempotency-Key`. By default, nothing is spared.
+    /// The earliest time the key may have leaked. Its earlier actions are trusted, except for
+    /// secrets that it could still retrieve by replaying an `Idempotency-Key`. By default, none are
+    /// trusted.
     #[param(value_type = Option<schema::Timestamp>, nullable = false)]
     pub since: Option<Millis>,
 }
@@ -96,7 +99,7 @@ pub struct Containment {
     pub id: schema::KeyOrPersonId,
     /// Its name.
     pub name: String,
-    /// What ends with the key.
+    /// The access that is revoked along with the key.
     pub revokes: RevokedAccess,
     /// What to rotate or review afterward.
     pub secrets_seen: SeenSecrets,
@@ -104,16 +107,18 @@ pub struct Containment {
     pub contains: Contained,
 }
 
-/// The access that ends with a person or a key, along with every token issued on such a person's behalf.
+/// The access that is revoked along with a person or key. Tokens issued on the person's behalf are
+/// revoked too.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct RevokedAccess {
     /// The number of the person's active sessions. 0 for a key.
     pub sessions: usize,
     /// The number of the person's active grants. 0 for a key.
     pub grants: usize,
-    /// The keys that depend on it. Adopt a person's key first to keep it.
+    /// The API keys that depend on the person or key. To keep a person's key, adopt it first.
     pub api_keys: Vec<AffectedObject>,
-    /// People who lose a session, grant or unused link because it issued their sign-in link.
+    /// People who lose a session, grant or unused link because this person or key issued their
+    /// sign-in link.
     pub signs_out: Vec<AffectedObject>,
     /// Whether any list was truncated to 100 items.
     pub has_more: bool,
@@ -147,7 +152,7 @@ impl RevokedAccess {
 }
 
 impl<'a> Footprint<'a> {
-    /// Returns whether a local person would lose a sign-in link, session or grant with the party.
+    /// Returns whether revoking the party would end a local person's link, session or grant.
     fn signs_out(self, person: &person::Person) -> bool {
         if person.link.is_some() {
             return false;
@@ -161,7 +166,8 @@ impl<'a> Footprint<'a> {
             || self.live_grants(person.id).any(|grant| self.would_end(&grant.sponsors))
     }
 
-    /// Returns whether a credential with these sponsors works now, but would end with the party.
+    /// Returns whether revoking the party would invalidate a working credential with these
+    /// sponsors.
     fn would_end(self, sponsors: &[Sponsor]) -> bool {
         self.backs_any(sponsors) && self.state.sponsors_hold(sponsors)
     }

@@ -17,24 +17,26 @@ use utoipa::ToSchema;
 use super::Footprint;
 use crate::{limits::SEEN_SECRETS_MAX, schema};
 
-/// What to rotate or review when a person leaves or a key leaks. Includes what was done with any credential or role that came from it.
+/// What to rotate or review when a person leaves or a key leaks. "The actor" is that person or key,
+/// or anyone using a credential or role derived from them.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct SeenSecrets {
     /// Keys that keep working on their own, such as adopted ones.
     pub api_keys: Vec<SeenSecret>,
-    /// Agents whose secret key, public key, `jwks` or workload identity it set.
+    /// Agents whose secret key, public key, `jwks` or workload identity was set by the actor.
     pub agents: Vec<SeenSecret>,
-    /// Trusted issuers that it added, set keys for, or broadened.
+    /// Trusted issuers that the actor added, set keys for, or broadened.
     pub trusted_issuers: Vec<SeenSecret>,
-    /// Identity providers whose issuer, keys, sign-in rules, client secret or SCIM secret it set.
+    /// Identity providers whose issuer, keys, sign-in rules, client secret or SCIM secret was set
+    /// by the actor.
     pub identity_providers: Vec<SeenSecret>,
-    /// Webhooks whose URL or signing secret it set.
+    /// Webhooks whose URL or signing secret was set by the actor.
     pub webhooks: Vec<SeenSecret>,
-    /// Resources whose `upstream` or gateway secret it set.
+    /// Resources whose `upstream` or gateway secret was set by the actor.
     pub resources: Vec<SeenSecret>,
-    /// People whose sign-in link it has seen, or who have a session or grant from such a link.
+    /// People whose sign-in link the actor has seen, or who have a session or grant from that link.
     pub sessions: Vec<SeenSecret>,
-    /// People whom it assigned a role, reactivated or may have unblocked.
+    /// People that the actor assigned a role to, reactivated, or may have unblocked.
     pub people: Vec<SeenSecret>,
     /// Whether any list was truncated to 100 items. Rotate those, then request the list again.
     pub has_more: bool,
@@ -58,7 +60,7 @@ pub struct AffectedObject {
     pub id: String,
     /// Its name.
     pub name: String,
-    /// Its environment; `live` if both share it.
+    /// The object's environment, or `live` if it belongs to both.
     pub environment: schema::Environment,
 }
 
@@ -104,7 +106,7 @@ impl<'a> Holder<'a> {
         Self { is_enabled, ..self }
     }
 
-    /// Reports an exposed credential, which `suspension` contains until `remedy` is applied.
+    /// Reports an exposed credential. `suspension` disables it until `remedy` is applied.
     fn exposure(self, remedy: &'static str, suspension: Option<Suspension>) -> Exposure<'a> {
         Exposure {
             object: self.object,
@@ -182,7 +184,7 @@ impl<'a> Footprint<'a> {
     fn api_keys(self) -> Vec<Exposure<'a>> {
         let mut exposures = Vec::new();
         for key in self.usable_keys() {
-            // A key that depends on the party ends with it.
+            // Keys that depend on the party are revoked with it, so they need no remedy.
             if self.reaches(&key.secret_set_by) && !self.sponsors(key) {
                 let holder = Holder::new(Object::ApiKey(key), key.tenant).enabled(key.enabled);
                 let remedy = "Rotate it without a grace period.";
@@ -361,10 +363,10 @@ impl<'a> Footprint<'a> {
         let sign_ins = self.sign_ins(person);
 
         // This includes sign-ins whose sponsoring key is disabled, since enabling it revives them.
-        let lasting = sign_ins
+        let surviving = sign_ins
             .iter()
             .filter(|sign_in| sign_in.is_current && !self.backs_any(sign_in.sponsors));
-        let mut exposures: Vec<_> = lasting
+        let mut exposures: Vec<_> = surviving
             .map(|sign_in| Exposure {
                 object: Object::Person(person),
                 environment: sign_in.environment,

@@ -1,4 +1,4 @@
-//! Chooses the suspensions that contain a footprint.
+//! Chooses what to suspend in order to contain a leak.
 
 use std::collections::BTreeSet;
 
@@ -44,12 +44,13 @@ pub struct Contained {
     pub approvals: usize,
 }
 
-/// The suspensions that contain a footprint, in the order in which to apply them.
+/// The suspensions needed to contain a leak, in the order they must be applied.
 pub struct Suspensions {
     org: OrgId,
     leak: Leak,
     all: Vec<(Suspension, Environment)>,
-    /// Issuers and webhooks that are already disabled. Suspending them stops an apply from enabling them.
+    /// Issuers and webhooks that are already disabled. They are suspended anyway, so that applying
+    /// a configuration cannot re-enable them.
     already_off: Vec<(Suspension, Environment)>,
     /// Whether any of `all` disables a credential, which may have been used in the meantime.
     pub has_credentials: bool,
@@ -124,17 +125,17 @@ impl Suspensions {
         all.extend(footprint.approvals());
 
         let has_credentials = !all.is_empty();
-        let is_flood = footprint.tokens(&agents).nth(CONTAINED_TOKENS_MAX).is_some();
-        let mut count = 0;
+        let has_too_many = footprint.tokens(&agents).nth(CONTAINED_TOKENS_MAX).is_some();
+        let mut token_count = 0;
         for (token, environment) in footprint.tokens(&agents) {
             let agent = token.live.agent;
-            let revoke = if is_flood || agents.contains(&(agent, environment)) {
+            let revoke = if has_too_many || agents.contains(&(agent, environment)) {
                 Suspension::RevokeAgentTokens(agent)
             } else {
                 Suspension::RevokeToken(token.live.id)
             };
             all.insert((revoke, environment));
-            count += 1;
+            token_count += 1;
         }
 
         // An agent without tokens may still have grants.
@@ -148,12 +149,12 @@ impl Suspensions {
             all: all.into_iter().collect(),
             already_off,
             has_credentials,
-            tokens: count,
+            tokens: token_count,
         }
     }
 
-    /// Splits the suspensions into log entries, and returns the last one separately. It exists even if
-    /// nothing is left to suspend, because an earlier request may not have reached every node yet.
+    /// Splits the suspensions into log entries, and returns the last one separately. There is
+    /// always at least one, because an earlier request may not have reached every node yet.
     pub fn commands(&self) -> (Vec<Contain>, Contain) {
         let all = [self.all.as_slice(), self.already_off.as_slice()].concat();
         let mut batches = all.chunks(limits::SUSPENSIONS_MAX - 1);

@@ -11,8 +11,8 @@ use authrai_core::{
     token::TokenRecord,
 };
 
-/// A party's traces in an organization as of `at`. Finding them scans the organization, so it must
-/// not run on a serving thread.
+/// Everything in an organization that derives from a party, as of `at`. Its methods scan the whole
+/// organization, so they must not run on a serving thread.
 #[derive(Clone, Copy)]
 pub struct Footprint<'a> {
     pub state: &'a State,
@@ -40,7 +40,7 @@ impl<'a> Footprint<'a> {
 
     /// Returns whether the party could have requested, approved or replayed the token.
     pub(super) fn reaches_token(self, token: &TokenRecord) -> bool {
-        // Tokens share one record of their holders, so it cannot date an individual token.
+        // `requesters` is shared between tokens, so check this token's issue time separately.
         let is_recent = u64::from(token.issued_at) >= self.since / 1000;
         token.access.as_ref().is_some_and(|access| {
             (is_recent || access.is_replayable) && self.reaches(&access.requesters)

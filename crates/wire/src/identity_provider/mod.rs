@@ -83,8 +83,8 @@ fn role_mappings(value: Value) -> Checked<BTreeMap<String, Roles>> {
 /// The claims that a provider assigns itself, and never reassigns.
 const SUBJECT_CLAIMS: [&str; 2] = ["sub", "oid"];
 
-/// Providers prefix and nest their group claims, so one of these must be part of the name. `wids`
-/// holds Entra's directory roles.
+/// A groups claim's name must contain one of these. Providers prefix and nest the claim, so an
+/// exact match would be too strict. `wids` holds Entra's directory roles.
 const GROUPS_CLAIM_WORDS: [&str; 6] = ["group", "role", "team", "member", "entitlement", "wids"];
 
 fn subject_claim(value: Value) -> Checked<String> {
@@ -148,9 +148,9 @@ request_body! {
         /// Whether a missing groups claim means that the person has no groups. If false, their
         /// groups are unknown. Defaults to false.
         optional absent_groups_are_empty: bool,
-        /// Whether a member of a group that an approval requires can see and decide it without the
-        /// `approver` role. All providers share group names, so this defaults to true only if the
-        /// organization has no other provider.
+        /// Whether members of an approver group can view and review its approvals without the
+        /// `approver` role. Group names are shared across providers, so this defaults to true only
+        /// if the organization has no other provider.
         optional groups_can_approve: bool,
         /// The claims that every token must have, matched as in an identity. Google requires `hd`.
         optional required_claims: BTreeMap<String, ClaimValue> as schema::RequiredClaims = required_claims,
@@ -212,8 +212,8 @@ request_body! {
         /// Whether a missing groups claim means that the person has no groups. If false, their
         /// groups are unknown.
         changeable absent_groups_are_empty: bool,
-        /// Whether a member of a group that an approval requires can see and decide it without the
-        /// `approver` role. While it is false, the unused reviews that relied on it do not count.
+        /// Whether members of an approver group can view and review its approvals without the
+        /// `approver` role. While false, such reviews do not count toward unused approvals.
         changeable groups_can_approve: bool,
         /// The claims that all future tokens must have. Replaces the existing claims.
         clearable required_claims: BTreeMap<String, ClaimValue> as schema::RequiredClaims = required_claims,
@@ -289,7 +289,7 @@ pub struct IdentityProvider {
     /// Whether a missing groups claim means that the person has no groups. If false, their groups
     /// are unknown.
     pub absent_groups_are_empty: bool,
-    /// Whether a member of a group that an approval requires can see and decide it without the
+    /// Whether members of an approver group can view and review its approvals without the
     /// `approver` role.
     pub groups_can_approve: bool,
     /// The claims that every token must have.

@@ -23,8 +23,9 @@ request_body! {
         /// The key's permissions. Defaults to all of the caller's permissions, and cannot exceed
         /// them. A key created by an operator defaults to all except `billing:write`.
         optional permissions: Permissions as schema::Permissions = permissions,
-        /// When the key expires. Defaults to the expiry of the key that creates it, or that your sign-in
-        /// link, role or identity provider came from. It cannot be later than that.
+        /// When the key expires. Defaults to the creating key's expiry, and cannot be later. For a
+        /// person, the limit comes from the key behind their sign-in link, role or identity
+        /// provider.
         optional expires_at: Millis as schema::FutureTimestamp = timestamp,
     }
 }

@@ -85,8 +85,8 @@ pub struct PersonFilter {
     /// Only return people with this role, whether assigned or from the identity provider.
     #[param(value_type = Option<schema::Role>, nullable = false)]
     pub role: Option<Role>,
-    /// Only return people with all of these words, in any case, in their name or email address, or
-    /// with this subject.
+    /// Only return people whose name or email address contains all of these words
+    /// (case-insensitive), or who have this subject.
     #[param(value_type = Option<schema::PersonQuery>, nullable = false)]
     pub q: Option<String>,
 }

@@ -48,18 +48,19 @@ pub struct Identity {
 impl Identity {
     /// Describes an API key whose tenant has this issuer.
     pub fn of_api_key(state: &State, key: &ApiKey, issuer: String) -> Self {
+        let [api_key, _, _] = schema::IDENTITY_KINDS;
         Self {
             key_id: Some(key.id.to_string()),
             expires_at: key.expires_at.map(time),
-            ..Self::new(schema::IDENTITY_KINDS[0], key.name.clone())
+            ..Self::new(api_key, key.name.clone())
         }
         .acting_in(state, key.tenant, key.permissions, issuer)
     }
 
     /// Describes an operator key.
     pub fn of_operator_key(key: &OperatorKey) -> Self {
-        let key_id = Some(key.id.to_string());
-        Self { key_id, ..Self::new(schema::IDENTITY_KINDS[1], key.name.clone()) }
+        let [_, operator_key, _] = schema::IDENTITY_KINDS;
+        Self { key_id: Some(key.id.to_string()), ..Self::new(operator_key, key.name.clone()) }
     }
 
     /// Describes a person who acts in `environment`, which has this issuer.
@@ -70,6 +71,7 @@ impl Identity {
         environment: Environment,
         issuer: String,
     ) -> Self {
+        let [_, _, person_kind] = schema::IDENTITY_KINDS;
         let name = match person.name.as_ref().or(person.email.as_ref()) {
             Some(name) => name.clone(),
             None => person.id.to_string(),
@@ -79,7 +81,7 @@ impl Identity {
         Self {
             person: Some(Person::new(state, person)),
             expires_at: Some(time(session.expires_at)),
-            ..Self::new(schema::IDENTITY_KINDS[2], name)
+            ..Self::new(person_kind, name)
         }
         .acting_in(state, tenant, state.permissions_of(person, environment), issuer)
     }

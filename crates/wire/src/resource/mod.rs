@@ -115,12 +115,13 @@ request_body! {
         /// The claims about a person that tokens, introspection and forward auth reveal to the
         /// resource. By default, none.
         optional person_claims: BTreeSet<PersonClaim> as schema::PersonClaims = person_claims,
-        /// The tools that can be called. Other tools are then denied. By default, any tool can be.
+        /// The tools that can be called. Calls to other tools are denied. If omitted, any tool can
+        /// be called.
         #[schema(max_items = 500)]
         optional tools: Vec<authrai_core::protected_resource::Tool> as Vec<Tool> = tools,
         /// The people on whose behalf agents can get its tokens: `everyone`, or `{"groups":["NAME"]}`. By default, nobody.
         optional allowed_people: AllowedPeople as AllowedPeople = AllowedPeople::read,
-        /// The API behind the resource, at which each person uses their own account.
+        /// The API behind the resource, which each person accesses with their own account.
         optional upstream: NewUpstream as Upstream = object::<NewUpstream>,
     }
 }
@@ -159,7 +160,7 @@ request_body! {
         /// The resource's new URL. It keeps its rules and budgets, but all earlier tokens, grants and
         /// approvals for the old and the new URL are revoked.
         changeable identifier: String as schema::ResourceUrl = identifier,
-        /// The resource's name. Its rules follow it.
+        /// The resource's name. Rules that refer to it keep applying after a rename.
         changeable name: String as schema::Name = name,
         /// The scopes that the resource defines. Replaces the existing scopes.
         #[schema(min_items = 1, max_items = 100)]
@@ -182,8 +183,9 @@ request_body! {
         clearable tools: Vec<authrai_core::protected_resource::Tool> as Vec<Tool> = tools,
         /// The people on whose behalf agents can get its tokens: `everyone`, or `{"groups":["NAME"]}`. Null allows nobody.
         clearable allowed_people: AllowedPeople as AllowedPeople = AllowedPeople::read,
-        /// The API at which each person uses their own account. Replaces the existing one, and
-        /// revokes the resource's tokens, grants and approvals unless only `client_secret` changes.
+        /// The API that each person accesses with their own account. Replaces the existing
+        /// upstream, and revokes the resource's tokens, grants and approvals unless only
+        /// `client_secret` changes.
         clearable upstream: NewUpstream as Upstream = object::<NewUpstream>,
     }
 }
@@ -244,13 +246,13 @@ pub struct Resource {
     /// The claims about a person that tokens, introspection and forward auth reveal to the
     /// resource.
     pub person_claims: schema::PersonClaims,
-    /// The tools that can be called, or null if any tool can be.
+    /// The tools that can be called, or null if all tools are allowed.
     #[schema(required)]
     pub tools: Option<Vec<Tool>>,
     /// The people on whose behalf agents can get its tokens, or null for nobody.
     #[schema(required)]
     pub allowed_people: Option<AllowedPeople>,
-    /// The API at which each person uses their own account, or null.
+    /// The API that each person accesses with their own account, or null.
     #[schema(required)]
     pub upstream: Option<Upstream>,
     /// The redirect URI for a client that you register at the upstream.

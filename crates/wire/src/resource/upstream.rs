@@ -17,14 +17,14 @@ use utoipa::ToSchema;
 
 use crate::{identity_provider::secret, schema};
 
-/// Returns the URL to which a resource's upstream sends people back.
+/// Returns the OAuth redirect URI for a resource's upstream.
 pub fn redirect_uri(public_url: &str, resource: ResourceId) -> String {
     format!("{}/upstreams/{resource}/callback", public_url.trim_end_matches('/'))
 }
 
-/// The API behind a resource, at which each person uses their own account. The type `api_key`
-/// takes only `url`. The type `oauth` also needs `issuer`, `authorization_endpoint`, `token_endpoint`,
-/// and either `client_id` or `registration_endpoint`.
+/// The API behind a resource, which each person accesses with their own account. The type `api_key`
+/// takes only `url`. The type `oauth` also needs `issuer`, `authorization_endpoint`,
+/// `token_endpoint`, and either `client_id` or `registration_endpoint`.
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Upstream {
@@ -190,7 +190,7 @@ fn scope(value: Value) -> Checked<String> {
     Ok(name)
 }
 
-/// The outside account that a grant is connected to.
+/// The external account that a grant is connected to.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct UpstreamAccount {
     /// The upstream's host.
@@ -207,7 +207,7 @@ impl From<&UpstreamSettings> for UpstreamAccount {
     }
 }
 
-/// The secret with which a resource's gateway gets people's upstream tokens.
+/// The secret that a resource's gateway uses to fetch people's upstream tokens.
 #[derive(Serialize, ToSchema)]
 pub struct GatewaySecret {
     /// The resource that the secret is for.

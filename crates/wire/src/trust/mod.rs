@@ -65,9 +65,9 @@ request_body! {
         optional single_use: bool,
         /// Whether the issuer's tokens are accepted. Defaults to true.
         optional enabled: bool,
-        /// Whether only your own workloads can get tokens from the issuer. Defaults to false, in
-        /// which case each identity needs a `sub` with no `*` except at the end or, for an issuer
-        /// known to be shared, a claim that identifies the owner.
+        /// Whether only your own workloads can get tokens from the issuer. Defaults to false. If
+        /// false, each identity needs a `sub`, with `*` allowed only at the end. Known shared
+        /// issuers need a claim that identifies the owner instead.
         optional dedicated: bool,
     }
 }
