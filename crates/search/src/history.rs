@@ -160,7 +160,8 @@ impl<'a> History<'a> {
         Ok(!revocations.is_empty())
     }
 
-    /// Describes an object using the last event of its own kind in its history.
+    /// Describes a deleted object from its last event, such as the last `policy.*` event for a
+    /// policy.
     async fn deleted(&mut self, kind: SearchKind, id: &str) -> ApiResult<Option<SearchResult>> {
         let noun = kind.as_str();
         let events =

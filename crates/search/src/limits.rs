@@ -1,4 +1,4 @@
-//! Limits of a search.
+//! Search limits.
 
 /// Minimum query length for matching against ids. Shorter strings occur in many ids by chance.
 pub const ID_PART_MIN_CHARS: usize = 6;

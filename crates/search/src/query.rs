@@ -12,7 +12,7 @@ use authrai_token::Prefix;
 
 use crate::limits::SECRET_MIN_CHARS;
 
-/// The prefix of a bare JWT, which is a token with its own prefix removed.
+/// How a JWT starts when it has no `rai_live_` or `rai_test_` prefix.
 pub const BARE_TOKEN: &str = "eyJ";
 
 /// A parsed query. It does not implement `Debug` because it may hold a secret.

@@ -125,7 +125,7 @@ impl<'a> CallerView<'a> {
         Some(SearchResult { detail, status: Some(status), ..result })
     }
 
-    /// Returns the result for a grant, which its person can also read.
+    /// Returns the result for a grant. People can always read their own grants.
     pub fn grant(self, grant: &Grant) -> Option<SearchResult> {
         let is_own = self.reader.party == Some(Party::Person(grant.person));
         if !is_own && !self.reader.has(Permission::GrantsRead, grant.tenant) {
@@ -140,7 +140,7 @@ impl<'a> CallerView<'a> {
         })
     }
 
-    /// Returns the result for an approval, which the people it names can also read.
+    /// Returns the result for an approval. Anyone named in an approval can read it.
     pub fn approval(self, approval: &Approval) -> Option<SearchResult> {
         let is_own = approval.tenant == self.reader.tenant
             && self.reader.party.is_some_and(|party| self.state.is_named_in(approval, party));
