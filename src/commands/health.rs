@@ -3,10 +3,10 @@
 
 use std::time::{Duration, Instant};
 
-use authrai_cli::{Exit, Failure, http, output::print, pasted, remote::text, times};
+use authrai_cli::{Exit, Failure, http, output::print, pasted, times};
 use clap::Args;
 
-use super::cluster::operator::Target;
+use super::{cluster::operator::Target, responses::Problem};
 
 const TIMEOUT: Duration = Duration::from_secs(3);
 const PAUSE: Duration = Duration::from_millis(200);
@@ -61,17 +61,21 @@ pub async fn run(health: Health) -> Result<(), Failure> {
 async fn check(client: &reqwest::Client, url: &str) -> Result<(), Failure> {
     let response = client.get(url).send().await.map_err(|error| http::no_response(url, &error))?;
     let status = response.status();
-    let problem = http::json_of(url, response).await?;
+    let body = http::json_of(url, response).await?;
     if status.is_success() {
         return Ok(());
     }
-    let failed = problem["failed_checks"].as_array().into_iter().flatten();
-    let failed =
-        failed.map(|check| format!("\n  {}: {}", text(&check["code"]), text(&check["detail"])));
-    let mut why = failed.collect::<String>();
-    if why.is_empty() {
-        why = problem["detail"].as_str().map(|detail| format!(" {detail}")).unwrap_or_default();
+
+    let problem: Problem = serde_json::from_value(body).unwrap_or_default();
+    let mut message = format!("{url} returned {status}: the node is not ready.");
+    for check in &problem.failed_checks {
+        message += &format!("\n  {}: {}", check.code, check.detail);
     }
-    let message = format!("{url} returned {status}: the node is not ready.{why}");
+    if problem.failed_checks.is_empty()
+        && let Some(detail) = problem.detail
+    {
+        message += &format!(" {detail}");
+    }
+
     Err(Failure::new(Exit::Negative, message))
 }

@@ -13,6 +13,7 @@ mod gateway;
 mod health;
 mod help;
 mod overrides;
+mod responses;
 mod run;
 mod stopped;
 mod stopped_export;

@@ -3,13 +3,16 @@
 use authrai_cli::{
     Failure,
     output::print,
-    remote::{Client, Request, among, items, prefix_of},
+    remote::{Client, Request, among, prefix_of},
 };
 use authrai_core::cluster::CredentialKind;
 use clap::Args;
-use serde_json::{Value, json};
+use serde_json::json;
 
-use crate::commands::cluster::operator::{Target, connect, suspensions, texts};
+use crate::commands::{
+    cluster::operator::{Target, connect},
+    responses::{Suspended, SuspensionsLifted, fetch, fetch_all},
+};
 
 const SUSPENSIONS: &str = "/v1/cluster/suspensions";
 
@@ -30,6 +33,32 @@ pub struct Selection {
     trust_anchor: Option<String>,
 }
 
+/// The kinds of object that a [`Selection`] can name.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    ApiKey,
+    Agent,
+    TrustAnchor,
+}
+
+impl Kind {
+    fn of(item: &Suspended) -> Self {
+        match item.kind.as_str() {
+            "api_key" => Self::ApiKey,
+            "agent" => Self::Agent,
+            _ => Self::TrustAnchor,
+        }
+    }
+
+    const fn noun(self) -> &'static str {
+        match self {
+            Self::ApiKey => "API key",
+            Self::Agent => "agent",
+            Self::TrustAnchor => "trust anchor",
+        }
+    }
+}
+
 /// Returns a table of how a restore affects each kind of credential and trust anchor.
 pub fn effects() -> String {
     CredentialKind::TABLE
@@ -44,15 +73,13 @@ pub fn effects() -> String {
 /// If the node is unreachable or rejects the request.
 pub async fn suspended(target: Target) -> Result<(), Failure> {
     let node = connect(&target)?;
-    let all = node.all(Request::get(SUSPENSIONS)).await?;
-    let all = items(&all["data"]);
+    let items: Vec<Suspended> = fetch_all(&node, SUSPENSIONS).await?;
+
     let mut out = format!("After a restore:\n{}\nStill suspended:\n", effects());
-    for item in all {
-        let names = ["kind", "id", "organization_id", "environment", "name"];
-        let [kind, id, organization, environment, name] = texts(item, names);
+    for Suspended { kind, id, organization_id: organization, environment, name } in &items {
         out.push_str(&format!("{kind:<17} {id}  {organization}  {environment:<4}  {name}\n"));
     }
-    print(&format!("{out}{} suspended\n", all.len()))
+    print(&format!("{out}{} suspended\n", items.len()))
 }
 
 /// Lifts suspensions.
@@ -61,28 +88,30 @@ pub async fn suspended(target: Target) -> Result<(), Failure> {
 /// If the API key, agent or trust anchor does not exist, or the request times out.
 pub async fn run(selection: Selection, target: Target) -> Result<(), Failure> {
     let node = connect(&target)?;
-    let body = match selection {
-        Selection { api_key: Some(it), .. } => one(&node, "api_key", &it).await?,
-        Selection { agent: Some(it), .. } => one(&node, "agent", &it).await?,
-        Selection { trust_anchor: Some(it), .. } => one(&node, "trust_anchor", &it).await?,
-        Selection { .. } => json!({"all": true}),
+    let body = if let Some(name) = &selection.api_key {
+        json!({"api_key_id": resolve(&node, Kind::ApiKey, name).await?})
+    } else if let Some(name) = &selection.agent {
+        json!({"agent_id": resolve(&node, Kind::Agent, name).await?})
+    } else if let Some(name) = &selection.trust_anchor {
+        json!({"trust_anchor_id": resolve(&node, Kind::TrustAnchor, name).await?})
+    } else {
+        json!({"all": true})
     };
-    let response = node.send(&Request::post("/v1/cluster/suspensions/lift", body)).await?;
-    let [lifted, remaining] = ["", "suspended_"].map(|prefix| suspensions(&response, prefix));
+
+    let request = Request::post("/v1/cluster/suspensions/lift", body);
+    let SuspensionsLifted { lifted, remaining } = fetch(&node, &request).await?;
     print(&format!("Lifted: {lifted}. Still suspended: {remaining}.\n"))
 }
 
-/// Builds the request body that lifts the suspension of `given`, an object of this `kind`.
-async fn one(node: &Client, kind: &str, given: &str) -> Result<Value, Failure> {
-    let mut all = Vec::new();
+/// Returns the ID of a suspended object.
+async fn resolve(node: &Client, kind: Kind, name_or_id: &str) -> Result<String, Failure> {
     // The list may be long, and is not needed for an ID.
-    if prefix_of(given).is_none() {
-        all = items(&node.all(Request::get(SUSPENSIONS)).await?["data"]).to_vec();
+    if prefix_of(name_or_id).is_some() {
+        return Ok(name_or_id.to_owned());
     }
-    all.retain(|item| match item["kind"].as_str() {
-        Some(own @ ("api_key" | "agent")) => own == kind,
-        _ => kind == "trust_anchor",
-    });
-    let what = format!("suspended {}", kind.replace("api_", "API ").replace('_', " "));
-    Ok(json!({format!("{kind}_id"): among(&what, &all, given)?}))
+
+    let items: Vec<Suspended> = fetch_all(node, SUSPENSIONS).await?;
+    let candidates: Vec<_> =
+        items.iter().filter(|item| Kind::of(item) == kind).map(|item| json!(item)).collect();
+    among(&format!("suspended {}", kind.noun()), &candidates, name_or_id)
 }

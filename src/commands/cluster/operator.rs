@@ -8,14 +8,18 @@ use authrai_cli::{
     confirm::Confirm,
     flag::CA_FILE,
     output::print,
-    remote::{Access, Client, Contexts, Request, text},
+    remote::{Access, Client, Contexts, Request},
 };
 use authrai_node::config::Profile;
 use clap::{Args, Subcommand};
 use reqwest::Method;
-use serde_json::{Value, json};
+use serde_json::json;
 
-use crate::commands::Overrides;
+use super::status;
+use crate::commands::{
+    Overrides,
+    responses::{Cluster, ClusterVersion, ConfirmedClock, fetch},
+};
 
 /// The node to call.
 #[derive(Debug, Args)]
@@ -146,7 +150,7 @@ pub struct Member {
 /// If the node is unreachable, rejects the request, or times out.
 pub async fn run(command: Command) -> Result<(), Failure> {
     match command {
-        Command::Status { target, json } => status(target, json).await,
+        Command::Status { target, json } => show_status(target, json).await,
         Command::Admit { node, fingerprint, directory, role, target } => {
             let body = json!({
                 "node_id": node, "fingerprint": fingerprint, "directory": directory, "role": role,
@@ -168,130 +172,22 @@ pub async fn run(command: Command) -> Result<(), Failure> {
         Command::RaiseVersion { target, confirm } => {
             confirm.ask("This activates the new version. Older releases will no longer start.")?;
             let request = Request::new(Method::POST, "/v1/cluster/version");
-            let response = connect(&target)?.send(&request).await?;
-            print(&format!("The cluster is at version {}.\n", text(&response["version"])))
+            let ClusterVersion { version } = fetch(&connect(&target)?, &request).await?;
+            print(&format!("The cluster is at version {version}.\n"))
         }
         Command::ConfirmClock { target, confirm } => confirm_clock(target, confirm).await,
     }
 }
 
-fn audit_gaps(node: &serde_json::Value) -> String {
-    let mut out = String::new();
-    for gap in node["audit_gaps"].as_array().into_iter().flatten() {
-        let [org, environment, first, last] =
-            texts(gap, ["organization_id", "environment", "first_seq", "last_seq"]);
-        out.push_str(&format!("  events {first} to {last} of {org} ({environment})\n"));
-    }
-    if out.is_empty() {
-        return out;
-    }
-
-    let id = text(&node["id"]);
-    format!("\nnode {id} has gaps in its audit log; see docs/runbooks/damaged-store.md:\n{out}")
-}
-
-fn capacity(capacity: &Value) -> Option<String> {
-    let mib = |name: &str| capacity[name].as_u64().map(|bytes| bytes >> 20);
-    let warning = if capacity["disks_full"] == true { "; the disks are almost full" } else { "" };
-    Some(format!(
-        "\ncapacity: records use {} of {} MiB, and today's events {} of {} MiB{warning}\n",
-        mib("memory_used_bytes")?,
-        mib("memory_bytes")?,
-        mib("disk_bytes_today")?,
-        mib("disk_bytes_per_day")?,
-    ))
-}
-
-async fn status(target: Target, as_json: bool) -> Result<(), Failure> {
-    let response = connect(&target)?.send(&Request::get("/v1/cluster")).await?;
+async fn show_status(target: Target, as_json: bool) -> Result<(), Failure> {
+    let client = connect(&target)?;
+    let request = Request::get("/v1/cluster");
     if as_json {
-        return print(&format!("{response:#}\n"));
+        return print(&format!("{:#}\n", client.send(&request).await?));
     }
-    let [cluster, term, leader, version] =
-        texts(&response, ["cluster_id", "term", "leader", "version"]);
-    let mut out = format!("cluster {cluster}, term {term}, leader {leader}, version {version}\n\n");
-    if response["node"]["may_serve"] == false {
-        out.push_str(
-            "This node has no lease, so no quorum confirms this status. It may be out of date.\n\n",
-        );
-    }
-    let row = |[id, role, vote, applied, lag, lease, address]: [&str; 7]| {
-        format!("{id:>5}  {role:<10} {vote:<6} {applied:>10} {lag:>8} {lease:>9}  {address}\n")
-    };
-    out.push_str(&row(["node", "role", "vote", "applied", "lag", "lease ms", "address"]));
-    for member in response["members"].as_array().into_iter().flatten() {
-        let names = ["id", "role", "applied_index", "lag", "lease_left_ms", "address"];
-        let [id, role, applied, lag, lease, address] = texts(member, names);
-        let vote = if member["voter"] == true { "yes" } else { "no" };
-        out.push_str(&row([&id, &role, vote, &applied, &lag, &lease, &address]));
-        if let Some(why) = member["not_ready"].as_str() {
-            out.push_str(&format!("{:>5}  not ready: {why}\n", ""));
-        }
-        if let Some(why) = member["lease_rejected"].as_str() {
-            out.push_str(&format!("{:>5}  no lease: {why}\n", ""));
-        }
-    }
-    out.extend(capacity(&response["capacity"]));
-    if let Some(version) = response["version_available"].as_u64() {
-        out.push_str(&format!(
-            "\nevery member supports version {version}; run `authrai cluster raise-version` to activate \
-             its rules and limits\n"
-        ));
-    }
-    if let Some(detail) = response["node"]["not_ready_detail"].as_str() {
-        out.push_str(&format!("\nnode {}: {detail}\n", text(&response["node"]["id"])));
-    }
-    out.push_str(&audit_gaps(&response["node"]));
-    for node in response["node"]["set_back"].as_array().into_iter().flatten() {
-        out.push_str(&format!(
-            "\nnode {} has lost log entries that it had acknowledged. Unless it reports \
-             `being_filled`, it is running on an old copy of its data directory: restart it with \
-             an empty one, and run `authrai cluster replace`.\n",
-            text(node)
-        ));
-    }
-    for node in response["waiting"].as_array().into_iter().flatten() {
-        let names = ["id", "address", "fingerprint", "directory", "role"];
-        let [id, address, fingerprint, directory, role] = texts(node, names);
-        if node["replaces"] == true {
-            let (check, flag) = match node["listed"] == true {
-                true => ("", String::new()),
-                false => (" and printed the same command", format!(" --fingerprint {fingerprint}")),
-            };
-            out.push_str(&format!(
-                "\nnode {id} at {address} has a new, empty data directory. If it lost its \
-                 disk{check}, run:\n  authrai cluster replace {id}{flag}\n"
-            ));
-            continue;
-        }
-        let mut members = response["members"].as_array().into_iter().flatten();
-        let request = match members.any(|member| member["id"] == node["id"]) {
-            true => "is a learner that asks for a vote and the key file. If you mean to promote it",
-            false => "is waiting to be admitted. If the node printed the same values",
-        };
-        out.push_str(&format!(
-            "\nnode {id} at {address} {request}, run:\n  authrai cluster admit {id} --fingerprint \
-             {fingerprint} --directory {directory} --role {role}\n"
-        ));
-    }
-    let restored = &response["restored"];
-    if !restored.is_null() {
-        let [at, backup] = texts(restored, ["restored_at", "backup_made_at"]);
-        let suspended = suspensions(restored, "suspended_");
-        out.push_str(&format!(
-            "\nrestored {at} from a backup of {backup}; suspended: {suspended}\n"
-        ));
-    }
-    print(&out)
-}
 
-/// Formats the API key, agent and trust anchor counts from the fields that start with `prefix`.
-pub(crate) fn suspensions(response: &Value, prefix: &str) -> String {
-    [("api_keys", "API key"), ("agents", "agent"), ("trust_anchors", "trust anchor")]
-        .map(|(field, noun)| {
-            authrai_cli::output::counted(&response[format!("{prefix}{field}")], noun)
-        })
-        .join(", ")
+    let cluster = fetch(&client, &request).await?;
+    print(&status::render(&cluster))
 }
 
 async fn confirm_clock(target: Target, confirm: Confirm) -> Result<(), Failure> {
@@ -305,17 +201,17 @@ async fn confirm_clock(target: Target, confirm: Confirm) -> Result<(), Failure> 
         "This accepts the node's clock. If it is ahead, tokens expire and audit events are pruned \
          early.",
     )?;
-    let response = node.send(&Request::new(Method::POST, "/v1/cluster/clock")).await?;
-    let status = node.send(&Request::get("/v1/cluster")).await?;
-    let said = format!("Confirmed the node's clock: {}.\n", text(&response["now"]));
-    // A clock that ran ahead has a lasting effect, which the status explains.
-    let effect = status["node"]["not_ready_detail"].as_str().map(|text| format!("\n{text}\n"));
-    print(&(said + &effect.unwrap_or_default()))
-}
 
-/// Returns the named fields of an object, each formatted with [`text`].
-pub(crate) fn texts<const N: usize>(value: &Value, names: [&str; N]) -> [String; N] {
-    names.map(|name| text(&value[name]))
+    let request = Request::new(Method::POST, "/v1/cluster/clock");
+    let ConfirmedClock { now } = fetch(&node, &request).await?;
+    let mut report = format!("Confirmed the node's clock: {now}.\n");
+
+    // A clock that ran ahead has a lasting effect, which the status explains.
+    let cluster: Cluster = fetch(&node, &Request::get("/v1/cluster")).await?;
+    if let Some(effect) = cluster.node.not_ready_detail {
+        report += &format!("\n{effect}\n");
+    }
+    print(&report)
 }
 
 /// Returns a client for `target`. Without flags or environment variables, uses the current

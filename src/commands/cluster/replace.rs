@@ -9,13 +9,14 @@ use authrai_cli::{
     remote::{Client, Request},
 };
 use clap::Args;
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use super::operator::{Target, connect, texts};
+use super::operator::{Target, connect};
+use crate::commands::responses::{Cluster, Member, WaitingNode, fetch};
 
-/// How long the node has to start and ask for its place.
-const ASKS_WITHIN: Duration = Duration::from_secs(60);
+/// How long to wait for the node to start and request admission.
+const START_TIMEOUT: Duration = Duration::from_secs(60);
 const ELECTION_WITHIN: Duration = Duration::from_secs(15);
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -36,36 +37,37 @@ pub struct Replace {
 
 /// Runs `authrai cluster replace`.
 pub(super) async fn run(replace: Replace) -> Result<(), Failure> {
-    let (id, client) = (replace.node, connect(&replace.target)?);
+    let id = replace.node;
+    let client = connect(&replace.target)?;
     replace.confirm.ask(&format!(
         "This gives the ID {id} to an empty node. The old data directory can never be used again."
     ))?;
-    let waiting = waiting_node(&client, id, replace.fingerprint.as_deref()).await?;
-    let [fingerprint, directory, role] = texts(&waiting, ["fingerprint", "directory", "role"]);
+
+    let WaitingNode { fingerprint, directory, role, .. } =
+        waiting_node(&client, id, replace.fingerprint.as_deref()).await?;
     let body = json!({
         "node_id": id, "fingerprint": fingerprint, "directory": directory, "role": role,
         "replace": true,
     });
     client.send(&Request::post("/v1/cluster/nodes", body)).await?;
+
     print(&format!(
         "Node {id} is replaced. It serves as a {role} once it has caught up; `authrai cluster \
          status` shows its progress.\n"
     ))
 }
 
-/// Waits for node `id` to ask with the given certificate, or else with the listed one.
+/// Waits for node `id` to request admission with this certificate, or by default the listed one.
 async fn waiting_node(
     client: &Client,
     id: u64,
     fingerprint: Option<&str>,
-) -> Result<Value, Failure> {
-    let is_meant = |node: &&Value| match fingerprint {
-        Some(given) => node["fingerprint"] == given.to_ascii_lowercase(),
-        None => node["listed"] == true,
-    };
-    let (started, mut has_noted) = (Instant::now(), false);
+) -> Result<WaitingNode, Failure> {
+    let started = Instant::now();
+    let mut has_noted = false;
+
     loop {
-        let status = match client.send(&Request::get("/v1/cluster")).await {
+        let cluster: Cluster = match fetch(client, &Request::get("/v1/cluster")).await {
             // If the lost node was the leader, the others are holding an election.
             Err(Failure { exit: Exit::TryAgain | Exit::Unavailable, .. })
                 if started.elapsed() < ELECTION_WITHIN =>
@@ -73,39 +75,74 @@ async fn waiting_node(
                 sleep(POLL_INTERVAL).await;
                 continue;
             }
-            status => status?,
+            result => result?,
         };
-        let with_id = |list: &str| {
-            Vec::from_iter(
-                status[list].as_array().into_iter().flatten().filter(|it| it["id"] == id),
-            )
-        };
-        let (mut waiting, members) = (with_id("waiting"), with_id("members"));
-        // The same list has requests for a promotion, which only `cluster admit` may grant.
-        waiting.retain(|node| node["replaces"] == true);
-        let why = match (waiting.iter().copied().find(is_meant), members.first()) {
-            (Some(node), _) => return Ok(node.clone()),
-            _ if !waiting.is_empty() => format!(
-                "node {id} is waiting with another certificate. Copy the command with \
-                 --fingerprint from that node's log"
-            ),
-            (_, None) => format!("node {id} is not a member. Check `authrai cluster status`"),
-            (_, Some(member)) if !member["role"].is_null() => format!(
-                "node {id} is still running on its data directory. To replace it, restart it with \
-                 an empty one first"
-            ),
-            _ if started.elapsed() >= ASKS_WITHIN => format!(
+
+        if let Some(node) = find_replacement(cluster, id, fingerprint)? {
+            return Ok(node);
+        }
+        if started.elapsed() >= START_TIMEOUT {
+            return Err(not_replaced(&format!(
                 "node {id} has not asked to return. Start it with an empty data directory, and \
                  check its log"
-            ),
-            _ => {
-                if !std::mem::replace(&mut has_noted, true) {
-                    note(&format!("Waiting for node {id} to start with an empty data directory."));
-                }
-                sleep(POLL_INTERVAL).await;
-                continue;
-            }
-        };
-        return Err(Failure::new(Exit::Usage, format!("{why}. No changes were made")));
+            )));
+        }
+
+        if !has_noted {
+            note(&format!("Waiting for node {id} to start with an empty data directory."));
+            has_noted = true;
+        }
+        sleep(POLL_INTERVAL).await;
     }
+}
+
+/// Returns the node that is waiting to replace member `id`, or `None` if it may still appear.
+fn find_replacement(
+    cluster: Cluster,
+    id: u64,
+    fingerprint: Option<&str>,
+) -> Result<Option<WaitingNode>, Failure> {
+    // The same list has requests for a promotion, which only `cluster admit` may grant.
+    let mut candidates = cluster.waiting;
+    candidates.retain(|node| node.id == id && node.replaces);
+
+    if candidates.is_empty() {
+        check_member_is_down(&cluster.members, id)?;
+        return Ok(None);
+    }
+
+    for node in candidates {
+        let is_match = match fingerprint {
+            Some(fingerprint) => node.fingerprint.as_str() == fingerprint.to_ascii_lowercase(),
+            None => node.listed,
+        };
+        if is_match {
+            return Ok(Some(node));
+        }
+    }
+
+    Err(not_replaced(&format!(
+        "node {id} is waiting with another certificate. Copy the command with --fingerprint from \
+         that node's log"
+    )))
+}
+
+fn check_member_is_down(members: &[Member], id: u64) -> Result<(), Failure> {
+    let Some(member) = members.iter().find(|member| member.id == id) else {
+        return Err(not_replaced(&format!(
+            "node {id} is not a member. Check `authrai cluster status`"
+        )));
+    };
+
+    if member.role.is_some() {
+        return Err(not_replaced(&format!(
+            "node {id} is still running on its data directory. To replace it, restart it with an \
+             empty one first"
+        )));
+    }
+    Ok(())
+}
+
+fn not_replaced(reason: &str) -> Failure {
+    Failure::new(Exit::Usage, format!("{reason}. No changes were made"))
 }

@@ -5,19 +5,17 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use authrai_cli::{
-    Exit, Failure, invocation, output,
-    remote::{Access, text},
-};
+use authrai_cli::{Exit, Failure, invocation, output, remote::Access};
 use authrai_gateway::{
     config::{Config, ConfigError, LISTEN, is_loopback},
     mcp::{escape_invisible, scalar},
 };
 use clap::Args;
-use serde_json::Value;
+use serde_json::{Value, json};
 use url::Url;
 
 use super::{draft::read_if_present, entry::Entry};
+use crate::commands::responses::{Session, or_dash};
 
 const FILE_NAME: &str = "gateway.yaml";
 
@@ -83,7 +81,12 @@ pub fn different_key(config: &Config, entry: &Entry) -> Result<Option<&'static s
 }
 
 /// Returns a file without upstreams, for the cluster in `access` and the tenant of `session`.
-pub fn new_file(path: &Path, public_url: Option<&Url>, access: &Access, session: &Value) -> String {
+pub fn new_file(
+    path: &Path,
+    public_url: Option<&Url>,
+    access: &Access,
+    session: &Session,
+) -> String {
     let local = public_url.filter(|it| it.scheme() == "http" && is_loopback(it));
     let listen = local.and_then(|it| it.socket_addrs(|| None).ok()?.into_iter().min());
     let listen = listen.unwrap_or_else(|| free_address(path));
@@ -105,9 +108,9 @@ pub fn new_file(path: &Path, public_url: Option<&Url>, access: &Access, session:
          upstreams:\n",
         scalar(public_url.trim_end_matches('/')),
         Value::from_iter(access.url.split(',')),
-        session["issuer"],
-        text(&session["organization_id"]),
-        text(&session["environment"]),
+        json!(session.issuer),
+        or_dash(session.organization_id.as_ref()),
+        or_dash(session.environment.as_ref()),
         ca_file.unwrap_or_default(),
     )
 }

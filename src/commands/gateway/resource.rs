@@ -4,10 +4,7 @@ use std::{collections::BTreeSet, rc::Rc};
 
 use authrai_cli::{
     Exit, Failure,
-    remote::{
-        configuration::{Files, Origin, Source},
-        text,
-    },
+    remote::configuration::{Files, Origin, Source},
 };
 use authrai_core::{limits::NAME_MAX_CHARS, protected_resource::Signature};
 use authrai_gateway::{
@@ -18,11 +15,17 @@ use authrai_gateway::{
 use authrai_sys::untrusted;
 use serde_json::{Value, json};
 
+use crate::commands::responses::{Session, or_dash};
+
 /// Checks that the key of `session` belongs to the gateway's tenant.
-pub fn check_tenant(config: &Config, session: &Value) -> Result<(), Failure> {
+pub fn check_tenant(config: &Config, session: &Session) -> Result<(), Failure> {
     let organization = &config.authrai.organization;
     let environment = json!(config.authrai.environment);
-    if session["organization_id"] == *organization && session["environment"] == environment {
+    let environment = environment.as_str().unwrap_or_default();
+    let is_same_tenant =
+        session.organization_id.as_ref().is_some_and(|id| id.as_str() == organization)
+            && session.environment.as_ref().is_some_and(|name| name.as_str() == environment);
+    if is_same_tenant {
         return Ok(());
     }
 
@@ -30,9 +33,9 @@ pub fn check_tenant(config: &Config, session: &Value) -> Result<(), Failure> {
         "{} is for the {} environment of {organization}, but the key is for the {} environment of \
          {}. Use a key from there, or change the file's `authrai` section",
         config.path.display(),
-        text(&environment),
-        text(&session["environment"]),
-        text(&session["organization_id"]),
+        environment,
+        or_dash(session.environment.as_ref()),
+        or_dash(session.organization_id.as_ref()),
     );
     Err(Failure::new(Exit::Config, message))
 }

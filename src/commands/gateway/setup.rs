@@ -7,7 +7,7 @@ use authrai_cli::{
     remote::{
         Access, Client, Request,
         configuration::{Files, Plan, Source, findings},
-        items, text,
+        items,
     },
 };
 use authrai_gateway::{
@@ -26,7 +26,10 @@ use super::{
     entry::Entry,
     resource::{self, Upstream},
 };
-use crate::commands::run::dev;
+use crate::commands::{
+    responses::{Resource, Session, fetch, fetch_all},
+    run::dev,
+};
 
 #[derive(Debug, Args)]
 pub struct SetupFlags {
@@ -61,7 +64,7 @@ impl SetupFlags {
 pub struct Setup<'a> {
     pub client: Client,
     flags: &'a SetupFlags,
-    session: Value,
+    session: Session,
     /// The text to start from if there is no file.
     blank: String,
 }
@@ -70,7 +73,7 @@ impl<'a> Setup<'a> {
     pub async fn connect(flags: &'a SetupFlags, matches: &ArgMatches) -> Result<Self, Failure> {
         let access = Access::of(matches, false)?;
         let client = Client::new(matches, false)?;
-        let session = client.send(&Request::get("/v1/session")).await?;
+        let session = fetch(&client, &Request::get("/v1/session")).await?;
 
         let blank =
             config_text::new_file(flags.path(), flags.public_url.as_ref(), &access, &session);
@@ -144,7 +147,7 @@ impl<'a> Setup<'a> {
             .all(|url| Url::parse(url).is_ok_and(|url| is_loopback(&url)));
 
         is_local
-            && self.session["organization_name"] == dev::ORGANIZATION
+            && self.session.organization_name.as_deref() == Some(dev::ORGANIZATION)
             && config.upstreams[name].protocol == ProtocolName::Mcp
     }
 
@@ -200,15 +203,14 @@ impl<'a> Setup<'a> {
         &self,
         config: &Config,
         name: &str,
-    ) -> Result<Option<Value>, Failure> {
+    ) -> Result<Option<Resource>, Failure> {
         let url = config.resource_url(name);
-        let resources = self.client.all(Request::get("/v1/resources")).await?;
+        let resources: Vec<Resource> = fetch_all(&self.client, "/v1/resources").await?;
 
-        let found = items(&resources["data"]).iter().find(|resource| {
-            resource["name"].as_str().is_some_and(|own| own.to_lowercase() == name)
-                || resource["identifier"].as_str().is_some_and(|own| target::is_same(own, &url))
-        });
-        Ok(found.cloned())
+        Ok(resources.into_iter().find(|resource| {
+            resource.name.as_str().to_lowercase() == name
+                || target::is_same(resource.identifier.as_str(), &url)
+        }))
     }
 
     async fn plan_creation(
@@ -223,9 +225,7 @@ impl<'a> Setup<'a> {
                 "the resource {} already exists, at {}, and `gateway add` never takes one over. \
                  Choose another name for the upstream, or first run `authrai resource delete {}`. \
                  Nothing was changed",
-                text(&taken["name"]),
-                text(&taken["identifier"]),
-                text(&taken["id"]),
+                taken.name, taken.identifier, taken.id,
             );
             return Err(Failure::new(Exit::Config, message));
         }

@@ -23,7 +23,6 @@ use authrai_net::outbound::fault;
 use clap::{ArgMatches, Args};
 use futures_util::{StreamExt, stream};
 use reqwest::{Response, StatusCode};
-use serde_json::Value;
 use url::Url;
 
 use super::{
@@ -33,6 +32,7 @@ use super::{
     resource::{self, Upstream},
     update::Update,
 };
+use crate::commands::responses::{ResourceMetadata, fetch};
 
 const GATEWAY_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -209,9 +209,9 @@ impl Checker {
         let response =
             get(&self.config, &format!("/.well-known/oauth-protected-resource{path}")).await?;
         let status = response.status();
-        let metadata: Value = response.json().await.unwrap_or_default();
-        let is_ours = metadata["resource"] == url
-            && metadata["authorization_servers"][0] == self.config.authrai.issuer;
+        let metadata: ResourceMetadata = response.json().await.unwrap_or_default();
+        let is_ours = metadata.resource == url
+            && metadata.authorization_servers.first() == Some(&self.config.authrai.issuer);
 
         Err(problem(match status {
             StatusCode::OK if is_ours => return Ok(Passed::Yes),
@@ -257,7 +257,7 @@ fn reloaded_files(config: &Config) -> Vec<PathBuf> {
 
 async fn connect(config: &Config, flags: &ArgMatches) -> Result<Client, Failure> {
     let client = Client::new(flags, false)?;
-    let session = client.send(&Request::get("/v1/session")).await?;
+    let session = fetch(&client, &Request::get("/v1/session")).await?;
     resource::check_tenant(config, &session)?;
     Ok(client)
 }

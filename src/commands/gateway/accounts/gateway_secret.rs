@@ -3,16 +3,20 @@
 use authrai_cli::{
     Failure, invocation,
     output::{self, print},
-    remote::{Client, Key, Request, text},
+    remote::{Client, Key, Request},
 };
 use authrai_gateway::config::{Config, is_loopback};
+use authrai_http::problem::Code;
 use reqwest::Method;
 use secrecy::ExposeSecret;
-use serde_json::{Value, json};
+use serde_json::json;
 use url::Url;
 
 use super::remote::failed;
-use crate::commands::gateway::{config_text::apply_command, draft::Writes, setup::Setup};
+use crate::commands::{
+    gateway::{config_text::apply_command, draft::Writes, setup::Setup},
+    responses::{GatewaySecret, Problem, Resource, fetch},
+};
 
 /// Creates a new upstream's gateway secret, and says what remains to be done.
 pub async fn finish(setup: &Setup<'_>, config: &Config, name: &str) -> Result<(), Failure> {
@@ -23,8 +27,8 @@ pub async fn finish(setup: &Setup<'_>, config: &Config, name: &str) -> Result<()
         Failure::new(failure.exit, message)
     })?;
 
-    if resource["upstream"]["client_id"].is_string() {
-        let uri = text(&resource["upstream_redirect_uri"]);
+    if resource.upstream.is_some_and(|upstream| upstream.client_id.is_some()) {
+        let uri = resource.upstream_redirect_uri;
         print(&format!(
             "\nBefore people connect, add this redirect URI to the OAuth client:\n\n  {uri}\n"
         ))?;
@@ -33,14 +37,14 @@ pub async fn finish(setup: &Setup<'_>, config: &Config, name: &str) -> Result<()
 }
 
 /// Creates and saves the secret, and returns its resource.
-async fn create(setup: &Setup<'_>, config: &Config, name: &str) -> Result<Value, Failure> {
+async fn create(setup: &Setup<'_>, config: &Config, name: &str) -> Result<Resource, Failure> {
     let resource = setup.find_resource(config, name).await?;
     let resource = resource.ok_or_else(|| failed("its resource was not found".to_owned()))?;
-    let route = format!("/v1/resources/{}/gateway-secret", text(&resource["id"]));
-    let created = setup.client.send(&Request::new(Method::POST, &route)).await?;
+    let route = format!("/v1/resources/{}/gateway-secret", resource.id);
+    let created: GatewaySecret = fetch(&setup.client, &Request::new(Method::POST, &route)).await?;
 
     let file = config.upstreams[name].gateway_secret_file.as_ref();
-    let Some((file, secret)) = file.zip(created["secret"].as_str()) else {
+    let Some((file, secret)) = file.zip(created.secret.as_deref()) else {
         return Err(failed("the node returned no secret".to_owned()));
     };
     let path = config.folder().join(file);
@@ -74,15 +78,20 @@ pub async fn check_gateway_secret(config: &Config, name: &str) -> Result<(), Fai
     let body = json!({"token": "status", "upstream_url": config.upstreams[name].plain_url()});
     let response = client.send_or_problem(&Request::post("/v1/upstream-tokens", body)).await?;
     let Err((problem, failure)) = response else { return Ok(()) };
-    match problem["code"].as_str() {
-        Some("account_disconnected") => Ok(()),
-        Some("upstream_mismatch") => Err(failed(format!(
+
+    let problem: Problem = serde_json::from_value(problem).unwrap_or_default();
+    if problem.code == Code::ACCOUNT_DISCONNECTED.name {
+        Ok(())
+    } else if problem.code == Code::UPSTREAM_MISMATCH.name {
+        Err(failed(format!(
             "its resource has another upstream URL. Run `{}`, and check that the secret is this \
              upstream's",
             apply_command(config)
-        ))),
-        _ if problem["status"] == 401 => Err(failed(format!("the node rejects it. {fix}"))),
-        _ => Err(failure),
+        )))
+    } else if problem.status == Some(401) {
+        Err(failed(format!("the node rejects it. {fix}")))
+    } else {
+        Err(failure)
     }
 }
 

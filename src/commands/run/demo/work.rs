@@ -16,6 +16,7 @@ use super::{
     memory::{Round, Waiting},
     script::{Call, RecurringJob, Routine, Script},
 };
+use crate::commands::responses::Billing;
 
 /// Maximum routines in the initial burst that populates the lists.
 const BURST_MAX: u64 = 120;
@@ -50,12 +51,16 @@ impl Allowance {
 
     async fn read(cast: &Cast) -> Self {
         let call = Call::new(DEMO, "GET", "/v1/billing".into());
-        let Ok(billing) = cast.call(&call, 0, None).await else { return Self::CAUTIOUS };
-        let limit = billing["limits"]["tokens_per_month"].as_u64().unwrap_or(u64::MAX);
-        let used = billing["usage"]["tokens_this_month"].as_u64().unwrap_or_default();
+        let Ok(response) = cast.call(&call, 0, None).await else { return Self::CAUTIOUS };
+        let Ok(Billing { limits, usage }) = serde_json::from_value(response) else {
+            return Self::CAUTIOUS;
+        };
+
+        let quota = limits.tokens_per_month.unwrap_or(u64::MAX);
+        let reserve = quota / 100 * RESERVE_PERCENT;
         Self {
-            tokens: (limit - limit / 100 * RESERVE_PERCENT).saturating_sub(used),
-            requests_per_second: billing["limits"]["requests_per_second"].as_u64().unwrap_or(1),
+            tokens: (quota - reserve).saturating_sub(usage.tokens_this_month),
+            requests_per_second: limits.requests_per_second,
         }
     }
 

@@ -1,0 +1,132 @@
+//! Formats the output of `authrai cluster status`.
+
+use crate::commands::responses::{
+    AuditGap, Capacity, Cluster, Member, Node, Restored, WaitingNode, or_dash,
+};
+
+/// Returns a table of the members, followed by anything that needs the operator's attention.
+pub fn render(cluster: &Cluster) -> String {
+    let Cluster { cluster_id, term, version, node, .. } = cluster;
+    let leader = or_dash(cluster.leader);
+    let mut out =
+        format!("cluster {cluster_id}, term {term}, leader {leader}, version {version}\n\n");
+    if !node.may_serve {
+        out.push_str(
+            "This node has no lease, so no quorum confirms this status. It may be out of date.\n\n",
+        );
+    }
+
+    out += &members_table(&cluster.members);
+    out.extend(cluster.capacity.as_ref().and_then(capacity_line));
+
+    if let Some(version) = cluster.version_available {
+        out += &format!(
+            "\nevery member supports version {version}; run `authrai cluster raise-version` to \
+             activate its rules and limits\n"
+        );
+    }
+    out += &node_warnings(node);
+    for waiting in &cluster.waiting {
+        out += &admission_hint(waiting, &cluster.members);
+    }
+    if let Some(Restored { restored_at, backup_made_at, suspended }) = &cluster.restored {
+        out += &format!(
+            "\nrestored {restored_at} from a backup of {backup_made_at}; suspended: {suspended}\n"
+        );
+    }
+
+    out
+}
+
+fn members_table(members: &[Member]) -> String {
+    let mut table = row(["node", "role", "vote", "applied", "lag", "lease ms", "address"]);
+    for member in members {
+        table += &row([
+            &member.id.to_string(),
+            &or_dash(member.role.as_ref()),
+            if member.voter { "yes" } else { "no" },
+            &or_dash(member.applied_index),
+            &or_dash(member.lag),
+            &or_dash(member.lease_left_ms),
+            &member.address.to_string(),
+        ]);
+
+        if let Some(reason) = &member.not_ready {
+            table += &format!("{:>5}  not ready: {reason}\n", "");
+        }
+        if let Some(reason) = &member.lease_rejected {
+            table += &format!("{:>5}  no lease: {reason}\n", "");
+        }
+    }
+    table
+}
+
+fn row([id, role, vote, applied, lag, lease, address]: [&str; 7]) -> String {
+    format!("{id:>5}  {role:<10} {vote:<6} {applied:>10} {lag:>8} {lease:>9}  {address}\n")
+}
+
+fn capacity_line(capacity: &Capacity) -> Option<String> {
+    const MIB: u64 = 1 << 20;
+
+    let warning = if capacity.disks_full { "; the disks are almost full" } else { "" };
+    Some(format!(
+        "\ncapacity: records use {} of {} MiB, and today's events {} of {} MiB{warning}\n",
+        capacity.memory_used_bytes / MIB,
+        capacity.memory_bytes? / MIB,
+        capacity.disk_bytes_today / MIB,
+        capacity.disk_bytes_per_day? / MIB,
+    ))
+}
+
+fn node_warnings(node: &Node) -> String {
+    let id = node.id;
+    let mut out = String::new();
+    if let Some(detail) = &node.not_ready_detail {
+        out += &format!("\nnode {id}: {detail}\n");
+    }
+
+    if !node.audit_gaps.is_empty() {
+        out += &format!(
+            "\nnode {id} has gaps in its audit log; see docs/runbooks/damaged-store.md:\n"
+        );
+    }
+    for AuditGap { organization_id, environment, first_seq, last_seq } in &node.audit_gaps {
+        out +=
+            &format!("  events {first_seq} to {last_seq} of {organization_id} ({environment})\n");
+    }
+
+    for member in &node.set_back {
+        out += &format!(
+            "\nnode {member} has lost log entries that it had acknowledged. Unless it reports \
+             `being_filled`, it is running on an old copy of its data directory: restart it with \
+             an empty one, and run `authrai cluster replace`.\n"
+        );
+    }
+    out
+}
+
+/// Describes a waiting node, and gives the command that lets it in.
+fn admission_hint(node: &WaitingNode, members: &[Member]) -> String {
+    let WaitingNode { id, address, fingerprint, directory, role, .. } = node;
+    if node.replaces {
+        let (check, flag) = if node.listed {
+            ("", String::new())
+        } else {
+            (" and printed the same command", format!(" --fingerprint {fingerprint}"))
+        };
+        return format!(
+            "\nnode {id} at {address} has a new, empty data directory. If it lost its \
+             disk{check}, run:\n  authrai cluster replace {id}{flag}\n"
+        );
+    }
+
+    let request = if members.iter().any(|member| member.id == node.id) {
+        "is a learner that asks for a vote and the key file. If you mean to promote it"
+    } else {
+        "is waiting to be admitted. If the node printed the same values"
+    };
+    format!(
+        "\nnode {id} at {address} {request}, run:\n  authrai cluster admit {id} --fingerprint \
+         {fingerprint} --directory {directory} --role {role}\n"
+    )
+}
