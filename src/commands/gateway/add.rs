@@ -167,6 +167,7 @@ impl Add {
                 entry.set_path("secret_file", file);
             }
         }
+
         entry.set("secret_header", self.secret_header.clone());
         entry.set("secret_scheme", self.secret_scheme.clone());
         if let Some(file) = &self.upstream_ca_file {
@@ -222,8 +223,10 @@ impl Add {
         }
 
         for assignment in &self.env {
-            let pair = assignment.split_once('=').filter(|(name, _)| !name.is_empty());
-            let (name, value) = pair.ok_or_else(|| usage("--env must be NAME=VALUE"))?;
+            let (name, value) = assignment
+                .split_once('=')
+                .filter(|(name, _)| !name.is_empty())
+                .ok_or_else(|| usage("--env must be NAME=VALUE"))?;
             if secrets::is_secret(name, value, cwd) {
                 return Err(usage(&format!(
                     "--env {name} looks like a credential. Export it, and pass `--secret-env {name}`"
@@ -236,7 +239,7 @@ impl Add {
         Ok(env)
     }
 
-    /// Returns whether the command repeats an earlier one, which lacked a flag for people.
+    /// Returns whether the command only adds `allowed_people` to an existing upstream.
     fn only_admits_people(&self, config: &Config, entry: &Entry) -> Result<bool, Failure> {
         let Some(old) = config.upstreams.get(&self.name) else { return Ok(false) };
         let lacks_accounts =
@@ -325,7 +328,7 @@ impl Add {
         }
     }
 
-    /// Adds personal accounts to `entry`, and returns the tools that the operator's own one sees.
+    /// Adds personal accounts to `entry`, and lists the tools using the operator's account.
     async fn with_accounts(
         &self,
         setup: &Setup<'_>,

@@ -56,7 +56,7 @@ impl Caveats<'_> {
         }
     }
 
-    /// Warns about tools that depend on something closed, unless the `old` pins already hid them.
+    /// Warns about tools that need MCP tasks or closed resources, unless the `old` pins hid them.
     pub fn of_tools(&self, old: &Pins, pins: &Pins) {
         let settings = old.settings(self.name);
         let mut with_views = Vec::new();

@@ -1,4 +1,4 @@
-//! Catches the obvious mistakes in a stdio server's command. It is no security boundary.
+//! Catches obvious mistakes in a stdio server's command. This is not a security boundary.
 
 use std::path::{Component, Path, PathBuf};
 
@@ -20,7 +20,7 @@ const RUNTIME_VARIABLES: [&str; 6] = ["HOME", "NODE_PATH", "PATH", "PWD", "PYTHO
 /// The flags of package runners that take a value.
 const RUNNER_OPTIONS: &str = "-p -w --cache --default-index --directory --env-file \
     --extra-index-url --index --index-url --prefix --python --registry --with";
-/// The flags of `docker run` that take none.
+/// The flags of `docker run` that take no value.
 const DOCKER_SWITCHES: &str = "-d -i -it -q -t -ti --init --interactive --privileged --quiet \
     --read-only --rm --tty";
 
@@ -95,6 +95,7 @@ impl<'a> CommandLine<'a> {
                 args.next();
             }
         };
+
         (!name.is_empty() && !name.starts_with(['.', '/'])).then_some(Package { name, separator })
     }
 
@@ -111,9 +112,17 @@ impl<'a> CommandLine<'a> {
         let mut paths = Vec::new();
         let mut previous = "";
         for &arg in &self.args {
-            let joined = arg.split_once('=').filter(|_| arg.starts_with('-'));
-            let joined = joined.or_else(|| Some(("-v", arg.strip_prefix("-v")?)));
-            match joined.unwrap_or((previous, arg)) {
+            let (flag, value) = if arg.starts_with('-')
+                && let Some(pair) = arg.split_once('=')
+            {
+                pair
+            } else if let Some(volume) = arg.strip_prefix("-v") {
+                ("-v", volume)
+            } else {
+                (previous, arg)
+            };
+
+            match (flag, value) {
                 ("-v" | "--volume", volume) => paths.extend(volume.split(':').next()),
                 ("--mount", mount) => paths.extend(mount.split(',').filter_map(|option| {
                     option.strip_prefix("src=").or(option.strip_prefix("source="))
@@ -146,7 +155,7 @@ pub fn reject_exposure(config: &Config, name: &str) -> Result<(), Failure> {
     for path in paths.into_iter().filter(|path| !path.is_empty()) {
         let served = resolved(&cwd.join(with_home(path)));
         let exposed =
-            protected.iter().find(|own| own.starts_with(&served) || served.starts_with(own));
+            protected.iter().find(|file| file.starts_with(&served) || served.starts_with(file));
         let Some(exposed) = exposed else { continue };
 
         let message = format!(

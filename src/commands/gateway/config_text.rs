@@ -61,7 +61,7 @@ pub fn neighbors(path: &Path) -> Vec<Config> {
     folders.iter().filter_map(|folder| Config::load(&folder.join(FILE_NAME)).ok()).collect()
 }
 
-/// Returns the first address from the default on that no neighboring gateway has.
+/// Returns the default address, or the next port that no neighboring gateway uses.
 fn free_address(path: &Path) -> SocketAddr {
     let others = neighbors(path);
     let mut address = LISTEN;
@@ -87,32 +87,39 @@ pub fn new_file(
     access: &Access,
     session: &Session,
 ) -> String {
-    let local = public_url.filter(|it| it.scheme() == "http" && is_loopback(it));
-    let listen = local.and_then(|it| it.socket_addrs(|| None).ok()?.into_iter().min());
-    let listen = listen.unwrap_or_else(|| free_address(path));
+    let listen = public_url
+        .filter(|url| url.scheme() == "http" && is_loopback(url))
+        .and_then(|url| url.socket_addrs(|| None).ok()?.into_iter().min())
+        .unwrap_or_else(|| free_address(path));
     let public_url = public_url.map_or(format!("http://{listen}"), ToString::to_string);
-    let is_plain =
-        |url: &str| Url::parse(url).is_ok_and(|it| it.scheme() == "http" && !is_loopback(&it));
-    let allow_http = match access.url.split(',').chain([public_url.as_str()]).any(is_plain) {
-        true => {
-            "# Tokens cross the network in plain text. Use https, and remove this.\nallow_http: true\n"
-        }
-        false => "",
+
+    let allow_http = if access.url.split(',').any(is_remote_http) || is_remote_http(&public_url) {
+        "# Tokens cross the network in plain text. Use https, and remove this.\nallow_http: true\n"
+    } else {
+        ""
     };
-    let ca_file = access.ca_file.as_ref().and_then(|it| std::path::absolute(it).ok());
-    let ca_file = ca_file.map(|it| format!("  ca_file: {}\n", scalar(&it.to_string_lossy())));
+    let ca_file = access
+        .ca_file
+        .as_ref()
+        .and_then(|file| std::path::absolute(file).ok())
+        .map(|file| format!("  ca_file: {}\n", scalar(&file.to_string_lossy())));
+
     format!(
         "# Configures `authrai gateway run`. It contains no secrets, so commit it.\n\
          public_url: {}\nlisten: \"{listen}\"\n{allow_http}\n\
          authrai:\n  urls: {}\n  issuer: {}\n  organization: {}\n  environment: {}\n{}\n\
          upstreams:\n",
         scalar(public_url.trim_end_matches('/')),
-        Value::from_iter(access.url.split(',')),
+        access.url.split(',').collect::<Value>(),
         json!(session.issuer),
         or_dash(session.organization_id.as_ref()),
         or_dash(session.environment.as_ref()),
         ca_file.unwrap_or_default(),
     )
+}
+
+fn is_remote_http(url: &str) -> bool {
+    Url::parse(url).is_ok_and(|url| url.scheme() == "http" && !is_loopback(&url))
 }
 
 /// Adds an upstream with these keys to the end of `upstreams`. Returns `None` unless that key
@@ -144,9 +151,12 @@ pub fn with_upstream(file: &str, name: &str, keys: &[(&str, Value)]) -> Option<S
 /// Adds a key to the upstream `name`. Returns `None` unless the upstream is a block.
 pub fn with_key(file: &str, name: &str, key: &str, value: &Value) -> Option<String> {
     let mut lines: Vec<_> = file.lines().collect();
-    let upstreams = block(&lines, lines.iter().position(|line| code(line) == "upstreams:")?);
+    let section = lines.iter().position(|line| code(line) == "upstreams:")?;
+    let upstreams = block(&lines, section);
+
     let heading = format!("{}{}:", indent_of(lines[*upstreams.first()?]), scalar(name));
-    let keys = block(&lines, upstreams.into_iter().find(|at| code(lines[*at]) == heading)?);
+    let upstream = upstreams.into_iter().find(|&index| code(lines[index]) == heading)?;
+    let keys = block(&lines, upstream);
 
     let line = format!("{}{key}: {}", indent_of(lines[*keys.first()?]), flow(value));
     lines.insert(keys.last()? + 1, &line);
@@ -156,8 +166,10 @@ pub fn with_key(file: &str, name: &str, key: &str, value: &Value) -> Option<Stri
 /// Returns the indexes of the lines that are nested under line `start`, except comments.
 fn block(lines: &[&str], start: usize) -> Vec<usize> {
     let depth = indent_of(lines[start]).len();
-    let rest = (start + 1..lines.len()).filter(|at| !code(lines[*at]).is_empty());
-    rest.take_while(|at| indent_of(lines[*at]).len() > depth).collect()
+    (start + 1..lines.len())
+        .filter(|&index| !code(lines[index]).is_empty())
+        .take_while(|&index| indent_of(lines[index]).len() > depth)
+        .collect()
 }
 
 fn code(line: &str) -> &str {

@@ -1,4 +1,4 @@
-//! Writes files without losing someone else's edit, and can undo that.
+//! File writes that detect concurrent edits and can be undone.
 
 use std::{
     fs::{self, File, TryLockError},

@@ -42,7 +42,7 @@ impl Entry {
         }
     }
 
-    /// Adds a path that starts at the working directory. In the file, it starts at the file's.
+    /// Adds a path, converting it from relative to the working directory to relative to the file.
     pub fn set_path(&mut self, key: &'static str, path: &Path) {
         let path = absolute(path);
         let path = path.strip_prefix(absolute(&self.folder)).unwrap_or(&path);

@@ -82,8 +82,11 @@ pub fn worker_threads() -> Option<usize> {
 /// # Errors
 /// If the command fails.
 pub async fn run(command: Command, matches: &ArgMatches) -> Result<(), Failure> {
-    let flags = std::iter::successors(Some(matches), |it| Some(it.subcommand()?.1)).last();
-    let flags = flags.unwrap_or(matches);
+    let mut flags = matches;
+    while let Some((_, subcommand)) = flags.subcommand() {
+        flags = subcommand;
+    }
+
     match command {
         Command::Add(add) => until_interrupted(Box::pin(add::run(&add, flags))).await,
         Command::Import(import) => Box::pin(import::run(&import, flags)).await,

@@ -48,9 +48,9 @@ pub struct Pin {
 pub async fn run(pin: &Pin) -> Result<(), Failure> {
     let config = Config::load(&pin.file.config).map_err(invalid)?;
     if let Some(unknown) = pin.names.iter().find(|name| !config.upstreams.contains_key(*name)) {
-        let known: Vec<_> = config.upstreams.keys().map(String::as_str).collect();
+        let names: Vec<_> = config.upstreams.keys().map(String::as_str).collect();
         let file = config.path.display();
-        let message = format!("{file} has no upstream {unknown}, only: {}", known.join(", "));
+        let message = format!("{file} has no upstream {unknown}, only: {}", names.join(", "));
         return Err(Failure::new(Exit::Usage, message));
     }
 
@@ -113,7 +113,8 @@ async fn pin_server(config: &Config, name: &str, pin: &Pin) -> Result<(), Failur
     let (file, old) = read_pins(config, name)?;
     let update = Update::new(name, &old, pins);
     let draft = Draft::new(config.tools_file(name), file.clone(), update.pins.to_yaml());
-    let outcome = match file.filter(|_| update.is_empty()) {
+    let unchanged_file = if update.is_empty() { file } else { None };
+    let outcome = match unchanged_file {
         // Some servers shuffle their output on each start, which must not fail a check.
         Some(text) if is_check || old.definitions == update.pins.definitions => {
             report_current(config, name, text)

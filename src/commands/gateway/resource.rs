@@ -1,4 +1,4 @@
-//! Defines an upstream's resource from `gateway.yaml` and its tools file, its only writers.
+//! Derives an upstream's resource from `gateway.yaml` and its tools file, which fully define it.
 
 use std::{collections::BTreeSet, rc::Rc};
 
@@ -81,7 +81,7 @@ impl<'a> Upstream<'a> {
         Self::new(config, name, Source::read(config.tools_file(name))?)
     }
 
-    /// Some MCP hosts request no scope. Their users still see each one when they consent.
+    /// Proposes default scopes for MCP hosts that request none. The consent page still lists them.
     pub fn proposed_default_scope(&self) -> Vec<String> {
         if self.config.upstreams[self.name].protocol == ProtocolName::Http {
             return Vec::new();
@@ -117,37 +117,37 @@ impl<'a> Upstream<'a> {
 
     /// Returns the resource as an entry of a configuration's `resources`.
     fn entry(&self) -> Value {
-        let own = &self.config.upstreams[self.name];
+        let settings = &self.config.upstreams[self.name];
         let tools: Vec<_> = self.tools.iter().map(tool_entry).collect();
-        let mut upstream = own.accounts.clone();
+        let mut upstream = settings.accounts.clone();
         if let Some(accounts) = &mut upstream {
-            accounts.insert("url".to_owned(), json!(own.plain_url()));
+            accounts.insert("url".to_owned(), json!(settings.plain_url()));
         }
 
         without_nulls(json!({
-            "id": own.id,
-            "name": own.resource_name.as_deref().unwrap_or(self.name),
+            "id": settings.id,
+            "name": settings.resource_name.as_deref().unwrap_or(self.name),
             "identifier": self.config.resource_url(self.name),
-            "scopes": self.scopes(own),
-            "default_scope": own.default_scope,
-            "allowed_people": own.allowed_people,
-            "token_ttl": own.token_ttl,
-            "token_format": own.token_format,
-            "person_claims": own.person_claims,
-            "documentation": own.documentation,
+            "scopes": self.scopes(settings),
+            "default_scope": settings.default_scope,
+            "allowed_people": settings.allowed_people,
+            "token_ttl": settings.token_ttl,
+            "token_format": settings.token_format,
+            "person_claims": settings.person_claims,
+            "documentation": settings.documentation,
             "tools": tools,
             "upstream": upstream,
         }))
     }
 
     /// Returns the scopes that tools need, and those that `gateway.yaml` describes.
-    fn scopes(&self, own: &UpstreamConfig) -> Vec<Value> {
+    fn scopes(&self, settings: &UpstreamConfig) -> Vec<Value> {
         let mut names: BTreeSet<_> =
             self.tools.iter().map(|tool| tool.settings.scope.clone()).collect();
-        names.extend(own.scope_descriptions.keys().cloned());
+        names.extend(settings.scope_descriptions.keys().cloned());
 
         // Moving the last tool out of a scope that `add` proposed must not break `default_scope`.
-        let defaults = own.default_scope.iter().flatten();
+        let defaults = settings.default_scope.iter().flatten();
         names.extend(defaults.filter(|scope| self.usual_description(scope).is_some()).cloned());
 
         // A resource needs a scope.
@@ -157,8 +157,11 @@ impl<'a> Upstream<'a> {
 
         let mut scopes = Vec::new();
         for name in names {
-            let description = own.scope_descriptions.get(&name).cloned();
-            let description = description.or_else(|| self.usual_description(&name));
+            let description = settings
+                .scope_descriptions
+                .get(&name)
+                .cloned()
+                .or_else(|| self.usual_description(&name));
             scopes.push(without_nulls(json!({"name": name, "description": description})));
         }
         scopes

@@ -44,20 +44,24 @@ pub async fn run(run: Run) -> Result<(), Failure> {
     let mut stop = StopSignals::catch()?;
     let mut hangup = signal(SignalKind::hangup())
         .map_err(|error| Failure::new(Exit::Internal, format!("cannot catch SIGHUP: {error}")))?;
+
     let config = Config::load(&run.file.config).map_err(invalid)?;
     let format = if run.log_format == "json" { LogFormat::Json } else { LogFormat::Text };
     let _log = logging::start_as(None, format, run.log_level)?;
     descriptors::raise_limit();
+
     let mut gateway =
         Gateway::start(config.clone(), run.listen, run.metrics_listen).map_err(invalid)?;
     let address = gateway.address();
     tracing::info!(%address, pid = std::process::id(), version = env!("CARGO_PKG_VERSION"), "started");
+
     let urls = gateway.urls().into_values().map(|url| format!("  {url}\n")).collect::<String>();
     let next = next_steps::running(&config, &gateway.urls());
     output::show(
         "the URLs",
         format!("The gateway is listening on {address}, and serves:\n{urls}{next}"),
     );
+
     loop {
         tokio::select! {
             () = stop.next() => break,
@@ -71,6 +75,7 @@ pub async fn run(run: Run) -> Result<(), Failure> {
             () = log_limit::summarize() => {}
         }
     }
+
     tracing::info!("stopping once the calls in flight finish; a second signal aborts them");
     tokio::select! {
         () = gateway.stop() => Ok(()),

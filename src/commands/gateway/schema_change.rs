@@ -9,21 +9,21 @@ use serde_json::Value;
 /// Describes the first change between two JSON Schemas after which a tool needs another review.
 /// Requiring an argument, or removing a value from an enum, only narrows what callers can send.
 pub fn between(old: &Value, new: &Value) -> Option<String> {
-    let (Ok(before), Ok(after)) = (Signature::from_schema(old), Signature::from_schema(new)) else {
-        return Some("its pinned schema was invalid".to_owned());
-    };
-
-    // Signatures give the better description, but omit unions, bounds and the deepest levels.
-    of_type("", before.root(), after.root()).or_else(|| {
-        let pointer = difference(old, new, true)?;
-        Some(format!("its schema changed at {}", quoted(&pointer)))
-    })
+    match (Signature::from_schema(old), Signature::from_schema(new)) {
+        // Signatures give the better description, but omit unions, bounds and the deepest levels.
+        (Ok(before), Ok(after)) => of_type("", before.root(), after.root()).or_else(|| {
+            let pointer = difference(old, new, true)?;
+            Some(format!("its schema changed at {}", quoted(&pointer)))
+        }),
+        _ => Some("its pinned schema was invalid".to_owned()),
+    }
 }
 
 /// Returns the path of the first keyword that differs, other than annotations. If `may_narrow`, a
 /// longer `required` and a shorter `enum` do not count. Under `not` or `oneOf`, they could widen.
 fn difference(old: &Value, new: &Value, may_narrow: bool) -> Option<String> {
-    if let (Value::Array(old), Value::Array(new)) = (old, new)
+    if let Value::Array(old) = old
+        && let Value::Array(new) = new
         && old.len() == new.len()
     {
         return old.iter().zip(new).enumerate().find_map(|(index, (old, new))| {
@@ -53,9 +53,11 @@ fn among_members(
     new: &Value,
     compare: impl Fn(&str, &Value, &Value) -> Option<String>,
 ) -> Option<String> {
-    let (Value::Object(before), Value::Object(after)) = (old, new) else {
+    if !old.is_object() || !new.is_object() {
         return (old != new).then(String::new);
-    };
+    }
+    let before = old.as_object()?;
+    let after = new.as_object()?;
 
     let added = after.keys().filter(|name| !before.contains_key(*name));
     before.keys().chain(added).find_map(|name| {
@@ -114,6 +116,7 @@ fn of_property(path: &str, old: Property<'_>, new: Property<'_>) -> Option<Strin
         (Some(_), None) => true,
         (None, _) => false,
     };
+
     if old.default() != new.default() {
         Some(format!("the default of {} changed", quoted(path)))
     } else if allows_more {

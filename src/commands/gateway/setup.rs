@@ -173,10 +173,13 @@ impl<'a> Setup<'a> {
         if let Some(people) = self.flags.allowed_people()
             && upstream.allowed_people.as_ref() != Some(&people)
         {
-            let edited = config_text::with_key(&file.new, name, "allowed_people", &people);
-            file.new = edited.filter(|_| upstream.allowed_people.is_none()).ok_or_else(|| {
-                self.unsuitable(&format!("has other allowed_people for {name}. {by_hand}"))
-            })?;
+            match config_text::with_key(&file.new, name, "allowed_people", &people) {
+                Some(edited) if upstream.allowed_people.is_none() => file.new = edited,
+                _ => {
+                    let reason = format!("has other allowed_people for {name}. {by_hand}");
+                    return Err(self.unsuitable(&reason));
+                }
+            }
             expected.push("allowed_people");
         }
 

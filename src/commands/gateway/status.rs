@@ -238,15 +238,17 @@ fn stale_file(config: &Config, readiness: &Response) -> Option<PathBuf> {
 
 fn reloaded_files(config: &Config) -> Vec<PathBuf> {
     let mut files = vec![config.path.clone()];
-    for (name, own) in &config.upstreams {
+    for (name, upstream) in &config.upstreams {
         files.push(config.tools_file(name));
-        for file in [&own.secret_file, &own.gateway_secret_file, &own.ca_file].into_iter().flatten()
+        for file in [&upstream.secret_file, &upstream.gateway_secret_file, &upstream.ca_file]
+            .into_iter()
+            .flatten()
         {
             files.push(config.folder().join(file));
         }
 
-        let settings = own.url.iter().chain(&own.args).chain(own.env.values());
-        for setting in settings.chain(own.headers.values()) {
+        let settings = upstream.url.iter().chain(&upstream.args).chain(upstream.env.values());
+        for setting in settings.chain(upstream.headers.values()) {
             if let Setting::SecretFile(file) = setting {
                 files.push(config.folder().join(file));
             }

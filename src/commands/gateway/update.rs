@@ -25,7 +25,7 @@ pub enum ChangeKind {
     Removed,
     /// The change could let a call escape a rule, for this reason. The tool is hidden.
     Unsafe(String),
-    /// Only what rules do not depend on has changed, such as a description.
+    /// The change cannot affect any rule, as with a new description.
     Harmless,
 }
 

@@ -26,13 +26,15 @@ pub struct Callback {
 
 impl Callback {
     pub async fn listen(port: Option<u16>) -> Result<Self, Failure> {
-        let bound = TcpListener::bind((Ipv4Addr::LOCALHOST, port.unwrap_or(0))).await;
-        let listener = bound.map_err(|error| cannot_listen(&error))?;
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port.unwrap_or(0)))
+            .await
+            .map_err(|error| cannot_listen(&error))?;
         let address = listener.local_addr().map_err(|error| cannot_listen(&error))?;
         Ok(Self { listener, uri: format!("http://{address}/callback") })
     }
 
-    /// Returns the parameters of the first redirect with this `state`. Any web page can send others.
+    /// Returns the parameters of the first redirect with this `state`. Other requests are ignored,
+    /// since any web page can send them.
     pub async fn receive(&self, state: &str) -> Result<Form, Failure> {
         // Browsers also open connections that they never use.
         let mut requests = FuturesUnordered::new();
@@ -59,9 +61,11 @@ async fn respond(mut stream: TcpStream, state: &str) -> Option<Form> {
     // Closing with unread headers would reset the connection.
     while !lines.next_line().await.ok()??.is_empty() {}
 
-    let query = request.strip_prefix("GET /callback?").and_then(|rest| rest.split(' ').next());
-    let parameters = query.and_then(|query| Form::read(query.as_bytes()).ok());
-    let parameters = parameters.filter(|parameters| parameters.get("state") == Some(state));
+    let parameters = request
+        .strip_prefix("GET /callback?")
+        .and_then(|rest| rest.split(' ').next())
+        .and_then(|query| Form::read(query.as_bytes()).ok())
+        .filter(|parameters| parameters.get("state") == Some(state));
 
     let (status, text) = if parameters.is_some() {
         ("200 OK", "You can close this tab, and return to the terminal.")
@@ -78,7 +82,8 @@ async fn respond(mut stream: TcpStream, state: &str) -> Option<Form> {
     parameters
 }
 
-/// Opens `url` with `$BROWSER` or the system's default. It has been printed, so this may fail.
+/// Opens `url` with `$BROWSER` or the system's default. Errors are ignored, because the caller also
+/// prints the URL.
 pub fn open_browser(url: &Url) {
     let default = if platform::is_linux() { "xdg-open" } else { "open" };
     let browser = std::env::var("BROWSER").unwrap_or_else(|_| default.to_owned());

@@ -143,12 +143,24 @@ impl OAuthFlags {
             accounts["iss_parameter"] = json!(true);
         }
 
+        self.add_request_parameters(&mut accounts, metadata, challenge)?;
+        Ok(accounts)
+    }
+
+    /// Adds the scopes and extra parameters for authorization requests to `accounts`.
+    fn add_request_parameters(
+        &self,
+        accounts: &mut Value,
+        metadata: &Metadata,
+        challenge: &str,
+    ) -> Result<(), Failure> {
         let mut scopes: Vec<_> =
             self.upstream_scope.iter().flat_map(|list| list.split_whitespace()).collect();
         if scopes.is_empty() {
             scopes = metadata.scopes(challenge);
         }
-        // OpenID Connect ignores this scope without the parameter.
+
+        // OpenID Connect ignores `offline_access` without `prompt=consent`.
         if scopes.contains(&"offline_access") {
             accounts["parameters"]["prompt"] = json!("consent");
         }
@@ -160,22 +172,22 @@ impl OAuthFlags {
             })?;
             accounts["parameters"][key] = json!(value);
         }
-        Ok(accounts)
+        Ok(())
     }
 
     /// An upstream that names another service's endpoints receives people's tokens for that service
     /// (RFC 9700, section 4.4). Only the operator can tell whether it should.
     fn check_hosts(&self, remote: &Remote<'_>, mut hosts: BTreeSet<String>) -> Result<(), Failure> {
-        let own = remote.url.host_str().unwrap_or_default();
-        hosts.retain(|host| host != own && !self.oauth_host.contains(host));
+        let upstream_host = remote.url.host_str().unwrap_or_default();
+        hosts.retain(|host| host != upstream_host && !self.oauth_host.contains(host));
         if hosts.is_empty() {
             return Ok(());
         }
 
         let hosts: Vec<_> = hosts.into_iter().map(quoted).collect();
         Err(failed(format!(
-            "{own} signs people in through {}, and so gets access to their accounts there. If you \
-             trust it with those, add `--oauth-host {}`",
+            "{upstream_host} signs people in through {}, and so gets access to their accounts \
+             there. If you trust it with those, add `--oauth-host {}`",
             hosts.join(" and "),
             hosts.join(" --oauth-host ")
         )))
@@ -214,9 +226,17 @@ async fn challenge(remote: &Remote<'_>) -> Result<Option<String>, Failure> {
     }
 
     let response = request.send().await.map_err(|error| no_response(&remote.url, &error))?;
-    let values = response.headers().get_all(WWW_AUTHENTICATE).iter();
-    let challenges: Vec<_> = values.filter_map(|value| value.to_str().ok()).collect();
-    Ok((response.status() == StatusCode::UNAUTHORIZED).then(|| challenges.join(", ")))
+    if response.status() != StatusCode::UNAUTHORIZED {
+        return Ok(None);
+    }
+
+    let challenges: Vec<_> = response
+        .headers()
+        .get_all(WWW_AUTHENTICATE)
+        .iter()
+        .filter_map(|value| value.to_str().ok())
+        .collect();
+    Ok(Some(challenges.join(", ")))
 }
 
 /// Returns a challenge's parameter, which may be quoted.
@@ -247,8 +267,8 @@ impl Metadata {
     async fn fetch(remote: &Remote<'_>, challenge: &str) -> Result<Option<Self>, Failure> {
         let name = remote.name;
         let resource = resource_metadata(remote, challenge).await?;
-        let named = resource["authorization_servers"][0].as_str();
-        let issuer = match named {
+        let advertised = resource["authorization_servers"][0].as_str();
+        let issuer = match advertised {
             Some(issuer) => remote.endpoint("issuer", issuer)?,
             None => with_path(&remote.url, "/"),
         };
@@ -271,7 +291,7 @@ impl Metadata {
                     quote(claimed)
                 )));
             }
-            None if named.is_some() => {
+            None if advertised.is_some() => {
                 return Err(failed(format!(
                     "{name} names the issuer {issuer}, which publishes no metadata. Try again \
                      later, or write the upstream's `accounts` by hand"

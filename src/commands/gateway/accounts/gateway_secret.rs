@@ -38,8 +38,9 @@ pub async fn finish(setup: &Setup<'_>, config: &Config, name: &str) -> Result<()
 
 /// Creates and saves the secret, and returns its resource.
 async fn create(setup: &Setup<'_>, config: &Config, name: &str) -> Result<Resource, Failure> {
-    let resource = setup.find_resource(config, name).await?;
-    let resource = resource.ok_or_else(|| failed("its resource was not found".to_owned()))?;
+    let Some(resource) = setup.find_resource(config, name).await? else {
+        return Err(failed("its resource was not found".to_owned()));
+    };
     let route = format!("/v1/resources/{}/gateway-secret", resource.id);
     let created: GatewaySecret = fetch(&setup.client, &Request::new(Method::POST, &route)).await?;
 
@@ -60,7 +61,8 @@ async fn create(setup: &Setup<'_>, config: &Config, name: &str) -> Result<Resour
     Ok(resource)
 }
 
-/// Checks an upstream's gateway secret with an invalid token, which a node looks at last.
+/// Tests an upstream's gateway secret by sending it with an invalid token. Nodes check the token
+/// last, so an error about the token means that the secret works.
 pub async fn check_gateway_secret(config: &Config, name: &str) -> Result<(), Failure> {
     let fix = how_to_create(config, name);
     let secret = config.gateway_secret(name).map_err(|error| failed(format!("{error}. {fix}")))?;
@@ -71,8 +73,11 @@ pub async fn check_gateway_secret(config: &Config, name: &str) -> Result<(), Fai
     }
 
     let key = Key::new(secret.expose_secret(), "the gateway secret");
-    let ca_file = config.authrai.ca_file.as_ref();
-    let ca_file = ca_file.map(|file| config.folder().join(file).display().to_string());
+    let ca_file = config
+        .authrai
+        .ca_file
+        .as_ref()
+        .map(|file| config.folder().join(file).display().to_string());
     let client = Client::with(&config.authrai.urls.join(","), key, ca_file.as_deref())?;
 
     let body = json!({"token": "status", "upstream_url": config.upstreams[name].plain_url()});

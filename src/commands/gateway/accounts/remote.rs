@@ -32,10 +32,13 @@ pub struct Remote<'a> {
 impl<'a> Remote<'a> {
     pub fn new(config: &'a Config, name: &'a str) -> Result<Self, Failure> {
         let upstream = &config.upstreams[name];
-        let url = upstream.plain_url().and_then(|url| Url::parse(url).ok());
-        let url = url.filter(|url| url.has_host() && !url.authority().contains('@')).ok_or_else(
-            || failed("url must begin with https://, and have no user or password".to_owned()),
-        )?;
+        let url = upstream
+            .plain_url()
+            .and_then(|url| Url::parse(url).ok())
+            .filter(|url| url.has_host() && !url.authority().contains('@'))
+            .ok_or_else(|| {
+                failed("url must begin with https://, and have no user or password".to_owned())
+            })?;
 
         let ca_file = upstream.ca_file.as_ref().map(|file| config.folder().join(file));
         Ok(Self { name, upstream, url, ca_file })
@@ -71,8 +74,11 @@ impl<'a> Remote<'a> {
 
 /// Sends a request to `url`, and returns the status and the body, which is null unless it is JSON.
 pub async fn exchange(url: &Url, request: RequestBuilder) -> Result<(StatusCode, Value), Failure> {
-    let sent = request.header(ACCEPT, "application/json").send().await;
-    let mut response = sent.map_err(|error| no_response(url, &error))?;
+    let mut response = request
+        .header(ACCEPT, "application/json")
+        .send()
+        .await
+        .map_err(|error| no_response(url, &error))?;
 
     let mut body = Vec::new();
     while body.len() <= BODY_MAX_BYTES
@@ -107,7 +113,8 @@ pub fn failed(message: String) -> Failure {
     Failure::new(Exit::Config, message)
 }
 
-/// Judges the URL as it is written. A name that resolves to a private address still needs a certificate.
+/// Checks the URL without resolving its host. A name that resolves to a private address would still
+/// need a valid certificate.
 fn is_public(url: &Url) -> bool {
     check_url(url.as_str(), &PrivateHosts::none()).is_ok()
 }

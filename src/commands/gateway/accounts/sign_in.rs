@@ -110,25 +110,30 @@ impl Attempt<'_> {
 
         let request = self.remote.request(Method::POST, &url)?.json(&metadata);
         let (status, body) = exchange(&url, request).await?;
-        let Some(id) = body["client_id"].as_str().filter(|_| status.is_success()) else {
-            let fix = if status == StatusCode::TOO_MANY_REQUESTS {
-                "It limits registrations per address. Try again later, or use"
-            } else {
-                "Use"
-            };
-            return Err(failed(format!(
-                "{} rejected the client registration ({status}): {}. {fix} a preregistered client, \
-                 with --client-id and --client-secret-env in `add`",
-                self.remote.name,
-                quote(&reason(&body))
-            )));
-        };
+        if status.is_success()
+            && let Some(id) = body["client_id"].as_str()
+        {
+            return Ok(Client {
+                id: id.to_owned(),
+                secret: body["client_secret"].as_str().map(SecretString::from),
+                method: body["token_endpoint_auth_method"]
+                    .as_str()
+                    .or(requested)
+                    .map(str::to_owned),
+            });
+        }
 
-        Ok(Client {
-            id: id.to_owned(),
-            secret: body["client_secret"].as_str().map(SecretString::from),
-            method: body["token_endpoint_auth_method"].as_str().or(requested).map(str::to_owned),
-        })
+        let fix = if status == StatusCode::TOO_MANY_REQUESTS {
+            "It limits registrations per address. Try again later, or use"
+        } else {
+            "Use"
+        };
+        Err(failed(format!(
+            "{} rejected the client registration ({status}): {}. {fix} a preregistered client, \
+             with --client-id and --client-secret-env in `add`",
+            self.remote.name,
+            quote(&reason(&body))
+        )))
     }
 
     /// Opens the authorization request in the browser, and returns the redirect's parameters.
@@ -137,7 +142,7 @@ impl Attempt<'_> {
         let state = random();
         let challenge = URL_SAFE_NO_PAD.encode(Sha256::digest(self.verifier.as_bytes()));
         let scope = self.pinned.scopes.join(" ");
-        let own = [
+        let required = [
             ("response_type", "code"),
             ("client_id", client.id.as_str()),
             ("redirect_uri", self.callback.uri.as_str()),
@@ -153,7 +158,7 @@ impl Attempt<'_> {
             self.remote.endpoint("authorization_endpoint", &self.pinned.authorization_endpoint)?;
         let mut query: BTreeMap<String, String> = url.query_pairs().into_owned().collect();
         query.extend(self.pinned.parameters.clone());
-        query.extend(own.map(|(key, value)| (key.to_owned(), value.to_owned())));
+        query.extend(required.map(|(key, value)| (key.to_owned(), value.to_owned())));
         query.retain(|_, value| !value.is_empty());
         url.query_pairs_mut().clear().extend_pairs(&query);
 
@@ -175,7 +180,8 @@ impl Attempt<'_> {
 
     fn code<'r>(&self, redirect: &'r Form) -> Result<&'r str, Failure> {
         let name = self.remote.name;
-        let code = redirect.get("code").filter(|_| redirect.get("error").is_none());
+        let error = redirect.get("error");
+        let code = if error.is_none() { redirect.get("code") } else { None };
         let is_from_issuer = match redirect.get("iss") {
             Some(issuer) => issuer == self.pinned.issuer,
             None => !self.pinned.iss_parameter || code.is_none(),
@@ -188,20 +194,16 @@ impl Attempt<'_> {
             )));
         }
 
-        code.ok_or_else(|| {
-            let error = redirect.get("error");
-            let said =
-                json!({"error": error, "error_description": redirect.get("error_description")});
-            let (outcome, fix) = match error {
-                Some("access_denied") => {
-                    ("was declined", "Run the command again, and allow access")
-                }
-                _ => {
-                    ("failed", "Check --upstream-scope, --authorization-parameter and --client-id")
-                }
-            };
-            failed(format!("the sign-in to {name} {outcome}: {}. {fix}", quote(&reason(&said))))
-        })
+        if let Some(code) = code {
+            return Ok(code);
+        }
+
+        let body = json!({"error": error, "error_description": redirect.get("error_description")});
+        let (outcome, fix) = match error {
+            Some("access_denied") => ("was declined", "Run the command again, and allow access"),
+            _ => ("failed", "Check --upstream-scope, --authorization-parameter and --client-id"),
+        };
+        Err(failed(format!("the sign-in to {name} {outcome}: {}. {fix}", quote(&reason(&body)))))
     }
 
     async fn redeem(&self, client: &Client, code: &str) -> Result<SecretString, Failure> {
@@ -228,19 +230,21 @@ impl Attempt<'_> {
         let form = Serializer::new(String::new()).extend_pairs(form).finish();
         let request = request.header(CONTENT_TYPE, "application/x-www-form-urlencoded").body(form);
         let (status, body) = exchange(&url, request).await?;
-        if let Some(token) = body["access_token"].as_str().filter(|_| status.is_success()) {
+        if status.is_success()
+            && let Some(token) = body["access_token"].as_str()
+        {
             return Ok(token.into());
         }
 
-        let mut said = reason(&body);
+        let mut redacted = reason(&body);
         for sent in secret.into_iter().chain([self.verifier.as_str()]) {
-            said = said.replace(sent, "***");
+            redacted = redacted.replace(sent, "***");
         }
         Err(failed(format!(
             "the token endpoint of {} issued no token ({status}): {}. Check the client's ID and \
              secret, and run the command again",
             self.remote.name,
-            quote(&said)
+            quote(&redacted)
         )))
     }
 }

@@ -68,19 +68,19 @@ pub fn convert(
         ignored: Vec::new(),
     };
 
-    let mut known = DESCRIPTIVE_KEYS.to_vec();
+    let mut supported = DESCRIPTIVE_KEYS.to_vec();
     let filters = EXCLUDING_KEYS.into_iter().chain(INCLUDING_KEYS);
-    known.extend(filters.filter(|key| definition[key].is_array()));
+    supported.extend(filters.filter(|key| definition[key].is_array()));
 
     let url = URL_KEYS.into_iter().find_map(|key| definition[key].as_str());
     let shown = match (url, definition["command"].as_str()) {
         (Some(url), None) => {
-            known.extend(URL_KEYS);
-            known.push("headers");
+            supported.extend(URL_KEYS);
+            supported.push("headers");
             converter.remote(url, pairs(definition, "headers")?)?
         }
         (None, Some(command)) => {
-            known.extend(COMMAND_KEYS);
+            supported.extend(COMMAND_KEYS);
             converter.local(command)?
         }
         _ => return Err("it needs either a `command` or a `url`, as a string".to_owned()),
@@ -88,7 +88,7 @@ pub fn convert(
 
     let Converter { entry, variables, mut ignored, .. } = converter;
     for (key, value) in definition.as_object().into_iter().flatten() {
-        if !known.contains(&key.as_str()) && ![json!([]), json!({})].contains(value) {
+        if !supported.contains(&key.as_str()) && ![json!([]), json!({})].contains(value) {
             ignored.push(key.clone());
         }
     }
@@ -152,8 +152,10 @@ impl Converter<'_> {
     fn words(&mut self, command: &str) -> Result<Vec<String>, String> {
         let program = with_home(&self.variables.expand(command)?.text);
         let is_line = command.contains(' ') && !self.cwd.join(program).exists();
-        let words = shlex::split(command).filter(|_| is_line);
-        let mut words = words.unwrap_or_else(|| vec![command.to_owned()]);
+        let mut words = match shlex::split(command) {
+            Some(words) if is_line => words,
+            _ => vec![command.to_owned()],
+        };
 
         let args: Option<Vec<_>> = match &self.definition["args"] {
             Value::Null => Some(Vec::new()),
@@ -197,8 +199,8 @@ impl Converter<'_> {
                 .map_err(|line| format!("{file}:{line} must be NAME=VALUE, on one line"))?;
 
             // A project's .env may also have the operator's own key.
-            let own = env.extract_if(.., |name, _| name.starts_with("AUTHRAI_"));
-            self.ignored.extend(own.map(|(name, _)| name));
+            let reserved = env.extract_if(.., |name, _| name.starts_with("AUTHRAI_"));
+            self.ignored.extend(reserved.map(|(name, _)| name));
         }
 
         for (name, template) in pairs(self.definition, "env")? {
@@ -239,11 +241,12 @@ impl Converter<'_> {
         mut headers: Vec<(String, String)>,
     ) -> Result<String, String> {
         let expanded = self.variables.expand(template)?;
-        let url =
-            Url::parse(&expanded.text).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
-        let mut url = url.ok_or(
-            "its URL must begin with http:// or https://. Use its Streamable HTTP endpoint",
-        )?;
+        let mut url = Url::parse(&expanded.text)
+            .ok()
+            .filter(|url| matches!(url.scheme(), "http" | "https"))
+            .ok_or(
+                "its URL must begin with http:// or https://. Use its Streamable HTTP endpoint",
+            )?;
 
         let has_user = url.authority().contains('@');
         if has_user {
@@ -315,8 +318,8 @@ impl Converter<'_> {
 
     /// Returns the value of a variable or header as `gateway.yaml` has it.
     fn setting(&mut self, name: &str, value: &Expanded) -> Value {
-        let judged_as = if value.is_secret { "secret" } else { name };
-        if is_harmless(judged_as, &value.text, &self.cwd) {
+        let effective_name = if value.is_secret { "secret" } else { name };
+        if is_harmless(effective_name, &value.text, &self.cwd) {
             return json!(value.text);
         }
         self.reference(name, value)

@@ -114,9 +114,14 @@ fn workspace_of(file: &Path) -> PathBuf {
 
 /// Derives a valid name from one such as `Brave Search` or `github.com/acme/notes`.
 fn normalized(label: &str) -> String {
-    let short = label.rsplit('/').next().filter(|_| label.len() > STEM_MAX_BYTES);
-    let words = short.unwrap_or(label).split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
-    let words: Vec<_> = words.filter(|word| !word.is_empty()).collect();
+    let stem = match label.rsplit_once('/') {
+        Some((_, last_segment)) if label.len() > STEM_MAX_BYTES => last_segment,
+        _ => label,
+    };
+    let words: Vec<_> = stem
+        .split(|c: char| !c.is_ascii_alphanumeric() && c != '_')
+        .filter(|word| !word.is_empty())
+        .collect();
 
     let mut name = words.join("-").to_ascii_lowercase();
     name.truncate(STEM_MAX_BYTES);

@@ -60,7 +60,7 @@ struct Importer<'a> {
     setup: &'a Setup<'a>,
     /// Grouped by package, since two first downloads of one package can corrupt npm's cache.
     candidates: BTreeMap<String, Vec<Candidate<'a>>>,
-    /// The servers that the gateway's file has.
+    /// The servers that are in `gateway.yaml`, from this run or an earlier one.
     imported: Vec<&'a Server>,
     failures: Vec<String>,
 }
@@ -72,7 +72,7 @@ pub async fn run(import: &Import, flags: &ArgMatches) -> Result<(), Failure> {
     let setup = Setup::connect(&import.setup, flags).await?;
     let config = setup.config()?;
     let environment: BTreeMap<String, String> = std::env::vars_os()
-        .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()))
+        .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
         .collect();
 
     let mut importer = Importer {

@@ -41,8 +41,8 @@ impl Variables<'_> {
         {
             let value = self.resolve(placeholder)?;
             expanded.text += before;
-            expanded.variable =
-                value.variable.filter(|_| expanded.text.is_empty() && after.is_empty());
+            let is_whole_text = expanded.text.is_empty() && after.is_empty();
+            expanded.variable = if is_whole_text { value.variable } else { None };
             expanded.text += &value.text;
             expanded.is_secret |= value.is_secret;
             rest = after;
@@ -91,11 +91,11 @@ impl Variables<'_> {
     /// VS Code prompts once and stores the reply, so the value is copied rather than referenced.
     fn input(&mut self, id: &str) -> Result<Expanded, String> {
         let name = id.replace(|c: char| !c.is_ascii_alphanumeric(), "_").to_ascii_uppercase();
-        let given = self.read(&name)?.map(|value| value.text);
+        let exported = self.read(&name)?.map(|value| value.text);
 
         let input = items(&self.server.inputs).iter().find(|input| input["id"] == id);
         let default = input.and_then(|input| input["default"].as_str()).map(str::to_owned);
-        let text = given.or(default).ok_or_else(|| {
+        let text = exported.or(default).ok_or_else(|| {
             format!("VS Code prompts for its input {id}. Export the value as {name} first")
         })?;
 
