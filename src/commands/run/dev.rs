@@ -1,6 +1,10 @@
 //! `authrai dev`: a node for evaluation and tests, without a configuration file.
 
-use std::{env, net::TcpListener, path::Path};
+use std::{
+    env,
+    net::TcpListener,
+    path::{Path, PathBuf},
+};
 
 use authrai_cli::{Exit, Failure, invocation, output::show};
 use authrai_core::{Rejection, id::OrgId};
@@ -24,7 +28,7 @@ use super::{
 };
 use crate::{
     commands::{Overrides, certs, exit, overrides::require_linux},
-    server::BootstrapMode,
+    server::{BootstrapMode, Server},
 };
 
 /// The name of the organization, unless it is the demo's.
@@ -49,28 +53,40 @@ pub struct Dev {
     overrides: Overrides,
 }
 
+impl Dev {
+    /// Returns the effective configuration, with a free port in place of port 0.
+    fn config(self) -> Result<Config, Failure> {
+        let profile = if self.demo { Profile::Demo } else { Profile::Dev };
+        let flags = [
+            ("--api-key", "dev.api_key", self.api_key),
+            ("--plan", "dev.plan", self.plan),
+            ("--tls", "dev.tls", self.tls.then(|| "true".to_owned())),
+        ];
+        let mut config = self.overrides.clone().resolve(profile, None, &flags)?.config;
+
+        // The issuer and all links contain the port, so it must be known before the node starts.
+        if config.listen.port() == 0
+            && let Ok(free) =
+                TcpListener::bind(config.listen).and_then(|socket| socket.local_addr())
+        {
+            config = self.overrides.listening_on(free).resolve(profile, None, &flags)?.config;
+        }
+
+        if config.peers.listen.is_some() {
+            require_linux()?;
+        }
+        Ok(config)
+    }
+}
+
 /// Runs `authrai dev`.
 ///
 /// # Errors
 /// If the node fails to start or stops with an error.
 pub async fn run(dev: Dev) -> Result<(), Failure> {
     let mut signals = StopSignals::catch()?;
-    let flags = [
-        ("--api-key", "dev.api_key", dev.api_key),
-        ("--plan", "dev.plan", dev.plan),
-        ("--tls", "dev.tls", dev.tls.then(|| "true".to_owned())),
-    ];
-    let profile = if dev.demo { Profile::Demo } else { Profile::Dev };
-    let mut config = dev.overrides.clone().resolve(profile, None, &flags)?.config;
-    // The issuer and all links contain the port, so it must be known before the node starts.
-    if config.listen.port() == 0
-        && let Ok(free) = TcpListener::bind(config.listen).and_then(|socket| socket.local_addr())
-    {
-        config = dev.overrides.listening_on(free).resolve(profile, None, &flags)?.config;
-    }
-    if config.peers.listen.is_some() {
-        require_linux()?;
-    }
+    let is_demo = dev.demo;
+    let config = dev.config()?;
     let _log = logging::start(&config)?;
     let fixed = config.dev.api_key.as_ref().map(fixed_key).transpose()?;
 
@@ -85,23 +101,25 @@ pub async fn run(dev: Dev) -> Result<(), Failure> {
         server.serve();
     }
     keep_out_of_git(&config.data_dir);
-    let demo = if dev.demo { Some(Demo::open(&config, &server).await?) } else { None };
+    let demo = if is_demo { Some(Demo::open(&config, &server).await?) } else { None };
+
     let app = server.app();
     let saved = dev_keys::load(&config.data_dir, &app.requests.views().load().state)?;
     let key_name = if fixed.is_some() { "fixed" } else { "development" };
     let keys = DevKeys { api_key: fixed.or(saved.api_key), ..saved };
-    let wishes = DevSetup {
-        organization: if dev.demo { COMPANY } else { ORGANIZATION },
+    let options = DevSetup {
+        organization: if is_demo { COMPANY } else { ORGANIZATION },
         api_key: keys.api_key.as_ref().map(|key| (key_name, key)),
         operator_key: keys.operator_key.as_ref(),
         seed: config.seed(),
         plan: config.dev.plan.as_ref().map(|name| name.0.as_str()),
     };
+
     let set_up = async {
         if is_member {
             app.handle.ready().await;
         }
-        let org = setup::development(&app.requests, wishes).await?;
+        let org = setup::development(&app.requests, options).await?;
         // The demo creates its own people.
         if demo.is_some() {
             return Ok((org, None));
@@ -114,6 +132,7 @@ pub async fn run(dev: Dev) -> Result<(), Failure> {
         fatal = server.fatal() => return Err(fatal.into()),
         () = signals.next() => return server.stop().await.map_err(exit::stopped),
     };
+
     // The node is still useful if a restore or quota prevents creating the link.
     let sign_in = link.map(|link| match link {
         Ok(secret) => sign_in_url(&app.public_url, &secret),
@@ -122,11 +141,25 @@ pub async fn run(dev: Dev) -> Result<(), Failure> {
     node::warn_of_ignored_keys(&config, &server);
     let url = config.local_url(server.address());
     show("the keys", welcome(&url, &config, org, &keys, sign_in.as_deref()));
-    let Some(demo) = demo else { return node::run(server, signals).await };
-    let app = app.clone();
+
+    match demo {
+        Some(demo) => run_with_demo(server, signals, demo, org).await,
+        None => node::run(server, signals).await,
+    }
+}
+
+/// Runs the node until it stops or the demo fails.
+async fn run_with_demo(
+    server: Server,
+    signals: StopSignals,
+    demo: Demo,
+    org: OrgId,
+) -> Result<(), Failure> {
+    let app = server.app().clone();
     let demo = async move {
         app.stopping.run_until_cancelled(Box::pin(demo.run(&app.requests, org))).await
     };
+
     tokio::select! {
         // Poll the node first, so that it is serving before the demo sends its first request.
         biased;
@@ -151,15 +184,16 @@ fn setup_failure(error: CommandError) -> Failure {
 }
 
 fn fixed_key(text: &SecretString) -> Result<Secret, Failure> {
-    let fault = match secrets::parse(text.expose_secret()) {
+    let reason = match secrets::parse(text.expose_secret()) {
         Ok((KeyKind::ApiLive, bytes)) => return Ok(Secret::from_bytes(KeyKind::ApiLive, &bytes)),
         Ok(_) => "it is a different kind of key".to_owned(),
         Err(error) => error.to_string(),
     };
+
     Err(Failure::new(
         Exit::Usage,
         format!(
-            "the fixed API key is not a live API key (rai_pk_live_ and 49 characters): {fault}. \
+            "the fixed API key is not a live API key (rai_pk_live_ and 49 characters): {reason}. \
              Run `authrai key generate` to get a valid one"
         ),
     ))
@@ -181,15 +215,16 @@ fn welcome(
     keys: &DevKeys,
     sign_in: Option<&str>,
 ) -> String {
-    let absolute = |path: &Path| path.canonicalize().unwrap_or_else(|_| path.to_owned());
     let data_dir = absolute(&config.data_dir);
-    let certificate =
-        config.tls.certificate_file.as_deref().filter(|_| config.dev.tls == Some(true));
-    let certificate = certificate.map(absolute);
+    let certificate = match &config.tls.certificate_file {
+        Some(file) if config.dev.tls == Some(true) => Some(absolute(file)),
+        _ => None,
+    };
     let sign_in = sign_in.map(|link| {
         let hint = "The link works once and expires in an hour. Every start prints a new one.";
         format!("  Sign in       {link}\n                {hint}\n\n")
     });
+
     format!(
         "\
 AuthRAI {version}, development node. Press Ctrl-C to stop it.
@@ -210,14 +245,20 @@ AuthRAI {version}, development node. Press Ctrl-C to stop it.
     )
 }
 
+fn absolute(path: &Path) -> PathBuf {
+    path.canonicalize().unwrap_or_else(|_| path.to_owned())
+}
+
 fn show_keys(keys: &DevKeys) -> String {
-    let line = |name: &str, key: &Option<Secret>| match key {
-        Some(key) => format!("  {name:<14}{}\n", key.expose()),
-        None => format!("  {name:<14}not kept in this data directory\n"),
-    };
-    let mut text = line("API key", &keys.api_key) + &line("Operator key", &keys.operator_key);
+    let mut text = String::new();
+    for (name, key) in [("API key", &keys.api_key), ("Operator key", &keys.operator_key)] {
+        let key = key.as_ref().map_or("not kept in this data directory", Secret::expose);
+        text += &format!("  {name:<14}{key}\n");
+    }
+
     if keys.api_key.is_none() {
-        let (dev, program) = (invocation::with_command(1, "dev"), invocation::program());
+        let dev = invocation::with_command(1, "dev");
+        let program = invocation::program();
         text.push_str("\nLost the API key? Stop the node and start it with a new key:\n\n");
         text.push_str(&format!("  {dev} --api-key \"$({program} key generate)\"\n"));
     }
@@ -226,16 +267,18 @@ fn show_keys(keys: &DevKeys) -> String {
 
 /// Returns commands to get started. curl must be told about a self-signed certificate.
 fn try_it(url: &str, certificate: Option<&Path>, organization: OrgId, keys: &DevKeys) -> String {
-    let trust = certificate.map(|path| format!("CURL_CA_BUNDLE={}", invocation::quoted(path)));
-    let trust = trust.unwrap_or_default();
+    let ca_file = certificate.map(invocation::quoted);
     let Some(key) = &keys.api_key else {
-        let trust = if trust.is_empty() { trust } else { trust + " " };
+        let trust = ca_file.map(|file| format!("CURL_CA_BUNDLE={file} ")).unwrap_or_default();
         return format!("Try it:\n\n  {trust}curl -s {url}/readyz\n");
     };
-    let trust =
-        certificate.map(|path| format!(" AUTHRAI_CA_FILE={} {trust}", invocation::quoted(path)));
-    let (key, trust, path) =
-        (key.expose(), trust.unwrap_or_default(), path_entry().unwrap_or_default());
+
+    let key = key.expose();
+    let trust = ca_file
+        .map(|file| format!(" AUTHRAI_CA_FILE={file} CURL_CA_BUNDLE={file}"))
+        .unwrap_or_default();
+    let path = path_entry().unwrap_or_default();
+
     format!(
         "\
 To follow the README and the guides, paste this into another terminal:
@@ -257,8 +300,8 @@ Register an agent:
     )
 }
 
-/// Returns an assignment that puts this binary on the PATH. A launcher such as `uvx`, `npx` or
-/// `cargo run` changes only its own PATH, so the one here says nothing about another terminal's.
+/// Returns an assignment that puts this binary on the PATH. The current PATH is not consulted,
+/// because launchers such as `uvx`, `npx` and `cargo run` extend it for this process only.
 fn path_entry() -> Option<String> {
     let binary = env::current_exe().ok().filter(|binary| binary.ends_with("authrai"))?;
     let folder = binary.parent()?;

@@ -28,19 +28,25 @@ pub(super) fn load(data_dir: &Path, state: &State) -> Result<DevKeys, Failure> {
     let path = data_dir.join(FILE);
     let text = Zeroizing::new(std::fs::read_to_string(&path).unwrap_or_default());
     let mut saved = text.lines().map(|line| Secret::read(line).ok());
-    let (api_key, operator_key) = (saved.next().flatten(), saved.next().flatten());
+    let saved_api_key = saved.next().flatten();
+    let saved_operator_key = saved.next().flatten();
+
     let is_new = state.operator_keys.is_empty();
-    let Some(operator_key) =
-        operator_key.or_else(|| is_new.then(|| Secret::mint(KeyKind::Operator)))
-    else {
-        return Ok(DevKeys::default());
+    let operator_key = match saved_operator_key {
+        Some(key) => key,
+        None if is_new => Secret::mint(KeyKind::Operator),
+        None => return Ok(DevKeys::default()),
     };
-    let api_key = api_key.filter(|key| is_usable(key, state));
-    let api_key = api_key.unwrap_or_else(|| Secret::mint(KeyKind::ApiLive));
+    let api_key = match saved_api_key {
+        Some(key) if is_usable(&key, state) => key,
+        _ => Secret::mint(KeyKind::ApiLive),
+    };
+
     let lines = Zeroizing::new(format!("{}\n{}\n", api_key.expose(), operator_key.expose()));
     if lines != text {
         replace(&path, 0o600, lines.as_bytes())?;
     }
+
     let works = is_new || state.operator_keys.by_secret(&operator_key.hash()).is_some();
     Ok(DevKeys { api_key: Some(api_key), operator_key: works.then_some(operator_key) })
 }
@@ -64,9 +70,11 @@ pub(super) fn check_absent(data_dir: &Path) -> Result<(), Failure> {
 /// Whether the API key works, or can still be created.
 fn is_usable(secret: &Secret, state: &State) -> bool {
     let hash = secret.hash();
-    state.api_keys.by_secret(&hash).map_or(!state.retired_secrets.contains(&hash), |key| {
-        let is_current = key.secret_hash == hash && key.enabled;
-        let has_expired = key.expires_at.is_some_and(|at| at <= clock::now_ms());
-        is_current && !has_expired && !state.api_keys.is_suspended(key.id)
-    })
+    let Some(key) = state.api_keys.by_secret(&hash) else {
+        return !state.retired_secrets.contains(&hash);
+    };
+
+    let is_current = key.secret_hash == hash && key.enabled;
+    let has_expired = key.expires_at.is_some_and(|at| at <= clock::now_ms());
+    is_current && !has_expired && !state.api_keys.is_suspended(key.id)
 }

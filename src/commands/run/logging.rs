@@ -64,6 +64,7 @@ pub fn start(config: &Config) -> Result<LogGuard, Failure> {
 /// As [`start`].
 pub fn start_as(node: Option<u64>, format: LogFormat, level: Level) -> Result<LogGuard, Failure> {
     let provider = traces::provider(node)?;
+
     let queue = NonBlockingBuilder::default()
         .lossy(true)
         .buffered_lines_limit(LOG_LINES_WAITING_MAX)
@@ -72,6 +73,7 @@ pub fn start_as(node: Option<u64>, format: LogFormat, level: Level) -> Result<Lo
         Some(_) => queue.finish(io::stderr()),
         None => queue.finish(PacedWriter::new()),
     };
+
     let lines = match format {
         LogFormat::Text => fmt::layer()
             .with_ansi(io::stderr().is_terminal())
@@ -81,17 +83,20 @@ pub fn start_as(node: Option<u64>, format: LogFormat, level: Level) -> Result<Lo
         LogFormat::Json => json(node, lines).boxed(),
     };
     let lines = lines.with_filter(EnvFilter::new(directives(level)));
+
     let subscriber = tracing_subscriber::registry().with(lines);
     // An optional layer would re-evaluate the filter for every disabled log line.
     match &provider {
         Some(provider) => subscriber.with(traces::layer(provider)).init(),
         None => subscriber.init(),
     }
+
     panic::set_hook(Box::new(|info| {
         let place = info.location().map(ToString::to_string).unwrap_or_default();
         let message = info.payload_as_str().unwrap_or("no message");
         log_limited!(error, &place, "panic: please report this as a bug", %place, %message);
     }));
+
     Ok(LogGuard(Some((guard, provider))))
 }
 
@@ -109,6 +114,7 @@ where
         .with_flattened_event()
         .with_top_level_flattened_span_list()
         .with_opentelemetry_ids(true);
+
     if let Some(node) = node {
         layer.add_static_field("node_id", node.into());
         layer.add_dynamic_field("term", |_, _| Some(TERM.load(Ordering::Relaxed)));

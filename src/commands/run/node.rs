@@ -30,11 +30,6 @@ impl StopSignals {
     /// # Errors
     /// If a handler cannot be installed.
     pub fn catch() -> Result<Self, Failure> {
-        let catch = |kind| {
-            signal(kind).map_err(|error| {
-                Failure::new(Exit::Internal, format!("cannot catch signals: {error}"))
-            })
-        };
         Ok(Self {
             terminate: catch(SignalKind::terminate())?,
             interrupt: catch(SignalKind::interrupt())?,
@@ -49,6 +44,11 @@ impl StopSignals {
             _ = self.interrupt.recv() => {}
         }
     }
+}
+
+fn catch(kind: SignalKind) -> Result<Signal, Failure> {
+    signal(kind)
+        .map_err(|error| Failure::new(Exit::Internal, format!("cannot catch signals: {error}")))
 }
 
 /// Starts a node. A signal during startup stops it once startup completes, or immediately if it may
@@ -69,6 +69,7 @@ pub async fn start(
             return Err(Failure::new(Exit::Interrupted, "stopped before the node joined the cluster"));
         }
     };
+
     tracing::info!(
         address = %server.address(),
         data_dir = %config.data_dir.display(),
@@ -100,6 +101,7 @@ pub async fn run(mut server: Server, mut signals: StopSignals) -> Result<(), Fai
         () = log_limit::summarize() => {}
         fatal = server.fatal() => return Err(fatal.into()),
     }
+
     tokio::select! {
         stopped = server.stop() => stopped.map_err(exit::stopped),
         () = signals.next() => {
@@ -111,8 +113,10 @@ pub async fn run(mut server: Server, mut signals: StopSignals) -> Result<(), Fai
 /// Logs the configuration keys that differ from the cluster's settings, once the node has caught
 /// up.
 pub fn warn_of_ignored_keys(config: &Config, server: &Server) {
-    let (config, handle) = (config.clone(), server.app().handle.clone());
+    let config = config.clone();
+    let handle = server.app().handle.clone();
     let views = server.app().requests.views().clone();
+
     tokio::spawn(async move {
         while !handle.may_serve() {
             tokio::time::sleep(LEASE_POLL_INTERVAL).await;

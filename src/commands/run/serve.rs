@@ -32,7 +32,8 @@ impl Serve {
     /// Returns the effective configuration, and the log entries to skip.
     pub(crate) fn resolve(self) -> Result<(Config, Vec<SkipEntry>), Failure> {
         require_linux()?;
-        Ok((self.overrides.resolve(Profile::Serve, self.config, &[])?.config, self.skip.entries))
+        let resolved = self.overrides.resolve(Profile::Serve, self.config, &[])?;
+        Ok((resolved.config, self.skip.entries))
     }
 }
 
@@ -54,6 +55,7 @@ pub async fn run(serve: Serve, mode: BootstrapMode) -> Result<(), Failure> {
     let (config, skip) = serve.resolve()?;
     dev_keys::check_absent(&config.data_dir)?;
     let _log = logging::start(&config)?;
+
     let mode = match (mode, founding::join_targets(&config)) {
         (BootstrapMode::Refused, Some(listed)) => BootstrapMode::Joining(listed),
         (mode, _) => mode,
@@ -70,6 +72,7 @@ pub async fn run(serve: Serve, mode: BootstrapMode) -> Result<(), Failure> {
             ),
         ));
     }
+
     let server = node::start(&config, mode, skip, &mut signals).await?;
     tokio::select! {
         biased;
@@ -77,6 +80,7 @@ pub async fn run(serve: Serve, mode: BootstrapMode) -> Result<(), Failure> {
         fatal = server.fatal() => return Err(fatal.into()),
         () = signals.next() => return server.stop().await.map_err(exit::stopped),
     }
+
     node::warn_of_ignored_keys(&config, &server);
     node::run(server, signals).await
 }
@@ -85,11 +89,14 @@ pub async fn run(serve: Serve, mode: BootstrapMode) -> Result<(), Failure> {
 /// `lost+found` or `.bashrc`, are ignored. Returns false for an unreadable directory, so that
 /// opening the store reports the error.
 pub(crate) fn has_no_node(data_dir: &Path) -> bool {
-    let is_data = |name: &str| name == SIGNING_KEYS || is_node_file(name);
     match std::fs::read_dir(data_dir) {
         Ok(entries) => {
             !entries.flatten().any(|entry| is_data(&entry.file_name().to_string_lossy()))
         }
         Err(error) => error.kind() == std::io::ErrorKind::NotFound,
     }
+}
+
+fn is_data(file_name: &str) -> bool {
+    file_name == SIGNING_KEYS || is_node_file(file_name)
 }

@@ -28,23 +28,26 @@ const PROTOCOLS: [&str; 2] = ["OTEL_EXPORTER_OTLP_TRACES_PROTOCOL", "OTEL_EXPORT
 /// # Errors
 /// If the exporter rejects a variable's value.
 pub fn provider(node: Option<u64>) -> Result<Option<SdkTracerProvider>, Failure> {
-    let value = |name: &str| std::env::var(name).unwrap_or_default();
-    let is_off = value("OTEL_SDK_DISABLED").eq_ignore_ascii_case("true")
-        || value("OTEL_TRACES_EXPORTER") == "none"
-        || ENDPOINTS.iter().all(|name| value(name).is_empty());
+    let is_off = env_or_empty("OTEL_SDK_DISABLED").eq_ignore_ascii_case("true")
+        || env_or_empty("OTEL_TRACES_EXPORTER") == "none"
+        || ENDPOINTS.iter().all(|name| env_or_empty(name).is_empty());
     if is_off {
         return Ok(None);
     }
-    variables::check(variables::OTEL).and(variables::check(variables::PROXIES))?;
-    let protocol = PROTOCOLS.into_iter().find(|name| !value(name).is_empty());
-    if let Some(name) = protocol.filter(|name| value(name) != "http/protobuf") {
+
+    variables::check(variables::OTEL)?;
+    variables::check(variables::PROXIES)?;
+    if let Some(name) = PROTOCOLS.into_iter().find(|name| !env_or_empty(name).is_empty())
+        && env_or_empty(name) != "http/protobuf"
+    {
         let message = format!(
             "cannot export traces: {name} is {:?}, but only http/protobuf is supported. Unset the \
              variable and use the collector's HTTP port, usually 4318",
-            value(name)
+            env_or_empty(name)
         );
         return Err(Failure::new(Exit::Config, message));
     }
+
     let exporter = SpanExporter::builder().with_http().build().map_err(|error| {
         Failure::new(
             Exit::Config,
@@ -55,8 +58,13 @@ pub fn provider(node: Option<u64>) -> Result<Option<SdkTracerProvider>, Failure>
         .with_batch_exporter(exporter)
         .with_resource(resource(node))
         .build();
+
     global::set_text_map_propagator(TraceContextPropagator::new());
     Ok(Some(provider))
+}
+
+fn env_or_empty(name: &str) -> String {
+    std::env::var(name).unwrap_or_default()
 }
 
 /// Returns the layer that records spans.
@@ -83,17 +91,18 @@ fn is_step(metadata: &Metadata<'_>) -> bool {
 /// Describes this process. The variables `OTEL_SERVICE_NAME` and `OTEL_RESOURCE_ATTRIBUTES` take
 /// precedence.
 fn resource(node: Option<u64>) -> Resource {
-    let own = [
+    let defaults = [
         KeyValue::new("service.name", if node.is_some() { "authrai" } else { "authrai-gateway" }),
         KeyValue::new("service.version", env!("CARGO_PKG_VERSION")),
     ];
     let name = std::env::var("OTEL_SERVICE_NAME").ok().filter(|name| !name.is_empty());
-    let given = EnvResourceDetector::new().detect();
-    let given = given.iter().map(|(key, value)| KeyValue::new(key.clone(), value.clone()));
+    let detected = EnvResourceDetector::new().detect();
+    let overrides = detected.iter().map(|(key, value)| KeyValue::new(key.clone(), value.clone()));
+
     Resource::builder_empty()
-        .with_attributes(own)
+        .with_attributes(defaults)
         .with_attributes(node.map(|node| KeyValue::new("service.instance.id", node.to_string())))
-        .with_attributes(given)
+        .with_attributes(overrides)
         .with_attributes(name.map(|name| KeyValue::new("service.name", name)))
         .build()
 }

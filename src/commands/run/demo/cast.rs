@@ -68,8 +68,9 @@ impl Cast {
             }
             fill(&body.to_string().replace("\"${n}\"", "${n}"), value_of)
         });
+
         let by = call.by.as_deref().unwrap_or_default();
-        let answer = match path.as_str() {
+        let response = match path.as_str() {
             "/oauth/authorize" => self.connect(by, form_of(body.as_deref())).await?,
             path if path.starts_with("/oauth/") => {
                 self.oauth(by, path, form_of(body.as_deref())).await?
@@ -82,13 +83,14 @@ impl Cast {
                 if let Some(body) = body {
                     request = request.header(CONTENT_TYPE, "application/json").body(body);
                 }
-                self.answer(request).await?
+                self.fetch_json(request).await?
             }
         };
+
         if let Some(name) = &call.keep {
-            self.memory.keep(name, answer.clone());
+            self.memory.keep(name, response.clone());
         }
-        Ok(answer)
+        Ok(response)
     }
 
     /// Creates a sign-in link for a saved person.
@@ -98,7 +100,8 @@ impl Cast {
     pub async fn link(&self, person: &str) -> Result<String, Failure> {
         let path = format!("/v1/people/{}/sign-in-link", text(&self.memory.get(person)["id"]));
         let request = self.request("POST", &path).bearer_auth(text(&self.memory.get(DEMO)["key"]));
-        Ok(text(&self.answer(request).await?["sign_in_url"]))
+        let response = self.fetch_json(request).await?;
+        Ok(text(&response["sign_in_url"]))
     }
 
     /// Authenticates the request with an API key, an access token, or as a person, who signs in
@@ -108,8 +111,9 @@ impl Cast {
         if let Some(secret) = party["key"].as_str().or(party["access_token"].as_str()) {
             return Ok(request.bearer_auth(secret));
         }
-        let known = self.cookies.borrow().get(by).cloned();
-        let cookie = match known {
+
+        let cached = self.cookies.borrow().get(by).cloned();
+        let cookie = match cached {
             Some(cookie) => cookie,
             None => self.sign_in(by).await?,
         };
@@ -119,9 +123,11 @@ impl Cast {
     /// Submits the page of a new sign-in link and returns the session cookie.
     async fn sign_in(&self, person: &str) -> Result<String, Failure> {
         let form = Form::from([("secret".into(), self.link(person).await?)]);
-        let answer = self.send(self.post_form("/sign-in/link", &form)).await?;
-        let cookie = header(&answer, &SET_COOKIE).and_then(|line| line.split(';').next());
-        let cookie = cookie.ok_or_else(|| refused(answer.status(), "no session"))?;
+        let response = self.send(self.post_form("/sign-in/link", &form)).await?;
+        let cookie = header(&response, &SET_COOKIE)
+            .and_then(|line| line.split(';').next())
+            .ok_or_else(|| rejected(response.status(), "no session"))?;
+
         self.cookies.borrow_mut().insert(person.into(), cookie.into());
         Ok(cookie.into())
     }
@@ -137,25 +143,27 @@ impl Cast {
             .finish();
         let scopes = client.remove("scope").unwrap_or_default();
         let code = self.consent(person, &format!("/oauth/authorize?{query}"), &scopes).await?;
+
         client.insert("grant_type".into(), "authorization_code".into());
         client.extend([("code".into(), code), ("code_verifier".into(), verifier)]);
-        self.answer(self.post_form("/oauth/token", &client)).await
+        self.fetch_json(self.post_form("/oauth/token", &client)).await
     }
 
     /// Opens the consent page at `path`, presses Allow, and returns the code.
     async fn consent(&self, person: &str, path: &str, scopes: &str) -> Result<String, Failure> {
-        let page = self.send(self.as_party(person, self.request("GET", path)).await?).await?;
-        let (status, page) = (page.status(), page.text().await.unwrap_or_default());
-        let token = page.split("name=\"form_token\" value=\"").nth(1);
-        let token = token.and_then(|rest| rest.split('"').next());
-        let token = token.ok_or_else(|| refused(status, "no consent page"))?;
+        let request = self.as_party(person, self.request("GET", path)).await?;
+        let response = self.send(request).await?;
+        let status = response.status();
+        let page = response.text().await.unwrap_or_default();
+        let token = form_token(&page).ok_or_else(|| rejected(status, "no consent page"))?;
+
         let mut form: Form =
             scopes.split(' ').map(|scope| (format!("scope:{scope}"), scope.into())).collect();
         form.extend([("form_token".into(), token.into()), ("decision".into(), "allow".into())]);
-        let answer = self.send(self.as_party(person, self.post_form(path, &form)).await?).await?;
-        let back = header(&answer, &LOCATION).and_then(|url| Url::parse(url).ok());
-        let code = back.as_ref().and_then(|url| url.query_pairs().find(|(name, _)| name == "code"));
-        Ok(code.ok_or_else(|| refused(answer.status(), "no code"))?.1.into_owned())
+        let request = self.as_party(person, self.post_form(path, &form)).await?;
+        let response = self.send(request).await?;
+
+        authorization_code(&response).ok_or_else(|| rejected(response.status(), "no code"))
     }
 
     /// Posts a form to an OAuth endpoint, with the agent's ID and secret if there is an agent.
@@ -165,8 +173,9 @@ impl Cast {
             form.insert("client_id".into(), text(&agent["id"]));
             form.insert("client_secret".into(), text(&agent["secret_key"]));
         }
+
         form.entry("grant_type".into()).or_insert_with(|| "client_credentials".into());
-        self.answer(self.post_form(path, &form)).await
+        self.fetch_json(self.post_form(path, &form)).await
     }
 
     fn request(&self, method: &str, path: &str) -> RequestBuilder {
@@ -181,29 +190,33 @@ impl Cast {
     }
 
     /// Returns a successful response's JSON body, or null if it has none.
-    async fn answer(&self, request: RequestBuilder) -> Result<Value, Failure> {
-        let answer = self.send(request).await?;
-        let (status, body) = (answer.status(), answer.json::<Value>().await.unwrap_or_default());
+    async fn fetch_json(&self, request: RequestBuilder) -> Result<Value, Failure> {
+        let response = self.send(request).await?;
+        let status = response.status();
+        let body: Value = response.json().await.unwrap_or_default();
         if status.is_success() || body["error"] == "authorization_pending" {
             return Ok(body);
         }
-        let why = body["detail"].as_str().or(body["error_description"].as_str());
-        Err(refused(status, why.unwrap_or("no reason").trim_end_matches('.')))
+
+        let reason = body["detail"].as_str().or(body["error_description"].as_str());
+        Err(rejected(status, reason.unwrap_or("no reason").trim_end_matches('.')))
     }
 
     /// Sends a request, retrying while `Retry-After` is short.
     async fn send(&self, request: RequestBuilder) -> Result<Response, Failure> {
-        let no_response = |error| http::no_response(&self.url, &error);
         for copy in (1..ATTEMPTS_MAX).filter_map(|_| request.try_clone()) {
-            let answer = copy.send().await.map_err(no_response)?;
-            let wait_s = header(&answer, &RETRY_AFTER).and_then(|it| it.parse::<u64>().ok());
-            let is_busy = matches!(answer.status().as_u16(), 429 | 503);
-            match wait_s.filter(|wait_s| is_busy && *wait_s <= RETRY_AFTER_MAX_S) {
-                Some(wait_s) => tokio::time::sleep(Duration::from_secs(wait_s)).await,
-                None => return Ok(answer),
+            let response = self.send_once(copy).await?;
+            match retry_delay(&response) {
+                Some(delay) => tokio::time::sleep(delay).await,
+                None => return Ok(response),
             }
         }
-        request.send().await.map_err(no_response)
+
+        self.send_once(request).await
+    }
+
+    async fn send_once(&self, request: RequestBuilder) -> Result<Response, Failure> {
+        request.send().await.map_err(|error| http::no_response(&self.url, &error))
     }
 }
 
@@ -217,10 +230,28 @@ fn form_of(json: Option<&str>) -> Form {
     fields.into_iter().flatten().map(|(name, value)| (name, text(&value))).collect()
 }
 
-fn header<'a>(answer: &'a Response, name: &HeaderName) -> Option<&'a str> {
-    answer.headers().get(name)?.to_str().ok()
+fn form_token(page: &str) -> Option<&str> {
+    let (_, rest) = page.split_once("name=\"form_token\" value=\"")?;
+    rest.split('"').next()
 }
 
-fn refused(status: StatusCode, why: &str) -> Failure {
+fn authorization_code(redirect: &Response) -> Option<String> {
+    let url = Url::parse(header(redirect, &LOCATION)?).ok()?;
+    let (_, code) = url.query_pairs().find(|(name, _)| name == "code")?;
+    Some(code.into_owned())
+}
+
+/// Returns how long to wait before a retry, if the node is only briefly busy.
+fn retry_delay(response: &Response) -> Option<Duration> {
+    let seconds = header(response, &RETRY_AFTER)?.parse().ok()?;
+    let is_busy = matches!(response.status().as_u16(), 429 | 503);
+    (is_busy && seconds <= RETRY_AFTER_MAX_S).then(|| Duration::from_secs(seconds))
+}
+
+fn header<'a>(response: &'a Response, name: &HeaderName) -> Option<&'a str> {
+    response.headers().get(name)?.to_str().ok()
+}
+
+fn rejected(status: StatusCode, why: &str) -> Failure {
     Failure::new(Exit::Config, format!("the node returned {} ({why})", status.as_u16()))
 }

@@ -58,7 +58,9 @@ impl Memory {
     /// # Errors
     /// If the node has non-demo data or the file cannot be read.
     pub fn open(data_dir: &Path, has_data: bool) -> Result<Self, Failure> {
-        let (path, dir) = (data_dir.join(FILE), data_dir.display());
+        let path = data_dir.join(FILE);
+        let dir = data_dir.display();
+
         let notes = match std::fs::read(&path) {
             _ if !has_data => Notes::default(),
             Ok(bytes) => serde_json::from_slice(&bytes).map_err(|error| {
@@ -74,6 +76,7 @@ impl Memory {
             }
             Err(error) => return Err(unreadable(&path.display(), &error)),
         };
+
         Ok(Self { path, notes: RefCell::new(notes) })
     }
 

@@ -50,8 +50,10 @@ impl Demo {
             memory.keep(DEMO, json!({"key": Secret::mint(KeyKind::ApiLive).expose()}));
             memory.keep("office", json!({"time_zone": office_time_zone()}));
         }
+
         receiver::start(&memory).await;
         memory.save()?;
+
         let ca_file = config.tls.certificate_file.as_ref().and_then(|path| path.to_str());
         let cast = Cast::new(config.local_url(server.address()), ca_file, memory)?;
         Ok(Self { script: Script::read()?, cast })
@@ -78,8 +80,9 @@ impl Demo {
                 .await
                 .map_err(exit::setup_failed)?;
         }
-        for (place, step) in self.script.steps.iter().enumerate().skip(done) {
-            self.cast.call(step, 0, Some(place)).await.map_err(|Failure { exit, message }| {
+
+        for (index, step) in self.script.steps.iter().enumerate().skip(done) {
+            self.cast.call(step, 0, Some(index)).await.map_err(|Failure { exit, message }| {
                 let message = format!(
                     "cannot create the demo: at {} {}, {message}. Start it with the default \
                      settings, or in a new data directory",
@@ -87,7 +90,7 @@ impl Demo {
                 );
                 Failure::new(exit, message)
             })?;
-            memory.notes.borrow_mut().steps = place + 1;
+            memory.notes.borrow_mut().steps = index + 1;
             memory.save()?;
         }
         Ok(())
@@ -100,11 +103,14 @@ impl Demo {
                 .to_owned();
         for name in &self.script.people {
             let person = self.cast.memory.get(name);
-            let link = self.cast.link(name).await;
-            let link = link.unwrap_or_else(|failure| format!("no link: {}", failure.message));
+            let link = match self.cast.link(name).await {
+                Ok(link) => link,
+                Err(failure) => format!("no link: {}", failure.message),
+            };
             lines +=
                 &format!("{} ({})  {link}\n", text(&person["name"]), text(&person["roles"][0]));
         }
+
         lines + "\nThe demo is running.\n"
     }
 }

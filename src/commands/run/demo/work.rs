@@ -31,9 +31,9 @@ const SPREAD_MS: u64 = 14 * 86_400_000;
 /// The share of the monthly token quota that is reserved for the user.
 const RESERVE_PERCENT: u64 = 10;
 /// How often the plan is polled.
-const LOOK_EVERY_MS: u64 = 60_000;
+const PLAN_POLL_MS: u64 = 60_000;
 /// How often a request that is awaiting approval is repeated.
-const ASK_EVERY_MS: u64 = 5_000;
+const APPROVAL_POLL_MS: u64 = 5_000;
 /// How often to check for due jobs.
 const TICK: Duration = Duration::from_millis(250);
 
@@ -81,10 +81,14 @@ pub async fn burst(cast: &Cast, script: &Script) -> Result<(), Failure> {
     if allowance.tokens == 0 {
         return Ok(());
     }
-    duties(cast, script).await?;
+
+    run_due_jobs(cast, script).await?;
+
     let count = BURST_MAX.min(allowance.requests_per_second).min(allowance.tokens) as usize;
     let routines = script.routines.iter().chain(iter::from_fn(|| choose(script))).take(count);
-    stream::iter(routines).for_each_concurrent(BURST_AT_ONCE, |it| routine(cast, it)).await;
+    stream::iter(routines)
+        .for_each_concurrent(BURST_AT_ONCE, |routine| run_routine(cast, routine))
+        .await;
     Ok(())
 }
 
@@ -93,49 +97,57 @@ pub async fn burst(cast: &Cast, script: &Script) -> Result<(), Failure> {
 /// # Errors
 /// If the state cannot be saved.
 pub async fn keep_on(cast: &Cast, script: &Script) -> Result<(), Failure> {
-    let (mut allowance, mut look_ms, mut rested_ms) = (Allowance::CAUTIOUS, 0, now_ms());
+    let mut allowance = Allowance::CAUTIOUS;
+    let mut next_poll_ms = 0;
+    let mut last_routine_ms = now_ms();
     let mut chance = 0.5;
+
     loop {
         tokio::time::sleep(TICK).await;
         let now = now_ms();
-        if now >= look_ms {
-            (allowance, look_ms) = (Allowance::read(cast).await, now + LOOK_EVERY_MS);
+        if now >= next_poll_ms {
+            allowance = Allowance::read(cast).await;
+            next_poll_ms = now + PLAN_POLL_MS;
         }
         if allowance.tokens == 0 {
             continue;
         }
-        duties(cast, script).await?;
-        if now >= rested_ms + allowance.pause_ms(now, chance)
+
+        run_due_jobs(cast, script).await?;
+        if now >= last_routine_ms + allowance.pause_ms(now, chance)
             && let Some(chosen) = choose(script)
         {
-            routine(cast, chosen).await;
-            (rested_ms, chance) = (now, f64::from(random()) / f64::from(u16::MAX));
+            run_routine(cast, chosen).await;
+            last_routine_ms = now;
+            chance = f64::from(random()) / f64::from(u16::MAX);
         }
     }
 }
 
 fn choose(script: &Script) -> Option<&Routine> {
-    let mut lots = script.routines.iter().flat_map(|it| iter::repeat_n(it, it.weight));
+    let mut lots =
+        script.routines.iter().flat_map(|routine| iter::repeat_n(routine, routine.weight));
     let lot = usize::from(random()).checked_rem(lots.clone().count())?;
     lots.nth(lot)
 }
 
-async fn routine(cast: &Cast, routine: &Routine) {
+async fn run_routine(cast: &Cast, routine: &Routine) {
     let number = new_number();
     for call in &routine.calls {
         let _ = cast.call(call, number, None).await;
     }
 }
 
-async fn duties(cast: &Cast, script: &Script) -> Result<(), Failure> {
-    for (place, duty) in script.duties.iter().enumerate() {
-        let old = cast.memory.notes.borrow().rounds.get(&place).copied().unwrap_or_default();
+async fn run_due_jobs(cast: &Cast, script: &Script) -> Result<(), Failure> {
+    for (index, job) in script.duties.iter().enumerate() {
+        let old = cast.memory.notes.borrow().rounds.get(&index).copied().unwrap_or_default();
         if old.due_ms > now_ms() {
             continue;
         }
-        let waiting = old.waiting.filter(|it| now_ms() < it.expires_ms);
-        let new = round(cast, duty, waiting).await;
-        cast.memory.notes.borrow_mut().rounds.insert(place, new);
+
+        let waiting = old.waiting.filter(|waiting| now_ms() < waiting.expires_ms);
+        let new = round(cast, job, waiting).await;
+        cast.memory.notes.borrow_mut().rounds.insert(index, new);
         // Skip the write if the call is still waiting for approval.
         if waiting.is_none() || new.waiting.is_none() {
             cast.memory.save()?;
@@ -145,24 +157,29 @@ async fn duties(cast: &Cast, script: &Script) -> Result<(), Failure> {
 }
 
 /// Starts a job's next round, or resumes its waiting call.
-async fn round(cast: &Cast, duty: &RecurringJob, waiting: Option<Waiting>) -> Round {
-    let (first, number) = waiting.map_or_else(|| (0, new_number()), |it| (it.call, it.number));
-    for (place, call) in duty.calls.iter().enumerate().skip(first) {
+async fn round(cast: &Cast, job: &RecurringJob, waiting: Option<Waiting>) -> Round {
+    let (first, number) = match waiting {
+        Some(waiting) => (waiting.call, waiting.number),
+        None => (0, new_number()),
+    };
+
+    for (index, call) in job.calls.iter().enumerate().skip(first) {
         let response = cast.call(call, number, None).await.unwrap_or_default();
         if let Some(expires_ms) = pending_until(&response) {
-            let waiting = Waiting { call: place, number, expires_ms };
-            return Round { due_ms: now_ms() + ASK_EVERY_MS, waiting: Some(waiting) };
+            let waiting = Waiting { call: index, number, expires_ms };
+            return Round { due_ms: now_ms() + APPROVAL_POLL_MS, waiting: Some(waiting) };
         }
     }
-    Round { due_ms: now_ms() + duty.every_s * 1000, waiting: None }
+
+    Round { due_ms: now_ms() + job.every_s * 1000, waiting: None }
 }
 
 /// Returns when the approval expires, if the response is a pending token request or tool call.
 fn pending_until(response: &Value) -> Option<u64> {
-    match response["decision"] == "pending" {
-        true => rfc3339::parse_ms(response["expires_at"].as_str()?),
-        false => Some(now_ms() + response["approval_expires_in"].as_u64()? * 1000),
+    if response["decision"] == "pending" {
+        return rfc3339::parse_ms(response["expires_at"].as_str()?);
     }
+    Some(now_ms() + response["approval_expires_in"].as_u64()? * 1000)
 }
 
 /// Returns a four-digit order or ticket number.
