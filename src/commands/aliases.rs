@@ -91,6 +91,9 @@ fn with_flag_aliases(command: Command) -> Command {
 }
 
 fn find(table: Table, name: &str) -> Vec<&'static str> {
-    let rows = table.iter().filter(|(names, _)| names.contains(&name));
-    rows.flat_map(|(_, aliases)| aliases.iter().copied()).collect()
+    table
+        .iter()
+        .filter(|(names, _)| names.contains(&name))
+        .flat_map(|(_, aliases)| aliases.iter().copied())
+        .collect()
 }

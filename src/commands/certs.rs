@@ -54,6 +54,7 @@ pub fn run(certs: &Certs) -> Result<(), Failure> {
     let dir = &certs.out;
     fs::create_dir_all(dir).map_err(|error| unwritable(dir, &error))?;
     let cluster = cluster_id(dir, certs.cluster_id.as_deref())?;
+
     let params = ca_params(&cluster)?;
     let key = ca_key(dir)?;
     let ca = dir.join(CA);
@@ -65,8 +66,9 @@ pub fn run(certs: &Certs) -> Result<(), Failure> {
         let signed = params.self_signed(&key).map_err(|error| failed(&error))?;
         write(&ca, 0o644, signed.pem().as_bytes())?;
     }
+
     let issuer = Issuer::from_params(&params, &key);
-    let mut made = Vec::new();
+    let mut created = Vec::new();
     let nodes: BTreeSet<u64> = (1..=certs.nodes).chain(certs.learner_ids.iter().copied()).collect();
     for node in nodes {
         let voter = !certs.learner_ids.contains(&node);
@@ -77,23 +79,26 @@ pub fn run(certs: &Certs) -> Result<(), Failure> {
             }
             continue;
         }
-        let own = KeyPair::generate().map_err(|error| failed(&error))?;
-        let named = CertificateParams::new(certificate_names(&cluster, node, voter));
-        let signed = named.and_then(|named| named.signed_by(&own, &issuer));
-        let signed = signed.map_err(|error| failed(&error))?;
-        let key = dir.join(format!("node-{node}.key"));
+
+        let names = certificate_names(&cluster, node, voter);
+        let node_key = KeyPair::generate().map_err(|error| failed(&error))?;
+        let signed = CertificateParams::new(names)
+            .and_then(|params| params.signed_by(&node_key, &issuer))
+            .map_err(|error| failed(&error))?;
+
         // An interrupted run may have left this key without a certificate.
-        replace(&key, 0o600, own.serialize_pem().as_bytes())?;
+        replace(&dir.join(format!("node-{node}.key")), 0o600, node_key.serialize_pem().as_bytes())?;
         write(&certificate, 0o644, signed.pem().as_bytes())?;
-        made.push(if voter { node.to_string() } else { format!("{node} (learner)") });
+        created.push(if voter { node.to_string() } else { format!("{node} (learner)") });
     }
-    print(&next_steps(dir, &cluster, &made))
+
+    print(&next_steps(dir, &cluster, &created))
 }
 
 fn check_is_learner(certificate: &Path) -> Result<(), Failure> {
-    if !is_voter_certificate(certificate)
-        .map_err(|error| Failure::new(Exit::Data, error.to_string()))?
-    {
+    let is_voter = is_voter_certificate(certificate)
+        .map_err(|error| Failure::new(Exit::Data, error.to_string()))?;
+    if !is_voter {
         return Ok(());
     }
 
@@ -108,7 +113,9 @@ fn check_is_learner(certificate: &Path) -> Result<(), Failure> {
 /// Creates the files for `[founding]`, and the operator key. An interrupted run starts over.
 fn create_secrets(dir: &Path) -> Result<(), Failure> {
     let key = Secret::mint(KeyKind::Operator);
-    let (line, hash) = (Zeroizing::new(format!("{}\n", key.expose())), KeyHash::of(&key));
+    let line = Zeroizing::new(format!("{}\n", key.expose()));
+    let hash = KeyHash::of(&key);
+
     if !dir.join(KEY_FILE).exists() {
         write(&dir.join(KEY_FILE), 0o600, KeyFile::in_memory().text().as_bytes())?;
     }
@@ -116,11 +123,12 @@ fn create_secrets(dir: &Path) -> Result<(), Failure> {
     replace(&dir.join(OPERATOR_HASH), 0o644, format!("{hash}\n").as_bytes())
 }
 
-fn next_steps(dir: &Path, cluster: &ClusterId, made: &[String]) -> String {
-    let founds = dir.join(OPERATOR_HASH).exists();
+fn next_steps(dir: &Path, cluster: &ClusterId, created: &[String]) -> String {
+    let is_new_cluster = dir.join(OPERATOR_HASH).exists();
     let dir = dir.canonicalize().unwrap_or_else(|_| dir.to_owned());
     let dir = dir.display();
-    let made = if made.is_empty() { "none: all exist".into() } else { made.join(", ") };
+    let created = if created.is_empty() { "none: all exist".into() } else { created.join(", ") };
+
     let secrets = format!(
         "  Operator key    {dir}/{OPERATOR_KEY}
                   Keep it off the nodes too: it administers the cluster that they found.
@@ -142,12 +150,13 @@ fn next_steps(dir: &Path, cluster: &ClusterId, made: &[String]) -> String {
 Then run `authrai serve` on every node.
 "
     );
-    let (secrets, founding) = if founds { (&*secrets, &*founding) } else { ("", "") };
+    let (secrets, founding) = if is_new_cluster { (&*secrets, &*founding) } else { ("", "") };
+
     format!(
         "\
 Certificates for cluster {cluster} in {dir}.
 
-  New for nodes   {made}
+  New for nodes   {created}
   CA key          {dir}/{CA_KEY}
                   Keep it off the nodes: anyone who has it can create node certificates.
 {secrets}
@@ -164,33 +173,43 @@ Add this to each node's configuration:
 }
 
 /// Returns the directory's cluster ID, or a new one.
-fn cluster_id(dir: &Path, given: Option<&str>) -> Result<ClusterId, Failure> {
+fn cluster_id(dir: &Path, flag: Option<&str>) -> Result<ClusterId, Failure> {
     let path = dir.join(CLUSTER);
-    let bad = |source: &str, text: &str| {
-        let text = text.trim();
-        let message = format!("{source}: {text:?} is not a cluster ID (32 lowercase hex digits)");
-        Failure::new(Exit::Usage, message)
-    };
-    let given = given
-        .map(|text| parse_cluster_id(text).ok_or_else(|| bad("--cluster-id", text)))
-        .transpose()?;
-    if path.exists() {
-        let text = fs::read_to_string(&path).map_err(|error| unwritable(&path, &error))?;
-        let stored =
-            parse_cluster_id(text.trim()).ok_or_else(|| bad(&path.display().to_string(), &text))?;
-        let Some(given) = given.filter(|given| *given != stored) else { return Ok(stored) };
-        let (dir, stored, given) = (dir.display(), hex::encode(stored), hex::encode(given));
+    let requested = flag.map(|text| parse_id(text, "--cluster-id")).transpose()?;
+
+    if !path.exists() {
+        let mut cluster = requested.unwrap_or_default();
+        if requested.is_none() {
+            getrandom::fill(&mut cluster).map_err(|error| failed(&error))?;
+        }
+        write(&path, 0o644, format!("{}\n", hex::encode(cluster)).as_bytes())?;
+        return Ok(cluster);
+    }
+
+    let text = fs::read_to_string(&path).map_err(|error| unwritable(&path, &error))?;
+    let stored = parse_id(text.trim(), &path.display().to_string())?;
+    if let Some(requested) = requested
+        && requested != stored
+    {
         let message = format!(
-            "{dir} holds the certificates of cluster {stored}; choose another directory for {given}"
+            "{} holds the certificates of cluster {}; choose another directory for {}",
+            dir.display(),
+            hex::encode(stored),
+            hex::encode(requested)
         );
         return Err(Failure::new(Exit::Usage, message));
     }
-    let mut cluster = given.unwrap_or_default();
-    if given.is_none() {
-        getrandom::fill(&mut cluster).map_err(|error| failed(&error))?;
-    }
-    write(&path, 0o644, format!("{}\n", hex::encode(cluster)).as_bytes())?;
-    Ok(cluster)
+
+    Ok(stored)
+}
+
+/// Parses a cluster ID. `source` is the flag or file to blame in an error.
+fn parse_id(text: &str, source: &str) -> Result<ClusterId, Failure> {
+    parse_cluster_id(text).ok_or_else(|| {
+        let text = text.trim();
+        let message = format!("{source}: {text:?} is not a cluster ID (32 lowercase hex digits)");
+        Failure::new(Exit::Usage, message)
+    })
 }
 
 /// Returns the CA certificate's parameters, which are the same for every run in a directory.
@@ -211,6 +230,7 @@ fn ca_key(dir: &Path) -> Result<KeyPair, Failure> {
             Failure::new(Exit::Data, format!("{} is not a private key: {error}", path.display()))
         });
     }
+
     let key = KeyPair::generate().map_err(|error| failed(&error))?;
     write(&path, 0o600, key.serialize_pem().as_bytes())?;
     Ok(key)
@@ -222,18 +242,18 @@ fn ca_key(dir: &Path) -> Result<KeyPair, Failure> {
 /// # Errors
 /// If a file cannot be written.
 pub fn create_for_dev(config: &Config) -> Result<(), Failure> {
-    let (Some(certificate), Some(key)) = (&config.tls.certificate_file, &config.tls.key_file)
-    else {
-        return Ok(());
-    };
+    let Some(certificate) = &config.tls.certificate_file else { return Ok(()) };
+    let Some(key) = &config.tls.key_file else { return Ok(()) };
     if certificate.exists() && key.exists() {
         return Ok(());
     }
+
     let mut names = vec!["localhost".to_owned(), "127.0.0.1".into(), "::1".into()];
     if !config.listen.ip().is_unspecified() && !config.listen.ip().is_loopback() {
         names.push(config.listen.ip().to_string());
     }
-    let made = rcgen::generate_simple_self_signed(names).map_err(|error| failed(&error))?;
+    let generated = rcgen::generate_simple_self_signed(names).map_err(|error| failed(&error))?;
+
     for path in [certificate, key] {
         let dir = path.parent().unwrap_or(Path::new("."));
         fs::create_dir_all(dir).map_err(|error| unwritable(dir, &error))?;
@@ -242,14 +262,16 @@ pub fn create_for_dev(config: &Config) -> Result<(), Failure> {
             fs::remove_file(path).map_err(|error| unwritable(path, &error))?;
         }
     }
-    write(key, 0o600, made.signing_key.serialize_pem().as_bytes())?;
-    write(certificate, 0o644, made.cert.pem().as_bytes())
+
+    write(key, 0o600, generated.signing_key.serialize_pem().as_bytes())?;
+    write(certificate, 0o644, generated.cert.pem().as_bytes())
 }
 
 /// Creates the file atomically, so that an interrupted run can be resumed.
 fn write(path: &Path, mode: u32, bytes: &[u8]) -> Result<(), Failure> {
-    let written = draft(path, mode, bytes).and_then(|file| Ok(file.persist_noclobber(path)?));
-    written.map(drop).map_err(|error| unwritable(path, &error))
+    let file = draft(path, mode, bytes).map_err(|error| unwritable(path, &error))?;
+    file.persist_noclobber(path).map_err(|error| unwritable(path, &error.error))?;
+    Ok(())
 }
 
 fn failed(error: &dyn std::fmt::Display) -> Failure {

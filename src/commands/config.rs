@@ -53,6 +53,7 @@ pub fn run(command: Command) -> Result<(), Failure> {
                 Format::Toml => config::as_toml(&resolved),
                 Format::Json => config::as_json(&resolved),
             })?;
+
             for warning in warnings(&resolved.config) {
                 // Stderr may be closed.
                 let _ = writeln!(io::stderr(), "Warning: {warning}");
@@ -63,16 +64,27 @@ pub fn run(command: Command) -> Result<(), Failure> {
 }
 
 /// Returns warnings about settings that are valid but rarely intended.
-pub(super) fn warnings(config: &Config) -> impl Iterator<Item = &'static str> + use<> {
-    let (url, peers) = (config.public_url.0.as_str(), &config.peers);
+pub(super) fn warnings(config: &Config) -> Vec<&'static str> {
+    let mut warnings = Vec::new();
+
+    let url = config.public_url.0.as_str();
+    if !can_be_found(config.tokens.issuer.0.as_str(), url) {
+        warnings.push(NO_OAUTH);
+    }
+    if config.tls.certificate_file.is_some() && url.starts_with("http://") {
+        warnings.push(NOT_HTTPS);
+    }
+
+    let peers = &config.peers;
     let listens_everywhere = peers.listen.is_some_and(|address| address.ip().is_unspecified());
-    let all = [
-        (!can_be_found(config.tokens.issuer.0.as_str(), url), NO_OAUTH),
-        (config.tls.certificate_file.is_some() && url.starts_with("http://"), NOT_HTTPS),
-        (listens_everywhere && peers.advertise.is_none(), NO_ADDRESS),
-        (peers.listen.is_none() && peers.certificate_file.is_some(), NO_PEERS),
-    ];
-    all.into_iter().filter_map(|(applies, warning)| applies.then_some(warning))
+    if listens_everywhere && peers.advertise.is_none() {
+        warnings.push(NO_ADDRESS);
+    }
+    if peers.listen.is_none() && peers.certificate_file.is_some() {
+        warnings.push(NO_PEERS);
+    }
+
+    warnings
 }
 
 const NO_OAUTH: &str = "the OAuth endpoints return 404, because `tokens.issuer` differs from \

@@ -10,6 +10,7 @@ use crate::server::StartError;
 impl From<StartError> for Failure {
     fn from(error: StartError) -> Self {
         use authrai_cluster::StartError as Store;
+
         let exit = match &error {
             StartError::Listen { .. } | StartError::Handover(_) => Exit::Unavailable,
             StartError::DataDir { .. } | StartError::KeyFile(KeyFileError::Unwritable(..)) => {
@@ -38,6 +39,7 @@ impl From<StartError> for Failure {
                 Store::Fatal(fatal) => return stopped(fatal.clone()),
             },
         };
+
         Self::new(exit, error.to_string())
     }
 }
@@ -61,6 +63,7 @@ pub fn stopped(fatal: Fatal) -> Failure {
         }
         _ => format!("the node had to stop: {fatal}"),
     };
+
     Failure::new(exit_of(&fatal), message)
 }
 

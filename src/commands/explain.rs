@@ -10,20 +10,29 @@ use authrai_sys::spelling::nearest;
 /// If the code does not exist.
 pub fn run(code: Option<&str>) -> Result<(), Failure> {
     let Some(name) = code else { return print(&page()) };
-    let spelled = name.to_lowercase().replace('-', "_");
-    let Some((code, remedy)) = codes().find(|(code, _)| code.name == spelled) else {
-        let names = Code::ALL.iter().map(|code| code.name);
-        let of_status = Code::ALL.iter().filter(|code| code.status.to_string() == name);
-        let near: Vec<_> =
-            of_status.map(|code| code.name).chain(nearest(&spelled, names)).collect();
-        let hint = (!near.is_empty()).then(|| format!(" Did you mean {}?", near.join(" or ")));
-        let message = format!(
-            "unknown error code {name}.{} Run `authrai explain` to list all codes",
-            hint.unwrap_or_default()
-        );
-        return Err(Failure::new(Exit::Usage, message));
+
+    let normalized = name.to_lowercase().replace('-', "_");
+    let Some((code, remedy)) = codes().find(|(code, _)| code.name == normalized) else {
+        return Err(unknown_code(name, &normalized));
     };
     print(&format!("{} {}: {}.\n\n{}\n", code.status, code.name, code.title, remedy))
+}
+
+/// Suggests the codes whose HTTP status is `name`, or whose spelling is close to it.
+fn unknown_code(name: &str, normalized: &str) -> Failure {
+    let mut suggestions: Vec<_> = Code::ALL
+        .iter()
+        .filter(|code| code.status.to_string() == name)
+        .map(|code| code.name)
+        .collect();
+    suggestions.extend(nearest(normalized, Code::ALL.iter().map(|code| code.name)));
+
+    let mut message = format!("unknown error code {name}.");
+    if !suggestions.is_empty() {
+        message += &format!(" Did you mean {}?", suggestions.join(" or "));
+    }
+    message += " Run `authrai explain` to list all codes";
+    Failure::new(Exit::Usage, message)
 }
 
 /// Returns every error code with its fix.
@@ -45,6 +54,7 @@ CODE` prints a row of this table.
 | --- | --- | --- | --- |
 "
     .to_owned();
+
     for (Code { status, name, title }, remedy) in codes() {
         page += &format!("| {status} | `{name}` | {title} | {remedy} |\n");
     }

@@ -32,16 +32,19 @@ pub fn add_to(program: Command) -> Command {
 
 /// clap lists all subcommands under one heading, so the template spells out the groups.
 fn template(program: &Command) -> String {
-    let (header, literal) = (program.get_styles().get_header(), program.get_styles().get_literal());
+    let header = program.get_styles().get_header();
+    let literal = program.get_styles().get_literal();
+
     let mut template = String::from("{about-with-newline}\n{usage-heading} {usage}\n");
     for (heading, names) in GROUPS {
         template += &format!("\n{header}{heading}:{header:#}\n");
         for command in names.iter().filter_map(|name| program.find_subcommand(name)) {
-            let (name, about) =
-                (command.get_name(), command.get_about().cloned().unwrap_or_default());
+            let name = command.get_name();
+            let about = command.get_about().cloned().unwrap_or_default();
             template += &format!("  {literal}{name:<12}{literal:#} {about}\n");
         }
     }
+
     template + &format!("\n{header}Options:{header:#}\n{{options}}{{after-help}}")
 }
 
@@ -49,10 +52,13 @@ fn with_examples(command: Command, parent: &str) -> Command {
     let path = format!("{parent} {}", command.get_name());
     let mut lines: Vec<_> = examples(&command, &path).collect();
     if lines.is_empty() {
-        let first =
-            |inner: &Command| examples(inner, &format!("{path} {}", inner.get_name())).next();
-        lines = command.get_subcommands().filter_map(first).take(BORROWED_EXAMPLES).collect();
+        lines = command
+            .get_subcommands()
+            .filter_map(|inner| examples(inner, &format!("{path} {}", inner.get_name())).next())
+            .take(BORROWED_EXAMPLES)
+            .collect();
     }
+
     let notes = command.get_after_help().map(|notes| format!("{notes}\n\n")).unwrap_or_default();
     command
         .after_help(format!("{notes}Examples:\n  {}", lines.join("\n  ")))

@@ -26,7 +26,7 @@ use std::process::ExitCode;
 use authrai_cli::output::print;
 use authrai_cli::{Exit, Failure, agent, audit, completions, key, output, remote, usage};
 use authrai_sys::variables;
-use clap::{CommandFactory, FromArgMatches, Parser, Subcommand, error::ErrorKind};
+use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand, error::ErrorKind};
 use clap_complete::{CompleteEnv, Shell};
 
 use overrides::{NodeFlags, Overrides};
@@ -132,45 +132,54 @@ pub fn run() -> ExitCode {
     let _ = authrai_sys::platform::refuse_huge_pages();
     // Exits the process if a shell is requesting completions.
     CompleteEnv::with_factory(command).complete();
-    let arguments = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned());
-    let arguments: Vec<String> = arguments.collect();
-    let matches = match parser_for(arguments.first().map_or("", String::as_str)).try_get_matches() {
-        Ok(matches) => matches,
-        Err(error) => return report_unparsed(error, &arguments),
-    };
+
+    let arguments: Vec<String> =
+        std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned()).collect();
+    let parser = parser_for(arguments.first().map_or("", String::as_str));
+    match parser.try_get_matches() {
+        Ok(matches) => report(dispatch(&matches)),
+        Err(error) => report_unparsed(error, &arguments),
+    }
+}
+
+/// Runs the command that `matches` selects.
+fn dispatch(matches: &ArgMatches) -> Result<(), Failure> {
     match matches.subcommand() {
-        Some(("token", flags)) if flags.subcommand().is_none() => {
-            return report(block_on(agent::token(flags)));
-        }
-        Some(("delegate", flags)) => return report(block_on(agent::delegate(flags))),
+        Some(("token", flags)) if flags.subcommand().is_none() => block_on(agent::token(flags)),
+        Some(("delegate", flags)) => block_on(agent::delegate(flags)),
         Some(("call", group)) if let Some(("decide", flags)) = group.subcommand() => {
-            return report(block_on(agent::call::run(flags)));
+            block_on(agent::call::run(flags))
         }
         Some(("resource", group)) if let Some(("tools", flags)) = group.subcommand() => {
-            return report(block_on(gateway::tools::run(flags)));
+            block_on(gateway::tools::run(flags))
         }
-        Some(("check", flags)) => return report(configuration::check::run(flags)),
-        Some(("schema", _)) => return report(configuration::schema()),
-        Some(("plan", flags)) => return report(block_on(configuration::plan(flags))),
-        Some(("apply", flags)) => return report(block_on(configuration::apply(flags))),
-        _ => {}
+        Some(("check", flags)) => configuration::check::run(flags),
+        Some(("schema", _)) => configuration::schema(),
+        Some(("plan", flags)) => block_on(configuration::plan(flags)),
+        Some(("apply", flags)) => block_on(configuration::apply(flags)),
+        _ => match remote::work(matches) {
+            Some(work) => block_on(work),
+            None => dispatch_derived(matches),
+        },
     }
-    if let Some(work) = remote::work(&matches) {
-        return report(block_on(work));
-    }
-    let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
-    report(match cli.command {
+}
+
+/// Runs one of the commands that [`Command`] declares.
+fn dispatch_derived(matches: &ArgMatches) -> Result<(), Failure> {
+    let cli = Cli::from_arg_matches(matches).unwrap_or_else(|error| error.exit());
+
+    match cli.command {
         Command::Dev(args) => block_on(run::dev::run(args)),
         Command::Serve(args) => block_on(run::serve::run(args, BootstrapMode::Refused)),
         Command::Cluster(command) => block_on(cluster::run(command)),
         Command::Audit(audit::Command::Export { out, format })
-            if let Some((data_dir, flags)) = stopped_export::data_dir(&matches) =>
+            if let Some((data_dir, flags)) = stopped_export::data_dir(matches) =>
         {
             stopped_export::run(data_dir, &out, format, flags)
         }
-        Command::Audit(command) => block_on(audit::run(command, &matches)),
+        Command::Audit(command) => block_on(audit::run(command, matches)),
         Command::Gateway(command) => {
-            block_on_threads(gateway::worker_threads(), gateway::run(command, &matches))
+            block_on_threads(gateway::worker_threads(), gateway::run(command, matches))
         }
         Command::Backup(command) => backup::run(command),
         Command::Config(command) => config::run(command),
@@ -180,7 +189,7 @@ pub fn run() -> ExitCode {
         Command::Completions { shell } => completions::completions(shell),
         Command::Man { out } => completions::man(command(), out.as_deref()),
         Command::Openapi => print(&format!("{:#}\n", crate::api::document())),
-    })
+    }
 }
 
 /// Builds the full command tree.
@@ -192,27 +201,26 @@ fn command() -> clap::Command {
 fn parser_for(word: &str) -> clap::Command {
     let program = command_with(Some(word));
     // Anything else is an alias, a flag or a typo.
-    let is_command = program.get_subcommands().any(|it| it.get_name() == word);
+    let is_command = program.get_subcommands().any(|subcommand| subcommand.get_name() == word);
     if is_command { program } else { command() }
 }
 
 fn command_with(only: Option<&str>) -> clap::Command {
-    let program = remote::extend(Cli::command(), only)
+    let mut program = remote::extend(Cli::command(), only)
         .subcommand(agent::delegate_command())
         .subcommand(configuration::check::command())
         .mut_subcommand("token", agent::with_flags)
         .mut_subcommand("gateway", gateway::with_flags)
         .mut_subcommand("audit", |group| audit::with_flags(stopped_export::with_flag(group)));
-    let program = if program.find_subcommand("resource").is_some() {
-        program.mut_subcommand("resource", |group| group.subcommand(gateway::tools::command()))
-    } else {
-        program
-    };
-    let program = if program.find_subcommand("call").is_some() {
-        program.mut_subcommand("call", |group| group.subcommand(agent::call::command()))
-    } else {
-        program
-    };
+
+    if program.find_subcommand("resource").is_some() {
+        program =
+            program.mut_subcommand("resource", |group| group.subcommand(gateway::tools::command()));
+    }
+    if program.find_subcommand("call").is_some() {
+        program = program.mut_subcommand("call", |group| group.subcommand(agent::call::command()));
+    }
+
     aliases::add_to(help::add_to(program))
 }
 
@@ -223,6 +231,7 @@ fn report_unparsed(error: clap::Error, arguments: &[String]) -> ExitCode {
         ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => ExitCode::from(Exit::Usage as u8),
         _ => return report(Err(usage::failure(error, &command(), arguments))),
     };
+
     // The stream may be closed; the exit code still reports the result.
     let _ = error.print();
     code
@@ -250,6 +259,7 @@ fn block_on_threads(
 ) -> Result<(), Failure> {
     variables::check(variables::RUNTIME)?;
     authrai_net::install_crypto_provider();
+
     let mut builder = tokio::runtime::Builder::new_multi_thread();
     if let Some(workers) = workers {
         builder.worker_threads(workers);
@@ -257,6 +267,7 @@ fn block_on_threads(
     let runtime = builder.enable_all().build().map_err(|error| {
         Failure::new(Exit::Internal, format!("cannot start the runtime: {error}"))
     })?;
+
     let result = runtime.block_on(work);
     // After a failure, tasks may still be running whose results nobody needs. They must be
     // dropped, because that kills the gateway's processes.

@@ -31,6 +31,7 @@ pub fn require_linux() -> Result<(), Failure> {
     if platform::is_linux() {
         return Ok(());
     }
+
     Err(Failure::new(
         Exit::Config,
         "a cluster node needs Linux, because exact revocation relies on its clocks. Run this \
@@ -80,18 +81,25 @@ impl Overrides {
         file: Option<PathBuf>,
         more: &[Named],
     ) -> Result<Resolved, Failure> {
-        let own = [("--listen", "listen", self.listen), ("--data-dir", "data_dir", self.data_dir)];
-        let named = more.iter().chain(&own).filter_map(|(flag, key, value)| {
-            Some(((*flag).to_owned(), (*key).to_owned(), value.clone()?))
-        });
-        let set = self.set.into_iter().map(|(key, value)| (format!("--set {key}"), key, value));
-        let flags = named.chain(set).map(|(flag, key, value)| Flag { flag, key, value }).collect();
+        let common =
+            [("--listen", "listen", self.listen), ("--data-dir", "data_dir", self.data_dir)];
+        let mut flags = Vec::new();
+        for (flag, key, value) in more.iter().cloned().chain(common) {
+            if let Some(value) = value {
+                flags.push(Flag { flag: flag.to_owned(), key: key.to_owned(), value });
+            }
+        }
+        for (key, value) in self.set {
+            flags.push(Flag { flag: format!("--set {key}"), key, value });
+        }
+
         let env = std::env::vars_os()
             .filter_map(|(name, value)| {
                 Some((name.into_string().ok()?, value.to_string_lossy().into_owned()))
             })
             .collect();
         let sources = Sources { profile, file, env, flags };
+
         for (name, correct) in sources.misnamed_variables() {
             // Stderr may be closed.
             let _ = writeln!(
@@ -100,6 +108,7 @@ impl Overrides {
                  {correct}?"
             );
         }
+
         sources.resolve().map_err(|error| Failure::new(Exit::Config, error.to_string()))
     }
 }

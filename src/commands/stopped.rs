@@ -30,14 +30,17 @@ impl Stopped {
     /// # Errors
     /// If a node is running in the directory or its data cannot be read.
     pub fn open(data_dir: &Path, folder: &Path, skip: Vec<SkipEntry>) -> Result<Self, Failure> {
-        let mut scratch = tempfile::Builder::new();
-        scratch.prefix(".authrai-").permissions(PermissionsExt::from_mode(0o700));
-        let scratch = scratch.tempdir_in(folder).map_err(|error| {
-            Failure::new(
-                Exit::CannotCreate,
-                format!("cannot write to {}: {error}", folder.display()),
-            )
-        })?;
+        let scratch = tempfile::Builder::new()
+            .prefix(".authrai-")
+            .permissions(PermissionsExt::from_mode(0o700))
+            .tempdir_in(folder)
+            .map_err(|error| {
+                Failure::new(
+                    Exit::CannotCreate,
+                    format!("cannot write to {}: {error}", folder.display()),
+                )
+            })?;
+
         let config = Config { skip_entries: skip, ..Config::new(data_dir) };
         let node =
             StoppedNode::open(&config, scratch.path(), AuthMachine::default).map_err(failure)?;
@@ -50,12 +53,14 @@ impl Stopped {
     }
 
     /// Describes how recent the data is, and any corruption found.
-    pub fn reach(&self) -> String {
+    pub fn summary(&self) -> String {
         let DamageReport { corrected_bits, damage, records_without_commands } =
             self.node.findings();
-        let (index, at) = (self.node.index(), rfc3339::millis(self.last_command_ms()));
+        let index = self.node.index();
+        let at = rfc3339::millis(self.last_command_ms());
         let chains = &self.node.machine().state().chains;
         let events: u64 = chains.values().map(|chain| chain.head.seq - chain.pruned.seq).sum();
+
         let mut text = format!(
             "The node's data goes up to log entry {index}, written at {at}, and has {events} \
              audit events. Writes that reached only other nodes are missing.\n"
@@ -73,6 +78,7 @@ impl Stopped {
                  lost: redo them after a restore.\n"
             );
         }
+
         text
     }
 }

@@ -2,8 +2,8 @@
 
 use std::{
     fmt::Display,
-    fs::{self, File},
-    io::{self, Write},
+    fs,
+    io::Write,
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -53,10 +53,11 @@ pub fn run(
 ) -> Result<(), Failure> {
     let format = format.or(Format::of_file(out)).unwrap_or(Format::Json);
     let stopped = Stopped::open(data_dir, folder_of(out), Vec::new())?;
-    let named = flag::tenant(flags).map(|named| tenant(&stopped, named)).transpose()?;
+    let selected = flag::tenant(flags).map(|selected| tenant(&stopped, selected)).transpose()?;
+
     let chains = &stopped.node.machine().state().chains;
-    if Format::of_file(out).is_some() || named.is_some() {
-        export(&stopped, named.unwrap_or(Tenant::SYSTEM), format, out)?;
+    if Format::of_file(out).is_some() || selected.is_some() {
+        export(&stopped, selected.unwrap_or(Tenant::SYSTEM), format, out)?;
         let logs = chains.len();
         print(&format!("The node has {logs} audit logs. To export all, name a folder.\n"))?;
     } else {
@@ -67,14 +68,20 @@ pub fn run(
             export(&stopped, *tenant, format, &file)?;
         }
     }
-    print(&format!("\n{}", stopped.reach()))
+
+    print(&format!("\n{}", stopped.summary()))
 }
 
 /// Resolves an organization's name or ID to a tenant.
-fn tenant(stopped: &Stopped, (given, environment): (&str, Environment)) -> Result<Tenant, Failure> {
-    let all = stopped.node.machine().state().organizations.values();
-    let all: Vec<_> = all.map(|it| json!({"id": it.id.to_string(), "name": it.name})).collect();
-    let org = among("organization", &all, given)?.parse().map_err(|_| {
+fn tenant(stopped: &Stopped, (name, environment): (&str, Environment)) -> Result<Tenant, Failure> {
+    let state = stopped.node.machine().state();
+    let organizations: Vec<_> = state
+        .organizations
+        .values()
+        .map(|org| json!({"id": org.id.to_string(), "name": org.name}))
+        .collect();
+
+    let org = among("organization", &organizations, name)?.parse().map_err(|_| {
         Failure::new(Exit::Usage, "--organization-id must be an organization's name or ID")
     })?;
     Ok(Tenant { org, environment })
@@ -118,18 +125,21 @@ fn damaged(error: impl Display) -> Failure {
 
 /// Writes `file` atomically.
 fn write(mut export: Export, file: &Path) -> Result<(), Failure> {
-    let cannot = |error: io::Error| unwritable(file, &error);
-    let mut draft = NamedTempFile::new_in(folder_of(file)).map_err(cannot)?;
+    let mut draft =
+        NamedTempFile::new_in(folder_of(file)).map_err(|error| unwritable(file, &error))?;
     while let Some(piece) = export.piece().map_err(damaged)? {
-        draft.write_all(&piece).map_err(cannot)?;
+        draft.write_all(&piece).map_err(|error| unwritable(file, &error))?;
     }
-    let written: File = draft.persist(file).map_err(|error| cannot(error.error))?;
-    written.sync_all().map_err(cannot)
+
+    let written = draft.persist(file).map_err(|error| unwritable(file, &error.error))?;
+    written.sync_all().map_err(|error| unwritable(file, &error))
 }
 
 /// Describes what `file` contains and how to verify it.
 fn report(file: &Path, format: Format, ChainState { head, pruned, .. }: &ChainState) -> String {
-    let (events, file) = (counted(head.seq - pruned.seq, "event"), file.display());
+    let events = counted(head.seq - pruned.seq, "event");
+    let file = file.display();
+
     let (earlier, after) = match pruned.seq {
         0 => Default::default(),
         seq => (format!(", after the {seq} that were pruned"), format!(" --after-seq {seq}")),
@@ -140,5 +150,6 @@ fn report(file: &Path, format: Format, ChainState { head, pruned, .. }: &ChainSt
     } else {
         String::new()
     };
+
     format!("{events} in {file}{earlier}.{check}\n")
 }

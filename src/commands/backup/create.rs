@@ -54,27 +54,30 @@ pub async fn run(create: Create) -> Result<(), Failure> {
     if !force && file.exists() {
         return Err(exists_already(&file));
     }
+
     let folder = folder_of(&file);
-    let cannot = |error: io::Error| cannot_write(&file, &error);
+    let write_failed = |error: io::Error| cannot_write(&file, &error);
     // Readable only by the owner, and deleted on error.
-    let mut draft = NamedTempFile::new_in(folder).map_err(cannot)?;
-    let mut reach = String::new();
+    let mut draft = NamedTempFile::new_in(folder).map_err(write_failed)?;
+    let mut summary = String::new();
     if let Some(data_dir) = data_dir {
         let stopped = Stopped::open(&data_dir, folder, skip.entries)?;
         write_stopped(&stopped, allow_damage, draft.as_file_mut(), &file)?;
-        reach = stopped.reach() + "\n";
+        summary = stopped.summary() + "\n";
     } else {
         receive(&connect(&target)?, draft.as_file_mut(), &file).await?;
     }
-    draft.as_file().sync_all().map_err(cannot)?;
+
+    draft.as_file().sync_all().map_err(write_failed)?;
     let contents = checked(draft.as_file_mut(), &file)?;
-    let named = if force { draft.persist(&file) } else { draft.persist_noclobber(&file) };
-    named.map_err(|error| match error.error.kind() {
+    let persisted = if force { draft.persist(&file) } else { draft.persist_noclobber(&file) };
+    persisted.map_err(|error| match error.error.kind() {
         io::ErrorKind::AlreadyExists => exists_already(&file),
-        _ => cannot(error.error),
+        _ => write_failed(error.error),
     })?;
-    File::open(folder).and_then(|folder| folder.sync_all()).map_err(cannot)?;
-    print(&report(&file, &contents, &reach))
+    File::open(folder).and_then(|folder| folder.sync_all()).map_err(write_failed)?;
+
+    print(&report(&file, &contents, &summary))
 }
 
 /// Backs up a stopped node. Corrupt data requires `--allow-damage`, because another node may have
@@ -89,10 +92,11 @@ fn write_stopped(
         let message = format!(
             "{}Nothing was written. Use another node's data directory. If none has more recent \
              data, add --allow-damage",
-            stopped.reach()
+            stopped.summary()
         );
         return Err(Failure::new(Exit::Data, message));
     }
+
     let program = format!("authrai {}", env!("CARGO_PKG_VERSION"));
     stopped.node.back_up(out, program, stopped.last_command_ms()).map_err(|error| {
         // Only errors on the output file carry an OS error code.
@@ -106,20 +110,29 @@ fn write_stopped(
 
 /// Downloads the backup, showing progress on a terminal.
 async fn receive(node: &Client, out: &mut File, file: &Path) -> Result<(), Failure> {
-    let response = node.open(&Request::get("/v1/cluster/backup")).await;
-    let response = response.map_err(|mut failure| {
-        if failure.exit == Exit::Unavailable {
-            failure.message += "\nIf the cluster has lost its quorum for good, stop a node and back up \
-                                its directory with --data-dir: see docs/runbooks/lost-quorum.md";
-        }
-        failure
-    })?;
-    let broken = |error: reqwest::Error| {
-        let why = fault::cause(fault::of(&error));
-        let message = format!("the backup was interrupted: {why}. Nothing was written; try again");
-        Failure::new(Exit::Unavailable, message)
-    };
-    progress::download(response, out, broken, |error| cannot_write(file, &error)).await
+    let response =
+        node.open(&Request::get("/v1/cluster/backup")).await.map_err(with_quorum_hint)?;
+    progress::download(
+        response,
+        out,
+        |error| interrupted(&error),
+        |error| cannot_write(file, &error),
+    )
+    .await
+}
+
+fn with_quorum_hint(mut failure: Failure) -> Failure {
+    if failure.exit == Exit::Unavailable {
+        failure.message += "\nIf the cluster has lost its quorum for good, stop a node and back up \
+                            its directory with --data-dir: see docs/runbooks/lost-quorum.md";
+    }
+    failure
+}
+
+fn interrupted(error: &reqwest::Error) -> Failure {
+    let cause = fault::cause(fault::of(error));
+    let message = format!("the backup was interrupted: {cause}. Nothing was written; try again");
+    Failure::new(Exit::Unavailable, message)
 }
 
 /// Reads the file back, because a connection can close early without an error.
@@ -133,7 +146,7 @@ fn checked(draft: &mut File, file: &Path) -> Result<Contents, Failure> {
     })
 }
 
-fn report(file: &Path, contents: &Contents, reach: &str) -> String {
+fn report(file: &Path, contents: &Contents, summary: &str) -> String {
     let Contents { origin, size, sha256, .. } = contents;
     format!(
         "\
@@ -144,7 +157,7 @@ fn report(file: &Path, contents: &Contents, reach: &str) -> String {
   bytes      {bytes}
   sha256     {sha256}
 
-{reach}{gaps}Its secrets are encrypted with the cluster's key file (secrets.key_file), which is not in the backup: \
+{summary}{gaps}Its secrets are encrypted with the cluster's key file (secrets.key_file), which is not in the backup: \
 keep a separate copy of the key file. To verify the backup and list its contents:
 
   authrai backup verify {file}

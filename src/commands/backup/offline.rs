@@ -28,8 +28,8 @@ use crate::{
 /// If the file is unreadable or corrupt.
 pub fn verify(file: &Path) -> Result<(), Failure> {
     let mut machine = AuthMachine::default();
-    let checked = backup::check(open(file)?, &mut machine);
-    let contents = checked.map_err(|error| bad(file, &error, Exit::Negative))?;
+    let contents = backup::check(open(file)?, &mut machine)
+        .map_err(|error| unusable(file, &error, Exit::Negative))?;
 
     let verdict = if contents.gaps.is_empty() { "intact" } else { "restorable, with gaps" };
     let table = contents_table(&contents, machine.state());
@@ -43,13 +43,14 @@ pub fn verify(file: &Path) -> Result<(), Failure> {
 pub fn restore(file: &Path, key_file_lost: bool, node: NodeFlags) -> Result<(), Failure> {
     let config = node.config()?;
     let _log = logging::start(&config)?;
-    let show = |contents: &Contents, cluster, key: &Secret| {
+
+    restore_from(&config, open(file)?, key_file_lost, |contents, cluster, key| {
         print_once(&next_steps(&config, file, contents, cluster, key))
-    };
-    restore_from(&config, open(file)?, key_file_lost, show).map_err(|error| failure(file, error))
+    })
+    .map_err(|error| failure(file, error))
 }
 
-fn bad(file: &Path, error: &BackupError, exit: Exit) -> Failure {
+fn unusable(file: &Path, error: &BackupError, exit: Exit) -> Failure {
     let (exit, advice) = match error {
         BackupError::Unreadable(_) => (Exit::NoInput, ". Check the disk, or use another backup"),
         BackupError::Version { .. } => (exit, ". Use the version of AuthRAI that wrote the backup"),
@@ -63,7 +64,9 @@ fn bad(file: &Path, error: &BackupError, exit: Exit) -> Failure {
 fn failure(file: &Path, error: RestoreError) -> Failure {
     match error {
         RestoreError::Start(error) => error.into(),
-        RestoreError::Restore(backup::RestoreError::Backup(error)) => bad(file, &error, Exit::Data),
+        RestoreError::Restore(backup::RestoreError::Backup(error)) => {
+            unusable(file, &error, Exit::Data)
+        }
         RestoreError::Restore(backup::RestoreError::Start(error)) => {
             crate::server::StartError::from(error).into()
         }
@@ -88,10 +91,14 @@ fn contents_table(contents: &Contents, state: &State) -> String {
         ("policies", state.policies.len().to_string()),
         ("webhooks", state.webhooks.len().to_string()),
         ("audit events", format!("{} in {} chains", contents.records, contents.chains)),
-        ("pruned events", state.chains.values().map(|it| it.pruned.seq).sum::<u64>().to_string()),
+        (
+            "pruned events",
+            state.chains.values().map(|chain| chain.pruned.seq).sum::<u64>().to_string(),
+        ),
         ("bytes", shown_size(contents.size)),
         ("sha256", hex::encode(contents.sha256)),
     ];
+
     rows.map(|(name, value)| format!("  {name:<14} {value}\n")).concat()
 }
 
@@ -118,7 +125,7 @@ pub fn shown_size(Size { bytes, expanded_bytes }: Size) -> String {
 fn next_steps(
     config: &Config,
     file: &Path,
-    of: &Contents,
+    contents: &Contents,
     cluster: ClusterId,
     key: &Secret,
 ) -> String {
@@ -145,10 +152,10 @@ AUTHRAI_OPERATOR_KEY. Earlier operator keys do not work.
   authrai backup lift --api-key ID | --agent ID | --trust-anchor ID | --all
 {key}",
         data_dir = config.data_dir.display(),
-        made = rfc3339::seconds(of.origin.at_ms / 1000),
+        made = rfc3339::seconds(contents.origin.at_ms / 1000),
         cluster = hex::encode(cluster),
         key = joined(&shown_once("operator key", key.expose())),
-        gaps = shown_gaps(of),
+        gaps = shown_gaps(contents),
         effects = effects(),
         serve = invocation::with_command_without(2, "serve", file),
     )

@@ -71,15 +71,18 @@ prints a new operator key and deletes the lost one; the audit log records both."
 }
 
 fn seed(text: &str) -> Result<JoinTarget, String> {
-    let wrong = || "expected ID@HOST:PORT, such as 1@10.0.0.1:7600".to_owned();
-    let (node, address) = text.split_once('@').ok_or_else(wrong)?;
-    let (host, port) = address.rsplit_once(':').ok_or_else(wrong)?;
-    match (node.parse(), port.parse::<u16>()) {
-        (Ok(node), Ok(_)) if !host.is_empty() => {
-            Ok(JoinTarget { node, address: address.to_owned() })
-        }
-        _ => Err(wrong()),
+    parse_join_target(text)
+        .ok_or_else(|| "expected ID@HOST:PORT, such as 1@10.0.0.1:7600".to_owned())
+}
+
+fn parse_join_target(text: &str) -> Option<JoinTarget> {
+    let (node, address) = text.split_once('@')?;
+    let (host, port) = address.rsplit_once(':')?;
+    if host.is_empty() || port.parse::<u16>().is_err() {
+        return None;
     }
+
+    Some(JoinTarget { node: node.parse().ok()?, address: address.to_owned() })
 }
 
 /// Runs `authrai cluster`.
@@ -115,6 +118,7 @@ async fn init(node: NodeFlags) -> Result<(), Failure> {
             ),
         ));
     }
+
     // The public URL works only once DNS and the proxy are set up.
     let url = config.local_url(config.listen);
     // No clients are served yet, so the configured addresses need not be free.
@@ -130,11 +134,12 @@ async fn init(node: NodeFlags) -> Result<(), Failure> {
             return Ok(None);
         }
         setup::seed_settings(&app.requests, config.seed()).await?;
-        let show = |key: &Secret| print_once(&next_steps(&config, &url, key));
-        setup::first_operator_key(&app.requests, show).await
-    };
-    let operator_key = operator_key.await;
+        setup::first_operator_key(&app.requests, |key| print_once(&next_steps(&config, &url, key)))
+            .await
+    }
+    .await;
     server.stop().await.map_err(exit::stopped)?;
+
     if operator_key.map_err(exit::setup_failed)?.is_some() {
         return Ok(());
     }

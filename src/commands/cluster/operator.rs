@@ -50,6 +50,7 @@ impl Target {
                 config.local_url(config.listen)
             }
         };
+
         Ok(url.trim_end_matches('/').to_owned())
     }
 
@@ -68,8 +69,10 @@ impl Target {
 
     /// Returns the URL from `--url` or, if no flag is given, from the environment.
     fn named(&self) -> Option<String> {
-        let has_flag = self.config.is_some() || self.context.is_some();
-        self.url.clone().or_else(|| std::env::var("AUTHRAI_URL").ok().filter(|_| !has_flag))
+        if self.url.is_some() || self.config.is_some() || self.context.is_some() {
+            return self.url.clone();
+        }
+        std::env::var("AUTHRAI_URL").ok()
     }
 }
 
@@ -220,10 +223,12 @@ async fn confirm_clock(target: Target, confirm: Confirm) -> Result<(), Failure> 
 /// # Errors
 /// If there is no operator key or the configuration is invalid.
 pub(crate) fn connect(target: &Target) -> Result<Client, Failure> {
-    let is_given = target.has_url()
+    let is_explicit = target.has_url()
         || target.config.is_some()
         || std::env::var_os("AUTHRAI_OPERATOR_KEY").is_some()
         || Contexts::load()?.current().is_empty();
-    let access = target.access(is_given.then(|| target.url()).transpose()?.as_ref())?;
+    let url = if is_explicit { Some(target.url()?) } else { None };
+
+    let access = target.access(url.as_ref())?;
     Client::with(&access.url, access.key()?.clone(), access.ca_file.as_deref())
 }

@@ -41,6 +41,7 @@ pub async fn run(
 ) -> Result<(), Failure> {
     let mut config = node.config()?;
     let _log = logging::start(&config)?;
+
     if has_no_node(&config.data_dir) {
         let message = format!("the data directory {} holds no node", config.data_dir.display());
         return Err(Failure::new(Exit::Config, message));
@@ -50,9 +51,11 @@ pub async fn run(
         return Err(Failure::new(Exit::Config, message));
     }
     confirm.ask("This deletes the lost operator key and creates a new one.")?;
+
     // No clients are served.
     config.listen = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
     config.metrics.listen = None;
+
     let server = Server::start(&config, BootstrapMode::Refused).await?;
     let replaced = replace_key(&server, lost).await;
     server.stop().await.map_err(exit::stopped)?;
@@ -61,19 +64,22 @@ pub async fn run(
 
 async fn replace_key(server: &Server, lost: Option<OperatorKeyId>) -> Result<(), Failure> {
     let app = server.app();
-    let no_quorum = |error: &dyn std::fmt::Display| {
+
+    // Catch up first, so that the node has the latest keys.
+    app.handle.read_index(TIMEOUT).await.map_err(|error| {
         let message = format!(
             "the node cannot reach a quorum: {error}. No changes were made. Start the other \
              nodes, then run this command again"
         );
         Failure::new(Exit::Unavailable, message)
-    };
-    // Catch up first, so that the node has the latest keys.
-    app.handle.read_index(TIMEOUT).await.map_err(|error| no_quorum(&error))?;
+    })?;
     let keys: Vec<_> = app.requests.views().load().state.operator_keys.values().cloned().collect();
     let lost = find_lost(&keys, lost)?;
-    let show = |new: &Secret| print_once(&text(new, lost));
-    setup::replace_operator_key(&app.requests, lost.id, show).await.map_err(|error| {
+
+    let result =
+        setup::replace_operator_key(&app.requests, lost.id, |new| print_once(&text(new, lost)))
+            .await;
+    result.map_err(|error| {
         let message = format!(
             "the key may or may not have been replaced: {error}. Start the node and try the new \
              key, if one was printed. If it does not work, run this command again"
@@ -87,15 +93,20 @@ fn find_lost(
     keys: &[Arc<OperatorKey>],
     lost: Option<OperatorKeyId>,
 ) -> Result<&OperatorKey, Failure> {
-    let found = keys.iter().find(|key| lost.map_or(keys.len() == 1, |lost| key.id == lost));
-    found.map(Arc::as_ref).ok_or_else(|| {
-        let line = |key: &Arc<OperatorKey>| {
-            format!("\n  --lost {}  {}, ends with {}", key.id, key.name, key.last_four)
-        };
-        let keys: String = keys.iter().map(line).collect();
-        let message = format!("specify the lost key; the cluster has these operator keys:{keys}");
-        Failure::new(Exit::Usage, message)
-    })
+    let key = match (lost, keys) {
+        (Some(id), _) => keys.iter().find(|key| key.id == id),
+        (None, [only]) => Some(only),
+        (None, _) => None,
+    };
+    if let Some(key) = key {
+        return Ok(key);
+    }
+
+    let mut message = "specify the lost key; the cluster has these operator keys:".to_owned();
+    for key in keys {
+        message += &format!("\n  --lost {}  {}, ends with {}", key.id, key.name, key.last_four);
+    }
+    Err(Failure::new(Exit::Usage, message))
 }
 
 fn text(new: &Secret, lost: &OperatorKey) -> String {

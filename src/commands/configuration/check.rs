@@ -30,8 +30,8 @@ pub fn command() -> Command {
 /// With [`Exit::Negative`] if a test fails, and with [`Exit::Data`] if the files are invalid.
 pub fn run(flags: &ArgMatches) -> Result<(), Failure> {
     let Input { mut files, tests, .. } = Input::read(flags)?;
-    let checked = check::run(files.configuration.take(), tests);
-    let report = checked.map_err(|errors| invalid(&files, &errors))?;
+    let report =
+        check::run(files.configuration.take(), tests).map_err(|errors| invalid(&files, &errors))?;
     let warnings: Vec<_> = report.warnings.iter().map(|warning| json!(warning)).collect();
 
     let format = Format::of(flags);
@@ -60,8 +60,8 @@ pub fn run_tests(input: &mut Input, flags: &ArgMatches) -> Result<(), Failure> {
     };
 
     let files = &input.files;
-    let checked = check::run(files.configuration.clone(), Some(tests));
-    let report = checked.map_err(|errors| invalid(files, &errors))?;
+    let report = check::run(files.configuration.clone(), Some(tests))
+        .map_err(|errors| invalid(files, &errors))?;
 
     let mut lines = failures(files, &report);
     if lines.is_empty() {

@@ -69,14 +69,16 @@ pub fn add(files: &mut Files, source: Source) -> Result<Config, Failure> {
             Failure::new(failure.exit, format!("{place}: {}\n{fix}", failure.message))
         })?;
 
-        let upstream = Upstream::new(&config, name, tools_file);
-        upstream.map_err(|failure| invalid(&failure.message))?.add_to(files, &source)?;
+        let upstream = Upstream::new(&config, name, tools_file)
+            .map_err(|failure| invalid(&failure.message))?;
+        upstream.add_to(files, &source)?;
         reject_second_definition(files)?;
     }
     Ok(config)
 }
 
-/// Fails if the last resource in `files` is also an earlier one. Each would revert the other.
+/// Fails if the last resource in `files` duplicates an earlier one, since each definition would
+/// overwrite the other.
 fn reject_second_definition(files: &Files) -> Result<(), Failure> {
     let resources = items(&files.configuration["resources"]);
     let Some((last, earlier)) = resources.split_last() else { return Ok(()) };
@@ -104,10 +106,10 @@ fn is_same_resource(left: &Value, right: &Value) -> bool {
 
 /// Fails unless `tools_file` belongs to an upstream of `gateways`, since it would have no effect.
 pub fn require_owner(tools_file: &Path, gateways: &[Config]) -> Result<(), Failure> {
-    let wanted = tools_file.canonicalize().ok();
+    let canonical = tools_file.canonicalize().ok();
     for config in gateways {
         for name in config.upstreams.keys() {
-            if config.tools_file(name).canonicalize().ok() == wanted {
+            if config.tools_file(name).canonicalize().ok() == canonical {
                 return Ok(());
             }
         }
