@@ -8,13 +8,18 @@ pub(super) fn announce(node: &WaitingNode, is_listed: bool) {
     let id = node.id;
     if !node.replaces {
         let command = command(node);
-        return warn!(
+        warn!(
             "this node waits until an operator admits it, and then continues by itself. Run on any \
              member: {command}"
         );
+        return;
     }
-    let certificate = format!(" --fingerprint {}", hex::encode(node.fingerprint));
-    let certificate = if is_listed { "" } else { &certificate };
+
+    let certificate = if is_listed {
+        String::new()
+    } else {
+        format!(" --fingerprint {}", hex::encode(node.fingerprint))
+    };
     warn!(
         "this node is empty, but the cluster knows node {id} by another data directory. Check \
          node_id and data_dir. If the disk was lost, this node continues once an operator runs: \

@@ -57,33 +57,52 @@ pub fn restore(
         let dir = config.data_dir.clone();
         return Err(backup::RestoreError::NotEmpty { dir }.into());
     }
+
     let path = &config.secrets.key_file;
-    let open = if key_file_lost && !path.exists() { KeyFile::create } else { KeyFile::load };
-    let key_file = Arc::new(open(path).map_err(StartError::from)?);
+    let key_file =
+        if key_file_lost && !path.exists() { KeyFile::create(path) } else { KeyFile::load(path) };
+    let key_file = Arc::new(key_file.map_err(StartError::from)?);
     let operator_key = Secret::mint(KeyKind::Operator);
-    let first = |machine: &AuthMachine, contents: &Contents, cluster| {
-        let state = machine.state();
-        let signer = Signer::new(cluster, Arc::clone(&key_file));
-        if !key_file_lost {
-            check_key_file(config, &signer, state)?;
-        }
-        let command = command(contents, cluster, &operator_key);
-        match state.decide(clock::now_ms().max(state.clock), &command) {
-            Ok(_) => {
-                let longer = config.longer_retention(state);
-                let longer = longer.map(|it| Command { action: it.into(), ..command.clone() });
-                let activation = activate_newest_key(&key_file, &signer, state)?;
-                let activation =
-                    activation.map(|it| Command { action: it.into(), ..command.clone() });
-                Ok(std::iter::once(command).chain(activation).chain(longer).collect())
+
+    backup::restore(
+        &storage(config)?,
+        AuthMachine::default(),
+        from,
+        |machine, contents, cluster| {
+            let state = machine.state();
+            let signer = Signer::new(cluster, Arc::clone(&key_file));
+            if !key_file_lost {
+                check_key_file(config, &signer, state)?;
             }
-            Err(rejection) => Err(format!("the backup's state cannot be restored: {rejection:?}")),
-        }
-    };
-    backup::restore(&storage(config)?, AuthMachine::default(), from, first, |restored| {
-        show(&restored.contents, restored.cluster, &operator_key)
-    })?;
+
+            let restore = command(contents, cluster, &operator_key);
+            first_commands(config, &key_file, &signer, state, &restore)
+        },
+        |restored| show(&restored.contents, restored.cluster, &operator_key),
+    )?;
     Ok(())
+}
+
+/// Returns the commands that begin the new cluster's log, starting with `restore`.
+fn first_commands(
+    config: &Config,
+    key_file: &KeyFile,
+    signer: &Signer,
+    state: &State,
+    restore: &Command,
+) -> Result<Vec<Command>, String> {
+    if let Err(rejection) = state.decide(clock::now_ms().max(state.clock), restore) {
+        return Err(format!("the backup's state cannot be restored: {rejection:?}"));
+    }
+
+    let mut commands = vec![restore.clone()];
+    if let Some(activation) = activate_newest_key(key_file, signer, state)? {
+        commands.push(Command { action: activation.into(), ..restore.clone() });
+    }
+    if let Some(retention) = config.longer_retention(state) {
+        commands.push(Command { action: retention.into(), ..restore.clone() });
+    }
+    Ok(commands)
 }
 
 /// Returns the command that reapplies any key rotation since the backup, so that a restore cannot
@@ -93,14 +112,16 @@ fn activate_newest_key(
     signer: &Signer,
     state: &State,
 ) -> Result<Option<ActivateKeyVersion>, String> {
-    let (versions, mut key) = (state.key_versions, key_file.newest());
+    let versions = state.key_versions;
+    let mut key = key_file.newest();
     if key.version() == versions.active {
         return Ok(None);
     }
+
     // The active key is lost, or the backup would reject this one as superseded.
     if key.version() < versions.reserved {
-        let generated = key_file.generate(versions.reserved.saturating_add(1));
-        key = generated.map_err(|error| error.to_string())?;
+        let version = versions.reserved.saturating_add(1);
+        key = key_file.generate(version).map_err(|error| error.to_string())?;
     }
     Ok(Some(ActivateKeyVersion { version: key.version(), log_key: signer.new_key(state, &key) }))
 }
@@ -118,6 +139,7 @@ fn command(contents: &Contents, cluster: ClusterId, operator_key: &Secret) -> Co
         },
         operator_key: new_operator_key(name, KeyHash::of(operator_key)),
     };
+
     Command {
         actor: Actor::Setup(()),
         request_id: format!("restore-{:032x}", mint::ulid()),

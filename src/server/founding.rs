@@ -1,4 +1,4 @@
-//! The application's part in a cluster that forms by itself: its first secrets and settings.
+//! Provides the first secrets and settings of a cluster that forms from `founding.members`.
 
 use std::{path::Path, time::Duration};
 
@@ -21,22 +21,29 @@ pub(super) struct Secrets {
 impl Secrets {
     /// Loads the secrets of a listed voter. Once the node has run, the files may be gone.
     pub(super) fn load(config: &Config, is_fresh: bool) -> Result<Option<Self>, StartError> {
-        if !config.listed_self().is_some_and(|own| own.voter) {
+        if !config.listed_self().is_some_and(|member| member.voter) {
             return Ok(None);
         }
-        let load = || {
-            let founding = &config.founding;
-            let key_file = required(founding.key_file.as_deref(), "key_file")?;
-            let hash =
-                required(founding.operator_key_hash_file.as_deref(), "operator_key_hash_file")?;
-            // An existing key file is the one that this node will use.
-            let own = Some(&*config.secrets.key_file).filter(|own| is_fresh && own.exists());
-            Ok(Self {
-                key_file: KeyFile::load(own.unwrap_or(key_file))?,
-                operator_key: read_hash(hash)?,
-            })
-        };
-        if is_fresh { load().map(Some) } else { Ok(load().ok()) }
+
+        match Self::read(config, is_fresh) {
+            Ok(secrets) => Ok(Some(secrets)),
+            Err(error) if is_fresh => Err(error),
+            Err(_) => Ok(None),
+        }
+    }
+
+    fn read(config: &Config, is_fresh: bool) -> Result<Self, StartError> {
+        let founding = &config.founding;
+        let mut key_file = required(founding.key_file.as_deref(), "key_file")?;
+        let hash_file =
+            required(founding.operator_key_hash_file.as_deref(), "operator_key_hash_file")?;
+
+        // If the node already has a key file, it will use that one.
+        if is_fresh && config.secrets.key_file.exists() {
+            key_file = &config.secrets.key_file;
+        }
+
+        Ok(Self { key_file: KeyFile::load(key_file)?, operator_key: read_hash(hash_file)? })
     }
 }
 
@@ -57,6 +64,7 @@ fn read_hash(path: &Path) -> Result<KeyHash, StartError> {
             path.display()
         ))
     };
+
     let text = std::fs::read_to_string(path).map_err(|error| unusable(&error.to_string()))?;
     KeyHash::parse(&text).ok_or_else(|| unusable("it is not the hash of a key"))
 }
@@ -71,9 +79,17 @@ pub(super) fn settings(config: &Config, secrets: Option<&Secrets>) -> Founding {
 
 /// Returns the other listed voters, or `None` if no nodes are listed.
 pub fn join_targets(config: &Config) -> Option<Vec<JoinTarget>> {
-    let listed = Some(&config.founding.members.0).filter(|listed| !listed.is_empty())?;
-    let others = listed.iter().filter(|node| node.voter && node.id != config.node_id);
-    Some(others.map(|node| JoinTarget { node: node.id, address: node.address.clone() }).collect())
+    let members = &config.founding.members.0;
+    if members.is_empty() {
+        return None;
+    }
+
+    let targets = members
+        .iter()
+        .filter(|node| node.voter && node.id != config.node_id)
+        .map(|node| JoinTarget { node: node.id, address: node.address.clone() })
+        .collect();
+    Some(targets)
 }
 
 /// Waits until the new cluster has its settings and its first operator key. Whichever founder leads
@@ -90,6 +106,7 @@ pub(super) async fn set_up(app: &App, config: &Config, operator_key: &KeyHash) {
                 tokio::time::sleep(SETUP_RETRY_PAUSE).await;
             }
         }
+
         tokio::time::sleep(SETUP_POLL_INTERVAL).await;
     }
 }

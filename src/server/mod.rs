@@ -55,7 +55,11 @@ use authrai_node::{
     machine::AuthMachine,
     requests::Requests,
 };
-use authrai_sys::{descriptors, secrets::KeyHash, variables};
+use authrai_sys::{
+    descriptors,
+    secrets::{KeyFile, KeyHash},
+    variables,
+};
 use futures_util::future::join_all;
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
@@ -106,13 +110,16 @@ impl Server {
         skip_entries: Vec<SkipEntry>,
     ) -> Result<Self, StartError> {
         // Check these now, since an operator can enable the archive at any time.
-        variables::check(variables::AWS).and(variables::check(variables::CERTIFICATES))?;
+        variables::check(variables::AWS)?;
+        variables::check(variables::CERTIFICATES)?;
+
         authrai_http::metrics::install();
         descriptors::raise_limit();
         permissions::restrict(&config.data_dir)?;
         install_crypto_provider();
         let network = Network::new(&network_options(&config.outbound))?;
         let (listener, address) = listen(config.listen, "listen", transport(config)?)?;
+
         let views = Views::default();
         let Opened { node, key_file, first_operator_key } =
             Box::pin(open::open(config, &views, mode, skip_entries)).await?;
@@ -120,83 +127,11 @@ impl Server {
         let signing_keys = config.data_dir.join(SIGNING_KEYS);
         let key_store = KeyStore::open(signing_keys, config.node_id, Arc::clone(&key_file))?;
         key_store.check()?;
-        let deliverer =
-            Deliverer::new(Guard::of_system(config.webhooks.private_hosts.clone()), &network);
-        let fetcher = Fetcher::new(Guard::of_system(config.oauth.private_hosts.clone()), &network);
-        let cluster = node.handle().status().cluster_id;
-        let log_signer = Signer::new(cluster, Arc::clone(&key_file));
-        let (journal, newest) = (node.handle().journal(), views.clone());
-        let audit =
-            AuditLog::new(Arc::new(journal.clone()), views.clone(), cluster, &config.data_dir);
-        let host = Host::watch(config, move || growths(&journal, &newest.load().state));
-        let sessions = Arc::clone(&key_file);
-        let issuer: Arc<str> = config.tokens.issuer.0.as_str().into();
-        let dns_timeout = Duration::from_millis(config.dns.timeout_ms);
-        let supervisor = Supervisor::start(NodeContext {
-            id: config.node_id,
-            host: host.clone(),
-            voter: config.peers.voter,
-            handle: node.handle(),
-            views: views.clone(),
-            proposals: Proposals::new(node.handle(), views.clone()),
-            key_store,
-            rotate_keys_every: Duration::from_secs(config.tokens.key_rotation_hours * 3600),
-            audit: audit.clone(),
-            archive: archive_config(&config.audit, &network),
-            log_signer: log_signer.clone(),
-            key_file,
-            deliverer,
-            retry_schedule: config.webhooks.retry_schedule.0.as_slice().into(),
-            send_checkpoints_every: Duration::from_secs(config.webhooks.checkpoint_interval_s),
-            resolver: Resolver::new(config.dns.servers.0.clone(), dns_timeout),
-            recheck_domains_every: Duration::from_secs(config.dns.recheck_interval_s),
-            public_url: config.public_url.0.as_str().into(),
-        })
-        .await
-        .map_err(|error| StartError::Actors(error.to_string()))?;
-        let actors = supervisor.actors.clone();
-        let budgets = Budgets::default();
-        let app = App::from(Parts {
-            handle: node.handle(),
-            voter: config.peers.voter,
-            views: PublishedViews::new(views),
-            policies: actors.policies.clone(),
-            keys: actors.keys.clone(),
-            key_use: actors.key_use.clone(),
-            archive: actors.archive.clone(),
-            requests: Requests::new(actors),
-            audit,
-            log_signer,
-            issuer,
-            root: config.oauth.root_organization,
-            trusted_keys: TrustedKeys::new(fetcher),
-            upstreams: UpstreamRequests::new(
-                Guard::of_system(config.oauth.private_hosts.clone()),
-                &network,
-            ),
-            provider_failures: FailureLog::default(),
-            client_documents: FetchCache::new(OnFailure::Retry),
-            any_client_document: config.oauth.any_client_document,
-            grant_ttl_days: config.oauth.grant_ttl_days,
-            wrong_secrets: WrongSecrets::default(),
-            auth_failures: AuthFailures::new(config.rate_limits.oauth_per_address),
-            public_url: config.public_url.0.as_str().into(),
-            rounds: Arc::new(ReadRounds::default()),
-            signature_checks: SignatureChecks::default(),
-            cpu_pool: CpuPool::new().map_err(no_threads)?,
-            plan_queue: PlanQueue::new("plans").map_err(no_threads)?,
-            apply_queue: PlanQueue::new("applies").map_err(no_threads)?,
-            tarpit: Tarpit::new(config.server.connections_per_address_max),
-            stopping: CancellationToken::new(),
-            aborting: CancellationToken::new(),
-            key_rates: Arc::new(KeyRates::default()),
-            address_rates: AddressRates::new(config.rate_limits.verify_per_address),
-            pages: PageRenderer::new(budgets.responses.clone()),
-            budgets,
-            backups: Arc::new(tokio::sync::Semaphore::new(limits::BACKUPS_MAX)),
-            key_file: sessions,
-            host,
-        });
+
+        let services = Services::new(config, node.handle(), views, key_file, network);
+        let supervisor = services.start_actors(config, key_store).await?;
+        let app = services.into_app(config, &supervisor)?;
+
         let mut server = Self {
             app,
             node,
@@ -230,6 +165,7 @@ impl Server {
                 key_offers: Arc::new(KeyOffers(Arc::clone(&self.supervisor.actors.node))),
             }));
         }
+
         match config.metrics.listen {
             Some(address) if address == config.listen => {
                 let metrics = metrics_router(&self.app, self.app.budgets.clone());
@@ -245,13 +181,14 @@ impl Server {
                     proxies: TrustedProxies::default(),
                     reject: api::reject,
                 };
-                let (own, _) = listen(address, "metrics.listen", transport)?;
+                let (metrics_listener, _) = listen(address, "metrics.listen", transport)?;
                 // Separate limits, so that a busy API does not block the metrics.
                 let metrics = metrics_router(&self.app, Budgets::default());
-                self.prepared.push((own, Api::from(metrics)));
+                self.prepared.push((metrics_listener, Api::from(metrics)));
             }
             None => self.prepared.push((listener, api)),
         }
+
         Ok(())
     }
 
@@ -304,11 +241,16 @@ impl Server {
     pub async fn stop(self) -> Result<(), Fatal> {
         info!("stopping: finishing in-flight requests first");
         self.app.stopping.cancel();
-        self.listeners.iter().for_each(Listener::drain);
+        for listener in &self.listeners {
+            listener.drain();
+        }
         if !self.listeners.is_empty() {
             tokio::time::sleep(self.drain).await;
         }
-        self.listeners.iter().for_each(Listener::close);
+
+        for listener in &self.listeners {
+            listener.close();
+        }
         let aborting = &self.app.aborting;
         let listeners = self.listeners.into_iter();
         let mut closed =
@@ -320,10 +262,123 @@ impl Server {
                 closed.await;
             }
         }
+
         finish_refreshes(&self.app, self.grace).await;
         self.supervisor.stop().await;
         drop(self.app);
         self.node.shutdown().await
+    }
+}
+
+/// The components that the actors and the API share.
+struct Services {
+    handle: Handle<AuthMachine>,
+    views: Views,
+    key_file: Arc<KeyFile>,
+    network: Network,
+    log_signer: Signer,
+    audit: AuditLog,
+    host: Host,
+}
+
+impl Services {
+    fn new(
+        config: &Config,
+        handle: Handle<AuthMachine>,
+        views: Views,
+        key_file: Arc<KeyFile>,
+        network: Network,
+    ) -> Self {
+        let cluster = handle.status().cluster_id;
+        let log_signer = Signer::new(cluster, Arc::clone(&key_file));
+        let journal = handle.journal();
+        let audit =
+            AuditLog::new(Arc::new(journal.clone()), views.clone(), cluster, &config.data_dir);
+
+        let host_views = views.clone();
+        let host = Host::watch(config, move || growths(&journal, &host_views.load().state));
+
+        Self { handle, views, key_file, network, log_signer, audit, host }
+    }
+
+    async fn start_actors(
+        &self,
+        config: &Config,
+        key_store: KeyStore,
+    ) -> Result<Supervisor, StartError> {
+        let webhook_guard = Guard::of_system(config.webhooks.private_hosts.clone());
+        let dns_timeout = Duration::from_millis(config.dns.timeout_ms);
+        let context = NodeContext {
+            id: config.node_id,
+            host: self.host.clone(),
+            voter: config.peers.voter,
+            handle: self.handle.clone(),
+            views: self.views.clone(),
+            proposals: Proposals::new(self.handle.clone(), self.views.clone()),
+            key_store,
+            rotate_keys_every: Duration::from_secs(config.tokens.key_rotation_hours * 3600),
+            audit: self.audit.clone(),
+            archive: archive_config(&config.audit, &self.network),
+            log_signer: self.log_signer.clone(),
+            key_file: Arc::clone(&self.key_file),
+            deliverer: Deliverer::new(webhook_guard, &self.network),
+            retry_schedule: config.webhooks.retry_schedule.0.as_slice().into(),
+            send_checkpoints_every: Duration::from_secs(config.webhooks.checkpoint_interval_s),
+            resolver: Resolver::new(config.dns.servers.0.clone(), dns_timeout),
+            recheck_domains_every: Duration::from_secs(config.dns.recheck_interval_s),
+            public_url: config.public_url.0.as_str().into(),
+        };
+
+        Supervisor::start(context).await.map_err(|error| StartError::Actors(error.to_string()))
+    }
+
+    fn into_app(self, config: &Config, supervisor: &Supervisor) -> Result<App, StartError> {
+        let Self { handle, views, key_file, network, log_signer, audit, host } = self;
+        let fetcher = Fetcher::new(Guard::of_system(config.oauth.private_hosts.clone()), &network);
+        let actors = supervisor.actors.clone();
+        let budgets = Budgets::default();
+
+        Ok(App::from(Parts {
+            handle,
+            voter: config.peers.voter,
+            views: PublishedViews::new(views),
+            policies: actors.policies.clone(),
+            keys: actors.keys.clone(),
+            key_use: actors.key_use.clone(),
+            archive: actors.archive.clone(),
+            requests: Requests::new(actors),
+            audit,
+            log_signer,
+            issuer: config.tokens.issuer.0.as_str().into(),
+            root: config.oauth.root_organization,
+            trusted_keys: TrustedKeys::new(fetcher),
+            upstreams: UpstreamRequests::new(
+                Guard::of_system(config.oauth.private_hosts.clone()),
+                &network,
+            ),
+            provider_failures: FailureLog::default(),
+            client_documents: FetchCache::new(OnFailure::Retry),
+            any_client_document: config.oauth.any_client_document,
+            grant_ttl_days: config.oauth.grant_ttl_days,
+            wrong_secrets: WrongSecrets::default(),
+            auth_failures: AuthFailures::new(config.rate_limits.oauth_per_address),
+            public_url: config.public_url.0.as_str().into(),
+            rounds: Arc::new(ReadRounds::default()),
+            signature_checks: SignatureChecks::default(),
+            cpu_pool: CpuPool::new().map_err(no_threads)?,
+            plan_queue: PlanQueue::new("plans").map_err(no_threads)?,
+            apply_queue: PlanQueue::new("applies").map_err(no_threads)?,
+            tarpit: Tarpit::new(config.server.connections_per_address_max),
+            stopping: CancellationToken::new(),
+            aborting: CancellationToken::new(),
+            key_rates: Arc::new(KeyRates::default()),
+            address_rates: AddressRates::new(config.rate_limits.verify_per_address),
+            pages: PageRenderer::new(budgets.responses.clone()),
+            budgets,
+            backups: Arc::new(tokio::sync::Semaphore::new(limits::BACKUPS_MAX)),
+            key_file,
+            host,
+        }))
     }
 }
 
@@ -377,6 +432,7 @@ async fn requests_cannot_succeed(handle: &Handle<AuthMachine>) {
             _ => api::other_voters_stop(handle).await,
         }
     };
+
     tokio::select! {
         () = without_quorum(handle) => {}
         () = other_voters_stop => {}
@@ -387,6 +443,7 @@ async fn requests_cannot_succeed(handle: &Handle<AuthMachine>) {
 async fn without_quorum(handle: &Handle<AuthMachine>) {
     let wait_max = Duration::from_millis(limits::STOP_WITHOUT_QUORUM_MS);
     let mut last_quorum = Instant::now();
+
     while last_quorum.elapsed() < wait_max {
         tokio::time::sleep(Duration::from_millis(limits::STOP_LOOK_EVERY_MS)).await;
         if handle.may_serve() && handle.status().leader.is_some() {
@@ -403,8 +460,8 @@ fn listen(
 ) -> Result<(Listener, SocketAddr), StartError> {
     let listener = TcpListener::bind(address).and_then(|listener| {
         listener.set_nonblocking(true)?;
-        let taken = listener.local_addr()?;
-        Ok((Listener::start(listener, transport)?, taken))
+        let bound = listener.local_addr()?;
+        Ok((Listener::start(listener, transport)?, bound))
     });
     listener.map_err(|source| StartError::Listen { address, key, source })
 }

@@ -1,6 +1,9 @@
 //! Opens a node's replicated store and its key file, creating or joining a cluster if necessary.
 
-use std::{path::PathBuf, time::Duration};
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use authrai_cluster::{JoinTarget, Node, PeerConfig, SkipEntry, Timing, lease::Params};
 use authrai_core::verify::Views;
@@ -47,6 +50,13 @@ enum LocalKeys {
     Lost(KeyFileError),
 }
 
+impl LocalKeys {
+    /// Gives a learner a throwaway key file, since it never encrypts or decrypts secrets.
+    fn or_in_memory(self, config: &Config) -> Self {
+        if config.peers.voter { self } else { Self::Usable(KeyFile::in_memory()) }
+    }
+}
+
 pub(super) async fn open(
     config: &Config,
     views: &Views,
@@ -60,10 +70,12 @@ pub(super) async fn open(
                 .into(),
         ));
     }
+
     // A new key file could not decrypt existing signing keys.
     let is_fresh = !config.data_dir.join(SIGNING_KEYS).exists();
     let secrets = Secrets::load(config, is_fresh)?;
     let keys = local_keys(config, &mode, is_fresh)?;
+
     let founding = founding::settings(config, secrets.as_ref());
     let storage = authrai_cluster::Config { skip_entries, founding, ..storage(config)? };
     let machine = AuthMachine::new(views.clone());
@@ -71,10 +83,14 @@ pub(super) async fn open(
         BootstrapMode::Allowed => Box::pin(Node::start(storage, machine, true)).await?,
         BootstrapMode::Refused => Box::pin(Node::start(storage, machine, false)).await?,
         BootstrapMode::Joining(targets) => {
-            let announce = |node: &_| admission::announce(node, config.listed_self().is_some());
-            Box::pin(Node::join(storage, machine, targets, announce)).await?
+            let is_listed = config.listed_self().is_some();
+            Box::pin(Node::join(storage, machine, targets, |node| {
+                admission::announce(node, is_listed);
+            }))
+            .await?
         }
     };
+
     // After a rotation the first key file is incomplete, so a voter that joins later fetches the
     // current one. A node that was restored from a backup has nobody to ask.
     let is_alone = node.handle().is_voter(config.node_id) && !node.has_other_voters();
@@ -87,11 +103,13 @@ pub(super) async fn open(
         (LocalKeys::Missing, _) => fetch_keys(config, &node, None).await,
         (LocalKeys::Lost(error), _) => fetch_keys(config, &node, Some(error)).await,
     };
-    let secrets = secrets.filter(|_| node.is_founder());
+
+    let first_operator_key = match secrets {
+        Some(secrets) if node.is_founder() => Some(secrets.operator_key),
+        _ => None,
+    };
     match key_file {
-        Ok(key_file) => {
-            Ok(Opened { node, key_file, first_operator_key: secrets.map(|it| it.operator_key) })
-        }
+        Ok(key_file) => Ok(Opened { node, key_file, first_operator_key }),
         Err(error) => {
             // Ignore shutdown errors: the missing key file is the one to report.
             let _ = node.shutdown().await;
@@ -106,11 +124,8 @@ fn local_keys(
     is_fresh: bool,
 ) -> Result<LocalKeys, StartError> {
     let path = &config.secrets.key_file;
-    // A non-voter never encrypts or decrypts secrets.
-    let or_in_memory =
-        |keys| if config.peers.voter { keys } else { LocalKeys::Usable(KeyFile::in_memory()) };
     if !path.exists() && (matches!(mode, BootstrapMode::Joining(_)) || !config.peers.voter) {
-        return Ok(or_in_memory(LocalKeys::Missing));
+        return Ok(LocalKeys::Missing.or_in_memory(config));
     }
     if !path.exists() && *mode == BootstrapMode::Allowed && is_fresh {
         if let Some(folder) = path.parent() {
@@ -119,11 +134,12 @@ fn local_keys(
         }
         return Ok(LocalKeys::Usable(KeyFile::create(path)?));
     }
+
     let may_fetch = config.peers.listen.is_some() && *mode != BootstrapMode::Allowed;
     match KeyFile::load(path) {
         Err(error) if error.is_lost() && may_fetch => {
             warn!(%error, "the key file is lost; requesting a copy from the other voters");
-            Ok(or_in_memory(LocalKeys::Lost(error)))
+            Ok(LocalKeys::Lost(error).or_in_memory(config))
         }
         loaded => Ok(LocalKeys::Usable(loaded?)),
     }
@@ -149,6 +165,7 @@ pub(super) fn storage(config: &Config) -> Result<authrai_cluster::Config, StartE
     storage.snapshot_every_entries = config.storage.snapshot_every_entries;
     storage.log_keep_entries = config.storage.log_keep_entries;
     storage.cache_bytes = config.storage.cache_mib * 1024 * 1024;
+
     storage.peers = peers(&config.peers)?;
     storage.timing = Timing::new(Duration::from_millis(config.peers.round_trip_max_ms));
     storage.voter = config.peers.voter;
@@ -159,19 +176,22 @@ pub(super) fn storage(config: &Config) -> Result<authrai_cluster::Config, StartE
 
 fn peers(peers: &Peers) -> Result<Option<PeerConfig>, StartError> {
     let Some(listen) = peers.listen else { return Ok(None) };
-    let missing = |key: &str| {
-        StartError::Config(format!(
-            "peers.listen is set, but {key} is not: nodes communicate over mutual TLS. `authrai \
-             cluster certs` creates certificates for testing"
-        ))
-    };
-    let file = |path: &Option<PathBuf>, key| path.clone().ok_or_else(|| missing(key));
+
     Ok(Some(PeerConfig {
         listen,
         advertise: peers.advertise.clone().map(|address| address.0).unwrap_or_default(),
         connect_from: peers.connect_from,
-        ca: file(&peers.ca_file, "peers.ca_file")?,
-        certificate: file(&peers.certificate_file, "peers.certificate_file")?,
-        key: file(&peers.key_file, "peers.key_file")?,
+        ca: required(peers.ca_file.as_deref(), "peers.ca_file")?,
+        certificate: required(peers.certificate_file.as_deref(), "peers.certificate_file")?,
+        key: required(peers.key_file.as_deref(), "peers.key_file")?,
     }))
+}
+
+fn required(path: Option<&Path>, key: &str) -> Result<PathBuf, StartError> {
+    path.map(Path::to_owned).ok_or_else(|| {
+        StartError::Config(format!(
+            "peers.listen is set, but {key} is not: nodes communicate over mutual TLS. `authrai \
+             cluster certs` creates certificates for testing"
+        ))
+    })
 }

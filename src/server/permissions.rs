@@ -18,10 +18,10 @@ use rustix::fs::Mode;
 use super::StartError;
 
 /// The group and other permission bits.
-const OF_OTHERS: u32 = 0o077;
+const GROUP_AND_OTHER: u32 = 0o077;
 /// The sticky bit: anyone can write to the directory, but only a file's owner can remove it.
 const STICKY: u32 = 0o1000;
-const WRITTEN_BY_ALL: u32 = 0o002;
+const WORLD_WRITABLE: u32 = 0o002;
 
 /// Creates `dir` if it is missing, and restricts it to its owner.
 ///
@@ -30,56 +30,70 @@ const WRITTEN_BY_ALL: u32 = 0o002;
 /// Fails if the directory cannot be created or restricted.
 pub fn restrict(dir: &Path) -> Result<(), StartError> {
     rustix::process::umask(Mode::RWXG | Mode::RWXO);
-    let cannot_create = |source| StartError::DataDir { path: dir.to_owned(), source };
-    DirBuilder::new().recursive(true).mode(0o700).create(dir).map_err(cannot_create)?;
-    let mode = fs::metadata(dir).map_err(cannot_create)?.permissions().mode() & 0o7777;
-    if mode & OF_OTHERS == 0 {
+
+    let metadata = DirBuilder::new()
+        .recursive(true)
+        .mode(0o700)
+        .create(dir)
+        .and_then(|()| fs::metadata(dir))
+        .map_err(|source| StartError::DataDir { path: dir.to_owned(), source })?;
+    let mode = metadata.permissions().mode() & 0o7777;
+    if mode & GROUP_AND_OTHER == 0 {
         return Ok(());
     }
-    let open = |why: &str| {
+
+    make_private(dir, mode).map_err(|reason| {
         StartError::Config(format!(
-            "the data directory {} is accessible to other users (mode {mode:o}), and {why}. Give \
-             this node its own directory, with mode 700 and owned by the user it runs as",
+            "the data directory {} is accessible to other users (mode {mode:o}), and {reason}. \
+             Give this node its own directory, with mode 700 and owned by the user it runs as",
             dir.display()
         ))
-    };
-    if mode & (STICKY | WRITTEN_BY_ALL) != 0 {
-        return Err(open("it is world-writable, so it is not private to this node"));
+    })
+}
+
+/// Restricts a directory that currently has this `mode`, or says why that is impossible.
+fn make_private(dir: &Path, mode: u32) -> Result<(), String> {
+    if mode & (STICKY | WORLD_WRITABLE) != 0 {
+        return Err("it is world-writable, so it is not private to this node".to_owned());
     }
+
     fs::set_permissions(dir, Permissions::from_mode(0o700))
-        .map_err(|error| open(&format!("its mode cannot be changed: {error}")))?;
+        .map_err(|error| format!("its mode cannot be changed: {error}"))?;
     tracing::warn!(
         data_dir = %dir.display(),
         mode = format!("{mode:o}"),
         "the data directory was accessible to other users; changed its mode to 700"
     );
-    close(dir)
-        .map_err(|error| open(&format!("the modes of its contents cannot be changed: {error}")))
+
+    restrict_contents(dir)
+        .map_err(|error| format!("the modes of its contents cannot be changed: {error}"))
 }
 
 /// Restricts everything in `dir` to its owner. A mounted secret cannot be changed if it is
 /// read-only or owned by another user, so it relies on the permissions of `dir`.
-fn close(dir: &Path) -> io::Result<()> {
+fn restrict_contents(dir: &Path) -> io::Result<()> {
     for entry in fs::read_dir(dir)? {
         let entry = entry?;
-        let found = entry.metadata()?;
-        if found.is_symlink() {
+        let metadata = entry.metadata()?;
+        if metadata.is_symlink() {
             continue;
         }
-        if found.mode() & OF_OTHERS != 0 {
-            let private = Permissions::from_mode(found.mode() & !OF_OTHERS);
+
+        if metadata.mode() & GROUP_AND_OTHER != 0 {
+            let private = Permissions::from_mode(metadata.mode() & !GROUP_AND_OTHER);
             match fs::set_permissions(entry.path(), private) {
                 Err(error) if matches!(error.kind(), PermissionDenied | ReadOnlyFilesystem) => {
                     continue;
                 }
-                changed => changed?,
+                result => result?,
             }
         }
-        if found.is_dir() {
-            match close(&entry.path()) {
+
+        if metadata.is_dir() {
+            match restrict_contents(&entry.path()) {
                 // A volume's `lost+found` belongs to root.
                 Err(error) if error.kind() == PermissionDenied => {}
-                closed => closed?,
+                result => result?,
             }
         }
     }
