@@ -48,7 +48,7 @@ pub enum NameAuthority {
 /// An allowed client and one of its redirect URIs.
 pub struct Client {
     pub record: GrantClient,
-    pub voucher: NameAuthority,
+    pub name_authority: NameAuthority,
     pub redirect: Redirect,
     /// The agent that holds the client's tokens. If `new_host` is set, the agent has not been
     /// created yet.
@@ -86,21 +86,26 @@ impl Lookup<'_> {
     }
 
     fn own_agent(&self) -> Result<Client, ConsentError> {
-        let agent = self.request.client_id.parse::<AgentId>().ok();
-        let agent = agent.and_then(|id| self.state.agents.get(&id));
-        let agent = agent.filter(|agent| agent.tenant == self.server.tenant).ok_or_else(unknown)?;
+        let agent = self
+            .request
+            .client_id
+            .parse::<AgentId>()
+            .ok()
+            .and_then(|id| self.state.agents.get(&id))
+            .filter(|agent| agent.tenant == self.server.tenant)
+            .ok_or_else(unknown)?;
         self.check_active(agent)?;
-        let proof = match agent.client.public_client {
-            true => ClientProof::None(()),
-            false => ClientProof::Agent(()),
-        };
+
+        let proof =
+            if agent.client.public_client { ClientProof::None(()) } else { ClientProof::Agent(()) };
         self.of_agent(agent, proof, NameAuthority::Organization)
     }
 
     fn registered(&self) -> Result<Client, ConsentError> {
         let id = &self.request.client_id;
-        let known = Registration::of_id(&self.app.key_file, &self.server.issuer, id);
-        let Registration { name, redirect_uris } = known.ok_or_else(unknown)?;
+        let Registration { name, redirect_uris } =
+            Registration::of_id(&self.app.key_file, &self.server.issuer, id).ok_or_else(unknown)?;
+
         let allowed = self.allowed();
         if !allowed.dynamic_registration {
             let cause =
@@ -108,6 +113,7 @@ impl Lookup<'_> {
             let command = settings_command("dynamic_registration", true.into());
             return Err(ConsentError::not_allowed(cause).with_command("allow them", &command));
         }
+
         let redirect = self.redirect_among(&redirect_uris)?;
         let uri = redirect.as_str();
         if !is_allowed(&allowed.redirects, uri) {
@@ -115,11 +121,12 @@ impl Lookup<'_> {
             return Err(not_listed(cause, "redirects", allowed.redirects, uri));
         }
         self.check_not_blocked(&redirect)?;
+
         let (agent, new_host) = self.host(None, UNVERIFIED)?;
         let record = self.record(name, ClientProof::None(()), &redirect);
         Ok(Client {
             record,
-            voucher: NameAuthority::Nobody,
+            name_authority: NameAuthority::Nobody,
             redirect,
             agent,
             new_host,
@@ -129,52 +136,48 @@ impl Lookup<'_> {
 
     async fn of_document(&self) -> Result<Client, ConsentError> {
         let id = &self.request.client_id;
-        let url = document_url(id, self.app.trusted_keys.private_hosts().allows_all()).map_err(
-            |why| {
-                ConsentError::invalid(
-                    "invalid_client",
-                    html! { "The parameter client_id " (why) "." },
-                )
-            },
-        )?;
+        let allows_private = self.app.trusted_keys.private_hosts().allows_all();
+        let url = document_url(id, allows_private).map_err(|reason| {
+            let cause = html! { "The parameter client_id " (reason) "." };
+            ConsentError::invalid("invalid_client", cause)
+        })?;
         let host = url.host_str().unwrap_or_default();
-        let voucher =
+        let name_authority =
             NameAuthority::Host(url[Position::BeforeHost..Position::AfterPort].to_owned());
+
         // Adding a query string must not disguise a blocked host as a new one.
         let has_own_agent = self.state.agents.of_host(self.server.tenant, Some(id)).is_some();
-        let key = id.split('?').next().filter(|_| !has_own_agent).unwrap_or(id);
+        let key = match id.split_once('?') {
+            Some((without_query, _)) if !has_own_agent => without_query,
+            _ => id,
+        };
         let (agent, new_host) = self.host(Some(key), host)?;
         if !agent.client.redirect_uris.is_empty() {
-            return self.of_agent(&agent, pinned_proof(&agent)?, voucher);
+            return self.of_agent(&agent, pinned_proof(&agent)?, name_authority);
         }
+
         let allowed = self.allowed().documents;
         if !is_allowed(&allowed, id) {
             let cause = html! { "Your organization does not allow this application: " code { (untrusted(id)) } };
             return Err(not_listed(cause, "documents", allowed, id));
         }
-        let document = documents::get(self.app, self.server.tenant.org, self.person, id).await;
-        let document = document.map_err(|stop| {
-            let agent = new_host.as_ref().map_or_else(
-                || format!("authrai agent update {} --public-client", agent.id),
-                |_| create_command(key),
-            );
-            stop.with_command(
-                "pin it, so that no document is needed",
-                &format!("{agent} --redirect-uris URIS"),
-            )
-        })?;
+        let document = documents::get(self.app, self.server.tenant.org, self.person, id)
+            .await
+            .map_err(|error| suggest_pinning(error, &agent, key, new_host.is_some()))?;
+
         let redirect = self.redirect_among(&document.redirect_uris)?;
         // Some hosts publish a new document per connection, so also check the redirect URI. Skip
         // loopback URIs, which unrelated hosts share.
         if new_host.is_some() && !redirect.is_on_device() {
             self.check_not_blocked(&redirect)?;
         }
+
         let mut document_redirects = document.redirect_uris.clone();
         document_redirects.sort_by_key(|uri| !redirect.matches(uri));
         document_redirects.truncate(REDIRECT_URIS_MAX);
         let name = document.name.clone().unwrap_or_else(|| agent.name.clone());
         let record = self.record(name, document.proof.clone(), &redirect);
-        Ok(Client { record, voucher, redirect, agent, new_host, document_redirects })
+        Ok(Client { record, name_authority, redirect, agent, new_host, document_redirects })
     }
 
     /// Builds a client from an agent's record.
@@ -182,17 +185,18 @@ impl Lookup<'_> {
         &self,
         agent: &Arc<Agent>,
         proof: ClientProof,
-        voucher: NameAuthority,
+        name_authority: NameAuthority,
     ) -> Result<Client, ConsentError> {
         let uris = &agent.client.redirect_uris;
-        let redirect = self.redirect_among(uris).map_err(|stop| {
+        let redirect = self.redirect_among(uris).map_err(|error| {
             let command = format!("authrai agent update {} --redirect-uris URIS", agent.id);
-            stop.with_command("set its addresses", &command)
+            error.with_command("set its addresses", &command)
         })?;
+
         let record = self.record(agent.name.clone(), proof, &redirect);
         Ok(Client {
             record,
-            voucher,
+            name_authority,
             redirect,
             agent: Arc::clone(agent),
             new_host: None,
@@ -201,14 +205,20 @@ impl Lookup<'_> {
     }
 
     fn record(&self, name: String, proof: ClientProof, redirect: &Redirect) -> GrantClient {
-        let (id, redirect_uri) = (self.request.client_id.clone(), redirect.as_str().to_owned());
-        GrantClient { id, name, proof, redirect_uri }
+        GrantClient {
+            id: self.request.client_id.clone(),
+            name,
+            proof,
+            redirect_uri: redirect.as_str().to_owned(),
+        }
     }
 
     /// Rejects a revoked or paused host that returns under another `client_id`.
     fn check_not_blocked(&self, redirect: &Redirect) -> Result<(), ConsentError> {
-        let host = blocked_host(self.state, self.server.tenant, redirect.as_str());
-        host.map_or(Ok(()), |host| self.check_active(host))
+        match blocked_host(self.state, self.server.tenant, redirect.as_str()) {
+            Some(host) => self.check_active(host),
+            None => Ok(()),
+        }
     }
 
     /// Returns a host's agent, or the one that consenting would create.
@@ -222,6 +232,7 @@ impl Lookup<'_> {
             self.check_active(agent)?;
             return Ok((Arc::clone(agent), None));
         }
+
         let new = NewHost {
             metadata_url: metadata_url.map(str::to_owned),
             name: name.chars().take(NAME_MAX_CHARS).collect(),
@@ -234,24 +245,20 @@ impl Lookup<'_> {
     }
 
     fn check_active(&self, agent: &Agent) -> Result<(), ConsentError> {
-        let stop = |what: &str| {
-            ConsentError::not_allowed(
-                html! { "This application's agent, " (untrusted(&agent.name)) ", is " (what) "." },
-            )
-        };
         Err(match (agent.status, &agent.client.metadata_url) {
             (AgentStatus::Revoked, Some(url)) => {
-                stop("revoked").with_command("replace the agent", &create_command(url))
+                inactive(agent, "revoked").with_command("replace the agent", &create_command(url))
             }
-            (AgentStatus::Revoked, None) => stop("revoked").with_command(
+            (AgentStatus::Revoked, None) => inactive(agent, "revoked").with_command(
                 "give it a new agent",
                 "authrai agent create NAME --owner TEAM --redirect-uris URIS",
             ),
             (AgentStatus::Paused, _) => {
                 let command = format!("authrai agent update {} --status active", agent.id);
-                stop("paused").with_command("resume the agent", &command)
+                inactive(agent, "paused").with_command("resume the agent", &command)
             }
-            _ if self.state.agents.suspended.contains(&agent.id) => stop(
+            _ if self.state.agents.suspended.contains(&agent.id) => inactive(
+                agent,
                 "suspended after a restore from a backup, until an operator lifts the \
                       suspension",
             ),
@@ -269,6 +276,7 @@ impl Lookup<'_> {
                 ConsentError::invalid("invalid_request", cause)
             });
         };
+
         Redirect::among(registered, uri).ok_or_else(|| {
             let cause = html! {
                 "The redirect_uri " code { (untrusted(uri)) } " is not registered for this \
@@ -296,6 +304,25 @@ fn pinned_proof(agent: &Agent) -> Result<ClientProof, ConsentError> {
         }
         (false, keys) => Ok(ClientProof::Keys(keys.to_vec())),
     }
+}
+
+fn inactive(agent: &Agent, status: &str) -> ConsentError {
+    ConsentError::not_allowed(
+        html! { "This application's agent, " (untrusted(&agent.name)) ", is " (status) "." },
+    )
+}
+
+/// Adds the command that makes the metadata document at `url` unnecessary.
+fn suggest_pinning(error: ConsentError, agent: &Agent, url: &str, is_new: bool) -> ConsentError {
+    let command = if is_new {
+        create_command(url)
+    } else {
+        format!("authrai agent update {} --public-client", agent.id)
+    };
+    error.with_command(
+        "pin it, so that no document is needed",
+        &format!("{command} --redirect-uris URIS"),
+    )
 }
 
 fn unknown() -> ConsentError {

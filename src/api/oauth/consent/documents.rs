@@ -33,9 +33,14 @@ pub async fn get(
     if let Some(document) = app.client_documents.fresh(url) {
         return Ok(document);
     }
+
     count_write(app, person.0, "attempts by one person to connect applications")?;
-    let fetch = || fetch(app.trusted_keys.fetcher().clone(), url.to_owned());
-    app.client_documents.get(org, url, |_| true, fetch).await.map_err(|error| match error {
+    let result = app
+        .client_documents
+        .get(org, url, |_| true, || fetch(app.trusted_keys.fetcher().clone(), url.to_owned()))
+        .await;
+
+    result.map_err(|error| match error {
         CacheError::Full(full) => ConsentError::Problem(Problem::limit_reached(
             full,
             "Too many requests are waiting for application metadata. Reload this page shortly.",
@@ -47,16 +52,23 @@ pub async fn get(
 }
 
 async fn fetch(fetcher: Fetcher, url: String) -> FetchResult<ClientDocument> {
-    let fetched = fetcher.get_at_most(&url, CLIENT_DOCUMENT_MAX_BYTES).await;
-    let fetched = fetched.map_err(|error| FetchFailure::of("the document of a client", &error))?;
-    let defect = |cause| FetchFailure { cause, detail: cause.into(), is_permanent: true };
-    let document = ClientDocument::read(&url, &fetched.document).map_err(defect)?;
+    let fetched = fetcher
+        .get_at_most(&url, CLIENT_DOCUMENT_MAX_BYTES)
+        .await
+        .map_err(|error| FetchFailure::of("the document of a client", &error))?;
+
+    let document = ClientDocument::read(&url, &fetched.document).map_err(invalid)?;
     if let ClientProof::KeysAt(url) = &document.proof
         && (url.len() > ISSUER_MAX_CHARS || check_url(url, fetcher.private_hosts()).is_err())
     {
-        return Err(defect("its jwks_uri is too long, is not https, or has a private address"));
+        return Err(invalid("its jwks_uri is too long, is not https, or has a private address"));
     }
+
     Ok((document, fetched.max_age_s))
+}
+
+fn invalid(cause: &'static str) -> FetchFailure {
+    FetchFailure { cause, detail: cause.into(), is_permanent: true }
 }
 
 /// Builds the error for a failed fetch. It omits the response content, because any member can

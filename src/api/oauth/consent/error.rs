@@ -18,7 +18,7 @@ pub enum ConsentError {
     /// A general error, such as an outage.
     Problem(Problem),
     /// A problem with the request or its client.
-    Refused(Box<ErrorPage>),
+    Rejected(Box<ErrorPage>),
 }
 
 /// The content of an error page.
@@ -35,14 +35,22 @@ impl ConsentError {
     pub fn invalid(error: &'static str, cause: Markup) -> Self {
         let remedy = html! { p { "Try connecting again from the application. If you keep seeing \
         this page, contact its developer." } };
-        Self::Refused(Box::new(ErrorPage { status: StatusCode::BAD_REQUEST, error, cause, remedy }))
+        Self::Rejected(Box::new(ErrorPage {
+            status: StatusCode::BAD_REQUEST,
+            error,
+            cause,
+            remedy,
+        }))
     }
 
     /// Rejects a client that the organization does not allow.
     pub fn not_allowed(cause: Markup) -> Self {
         let remedy = html! { p { "Ask an administrator of your organization." } };
-        let (status, error) = (StatusCode::FORBIDDEN, "unauthorized_client");
-        Self::Refused(Box::new(ErrorPage { status, error, cause, remedy }))
+        Self::forbidden("unauthorized_client", cause, remedy)
+    }
+
+    fn forbidden(error: &'static str, cause: Markup, remedy: Markup) -> Self {
+        Self::Rejected(Box::new(ErrorPage { status: StatusCode::FORBIDDEN, error, cause, remedy }))
     }
 
     /// Rejects a person whom the resource's `allowed_people` does not include.
@@ -58,31 +66,30 @@ impl ConsentError {
                 }
             }
         };
-        let allow = |people: &str| {
-            format!("authrai resource update {} --allowed-people {people}", resource.id)
-        };
+
+        let command = format!("authrai resource update {} --allowed-people", resource.id);
         let remedy = html! {
             p {
                 "Ask an administrator for access. They can set " code { "allowed_people" }
                 " on the resource's page in the dashboard, or allow specific groups:"
             }
-            pre { (allow(r#"'{"groups":["GROUP"]}'"#)) }
+            pre { (command) r#" '{"groups":["GROUP"]}'"# }
             @if matches!(resource.allowed_people, AllowedPeople::Groups(_)) {
                 p { "The command replaces the list, so it must include the current groups." }
             } @else {
                 p { "To allow everyone in the organization:" }
-                pre { (allow("everyone")) }
+                pre { (command) " everyone" }
             }
         };
-        let (status, error) = (StatusCode::FORBIDDEN, "access_denied");
-        Self::Refused(Box::new(ErrorPage { status, error, cause, remedy }))
+
+        Self::forbidden("access_denied", cause, remedy)
     }
 
     /// Replaces the remedy with a command for an administrator. `purpose` completes "An
     /// administrator who trusts the application can".
     pub fn with_command(mut self, purpose: &str, command: &str) -> Self {
-        if let Self::Refused(refusal) = &mut self {
-            refusal.remedy = html! {
+        if let Self::Rejected(content) = &mut self {
+            content.remedy = html! {
                 p { "An administrator who trusts the application can " (purpose) ", using a key for this environment:" }
                 pre { (command) }
             };
@@ -90,18 +97,18 @@ impl ConsentError {
         self
     }
 
-    /// Renders the response. `place` adds the tenant to the page.
-    pub fn respond(self, place: impl FnOnce(Page) -> Page) -> Response {
+    /// Renders the response. `with_tenant` adds the tenant's name to the page.
+    pub fn respond(self, with_tenant: impl FnOnce(Page) -> Page) -> Response {
         match self {
             Self::Problem(problem) => problem.into_response(),
-            Self::Refused(refusal) => {
+            Self::Rejected(content) => {
                 let body = html! {
-                    p.notice.danger role="alert" { (refusal.cause) }
-                    (refusal.remedy)
-                    p.muted.small { "Nothing was shared with it. For its developer: " code { (refusal.error) } }
+                    p.notice.danger role="alert" { (content.cause) }
+                    (content.remedy)
+                    p.muted.small { "Nothing was shared with it. For its developer: " code { (content.error) } }
                 };
                 let page = Page::new("This application cannot connect", body);
-                place(page).status(refusal.status).into_response()
+                with_tenant(page).status(content.status).into_response()
             }
         }
     }

@@ -49,7 +49,7 @@ use crate::{
     limits::CODE_MAX_BYTES,
 };
 
-/// What is needed to give the host its code later.
+/// The parts of the host's authorization request that are needed to issue its code later.
 #[derive(Serialize, Deserialize)]
 pub struct HostRequest {
     pub issuer: String,
@@ -85,7 +85,7 @@ impl Attempt {
 
         let mut attempt = Self { host, verifier: random_string(), client: None };
         if upstream.settings.client_id.is_none() {
-            // One developer connects over and over, and shares the upstream's limit with nobody.
+            // Developers reconnect often, and nobody else depends on their quota at the upstream.
             if !is_development {
                 app.upstreams.count_registration(person, resource.id)?;
             }
@@ -131,8 +131,8 @@ pub async fn callback(
     let response = Box::pin(respond(&app, id, &parts)).await?;
     Ok(match response {
         Some(response) => response,
-        // Whoever started the flow could still use this URL, so a victim must not get to copy it.
-        // Browsers keep a fragment unless the redirect has one.
+        // Redirect to clear the address bar: if a victim copied this URL to whoever started the
+        // flow, it would still work. The empty fragment stops browsers from keeping the old one.
         None if parts.uri.query() != Some("ended") => {
             see_other(&format!("{}?ended#", parts.uri.path()))
         }
@@ -146,10 +146,11 @@ async fn respond(app: &App, id: ResourceId, parts: &Parts) -> ApiResult<Option<R
     let query = Form::read(parts.uri.query().unwrap_or_default().as_bytes()).unwrap_or_default();
     let Some(claim) = claim_of(&query, id) else { return Ok(None) };
 
-    let search = || Ok(app.views.without_lease().state.resources.get(&id).cloned());
-    let Some(resource) = find(app, Client::anonymous(&parts.extensions), search).await? else {
-        return Ok(None);
-    };
+    let resource = find(app, Client::anonymous(&parts.extensions), || {
+        Ok(app.views.without_lease().state.resources.get(&id).cloned())
+    })
+    .await?;
+    let Some(resource) = resource else { return Ok(None) };
     let tenant = resource.tenant;
     let Some(signed_in) = SignedIn::find(app, parts, tenant.org)? else { return Ok(None) };
     let Some(upstream) = UpstreamClient::of(app, &resource)? else { return Ok(None) };

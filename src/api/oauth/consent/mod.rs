@@ -74,18 +74,19 @@ pub async fn authorize(
     let Some(signed_in) = SignedIn::find(&app, &parts, org)? else {
         return Ok(sign_in_first(&app, org, target(&parts)));
     };
-    let posted = match parts.method.is_safe() {
-        true => None,
-        false => Some(read_form(&parts, body).await?),
-    };
+    let posted = if parts.method.is_safe() { None } else { Some(read_form(&parts, body).await?) };
+
     // The client or resource may have just been created through another node.
     catch_up(&app, Waiter::Organization(org)).await?;
     let view = app.views.without_lease();
     let state = &view.state;
-    let visit =
+
+    let request =
         ConsentRequest { app: &app, state, server: &server, parts: &parts, signed_in: &signed_in };
-    let answer = Box::pin(visit.answer(posted.as_ref())).await;
-    Ok(answer.unwrap_or_else(|stop| stop.respond(|page| page.of(state, server.tenant))))
+    match Box::pin(request.respond(posted.as_ref())).await {
+        Ok(response) => Ok(response),
+        Err(error) => Ok(error.respond(|page| page.of(state, server.tenant))),
+    }
 }
 
 /// Returns the request's path and query.
@@ -98,6 +99,7 @@ fn check_cookies_stay(app: &App, redirect_uri: &str) -> Result<(), ConsentError>
     if !cookies::would_leak_to(app, redirect_uri) {
         return Ok(());
     }
+
     let cause = html! {
         "Your browser would send your session cookie to the application's redirect URI, which shares this \
          server's host name. The application needs another host name or, on loopback, a path such as /callback."
@@ -107,6 +109,15 @@ fn check_cookies_stay(app: &App, redirect_uri: &str) -> Result<(), ConsentError>
 
 fn takes_api_key(resource: &ProtectedResource) -> bool {
     resource.upstream.as_ref().is_some_and(|upstream| upstream.settings.oauth.is_none())
+}
+
+/// Returns the scopes with these `terms` that the person left checked.
+fn checked_scopes(scopes: &[OfferedScope], form: &Form, terms: &ScopeAvailability) -> Vec<String> {
+    scopes
+        .iter()
+        .filter(|scope| scope.terms == *terms && form.get(&page::checkbox(&scope.name)).is_some())
+        .map(|scope| scope.name.clone())
+        .collect()
 }
 
 /// A signed-in person's request.
@@ -120,16 +131,18 @@ struct ConsentRequest<'a> {
 
 impl ConsentRequest<'_> {
     /// Shows the consent page, or applies the `posted` decision.
-    async fn answer(&self, posted: Option<&Form>) -> Result<Response, ConsentError> {
+    async fn respond(&self, posted: Option<&Form>) -> Result<Response, ConsentError> {
         let &Self { app, state, server, parts, signed_in } = self;
         let request =
             &Parameters::read(state, server.tenant, parts.uri.query().unwrap_or_default())?;
         if let Some(form) = posted {
             signed_in.check_form(app, parts, PURPOSE, &request.binding(), form)?;
         }
+
         let person = &signed_in.person;
         let client = Lookup { app, state, server, person: person.id, request }.identify().await?;
         check_cookies_stay(app, client.redirect.as_str())?;
+
         match posted.map(|form| form.get(page::DECISION)) {
             None | Some(Some(page::ALLOW)) => {}
             Some(Some(page::DENY)) => {
@@ -142,22 +155,36 @@ impl ConsentRequest<'_> {
                 ));
             }
         }
+
         let scopes = offer::scopes(app, state, server, person, request, &client).await?;
         self.check_upstream(&request.resource)?;
-        let Some(form) = posted else { return self.ask(request, &client, &scopes, None) };
+        match posted {
+            Some(form) => self.allow(request, &client, &scopes, form).await,
+            None => self.show_page(request, &client, &scopes, None),
+        }
+    }
 
+    /// Handles Allow: creates the grant, or shows the page again if the form is incomplete.
+    async fn allow(
+        &self,
+        request: &Parameters,
+        client: &Client,
+        scopes: &[OfferedScope],
+        form: &Form,
+    ) -> Result<Response, ConsentError> {
+        let &Self { app, state, server, .. } = self;
         let Parameters { client_id, challenge, .. } = request;
         let binding = Binding { issuer: &server.issuer, client_id, challenge };
         let key = app.key_file.active().map_err(Problem::from)?;
         let code = GrantSecret::code(&key, GrantId::from_ulid(mint::ulid()), binding);
-        let Some(mut consent) = self.consent(request, &client, &scopes, form, &code) else {
-            return self.ask(request, &client, &scopes, Some((form, page::NO_SCOPE)));
+        let Some(mut consent) = self.consent(request, client, scopes, form, &code) else {
+            return self.show_page(request, client, scopes, Some((form, page::NO_SCOPE)));
         };
 
         if let Some(upstream) = UpstreamClient::of(app, &request.resource)? {
-            let return_to = self.return_url(request, &client, None);
+            let return_to = self.return_url(request, client, None);
             let started =
-                Box::pin(self.start_link(request, &client, &upstream, &return_to, consent)).await;
+                Box::pin(self.start_link(request, client, &upstream, &return_to, consent)).await;
             return Ok(started.unwrap_or_else(|error| {
                 error.report(&upstream.host, &return_to).of(state, server.tenant).into_response()
             }));
@@ -166,7 +193,7 @@ impl ConsentRequest<'_> {
         if takes_api_key(&request.resource) {
             let api_key = form.get(page::UPSTREAM_KEY).unwrap_or_default().trim();
             if !is_header_safe(api_key) {
-                return self.ask(request, &client, &scopes, Some((form, page::NO_KEY)));
+                return self.show_page(request, client, scopes, Some((form, page::NO_KEY)));
             }
 
             let credentials =
@@ -174,8 +201,8 @@ impl ConsentRequest<'_> {
             consent.account = Some(self.new_account(request, consent.id, &credentials, None)?);
         }
 
-        self.grant(&client, consent).await?;
-        Ok(self.redirect(request, &client, ("code", &code.text())))
+        self.grant(client, consent).await?;
+        Ok(self.redirect(request, client, ("code", &code.text())))
     }
 
     /// Checks that an account can be connected, before the person is asked for it.
@@ -232,14 +259,14 @@ impl ConsentRequest<'_> {
         Ok(NewAccount { upstream: upstream.settings.digest(), sealed, state_hash })
     }
 
-    fn ask(
+    fn show_page(
         &self,
         request: &Parameters,
         client: &Client,
         scopes: &[OfferedScope],
         rejected: Option<(&Form, &'static str)>,
     ) -> Result<Response, ConsentError> {
-        let question = ConsentPage {
+        let content = ConsentPage {
             person: &self.signed_in.person,
             client,
             resource: &request.resource,
@@ -249,7 +276,8 @@ impl ConsentRequest<'_> {
             token: self.signed_in.form_token(self.app, PURPOSE, &request.binding())?,
             rejected,
         };
-        Ok(question
+
+        Ok(content
             .page()
             .of(self.state, self.server.tenant)
             .with_session_proof(self.app, self.parts)
@@ -266,15 +294,14 @@ impl ConsentRequest<'_> {
         form: &Form,
         code: &GrantSecret,
     ) -> Option<Consent> {
-        let checked = |terms: ScopeAvailability| -> Vec<String> {
-            let is_checked = |it: &&OfferedScope| {
-                it.terms == terms && form.get(&page::checkbox(&it.name)).is_some()
-            };
-            scopes.iter().filter(is_checked).map(|it| it.name.clone()).collect()
-        };
+        let scope = checked_scopes(scopes, form, &ScopeAvailability::Allowed);
+        if scope.is_empty() {
+            return None;
+        }
+
         Some(Consent {
-            scope: Some(checked(ScopeAvailability::Allowed)).filter(|scope| !scope.is_empty())?,
-            on_approval: checked(ScopeAvailability::OnApproval),
+            scope,
+            on_approval: checked_scopes(scopes, form, &ScopeAvailability::OnApproval),
             id: code.grant,
             code_hash: code.hash(),
             document_redirects: client.document_redirects.clone(),
@@ -294,11 +321,14 @@ impl ConsentRequest<'_> {
         let context = signed_in.context(parts, server.tenant.environment);
         let grant = app.requests.propose_if_it_changes(context, consent).await?;
 
-        // Removing a redirect URI after it was checked must not hide who added it. The grant then
-        // expires unused, because nobody gets its code.
+        // The grant must record who allowed its redirect URI, and cannot if the URI was removed
+        // since we checked it. In that case, withhold the code, so that the grant expires unused.
         let checked = self.state.redirect_allowed_by(&client.record, &client.agent);
         if !grant.link_issuers.derives_from(checked) {
-            return Err(Code::CONFLICT.problem("The application's redirect URIs have just changed. Go back to it and connect again."));
+            return Err(Code::CONFLICT.problem(
+                "The application's redirect URIs have just changed. Go back to it and connect \
+                 again.",
+            ));
         }
         Ok(())
     }

@@ -55,6 +55,19 @@ pub enum ScopeAvailability {
     Unavailable(Option<String>),
 }
 
+impl ScopeAvailability {
+    fn of(state: &State, decision: PolicyDecision) -> Self {
+        match decision {
+            PolicyDecision::Allow(_) => Self::Allowed,
+            PolicyDecision::RequireApproval(_) => Self::OnApproval,
+            PolicyDecision::Deny(rule) => {
+                let policy = rule.and_then(|rule| state.policies.get(&rule.policy));
+                Self::Unavailable(policy.map(|policy| policy.name.clone()))
+            }
+        }
+    }
+}
+
 /// Returns the scopes to show, in request order.
 ///
 /// # Errors
@@ -73,6 +86,7 @@ pub async fn scopes(
     if let Some(why) = resource.allowed_people.excludes(&person) {
         return Err(ConsentError::excluded(resource, why));
     }
+
     let unknown_groups = person.groups.as_ref().err().copied();
     let token = first_token(server, resource, client, known_scopes(request, client)?);
     let parties = Parties::of_consent(Arc::clone(&client.agent), person);
@@ -80,29 +94,23 @@ pub async fn scopes(
         .await
         .map_err(Problem::from)?;
 
-    let offered = |(name, decision): (String, PolicyDecision)| {
-        let terms = match decision {
-            PolicyDecision::Allow(_) => ScopeAvailability::Allowed,
-            PolicyDecision::RequireApproval(_) => ScopeAvailability::OnApproval,
-            PolicyDecision::Deny(rule) => {
-                let policy = rule.and_then(|rule| state.policies.get(&rule.policy));
-                ScopeAvailability::Unavailable(policy.map(|policy| policy.name.clone()))
-            }
-        };
-        let rule = decision.rule().and_then(|at| state.policies.rule_at(at));
-        let unknown_groups = unknown_groups
-            .filter(|_| terms != ScopeAvailability::Allowed && rule.is_none_or(Rule::reads_groups));
-        let known = resource.scopes.iter().find(|known| known.name == name);
-        OfferedScope {
-            description: known.and_then(|known| known.description.clone()),
+    let mut offered = Vec::new();
+    for (name, result) in decide_scopes(app, &token, &parties).await? {
+        let rule = result.decision.rule().and_then(|rule| state.policies.rule_at(rule));
+        let terms = ScopeAvailability::of(state, result.decision);
+        let may_need_groups =
+            terms != ScopeAvailability::Allowed && rule.is_none_or(Rule::reads_groups);
+        let definition = resource.scopes.iter().find(|scope| scope.name == name);
+
+        offered.push(OfferedScope {
+            description: definition.and_then(|scope| scope.description.clone()),
             tools: tools_of(resource, &name, &gated),
             name,
             terms,
-            unknown_groups,
-        }
-    };
-    let results = decide_scopes(app, &token, &parties).await?;
-    Ok(results.into_iter().map(|(scope, result)| offered((scope, result.decision))).collect())
+            unknown_groups: if may_need_groups { unknown_groups } else { None },
+        });
+    }
+    Ok(offered)
 }
 
 /// Returns the callable tools under `scope`. `gated` names those that may need approval.
@@ -129,38 +137,46 @@ fn tools_of(
 
 /// Returns the requested or default scopes that the resource defines and the agent may use.
 fn known_scopes(request: &Parameters, client: &Client) -> Result<Vec<String>, ConsentError> {
-    let (settings, resource) = (&client.agent.client, &request.resource);
-    let rejected = |cause| ConsentError::invalid("invalid_scope", cause);
+    let settings = &client.agent.client;
+    let resource = &request.resource;
     let default = settings.default_scope.as_ref().or(resource.default_scope.as_ref());
-    let requested = Some(&request.scope).filter(|scope| !scope.is_empty()).or(default);
+    let requested = if request.scope.is_empty() { default } else { Some(&request.scope) };
     let requested = requested.ok_or_else(|| {
         let cause = html! { "It asks for no scope, and " (untrusted(&resource.name)) " has no default_scope." };
         let command = format!("authrai resource update {} --default-scope SCOPES", resource.id);
-        rejected(cause).with_command("set one", &command)
+        invalid_scope(cause).with_command("set one", &command)
     })?;
-    let of_resource: Vec<String> = resource.scopes.iter().map(|scope| scope.name.clone()).collect();
-    let known = within(requested, &of_resource);
-    let scope =
-        settings.allowed_scope.as_ref().map_or_else(|| known.clone(), |all| within(&known, all));
+
+    let defined: Vec<String> = resource.scopes.iter().map(|scope| scope.name.clone()).collect();
+    let supported = within(requested, &defined);
+    let scope = match &settings.allowed_scope {
+        Some(allowed) => within(&supported, allowed),
+        None => supported.clone(),
+    };
+
     match scope.len() {
-        0 if known.is_empty() => Err(rejected(html! {
+        0 if supported.is_empty() => Err(invalid_scope(html! {
             (untrusted(&resource.name)) " has none of the requested scopes: "
             code { (untrusted(&requested.join(" "))) }
         })),
         0 => {
             let cause = html! {
                 "Its agent's allowed_scope includes none of the requested scopes: "
-                code { (untrusted(&known.join(" "))) }
+                code { (untrusted(&supported.join(" "))) }
             };
-            let scopes = shell_word(&known.join(","));
+            let scopes = shell_word(&supported.join(","));
             let command = format!("authrai agent update {} --add-scope={scopes}", client.agent.id);
-            Err(rejected(cause).with_command("add them", &command))
+            Err(invalid_scope(cause).with_command("add them", &command))
         }
         1..=SCOPES_MAX => Ok(scope),
-        asked => Err(rejected(
-            html! { "It asks for " (asked) " scopes, and a token can have at most " (SCOPES_MAX) "." },
+        count => Err(invalid_scope(
+            html! { "It asks for " (count) " scopes, and a token can have at most " (SCOPES_MAX) "." },
         )),
     }
+}
+
+fn invalid_scope(cause: maud::Markup) -> ConsentError {
+    ConsentError::invalid("invalid_scope", cause)
 }
 
 /// Returns the token request that policies will see when the client redeems its code.
@@ -178,6 +194,7 @@ fn first_token(
         }
         ClientProof::Agent(()) | ClientProof::Keys(_) | ClientProof::KeysAt(_) => ClientAuth::Key,
     };
+
     TokenRequest {
         agent: agent.id,
         scope,

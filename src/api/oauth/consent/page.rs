@@ -31,7 +31,7 @@ pub const NO_SCOPE: &str = "Check at least one scope that does not ask each time
 pub const NO_KEY: &str =
     "Enter your API key exactly as it was issued, without spaces or a prefix such as Bearer.";
 
-/// The most tools that a scope lists without a click.
+/// Longer tool lists start collapsed.
 const TOOLS_EXPANDED_MAX: usize = 5;
 
 /// Returns the field name for a scope's checkbox.
@@ -65,14 +65,13 @@ impl ConsentPage<'_> {
                 @if can_allow { (self.choice()) } @else { (self.dead_end()) }
             }
         };
-        match (can_allow, self.rejected.is_some()) {
-            (true, false) => Page::new("Connect this application?", body),
-            (true, true) => Page::new("Connect this application?", body)
-                .status(StatusCode::UNPROCESSABLE_ENTITY),
-            (false, _) => {
-                Page::new("There is nothing to allow", body).status(StatusCode::FORBIDDEN)
-            }
+
+        if !can_allow {
+            return Page::new("There is nothing to allow", body).status(StatusCode::FORBIDDEN);
         }
+
+        let page = Page::new("Connect this application?", body);
+        if self.rejected.is_some() { page.status(StatusCode::UNPROCESSABLE_ENTITY) } else { page }
     }
 
     fn introduction(&self) -> Markup {
@@ -85,13 +84,14 @@ impl ConsentPage<'_> {
     }
 
     fn choice(&self) -> Markup {
-        let impostor = match self.client.voucher {
+        let impostor = match self.client.name_authority {
             NameAuthority::Nobody => Some("Any application can choose this name."),
             _ if self.client.redirect.is_on_device() => {
                 Some("Any program on this device can claim this name.")
             }
             NameAuthority::Organization | NameAuthority::Host(_) => None,
         };
+
         html! {
             @if let Some(impostor) = impostor {
                 p.notice.warn { strong { (impostor) } " Continue only if you just started connecting it." }
@@ -132,7 +132,7 @@ impl ConsentPage<'_> {
                 dd {
                     strong { (untrusted(&self.client.record.name)) }
                     span.muted {
-                        @match &self.client.voucher {
+                        @match &self.client.name_authority {
                             NameAuthority::Organization => "of your organization",
                             NameAuthority::Host(host) => { "from " (host) }
                             NameAuthority::Nobody => "this name is not verified",
@@ -142,7 +142,9 @@ impl ConsentPage<'_> {
                 dt { "You" }
                 dd {
                     strong { (untrusted(name.as_deref().or(email.as_deref()).unwrap_or("A person without a name"))) }
-                    @if let (Some(_), Some(email)) = (name, email) { span.muted { (untrusted(email)) } }
+                    @if name.is_some() && let Some(email) = email {
+                        span.muted { (untrusted(email)) }
+                    }
                 }
                 dt { "Resource" }
                 dd {
@@ -210,6 +212,7 @@ fn account(upstream: &UpstreamSettings) -> Markup {
 fn row(scope: &OfferedScope, is_checked: bool) -> Markup {
     let OfferedScope { name, description, terms, unknown_groups, tools } = scope;
     let is_offered = !matches!(terms, ScopeAvailability::Unavailable(_));
+
     html! {
         label.check {
             input type="checkbox" name=(checkbox(name)) value=(name) checked[is_offered && is_checked] disabled[!is_offered];

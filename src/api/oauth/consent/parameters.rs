@@ -5,7 +5,7 @@ use std::sync::Arc;
 use authrai_core::{State, id::Tenant, protected_resource::ProtectedResource};
 use authrai_protocol::oauth::{Form, read_scope_list, resource_key};
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
-use maud::html;
+use maud::{Markup, html};
 use url::form_urlencoded::Serializer;
 
 use crate::{
@@ -42,26 +42,24 @@ impl Parameters {
                 "The request exceeds {AUTHORIZATION_QUERY_MAX_BYTES} bytes."
             )));
         }
+
         let form = Form::read(query.as_bytes()).map_err(|name| {
             let cause =
                 html! { "The parameter " code { (untrusted(&name)) } " occurs more than once." };
             ConsentError::invalid("invalid_request", cause)
         })?;
         check_nothing_is_ignored(&form)?;
-        let required = |name: &str| {
-            form.get(name)
-                .map(str::to_owned)
-                .ok_or_else(|| invalid(&format!("The parameter {name} is missing.")))
-        };
-        if required("response_type")? != "code" {
+
+        if required(&form, "response_type")? != "code" {
             let cause = html! { "The parameter response_type must be " code { "code" } "." };
             return Err(ConsentError::invalid("unsupported_response_type", cause));
         }
         if form.get("state").is_some_and(|state| state.len() > STATE_MAX_BYTES) {
             return Err(invalid(&format!("The parameter state exceeds {STATE_MAX_BYTES} bytes.")));
         }
+
         Ok(Self {
-            client_id: required("client_id")?,
+            client_id: required(&form, "client_id")?.to_owned(),
             redirect_uri: form.get("redirect_uri").map(str::to_owned),
             challenge: read_challenge(&form)?,
             state: form.get("state").map(str::to_owned),
@@ -84,8 +82,13 @@ impl Parameters {
         if let Some(upstream) = &self.resource.upstream {
             text.append_pair("upstream", &hex::encode(upstream.settings.digest()));
         }
+
         text.finish().into_bytes()
     }
+}
+
+fn required<'a>(form: &'a Form, name: &str) -> Result<&'a str, ConsentError> {
+    form.get(name).ok_or_else(|| invalid(&format!("The parameter {name} is missing.")))
 }
 
 fn invalid(cause: &str) -> ConsentError {
@@ -102,6 +105,7 @@ fn check_nothing_is_ignored(form: &Form) -> Result<(), ConsentError> {
         };
         return Err(ConsentError::invalid("invalid_authorization_details", cause));
     }
+
     if form.get("request").or(form.get("request_uri")).is_some() {
         return Err(invalid("Request objects are not supported. Send each parameter in the URL."));
     }
@@ -112,20 +116,22 @@ fn check_nothing_is_ignored(form: &Form) -> Result<(), ConsentError> {
 }
 
 fn read_challenge(form: &Form) -> Result<String, ConsentError> {
-    let (Some(challenge), Some("S256")) =
-        (form.get("code_challenge"), form.get("code_challenge_method"))
-    else {
-        return Err(invalid(
-            "PKCE is required: send code_challenge, and code_challenge_method=S256.",
-        ));
+    let challenge = match form.get("code_challenge") {
+        Some(challenge) if form.get("code_challenge_method") == Some("S256") => challenge,
+        _ => {
+            return Err(invalid(
+                "PKCE is required: send code_challenge, and code_challenge_method=S256.",
+            ));
+        }
     };
-    match URL_SAFE_NO_PAD.decode(challenge).is_ok_and(|hash| hash.len() == 32) {
-        true => Ok(challenge.to_owned()),
-        false => Err(invalid(
+
+    if !URL_SAFE_NO_PAD.decode(challenge).is_ok_and(|hash| hash.len() == 32) {
+        return Err(invalid(
             "The parameter code_challenge must be a base64url-encoded SHA-256 hash: 43 \
              characters, without padding.",
-        )),
+        ));
     }
+    Ok(challenge.to_owned())
 }
 
 fn read_scope(form: &Form) -> Result<Vec<String>, ConsentError> {
@@ -133,7 +139,7 @@ fn read_scope(form: &Form) -> Result<Vec<String>, ConsentError> {
         ConsentError::invalid("invalid_scope", html! { "The parameter scope " (why) "." })
     })?;
     // `offline_access` is redundant, because every grant has a refresh token.
-    scope.retain(|one| one != "offline_access");
+    scope.retain(|name| name != "offline_access");
     Ok(scope)
 }
 
@@ -141,31 +147,44 @@ fn read_scope(form: &Form) -> Result<Vec<String>, ConsentError> {
 fn find_resource(
     state: &State,
     tenant: Tenant,
-    named: Option<&str>,
+    identifier: Option<&str>,
 ) -> Result<Arc<ProtectedResource>, ConsentError> {
-    let rejected = |cause| ConsentError::invalid("invalid_target", cause);
-    let register = |stop: ConsentError, identifier: &str| {
-        let scopes = shell_word(r#"[{"name":"SCOPE"}]"#);
-        let command = format!(
-            "authrai resource create {identifier} --name NAME --scopes {scopes} --allowed-people PEOPLE"
-        );
-        stop.with_command("register the resource", &command)
-    };
-    let Some(named) = named else {
-        let mut all = state.resources.list(&tenant);
-        return match (all.next(), all.next()) {
-            (Some(only), None) => Ok(Arc::clone(only)),
-            (None, _) => Err(register(rejected(html! { "No resource is registered yet." }), "URL")),
-            _ => Err(rejected(
-                html! { "The parameter resource is missing, and several resources are registered." },
-            )),
-        };
-    };
-    let key = resource_key(named).ok_or_else(|| {
-        rejected(html! { "The parameter resource must be an absolute URI without a fragment." })
+    let Some(identifier) = identifier else { return only_resource(state, tenant) };
+
+    let key = resource_key(identifier).ok_or_else(|| {
+        invalid_target(
+            html! { "The parameter resource must be an absolute URI without a fragment." },
+        )
     })?;
     state.resources.with_identifier(tenant, &key).cloned().ok_or_else(|| {
-        let cause = html! { "The resource " code { (untrusted(named)) } " is not registered." };
-        register(rejected(cause), &shell_word(named))
+        let cause =
+            html! { "The resource " code { (untrusted(identifier)) } " is not registered." };
+        unregistered(cause, &shell_word(identifier))
     })
+}
+
+fn only_resource(state: &State, tenant: Tenant) -> Result<Arc<ProtectedResource>, ConsentError> {
+    let mut resources = state.resources.list(&tenant);
+    let Some(resource) = resources.next() else {
+        return Err(unregistered(html! { "No resource is registered yet." }, "URL"));
+    };
+
+    if resources.next().is_some() {
+        return Err(invalid_target(
+            html! { "The parameter resource is missing, and several resources are registered." },
+        ));
+    }
+    Ok(Arc::clone(resource))
+}
+
+fn unregistered(cause: Markup, identifier: &str) -> ConsentError {
+    let scopes = shell_word(r#"[{"name":"SCOPE"}]"#);
+    let command = format!(
+        "authrai resource create {identifier} --name NAME --scopes {scopes} --allowed-people PEOPLE"
+    );
+    invalid_target(cause).with_command("register the resource", &command)
+}
+
+fn invalid_target(cause: Markup) -> ConsentError {
+    ConsentError::invalid("invalid_target", cause)
 }
