@@ -10,6 +10,7 @@ use std::sync::Arc;
 use authrai_core::{
     GrantRejection, Rejection,
     grant::{Grant, GrantUse, Presented, ReportReuse},
+    person::UnknownGroups,
     policy::PolicyDecision,
     token::{Basis, DenialReason, GrantType, RequestRef, TokenRequest, TokenSource},
 };
@@ -54,29 +55,41 @@ impl Consented {
     /// anything.
     pub(super) async fn find(request: &Request<'_>, kind: GrantType) -> ApiResult<Self> {
         let app = request.app;
-        let secret = request.count_failure(match kind {
+        let secret = match kind {
             GrantType::AuthorizationCode => read_code(request).await,
             _ => read_refresh_token(request).await,
-        })?;
+        };
+        let secret = request.count_failure(secret)?;
+
         serve(app)?;
         catch_up_with_secret(app, request.client(), request.server.tenant.org).await?;
+
         let key = app.key_file.active()?;
-        let refresh_token = match secret.is_code() {
-            true => secret.refresh_token(&key, &request.server.issuer, 1),
-            false => secret.clone(),
+        let refresh_token = if secret.is_code() {
+            secret.refresh_token(&key, &request.server.issuer, 1)
+        } else {
+            secret.clone()
         };
         let used = secret.exchanged_for(&refresh_token);
+
         let state = &app.views.without_lease().state;
-        let grant = state.grants.find(request.server.tenant, used.grant);
-        let (grant, at) = (grant.ok_or_else(|| ended(GrantRejection::Ended))?, now_ms(app, state));
+        let grant = state
+            .grants
+            .find(request.server.tenant, used.grant)
+            .ok_or_else(|| ended(GrantRejection::Ended))?;
+        let now = now_ms(app, state);
         request.count_failure(check_issued(request, grant, &used))?;
-        match grant.used(&used, at, key.version()) {
-            Err(why) if why != GrantRejection::Reused => Err(ended(why)),
-            _ if !state.is_live(grant, at) => Err(ended(GrantRejection::Ended)),
-            next => {
-                Ok(Self { grant: Arc::clone(grant), used, refresh_token, is_reused: next.is_err() })
-            }
+
+        let is_reused = match grant.used(&used, now, key.version()) {
+            Ok(_) => false,
+            Err(GrantRejection::Reused) => true,
+            Err(rejection) => return Err(ended(rejection)),
+        };
+        if !state.is_live(grant, now) {
+            return Err(ended(GrantRejection::Ended));
         }
+
+        Ok(Self { grant: Arc::clone(grant), used, refresh_token, is_reused })
     }
 
     /// Returns the refresh token to send to the client, once its request has been applied at log
@@ -91,11 +104,14 @@ impl Consented {
         if self.used.presented == Presented::Code(()) {
             return Ok(self.refresh_token.text());
         }
-        let (app, issuer) = (request.app, &request.server.issuer);
+
+        let app = request.app;
         wait_applied(app, index).await?;
         let grant = client.view(app).state.grants.get(&self.grant.id).cloned();
         let generation = grant.ok_or_else(|| ended(GrantRejection::Ended))?.generation;
-        Ok(self.refresh_token.refresh_token(&app.key_file.active()?, issuer, generation).text())
+
+        let key = app.key_file.active()?;
+        Ok(self.refresh_token.refresh_token(&key, &request.server.issuer, generation).text())
     }
 
     /// Rejects a client that an administrator has blocked since the consent.
@@ -104,15 +120,20 @@ impl Consented {
         request: &Request<'_>,
         caller: &AgentClient,
     ) -> ApiResult<()> {
-        let (app, tenant, client) = (request.app, self.grant.tenant, &self.grant.client);
-        let (state, agent) = (&caller.view(app).state, &caller.agent);
+        let app = request.app;
+        let tenant = self.grant.tenant;
+        let client = &self.grant.client;
+        let state = &caller.view(app).state;
+
         let settings = state.organizations.settings(tenant);
-        if !AllowedClients::of(&settings.clients, app.any_client_document).allows(client, agent) {
+        let allowed = AllowedClients::of(&settings.clients, app.any_client_document);
+        if !allowed.allows(client, &caller.agent) {
             return Err(invalid_grant(
                 "The organization no longer allows this client. An administrator can allow it in the \
                  clients setting, or in its agent's redirect_uris.",
             ));
         }
+
         if client.id.starts_with(REGISTERED_PREFIX)
             && let Some(host) = blocked_host(state, tenant, &client.redirect_uri)
         {
@@ -128,6 +149,7 @@ impl Consented {
         if self.is_reused {
             return Ok(client);
         }
+
         count_write(request.app, self.grant.id.0, "requests for one grant")?;
         let person = client.view(request.app).state.people.get(&self.grant.person).cloned();
         if let Some(person) = person {
@@ -138,8 +160,12 @@ impl Consented {
                 request.extensions,
             )?;
         }
+
         self.check_client_is_allowed(request, &client)?;
-        inactive(request.app, &client.agent).map_or(Ok(client), Err)
+        match inactive(request.app, &client.agent) {
+            Some(problem) => Err(problem),
+            None => Ok(client),
+        }
     }
 
     /// Builds a token request with the grant's scopes that the client may currently use.
@@ -152,6 +178,7 @@ impl Consented {
             let context = request.context(client.agent.id, client.credential.clone());
             return Err(reject_grant(request, context, self.used, GrantRejection::Reused).await);
         }
+
         let resource = client.view(request.app).state.resources.get(&self.grant.resource).cloned();
         let resource = resource.ok_or_else(|| {
             invalid_grant("This grant's resource is no longer registered. Connect again.")
@@ -160,15 +187,19 @@ impl Consented {
             scope: Some(self.grant.scope.clone()),
             resources: Some(vec![resource.identifier.as_ref().to_owned()]),
         };
+
         let kind = match self.used.presented {
             Presented::Code(()) => GrantType::AuthorizationCode,
             Presented::RefreshToken(_) => GrantType::RefreshToken,
         };
         let basis = Basis::Grant(self.used);
         let source = TokenSource { basis, ..parameters::source(request, client, kind) };
-        let token = rejections::read_or_record(request, client, source, Some(&bounds)).await?;
-        let wanted_s = request.form.get("ttl").map_or(u64::MAX, |_| token.ttl_s);
-        let token = TokenRequest { ttl_s: wanted_s.min(resource.token_ttl_s), ..token };
+        let mut token = rejections::read_or_record(request, client, source, Some(&bounds)).await?;
+        token.ttl_s = match request.form.get("ttl") {
+            Some(_) => token.ttl_s.min(resource.token_ttl_s),
+            None => resource.token_ttl_s,
+        };
+
         allowed_part(request, client, token).await
     }
 }
@@ -182,6 +213,7 @@ async fn allowed_part(
     if !token.is_decided_by_scope() {
         return Ok(token);
     }
+
     let parties = token.parties(&client.view(request.app).state)?;
     let baseline =
         Baseline::of(&client.view(request.app).state, RequestRef::Token(&token), &parties);
@@ -189,11 +221,14 @@ async fn allowed_part(
         // The whole request is denied, and recorded like any other denial.
         return Ok(token);
     }
+
     let results = decide_scopes(request.app, &token, &parties).await?;
     let rule = results.first().and_then(|(_, result)| result.decision.rule());
-    let allowed =
-        results.iter().filter(|(_, result)| matches!(result.decision, PolicyDecision::Allow(_)));
-    let mut scope: Vec<String> = allowed.map(|(scope, _)| scope.clone()).collect();
+    let mut scope: Vec<String> = results
+        .iter()
+        .filter(|(_, result)| matches!(result.decision, PolicyDecision::Allow(_)))
+        .map(|(scope, _)| scope.clone())
+        .collect();
 
     if scope.is_empty() {
         // A request for just this scope is denied and recorded with the evaluation error.
@@ -204,28 +239,39 @@ async fn allowed_part(
     }
     if scope.is_empty() {
         Box::pin(rejections::record(request, client, token, DenialReason::Policy(rule))).await;
-        let message = "has no scope that the policies allow this client for this person without an approval; \
-                       an administrator can change the policies";
-        let unknown = parties.person.and_then(|person| person.groups.err());
-        let cause = unknown
-            .map(|why| format!(". The person's groups are unknown because {}", why.as_str()));
-        return Err(Problem::invalid_field(
-            "scope",
-            message.to_owned() + &cause.unwrap_or_default(),
-        ));
+        return Err(no_allowed_scope(parties.person.and_then(|person| person.groups.err())));
     }
+
     let asked_scope = if scope == token.scope { Vec::new() } else { token.scope };
     Ok(TokenRequest { scope, source: TokenSource { asked_scope, ..token.source }, ..token })
+}
+
+fn no_allowed_scope(unknown_groups: Option<UnknownGroups>) -> Problem {
+    let mut message = String::from(
+        "has no scope that the policies allow this client for this person without an approval; \
+         an administrator can change the policies",
+    );
+    if let Some(reason) = unknown_groups {
+        message += &format!(". The person's groups are unknown because {}", reason.as_str());
+    }
+    Problem::invalid_field("scope", message)
 }
 
 async fn read_code(request: &Request<'_>) -> ApiResult<GrantSecret> {
     let code = GrantSecret::parse(required(request, "code")?);
     let verifier = required(request, "code_verifier")?;
     let client_id = &request.required_client_id()?;
+    let code = match code {
+        Some(code) if code.is_code() && is_verifier(verifier) => code,
+        _ => return Err(unknown_code()),
+    };
+
     let challenge = &URL_SAFE_NO_PAD.encode(Sha256::digest(verifier));
-    let code = code.filter(|it| it.is_code() && is_verifier(verifier)).ok_or_else(unknown_code)?;
     let binding = Binding { issuer: &request.server.issuer, client_id, challenge };
-    has_valid_mac(request, &code, binding).await?.then_some(code).ok_or_else(unknown_code)
+    if !has_valid_mac(request, &code, binding).await? {
+        return Err(unknown_code());
+    }
+    Ok(code)
 }
 
 fn unknown_code() -> Problem {
@@ -244,13 +290,15 @@ fn is_verifier(text: &str) -> bool {
 }
 
 async fn read_refresh_token(request: &Request<'_>) -> ApiResult<GrantSecret> {
-    let token = GrantSecret::parse(required(request, "refresh_token")?);
-    let token = token.filter(|it| !it.is_code()).ok_or_else(unknown_refresh_token)?;
+    let token = GrantSecret::parse(required(request, "refresh_token")?)
+        .filter(|secret| !secret.is_code())
+        .ok_or_else(unknown_refresh_token)?;
+
     let binding = Binding::to_issuer(&request.server.issuer);
-    has_valid_mac(request, &token, binding)
-        .await?
-        .then_some(token)
-        .ok_or_else(unknown_refresh_token)
+    if !has_valid_mac(request, &token, binding).await? {
+        return Err(unknown_refresh_token());
+    }
+    Ok(token)
 }
 
 fn unknown_refresh_token() -> Problem {
@@ -279,7 +327,7 @@ async fn has_valid_mac(
 /// code.
 fn check_issued(request: &Request<'_>, grant: &Grant, used: &GrantUse) -> ApiResult<()> {
     let has_redirect =
-        request.form.get("redirect_uri").is_none_or(|it| it == grant.client.redirect_uri);
+        request.form.get("redirect_uri").is_none_or(|uri| uri == grant.client.redirect_uri);
     match (used.presented, grant.has_issued(used)) {
         (Presented::Code(()), true) if has_redirect => Ok(()),
         (Presented::Code(()), _) => Err(unknown_code()),
@@ -298,20 +346,20 @@ pub async fn reject_grant(
     request: &Request<'_>,
     context: RequestContext,
     used: GrantUse,
-    why: GrantRejection,
+    rejection: GrantRejection,
 ) -> Problem {
-    if why == GrantRejection::Reused {
+    if rejection == GrantRejection::Reused {
         match request.app.requests.propose(context, ReportReuse(used)).await {
             // A concurrent request already revoked the grant.
             Ok(_) | Err(CommandError::Refused(Rejection::NotFound(_))) => {}
             Err(error) => return error.into(),
         }
     }
-    ended(why)
+    ended(rejection)
 }
 
-fn ended(why: GrantRejection) -> Problem {
-    let cause = match why {
+fn ended(rejection: GrantRejection) -> Problem {
+    let cause = match rejection {
         GrantRejection::Expired => {
             "The grant has expired, or its code was not used within a minute."
         }
@@ -324,5 +372,6 @@ fn ended(why: GrantRejection) -> Problem {
              the person lost access."
         }
     };
+
     invalid_grant(format!("{cause} The person must connect the client again."))
 }

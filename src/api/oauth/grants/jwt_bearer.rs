@@ -23,6 +23,7 @@ pub(super) async fn read(
     if jws.typ.as_deref() != Some(ID_JAG) {
         return rejections::read_or_record(request, client, source, None).await;
     }
+
     let (bounds, proof) = Box::pin(identify_person(request, jws, client)).await?;
     let has_asserted_scope = bounds.scope.is_some();
     let basis = Basis::Assertion(Box::new(proof));
@@ -33,6 +34,6 @@ pub(super) async fn read(
 /// Parses the `assertion` parameter without verifying it.
 pub(super) fn read_assertion(form: &Form) -> ApiResult<Jws<'_>> {
     let text = form.get("assertion").ok_or_else(|| invalid_request("assertion is missing."))?;
-    let jws = Jws::read(text, limits::ASSERTION_MAX_BYTES);
-    jws.ok_or_else(|| invalid_grant("The assertion is not a signed JWT."))
+    Jws::read(text, limits::ASSERTION_MAX_BYTES)
+        .ok_or_else(|| invalid_grant("The assertion is not a signed JWT."))
 }

@@ -35,6 +35,7 @@ impl<'a> PresentedGrant<'a> {
         let form = request.form;
         let kind = read_kind(form)?;
         check_nothing_is_ignored(form, kind)?;
+
         Ok(match kind {
             GrantType::ClientCredentials | GrantType::None => Self::ClientCredentials,
             GrantType::TokenExchange => Self::TokenExchange,
@@ -95,6 +96,7 @@ fn check_nothing_is_ignored(form: &Form, kind: GrantType) -> ApiResult<()> {
             )));
         }
     }
+
     if form.get("target_service").is_some() {
         return Err(invalid_request(
             "Specify the resource with resource or audience, not target_service.",
@@ -105,10 +107,12 @@ fn check_nothing_is_ignored(form: &Form, kind: GrantType) -> ApiResult<()> {
 
 fn read_kind(form: &Form) -> ApiResult<GrantType> {
     let name = form.get("grant_type").ok_or_else(|| invalid_request("grant_type is missing."))?;
-    let mut supported = GrantType::ALL.into_iter().filter(|kind| *kind != GrantType::None);
-    supported.clone().find(|kind| kind.as_str() == name).ok_or_else(|| {
-        let names: Vec<&str> = supported.by_ref().map(GrantType::as_str).collect();
-        let detail = format!("grant_type must be one of: {}.", names.join(", "));
-        as_error(Code::BAD_REQUEST.problem(detail), 400, "unsupported_grant_type")
-    })
+    let supported = GrantType::ALL.into_iter().filter(|kind| *kind != GrantType::None);
+    if let Some(kind) = supported.clone().find(|kind| kind.as_str() == name) {
+        return Ok(kind);
+    }
+
+    let names: Vec<&str> = supported.map(GrantType::as_str).collect();
+    let detail = format!("grant_type must be one of: {}.", names.join(", "));
+    Err(as_error(Code::BAD_REQUEST.problem(detail), 400, "unsupported_grant_type"))
 }

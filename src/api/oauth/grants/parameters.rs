@@ -25,35 +25,42 @@ pub(super) fn source(request: &Request<'_>, client: &AgentClient, grant: GrantTy
     TokenSource { workload, ..TokenSource::new(grant, client.auth, request.server.issuer.clone()) }
 }
 
-/// Builds the token request. `of_person` holds the bounds from an identity assertion or a consent.
+/// Builds the token request. `person_bounds` come from an identity assertion or a consent.
 pub(super) fn read(
     request: &Request<'_>,
     client: &AgentClient,
     source: TokenSource,
-    of_person: Option<&Bounds>,
+    person_bounds: Option<&Bounds>,
 ) -> ApiResult<TokenRequest> {
-    let (form, agent) = (request.form, &client.agent);
+    let form = request.form;
+    let agent = &client.agent;
     let serving = serve(request.app)?;
-    let (state, now_s) = (&serving.view().state, serving.now().latest_ms / 1000);
+    let state = &serving.view().state;
+    let now_s = serving.now().latest_ms / 1000;
+
     let exchange = source.basis.parent().map(|id| state.exchange(now_s, agent, &id)).transpose()?;
-    let of_workload = client.workload.as_ref().map(|workload| &workload.bounds);
-    let bounds: Vec<&Bounds> = of_person.into_iter().chain(of_workload).collect();
+    let workload_bounds = client.workload.as_ref().map(|workload| &workload.bounds);
+    let bounds: Vec<&Bounds> = person_bounds.into_iter().chain(workload_bounds).collect();
     let (target, scope) =
         read_access(state, request.server, form, agent, &bounds, exchange.as_ref())?;
+
     let call = form.get(details::FIELD).map(details::of_parameter).transpose()?;
     let token = TokenRequest {
         agent: agent.id,
         scope,
-        source: TokenSource { may_act: parsed(form, "may_act", "an agent")?, ..source },
+        source: TokenSource { may_act: read_id(form, "may_act", "an agent")?, ..source },
         ttl_s: read_ttl(form.get("ttl"))?,
         intent: form.get("intent").map(read_intent).transpose()?,
         call: call.map(|call| Arc::new(Call::new(call, mint::salt()))),
         single_use: read_single_use(form.get("single_use"))?,
-        approval: parsed(form, "approval_id", "an approval")?,
+        approval: read_id(form, "approval_id", "an approval")?,
         signed: client.signed,
-        has_prefix: target.resource.is_some_and(|it| it.token_format == TokenFormat::Prefixed),
+        has_prefix: target
+            .resource
+            .is_some_and(|resource| resource.token_format == TokenFormat::Prefixed),
         target_service: target.name,
     };
+
     details::check(state, &token)?;
     token.check_size(state)?;
     Ok(token)
@@ -71,21 +78,23 @@ pub(super) fn read_ttl(text: Option<&str>) -> ApiResult<u64> {
 }
 
 fn read_single_use(text: Option<&str>) -> ApiResult<bool> {
-    let read = text.map_or(Ok(false), str::parse);
-    read.map_err(|_| Problem::invalid_field("single_use", "must be true or false"))
+    let Some(text) = text else { return Ok(false) };
+    text.parse().map_err(|_| Problem::invalid_field("single_use", "must be true or false"))
 }
 
 pub(super) fn read_intent(text: &str) -> ApiResult<String> {
-    rules::lines(0..=limits::INTENT_MAX_CHARS)(text.into()).map_err(|FieldErrors(faults)| {
-        Problem::invalid_field("intent", faults.into_iter().map(|(_, why)| why).collect::<String>())
+    rules::lines(0..=limits::INTENT_MAX_CHARS)(text.into()).map_err(|FieldErrors(errors)| {
+        Problem::invalid_field("intent", errors.into_iter().map(|(_, why)| why).collect::<String>())
     })
 }
 
-fn parsed<T: std::str::FromStr>(
+fn read_id<T: std::str::FromStr>(
     form: &Form,
     field: &'static str,
     what: &str,
 ) -> ApiResult<Option<T>> {
-    let parsed = form.get(field).map(str::parse).transpose();
-    parsed.map_err(|_| Problem::invalid_field(field, format!("must be the ID of {what}")))
+    form.get(field)
+        .map(str::parse)
+        .transpose()
+        .map_err(|_| Problem::invalid_field(field, format!("must be the ID of {what}")))
 }

@@ -23,15 +23,31 @@ pub(super) async fn read_or_record(
     request: &Request<'_>,
     client: &AgentClient,
     source: TokenSource,
-    of_person: Option<&Bounds>,
+    person_bounds: Option<&Bounds>,
 ) -> ApiResult<TokenRequest> {
-    let result = parameters::read(request, client, source.clone(), of_person);
+    let result = parameters::read(request, client, source.clone(), person_bounds);
     let (part, scope) = match &result {
         Ok(_) => (Some(Rejected::Scope), dropped_scopes(request.form, client)),
         Err(problem) => (rejected_part(problem), named_scopes(request.form)),
     };
-    // A missing scope or a malformed value is a mistake, not a request for access.
-    let names_access = |part: &Rejected| match part {
+
+    if let Some(part) = part
+        && is_access_attempt(request, client, part, &scope)
+    {
+        let attempt = attempt(request.form, client, source, scope);
+        Box::pin(record(request, client, attempt, DenialReason::NotAllowed(part))).await;
+    }
+    result
+}
+
+/// Tells a request for access from a mistake, such as a missing scope or a malformed value.
+fn is_access_attempt(
+    request: &Request<'_>,
+    client: &AgentClient,
+    part: Rejected,
+    scope: &[String],
+) -> bool {
+    match part {
         Rejected::Scope if scope.len() > limits::SCOPES_MAX => {
             !dropped_scopes(request.form, client).is_empty()
         }
@@ -44,12 +60,7 @@ pub(super) async fn read_or_record(
         | Rejected::UnapprovedScope
         | Rejected::ApprovalRules
         | Rejected::Approval => true,
-    };
-    if let Some(part) = part.filter(names_access) {
-        let attempt = attempt(request.form, client, source, scope);
-        Box::pin(record(request, client, attempt, DenialReason::NotAllowed(part))).await;
     }
-    result
 }
 
 /// Records an attempt to exchange a token that is forged, or that expired and was removed.
@@ -84,6 +95,7 @@ fn rejected_part(problem: &Problem) -> Option<Rejected> {
     if problem.code == Code::UNKNOWN_RESOURCE {
         return Some(Rejected::Target);
     }
+
     match problem.errors.first()?.field.as_str() {
         "scope" => Some(Rejected::Scope),
         "resource" | "target_service" => Some(Rejected::Target),
@@ -101,16 +113,16 @@ fn is_valid_target(target: &str) -> bool {
 }
 
 fn named_scopes(form: &Form) -> Vec<String> {
-    let mut named = read_scope_list(form.get("scope").unwrap_or_default()).unwrap_or_default();
-    named.retain(|one| scope::is_valid(one) && one != "offline_access");
-    named
+    let mut scopes = read_scope_list(form.get("scope").unwrap_or_default()).unwrap_or_default();
+    scopes.retain(|name| scope::is_valid(name) && name != "offline_access");
+    scopes
 }
 
 fn dropped_scopes(form: &Form, client: &AgentClient) -> Vec<String> {
     let Some(allowed) = &client.agent.client.allowed_scope else { return Vec::new() };
-    let mut named = named_scopes(form);
-    named.retain(|one| within(slice::from_ref(one), allowed).is_empty());
-    named
+    let mut scopes = named_scopes(form);
+    scopes.retain(|name| within(slice::from_ref(name), allowed).is_empty());
+    scopes
 }
 
 /// Builds the token request to record. Malformed parameters fall back to their defaults, so a
@@ -122,7 +134,8 @@ fn attempt(
     mut scope: Vec<String>,
 ) -> TokenRequest {
     scope.truncate(limits::SCOPES_MAX);
-    let target = named_target(form).filter(|it| is_valid_target(it));
+    let target = named_target(form).filter(|target| is_valid_target(target));
+
     TokenRequest {
         agent: client.agent.id,
         scope,

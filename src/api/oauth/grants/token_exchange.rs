@@ -10,6 +10,7 @@ use authrai_http::{
     freshness::{catch_up::catch_up, serving::serve},
     problem::ApiResult,
 };
+use authrai_protocol::oauth::Form;
 
 use super::{parameters, rejections};
 use crate::api::oauth::{client_auth::AgentClient, error::invalid_request, request::Request};
@@ -34,43 +35,68 @@ pub(super) async fn read(request: &Request<'_>, client: &AgentClient) -> ApiResu
 /// Returns the subject token's ID, or `None` if it is unknown.
 async fn read_subject(request: &Request<'_>, client: &AgentClient) -> ApiResult<Option<TokenId>> {
     let form = request.form;
-    let is_type = |name| form.get(name).is_some_and(|given| TYPES.contains(&given));
     let Some(subject) = form.get("subject_token") else {
         return Err(invalid_request("subject_token is missing."));
     };
-    if !is_type("subject_token_type") {
+    check_token_types(form)?;
+
+    // Another node may have just issued either token.
+    let subject = TokenFingerprint::of(subject);
+    let actor = form.get("actor_token").map(TokenFingerprint::of);
+    let is_unknown =
+        |token: &TokenFingerprint| client.view(request.app).state.tokens.find(token).is_none();
+    if is_unknown(&subject) || actor.as_ref().is_some_and(is_unknown) {
+        catch_up(request.app, request.client()).await?;
+    }
+
+    if let Some(actor) = &actor {
+        check_actor(request, client, actor)?;
+    }
+    if is_unknown(&subject) {
+        return Ok(None);
+    }
+    Ok(Some(subject.id))
+}
+
+fn check_token_types(form: &Form) -> ApiResult<()> {
+    if !has_supported_type(form, "subject_token_type") {
         return Err(invalid_request(format!("subject_token_type must be {}.", TYPES[0])));
     }
-    if form.get("requested_token_type").is_some() && !is_type("requested_token_type") {
+    if form.get("requested_token_type").is_some()
+        && !has_supported_type(form, "requested_token_type")
+    {
         return Err(invalid_request(format!("requested_token_type must be {}.", TYPES[0])));
     }
     if form.get("actor_token_type").is_some() && form.get("actor_token").is_none() {
         return Err(invalid_request("actor_token_type requires an actor_token."));
     }
-    let subject = TokenFingerprint::of(subject);
-    let actor = form.get("actor_token").map(TokenFingerprint::of);
-    // Another node may have just issued either token.
-    let is_unknown =
-        |it: &TokenFingerprint| client.view(request.app).state.tokens.find(it).is_none();
-    if is_unknown(&subject) || actor.as_ref().is_some_and(is_unknown) {
-        catch_up(request.app, request.client()).await?;
+    Ok(())
+}
+
+fn check_actor(
+    request: &Request<'_>,
+    client: &AgentClient,
+    actor: &TokenFingerprint,
+) -> ApiResult<()> {
+    let serving = serve(request.app)?;
+    let state = &serving.view().state;
+    let now_s = serving.now().latest_ms / 1000;
+
+    let is_valid = state.tokens.find(actor).is_some_and(|token| {
+        token.live.agent == client.agent.id
+            && !token.is_single_use()
+            && u64::from(token.live.expires_at) > now_s
+            && state.effective_status(token) == EffectiveStatus::Valid
+    });
+    if !has_supported_type(request.form, "actor_token_type") || !is_valid {
+        return Err(invalid_request(
+            "actor_token must be a valid token of the authenticated agent that is not \
+             single-use. You can omit it.",
+        ));
     }
-    if let Some(actor) = actor {
-        let serving = serve(request.app)?;
-        let (state, now_s) = (&serving.view().state, serving.now().latest_ms / 1000);
-        let known = state.tokens.find(&actor);
-        let is_own = known.is_some_and(|known| {
-            known.live.agent == client.agent.id
-                && !known.is_single_use()
-                && u64::from(known.live.expires_at) > now_s
-                && state.effective_status(known) == EffectiveStatus::Valid
-        });
-        if !is_type("actor_token_type") || !is_own {
-            return Err(invalid_request(
-                "actor_token must be a valid token of the authenticated agent that is not \
-                 single-use. You can omit it.",
-            ));
-        }
-    }
-    Ok((!is_unknown(&subject)).then_some(subject.id))
+    Ok(())
+}
+
+fn has_supported_type(form: &Form, parameter: &str) -> bool {
+    form.get(parameter).is_some_and(|token_type| TYPES.contains(&token_type))
 }
