@@ -40,15 +40,20 @@ pub async fn identify_person(
     jws: &Jws<'_>,
     client: &AgentClient,
 ) -> ApiResult<(Bounds, AssertedPerson)> {
-    let (app, server) = (request.app, request.server);
-    let not_valid = |why| invalid_grant(format!("The assertion is not valid: {why}."));
+    let Request { app, server, .. } = *request;
+
     jws.check_verifiable().map_err(not_valid)?;
     let provider = find_provider(request, jws).await?;
-    let problems = |now_s| assertion_problems(jws, &provider, &server.issuer, now_s);
-    let checked = check(request, provider.as_ref().into(), jws, problems).await;
-    checked.map_err(|it| if it.code.status == 401 { invalid_grant(it.detail) } else { it })?;
-    let bounds = Bounds::of_person(jws, &server.issuer, &client.agent.id.to_string());
-    let bounds = bounds.map_err(not_valid)?;
+    check(request, provider.as_ref().into(), jws, |now_s| {
+        assertion_problems(jws, &provider, &server.issuer, now_s)
+    })
+    .await
+    .map_err(|problem| match problem.code.status {
+        401 => invalid_grant(problem.detail),
+        _ => problem,
+    })?;
+    let bounds =
+        Bounds::of_person(jws, &server.issuer, &client.agent.id.to_string()).map_err(not_valid)?;
 
     let profile = Profile::read(&jws.claims, &provider.settings);
     let account = account_of(app, &provider, subject(&jws.claims, &provider), profile);
@@ -62,6 +67,7 @@ pub async fn identify_person(
         issued_s: jws.time("iat").unwrap_or_default(),
         expires_s: jws.time("exp").unwrap_or_default(),
     };
+
     // The core also rejects a replay, but only after it reaches the log.
     let serving = serve(app)?;
     asserted.check(&serving.view().state, serving.now().latest_ms, &client.agent).map_err(|_| {
@@ -70,28 +76,28 @@ pub async fn identify_person(
              just changed. Get a new one from the identity provider.",
         )
     })?;
+
     Ok((bounds, asserted))
 }
 
+fn not_valid(reason: impl std::fmt::Display) -> Problem {
+    invalid_grant(format!("The assertion is not valid: {reason}."))
+}
+
 async fn find_provider(request: &Request<'_>, jws: &Jws<'_>) -> ApiResult<Arc<IdentityProvider>> {
-    let is_issuer = |it: &&Arc<IdentityProvider>| {
-        it.settings.enabled && it.settings.accept_id_jag && jws.text("iss") == Some(&it.issuer)
-    };
-    let search = || {
+    let provider = find(request.app, request.client(), || {
         let serving = serve(request.app)?;
-        Ok(serving
-            .view()
-            .state
-            .identity_providers
-            .list(&request.server.tenant.org)
-            .find(is_issuer)
-            .cloned())
-    };
-    let provider = find(request.app, request.client(), search).await?.ok_or_else(|| {
+        let mut providers =
+            serving.view().state.identity_providers.list(&request.server.tenant.org);
+        Ok(providers.find(|provider| is_issuer(provider, jws)).cloned())
+    })
+    .await?
+    .ok_or_else(|| {
         invalid_grant(
             "The assertion's issuer is not an enabled identity provider with accept_id_jag.",
         )
     })?;
+
     let id = provider.id;
     match serve(request.app)?.view().state.working_provider(id) {
         Some(_) => Ok(provider),
@@ -102,22 +108,32 @@ async fn find_provider(request: &Request<'_>, jws: &Jws<'_>) -> ApiResult<Arc<Id
     }
 }
 
+fn is_issuer(provider: &IdentityProvider, jws: &Jws<'_>) -> bool {
+    provider.settings.enabled
+        && provider.settings.accept_id_jag
+        && jws.text("iss") == Some(&provider.issuer)
+}
+
 /// Returns the person with this account, once this node has their record. Usually needs no write.
 async fn admit(
     request: &Request<'_>,
     client: &AgentClient,
     account: Account,
 ) -> ApiResult<Arc<Person>> {
-    let (app, waiter) = (request.app, Client::Organization(request.server.tenant.org));
-    let known = || client.view(app).state.people.linked(account.provider, &account.mac).cloned();
+    let app = request.app;
+    let waiter = Client::Organization(request.server.tenant.org);
+    let local_record =
+        || client.view(app).state.people.linked(account.provider, &account.mac).cloned();
     let propose = || {
         let id = id_of(&client.view(app).state, &account);
         let context = request.context(client.agent.id, client.credential.clone());
         app.requests.propose_if_it_changes(context, AdmitPerson { id, account: account.clone() })
     };
-    if known().is_none() {
+
+    if local_record().is_none() {
         catch_up(app, waiter).await?;
     }
+
     let mut admitted = Box::pin(propose()).await;
     // A concurrent request created the person.
     if matches!(admitted, Err(CommandError::Refused(Rejection::Stale(())))) {
@@ -125,7 +141,8 @@ async fn admit(
         admitted = Box::pin(propose()).await;
     }
     let person = admitted.map_err(as_grant_error)?;
-    if known().is_none_or(|known| known.epoch < person.epoch) {
+
+    if local_record().is_none_or(|record| record.epoch < person.epoch) {
         catch_up(app, waiter).await?;
     }
     Ok(person)

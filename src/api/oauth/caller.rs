@@ -41,11 +41,12 @@ pub async fn authenticate<P: Requires>(
     if let Some(bearer) = bearer_of_basic(&parts.headers) {
         parts.headers.insert(header::AUTHORIZATION, bearer);
     }
-    let (headers, extensions) = (&parts.headers, &parts.extensions);
-    let request = Request { app, server, headers, extensions, form };
+
+    let request = Request::new(app, server, parts, form);
     if !request.has_bearer() {
         return authenticate_agent(&request).await;
     }
+
     request.check_single_auth_method()?;
     let caller = Caller::<P>::from_request_parts(parts, app).await?;
     if caller.tenant() != server.tenant {
@@ -63,6 +64,7 @@ async fn authenticate_agent(request: &Request<'_>) -> ApiResult<OAuthCaller> {
              authentication method.",
         ));
     }
+
     consume_assertion(request, &client).await?;
     let id = client.agent.id;
     Ok(OAuthCaller { context: request.context(id, client.credential), agent: Some(id) })
@@ -74,7 +76,7 @@ pub async fn consume_assertion(request: &Request<'_>, client: &AgentClient) -> A
         // A quota must never block a revocation. Leaving the assertion unconsumed is safe, because
         // the same quota would reject a replay.
         Err(problem) if request.limit_key().is_urgent && QUOTAS.contains(&problem.code) => Ok(()),
-        used => used,
+        result => result,
     }
 }
 

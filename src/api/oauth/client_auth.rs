@@ -60,16 +60,21 @@ impl AgentClient {
         app.views.without_lease()
     }
 
-    fn of_workload(vouched: WorkloadAgent) -> Self {
-        let (auth, agent) = (ClientAuth::Workload, Arc::clone(&vouched.agent));
-        let credential = Some(Credential::Workload(vouched.proof.clone()));
-        Self { agent, auth, credential, signed: None, workload: Some(vouched) }
+    fn of_workload(workload: WorkloadAgent) -> Self {
+        Self {
+            agent: Arc::clone(&workload.agent),
+            auth: ClientAuth::Workload,
+            credential: Some(Credential::Workload(workload.proof.clone())),
+            signed: None,
+            workload: Some(workload),
+        }
     }
 }
 
 /// Parses HTTP Basic credentials (RFC 6749, section 2.3.1).
 pub fn basic(headers: &HeaderMap) -> Option<(String, String)> {
-    let text = String::from_utf8(STANDARD.decode(encoded_basic(headers)?).ok()?).ok()?;
+    let bytes = STANDARD.decode(encoded_basic(headers)?).ok()?;
+    let text = String::from_utf8(bytes).ok()?;
     let (name, secret) = text.split_once(':')?;
     Some((Form::decode(name), Form::decode(secret)))
 }
@@ -83,7 +88,10 @@ fn encoded_basic(headers: &HeaderMap) -> Option<&[u8]> {
 /// Converts an API key sent as HTTP Basic credentials to a bearer header.
 pub fn bearer_of_basic(headers: &HeaderMap) -> Option<HeaderValue> {
     // "key" in Base64. Filtering on it avoids decoding an agent's credentials twice.
-    encoded_basic(headers).filter(|encoded| encoded.starts_with(b"a2V5"))?;
+    if !encoded_basic(headers)?.starts_with(b"a2V5") {
+        return None;
+    }
+
     let (name, key) = basic(headers)?;
     let mut value = HeaderValue::from_str(&format!("Bearer {key}")).ok()?;
     value.set_sensitive(true);
@@ -99,8 +107,8 @@ impl Request<'_> {
     /// methods.
     pub async fn authenticate(&self) -> Result<AgentClient, Problem> {
         self.limit_signature_checks()?;
-        let found = self.count_failure(self.find_client().await);
-        self.admit(found?).await
+        let client = self.count_failure(self.find_client().await)?;
+        self.admit(client).await
     }
 
     /// Authenticates an agent by its workload token, which is also the grant.
@@ -111,25 +119,28 @@ impl Request<'_> {
     pub async fn authenticate_workload(&self, jws: &Jws<'_>) -> Result<AgentClient, Problem> {
         // Client credentials are optional here, but must be valid if present (RFC 7523, section
         // 3.1).
-        let client = match self.has_credentials() {
-            true => Some(self.authenticate().await?),
-            false => None,
-        };
+        let client = if self.has_credentials() { Some(self.authenticate().await?) } else { None };
+
         self.limit_signature_checks()?;
-        let id = client.as_ref().map(|client| client.agent.id.to_string());
-        let named = id.as_deref().or(self.form.get("client_id"));
-        let found = self.count_failure(workload::identify(self, jws, named).await);
-        if let (Err(_), Some(client)) = (&found, &client) {
+        let agent_id = client.as_ref().map(|client| client.agent.id.to_string());
+        let client_id = agent_id.as_deref().or(self.form.get("client_id"));
+        let workload = self.count_failure(workload::identify(self, jws, client_id).await);
+        if workload.is_err()
+            && let Some(client) = &client
+        {
             self.consume_assertion(client.agent.id, client.signed).await?;
         }
-        let (signed, credential) = client.map_or((None, None), |it| (it.signed, it.credential));
-        let client = AgentClient::of_workload(found.map_err(as_grant)?);
+
+        let signed = client.as_ref().and_then(|client| client.signed);
+        let credential = client.and_then(|client| client.credential);
+        let client = AgentClient::of_workload(workload.map_err(as_grant)?);
         self.admit(AgentClient { signed, credential, ..client }).await
     }
 
     /// Rejects an authenticated client that may not make this request.
     async fn admit(&self, client: AgentClient) -> Result<AgentClient, Problem> {
-        let rejection = self.refusal(&client);
+        let rejection = self.rejection(&client);
+
         // Like verification, introspection is exempt from the rate limit, unless it causes a write
         // by consuming an assertion.
         if Purpose::of(self.extensions) != Purpose::Introspection || client.signed.is_some() {
@@ -148,9 +159,10 @@ impl Request<'_> {
             )?;
         }
         self.check_organization()?;
-        let Some(rejected) = rejection else { return Ok(client) };
+
+        let Some(problem) = rejection else { return Ok(client) };
         self.consume_assertion(client.agent.id, client.signed).await?;
-        Err(rejected)
+        Err(problem)
     }
 
     /// Rejects clients of a suspended organization.
@@ -162,10 +174,14 @@ impl Request<'_> {
 
     /// Returns an error if the agent claims another agent's ID, lacks a required signature, or is
     /// not active.
-    fn refusal(&self, client: &AgentClient) -> Option<Problem> {
+    fn rejection(&self, client: &AgentClient) -> Option<Problem> {
         let agent = &client.agent;
-        let named = self.form.get("client_id").map(|named| named.parse::<AgentId>().ok());
-        if named.is_some_and(|named| named != Some(agent.id)) {
+        let claims_other_id = self
+            .form
+            .get("client_id")
+            .is_some_and(|id| id.parse::<AgentId>().ok() != Some(agent.id));
+
+        if claims_other_id {
             Some(invalid_client("client_id does not match the authenticated agent."))
         } else if agent.require_signature && client.signed.is_none() {
             Some(invalid_client(
@@ -206,44 +222,50 @@ impl Request<'_> {
 
     /// Returns whether the request carries client credentials.
     pub fn has_credentials(&self) -> bool {
-        let is_given = |name: &&str| self.form.get(name).is_some();
-        self.headers.contains_key(header::AUTHORIZATION)
-            || ["client_secret", "client_assertion"].iter().any(is_given)
+        self.headers.contains_key(header::AUTHORIZATION) || self.credentials_in_form() > 0
+    }
+
+    /// Counts the client credentials in the form body.
+    pub(super) fn credentials_in_form(&self) -> usize {
+        ["client_secret", "client_assertion"]
+            .into_iter()
+            .filter(|name| self.form.get(name).is_some())
+            .count()
     }
 
     /// Rejects a request with multiple credentials (RFC 6749, section 2.3).
     pub(super) fn check_single_auth_method(&self) -> Result<(), Problem> {
-        let in_form =
-            ["client_secret", "client_assertion"].into_iter().filter_map(|it| self.form.get(it));
-        match in_form.count() + usize::from(self.headers.contains_key(header::AUTHORIZATION)) {
-            0 | 1 => Ok(()),
-            _ => Err(invalid_request(
+        let in_header = usize::from(self.headers.contains_key(header::AUTHORIZATION));
+        if in_header + self.credentials_in_form() > 1 {
+            return Err(invalid_request(
                 "The request uses two client authentication methods. Use only one.",
-            )),
+            ));
         }
+        Ok(())
     }
 
     async fn find_client(&self) -> Result<AgentClient, Problem> {
         self.check_single_auth_method()?;
-        let form = self.form;
-        let by_header = basic(self.headers);
-        let (secret, assertion) = (form.get("client_secret"), form.get("client_assertion"));
-        let named = form.get("client_id");
-        match (&by_header, secret, assertion) {
-            (Some((id, secret)), ..) => self.by_secret(id, secret).await,
-            (_, Some(secret), _) => self.by_secret(named.unwrap_or_default(), secret).await,
-            (.., Some(text)) => Box::pin(self.by_assertion(text, named)).await,
-            _ => Err(invalid_client(
+
+        let client_id = self.form.get("client_id");
+        if let Some((id, secret)) = basic(self.headers) {
+            self.by_secret(&id, &secret).await
+        } else if let Some(secret) = self.form.get("client_secret") {
+            self.by_secret(client_id.unwrap_or_default(), secret).await
+        } else if let Some(assertion) = self.form.get("client_assertion") {
+            Box::pin(self.by_assertion(assertion, client_id)).await
+        } else {
+            Err(invalid_client(
                 "Client authentication is required. Send a client_assertion, or the agent's ID \
                  and secret key as client_id and client_secret or as HTTP Basic credentials.",
-            )),
+            ))
         }
     }
 
     async fn by_secret(&self, id: &str, secret: &str) -> Result<AgentClient, Problem> {
         let agent = self.find_agent(id).await?;
         let checks = &self.app.signature_checks;
-        let is_right = match agent.secret_hash {
+        let is_match = match agent.secret_hash {
             // Timing leaks only the hash, which does not reveal the secret, so this need not be
             // constant-time.
             Some(hash) => hash == *Sha256::digest(secret),
@@ -253,7 +275,8 @@ impl Request<'_> {
                 Box::pin(checks.run(self.limit_key(), || is_private_half(secret, &agent))).await?
             }
         };
-        if !is_right {
+
+        if !is_match {
             self.app.wrong_secrets.note(&agent);
             return Err(unknown_agent());
         }
@@ -263,6 +286,7 @@ impl Request<'_> {
                  its own public_key. Use client_assertion instead of the secret key.",
             ));
         }
+
         let credential = Some(Credential::AgentSecret(agent.key_epoch));
         Ok(AgentClient {
             agent,
@@ -284,8 +308,9 @@ impl Request<'_> {
                 Some(_) => invalid_client(message),
             });
         }
-        let jws = Jws::read(text, authrai_http::limits::ASSERTION_MAX_BYTES);
-        jws.ok_or_else(|| not_valid("it is not a signed JWT"))
+
+        Jws::read(text, authrai_http::limits::ASSERTION_MAX_BYTES)
+            .ok_or_else(|| not_valid("it is not a signed JWT"))
     }
 
     /// Checks the claims of a self-signed client assertion. Also returns the time of the check.
@@ -294,38 +319,54 @@ impl Request<'_> {
         let issuer = &self.server.issuer;
         let audiences = [issuer.clone(), format!("{issuer}/"), format!("{issuer}/oauth/token")];
         let now_s = serve(self.app)?.now().latest_ms / 1000;
-        let assertion = Assertion::read(jws, &audiences, now_s, limits::ASSERTION_TTL_MAX_S);
-        Ok((assertion.map_err(not_valid)?, now_s))
+
+        let assertion = Assertion::read(jws, &audiences, now_s, limits::ASSERTION_TTL_MAX_S)
+            .map_err(not_valid)?;
+        Ok((assertion, now_s))
     }
 
-    async fn by_assertion(&self, text: &str, named: Option<&str>) -> Result<AgentClient, Problem> {
+    async fn by_assertion(
+        &self,
+        text: &str,
+        client_id: Option<&str>,
+    ) -> Result<AgentClient, Problem> {
         let jws = self.read_jws(text)?;
-        let is_own = jws.text("iss").is_some_and(|issuer| issuer.parse::<AgentId>().is_ok());
-        if !is_own {
-            return workload::identify(self, &jws, named).await.map(AgentClient::of_workload);
+        let is_self_signed =
+            jws.text("iss").is_some_and(|issuer| issuer.parse::<AgentId>().is_ok());
+        if !is_self_signed {
+            return workload::identify(self, &jws, client_id).await.map(AgentClient::of_workload);
         }
+
         let (assertion, now_s) = self.read_assertion(jws)?;
         let agent = self.find_agent(&assertion.subject).await?;
+
         let keys = assertion.keys(&agent.public_key, &agent.client.keys);
         if !is_signed_by_any(self.app, self.limit_key(), &assertion.jws, keys).await? {
             self.app.wrong_secrets.note(&agent);
             return Err(unknown_agent());
         }
+
         let signed = use_once(self.app, &agent, &assertion, now_s)?;
-        let (auth, credential) =
-            (ClientAuth::Key, Some(Credential::AgentSignature(agent.key_epoch)));
-        Ok(AgentClient { agent, auth, credential, signed: Some(signed), workload: None })
+        let credential = Some(Credential::AgentSignature(agent.key_epoch));
+        Ok(AgentClient {
+            agent,
+            auth: ClientAuth::Key,
+            credential,
+            signed: Some(signed),
+            workload: None,
+        })
     }
 
     /// Looks up an agent in the server's tenant.
     async fn find_agent(&self, id: &str) -> Result<Arc<Agent>, Problem> {
         let id: AgentId = id.parse().map_err(|_| unknown_agent())?;
-        let search = || {
+        let agent = find(self.app, self.client(), || {
             let serving = serve(self.app)?;
             let agent = serving.view().state.agents.get(&id).cloned();
-            Ok::<_, Problem>(agent.filter(|agent| agent.tenant == self.server.tenant))
-        };
-        let agent = find(self.app, self.client(), search).await?;
+            Ok(agent.filter(|agent| agent.tenant == self.server.tenant))
+        })
+        .await?;
+
         agent.filter(|agent| agent.status != AgentStatus::Revoked).ok_or_else(unknown_agent)
     }
 }
@@ -366,13 +407,16 @@ fn check_unused(state: &State, agent: &Agent, assertion: &Assertion<'_>) -> Resu
     if state.nonces.is_used(agent.id, assertion.nonce) {
         return Err(CommandError::Refused(Rejection::NonceUsed(())).into());
     }
-    match state.restored.as_ref().is_none_or(|it| assertion.is_newer_than(it.at / 1000)) {
-        true => Ok(()),
-        false => Err(invalid_client(
+
+    if let Some(restore) = &state.restored
+        && !assertion.is_newer_than(restore.at / 1000)
+    {
+        return Err(invalid_client(
             "The cluster was restored from a backup, and this assertion may predate the restore. \
              Send one whose iat is more than a minute after the restore.",
-        )),
+        ));
     }
+    Ok(())
 }
 
 /// Returns the error for an unknown or revoked agent or a wrong secret key, without revealing

@@ -18,6 +18,7 @@ pub fn describe(document: &mut Value) {
         ("The metadata.", &json!({"type": "object", "required": ["issuer", "token_endpoint"]})),
         None,
     );
+
     paths["/oauth/token"]["post"] = operation(
         "getOAuthToken",
         "Get a token as an agent",
@@ -29,6 +30,7 @@ pub fn describe(document: &mut Value) {
         ("The new token.", &token()),
         Some(token_request()),
     );
+
     paths["/oauth/introspect"]["post"] = operation(
         "introspectToken",
         "Introspect a token",
@@ -41,6 +43,7 @@ pub fn describe(document: &mut Value) {
         ),
         Some(about_token()),
     );
+
     paths["/oauth/revoke"]["post"] = operation(
         "revokeOAuthToken",
         "Revoke a token as an agent",
@@ -50,6 +53,7 @@ pub fn describe(document: &mut Value) {
         ("The token was revoked or was already invalid.", &Value::Null),
         Some(about_token()),
     );
+
     paths["/oauth/authorize"]["get"] = authorization();
     paths["/oauth/register"]["post"] = registration();
     document["components"]["schemas"]["OAuthError"] = error();
@@ -59,17 +63,18 @@ fn operation(
     id: &str,
     summary: &str,
     description: &str,
-    (done, answer): (&str, &Value),
+    (success, schema): (&str, &Value),
     form: Option<Value>,
 ) -> Value {
-    let problem = |status: u16| json!({"$ref": format!("#/components/responses/{status}")});
     let mut responses = json!({
-        "200": {"description": done},
-        "404": problem(404), "405": problem(405),
+        "200": {"description": success},
+        "404": {"$ref": "#/components/responses/404"},
+        "405": {"$ref": "#/components/responses/405"},
     });
-    if !answer.is_null() {
-        responses["200"]["content"]["application/json"]["schema"] = answer.clone();
+    if !schema.is_null() {
+        responses["200"]["content"]["application/json"]["schema"] = schema.clone();
     }
+
     let mut operation = json!({
         "tags": ["OAuth"], "operationId": id, "summary": summary, "description": description,
         "security": [],
@@ -85,11 +90,14 @@ fn operation(
             (503, "This node is temporarily unavailable."),
         ] {
             let schema = json!({"$ref": "#/components/schemas/OAuthError"});
-            responses[status.to_string()] = json!({"description": description, "content": {"application/json": {"schema": schema}}});
+            responses[status.to_string()] =
+                json!({"description": description, "content": json_content(&schema)});
         }
+
         let content = json!({"application/x-www-form-urlencoded": {"schema": schema}});
         operation["requestBody"] = json!({"required": true, "content": content});
     }
+
     operation["responses"] = responses;
     operation
 }
@@ -112,7 +120,7 @@ fn authorization() -> Value {
     .map(|(name, required, description)| {
         json!({"name": name, "in": "query", "required": required, "description": description, "schema": {"type": "string"}})
     });
-    let page = |description: &str| json!({"description": description, "content": {"text/html": {"schema": {"type": "string"}}}});
+
     json!({
         "tags": ["OAuth"], "operationId": "authorize", "summary": "Ask a person for consent", "security": [],
         "description": "The client opens this URL in a browser (RFC 6749, section 4.1), where the \
@@ -139,6 +147,7 @@ fn registration() -> Value {
             "token_endpoint_auth_method": text("`client_secret_basic` (the default), `client_secret_post` or `none`. Any other method becomes `none`."),
         },
     });
+
     let mut client = metadata.clone();
     client["required"] = json!(["client_id", "client_name", "redirect_uris"]);
     client["properties"]["client_id"] = text("The client ID. It never expires.");
@@ -148,21 +157,29 @@ fn registration() -> Value {
     );
     client["properties"]["client_secret_expires_at"] =
         json!({"type": "integer", "description": "Always 0: the secret never expires."});
-    let body = |schema: Value| json!({"application/json": {"schema": schema}});
+
     json!({
         "tags": ["OAuth"], "operationId": "registerClient", "summary": "Register a client", "security": [],
         "description": "Returns a client ID to use in authorization requests (RFC 7591). Nothing \
                         is stored, and the same metadata yields the same ID. Redirect URIs that \
                         the `clients` setting does not allow are dropped.",
-        "requestBody": {"required": true, "content": body(metadata)},
+        "requestBody": {"required": true, "content": json_content(&metadata)},
         "responses": {
-            "201": {"description": "The client.", "content": body(client)},
+            "201": {"description": "The client.", "content": json_content(&client)},
             "default": {
                 "description": "Registration failed. See `error`.",
-                "content": body(json!({"$ref": "#/components/schemas/OAuthError"})),
+                "content": json_content(&json!({"$ref": "#/components/schemas/OAuthError"})),
             },
         },
     })
+}
+
+fn page(description: &str) -> Value {
+    json!({"description": description, "content": {"text/html": {"schema": {"type": "string"}}}})
+}
+
+fn json_content(schema: &Value) -> Value {
+    json!({"application/json": {"schema": schema}})
 }
 
 fn text(description: &str) -> Value {

@@ -87,7 +87,6 @@ const TABLE: &[(u16, &str, &[Code])] = &[
 
 /// Converts a problem to an OAuth error with the given `WWW-Authenticate` challenge.
 pub fn oauth_for(challenge: Option<&'static str>, mut problem: Problem) -> Problem {
-    let found = TABLE.iter().find(|(.., codes)| codes.contains(&problem.code));
     let (status, error) = match problem.errors.first().map(|error| error.field.as_str()) {
         Some(field) if field.starts_with("scope") => (400, "invalid_scope"),
         Some(field) if field.starts_with("authorization_details") => {
@@ -100,11 +99,20 @@ pub fn oauth_for(challenge: Option<&'static str>, mut problem: Problem) -> Probl
             problem.code = Code::SUBJECT_TOKEN_REFUSED;
             (400, "invalid_request")
         }
-        // Any other problem means that the request itself is invalid.
-        _ => found.map_or((400, "invalid_request"), |(status, error, _)| (*status, *error)),
+        _ => look_up(problem.code),
     };
-    let problem = as_error(problem, status, error);
-    Problem { challenge: challenge.filter(|_| problem.code.status == 401), ..problem }
+
+    let mut problem = as_error(problem, status, error);
+    problem.challenge = if problem.code.status == 401 { challenge } else { None };
+    problem
+}
+
+/// Returns the status and `error` for a code. Unlisted codes mean that the request is invalid.
+fn look_up(code: Code) -> (u16, &'static str) {
+    match TABLE.iter().find(|(.., codes)| codes.contains(&code)) {
+        Some(&(status, error, _)) => (status, error),
+        None => (400, "invalid_request"),
+    }
 }
 
 /// Returns the challenge for a 401, matching the scheme that the client used (RFC 6749, section
@@ -112,10 +120,12 @@ pub fn oauth_for(challenge: Option<&'static str>, mut problem: Problem) -> Probl
 pub fn challenge_for(headers: &HeaderMap) -> Option<&'static str> {
     let scheme =
         headers.get(header::AUTHORIZATION)?.as_bytes().split(|byte| *byte == b' ').next()?;
-    Some(match scheme.eq_ignore_ascii_case(b"basic") {
-        true => "Basic realm=\"authrai\"",
-        false => "Bearer realm=\"authrai\"",
-    })
+
+    if scheme.eq_ignore_ascii_case(b"basic") {
+        Some("Basic realm=\"authrai\"")
+    } else {
+        Some("Bearer realm=\"authrai\"")
+    }
 }
 
 /// Sets a problem's status and OAuth `error`.
@@ -130,10 +140,10 @@ pub fn as_error(problem: Problem, status: u16, error: &'static str) -> Problem {
 /// When an assertion or token is itself the grant, reports an authentication failure as an invalid
 /// grant rather than an invalid client.
 pub fn as_grant(problem: Problem) -> Problem {
-    match problem.code == Code::ASSERTION_REFUSED {
-        true => as_error(Problem { extension: None, ..problem }, 400, "invalid_grant"),
-        false => problem,
+    if problem.code != Code::ASSERTION_REFUSED {
+        return problem;
     }
+    as_error(Problem { extension: None, ..problem }, 400, "invalid_grant")
 }
 
 /// Returns an `invalid_client` error. `detail` explains how to authenticate.

@@ -33,12 +33,15 @@ use super::{
 impl Request<'_> {
     /// Returns the claimed client ID, without authenticating it.
     pub fn client_id(&self) -> Option<String> {
-        let of_assertion = || {
-            let jws = Jws::read(self.form.get("client_assertion")?, limits::ASSERTION_MAX_BYTES)?;
-            jws.text("sub").filter(|subject| jws.text("iss") == Some(subject)).map(str::to_owned)
-        };
-        let of_header = basic(self.headers).map(|(name, _)| name);
-        of_header.or_else(|| self.form.get("client_id").map(str::to_owned)).or_else(of_assertion)
+        if let Some((name, _)) = basic(self.headers) {
+            return Some(name);
+        }
+        if let Some(id) = self.form.get("client_id") {
+            return Some(id.to_owned());
+        }
+
+        let jws = Jws::read(self.form.get("client_assertion")?, limits::ASSERTION_MAX_BYTES)?;
+        jws.text("sub").filter(|subject| jws.text("iss") == Some(subject)).map(str::to_owned)
     }
 
     /// Like `client_id`, but fails if there is none.
@@ -49,11 +52,8 @@ impl Request<'_> {
     /// Returns whether the request has a secret or an assertion. Some public clients send their ID
     /// as HTTP Basic credentials with an empty password.
     pub fn has_proof(&self) -> bool {
-        let is_given = |name: &&str| self.form.get(name).is_some();
         match basic(self.headers) {
-            Some((_, secret)) if secret.is_empty() => {
-                ["client_secret", "client_assertion"].iter().any(is_given)
-            }
+            Some((_, secret)) if secret.is_empty() => self.credentials_in_form() > 0,
             _ => self.has_credentials(),
         }
     }
@@ -65,7 +65,8 @@ impl Request<'_> {
     /// `invalid_client` if authentication fails, or `invalid_grant` if it is a different client.
     pub async fn authenticate_for(&self, grant: &Grant) -> ApiResult<AgentClient> {
         let agent = serve(self.app)?.view().state.agents.get(&grant.agent).cloned();
-        let agent = agent.ok_or_else(of_another)?;
+        let agent = agent.ok_or_else(wrong_client)?;
+
         let is_own_agent = grant.client.id.parse::<AgentId>().is_ok();
         let needs_credential = match grant.client.proof {
             ClientProof::Agent(()) => true,
@@ -77,6 +78,7 @@ impl Request<'_> {
         if needs_credential {
             return self.authenticate_as(agent.id).await;
         }
+
         self.limit_signature_checks()?;
         let signed = self.count_failure(self.check_proof(grant, &agent).await)?;
         self.check_organization()?;
@@ -86,14 +88,16 @@ impl Request<'_> {
 
     async fn authenticate_as(&self, agent: AgentId) -> ApiResult<AgentClient> {
         if !self.has_proof() && self.client_id().is_some_and(|id| id != agent.to_string()) {
-            return self.count_failure(Err(of_another()));
+            return self.count_failure(Err(wrong_client()));
         }
+
         let client = self.authenticate().await?;
         if client.agent.id == agent {
             return Ok(client);
         }
+
         self.consume_assertion(client.agent.id, client.signed).await?;
-        Err(of_another())
+        Err(wrong_client())
     }
 
     /// Checks the ID of a client that holds no agent credential, and its assertion if one is
@@ -102,23 +106,31 @@ impl Request<'_> {
         let id = &grant.client.id;
         // A refresh token identifies its client, so `client_id` is optional (OAuth 2.1, section
         // 4.3.1).
-        let named = self.client_id();
-        if named.as_deref().into_iter().chain(self.form.get("client_id")).any(|it| it != id) {
-            return Err(of_another());
+        if self.client_id().is_some_and(|claimed| claimed != *id)
+            || self.form.get("client_id").is_some_and(|claimed| claimed != id)
+        {
+            return Err(wrong_client());
         }
+
         let proof = self.current_proof(grant, agent);
         if proof == ClientProof::None(()) {
-            return self.check_public_client(id).map(|()| None);
+            self.check_public_client(id)?;
+            return Ok(None);
         }
+
         self.check_single_auth_method()?;
         let text = self.form.get("client_assertion").ok_or_else(|| {
             invalid_client("This client uses private_key_jwt, so it must send a client_assertion.")
         })?;
         let (assertion, now_s) = self.read_assertion(self.read_jws(text)?)?;
+
         let keys = self.keys_of(proof, assertion.jws.key_id.as_deref()).await?;
-        let is_named =
-            |key: &NamedKey| assertion.jws.key_id.is_none() || key.id == assertion.jws.key_id;
-        let keys = keys.into_iter().filter(is_named).map(|key| key.key).collect();
+        let key_id = &assertion.jws.key_id;
+        let keys = keys
+            .into_iter()
+            .filter(|key| key_id.is_none() || key.id == *key_id)
+            .map(|key| key.key)
+            .collect();
         if assertion.subject != *id
             || !is_signed_by_any(self.app, self.limit_key(), &assertion.jws, keys).await?
         {
@@ -127,6 +139,7 @@ impl Request<'_> {
                  key in the client's metadata.",
             ));
         }
+
         use_once(self.app, agent, &assertion, now_s).map(Some)
     }
 
@@ -141,17 +154,17 @@ impl Request<'_> {
                 "This is a public client, with no registered secret or key. Send only client_id.",
             ));
         }
+
         self.check_single_auth_method()?;
-        let of_header = basic(self.headers).map(|(_, secret)| secret);
-        let secret = of_header.as_deref().or(self.form.get("client_secret"));
-        match secret.is_some_and(|secret| Registration::has_secret(&self.app.key_file, id, secret))
-        {
-            true => Ok(()),
-            false => Err(invalid_client(
-                "The credential is not this client's secret. Send the client_secret from its registration, or \
-                 only client_id.",
-            )),
+        let basic_secret = basic(self.headers).map(|(_, secret)| secret);
+        let secret = basic_secret.as_deref().or(self.form.get("client_secret"));
+        if !secret.is_some_and(|secret| Registration::has_secret(&self.app.key_file, id, secret)) {
+            return Err(invalid_client(
+                "The credential is not this client's secret. Send the client_secret from its \
+                 registration, or only client_id.",
+            ));
         }
+        Ok(())
     }
 
     /// Returns how the client must authenticate now. A pinned client uses its agent's keys, which
@@ -161,9 +174,11 @@ impl Request<'_> {
         let is_pinned =
             agent.client.metadata_url.is_some() && !agent.client.redirect_uris.is_empty();
         let is_public = grant.client.proof == ClientProof::None(()) && agent.client.public_client;
-        match is_pinned && (!is_public || self.has_proof()) {
-            true => ClientProof::Keys(agent.client.keys.clone()),
-            false => grant.client.proof.clone(),
+
+        if is_pinned && (!is_public || self.has_proof()) {
+            ClientProof::Keys(agent.client.keys.clone())
+        } else {
+            grant.client.proof.clone()
         }
     }
 
@@ -184,7 +199,7 @@ impl Request<'_> {
     }
 }
 
-fn of_another() -> Problem {
+fn wrong_client() -> Problem {
     invalid_grant(
         "The grant belongs to another client. Send the client_id that the person consented to.",
     )

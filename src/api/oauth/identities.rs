@@ -34,40 +34,48 @@ pub async fn identified(
 ) -> Result<Vec<(Arc<Agent>, IdentityId)>, Problem> {
     let Ok(agent) = client_id.map(str::parse::<AgentId>).transpose() else { return Ok(Vec::new()) };
     serve(app)?;
-    let (view, issuer) = (app.views.without_lease(), issuer.id);
+    let view = app.views.without_lease();
+    let issuer = issuer.id;
+
     // Worst case, each identity claim is compared with an array as large as the token.
-    let few = limits::SHORT_MATCH_MAX_BYTES / jws.compact.len();
-    let first = candidates(&view.state, issuer, agent, few + 1);
-    if first.iter().map(|identity| identity.claims.len()).sum::<usize>() <= few {
+    let max_claims = limits::SHORT_MATCH_MAX_BYTES / jws.compact.len();
+    let identities = candidates(&view.state, issuer, agent, max_claims + 1);
+    if identities.iter().map(|identity| identity.claims.len()).sum::<usize>() <= max_claims {
         return app
             .signature_checks
-            .run(limit_key, || matching(&view.state, &first, &jws.claims))
+            .run(limit_key, || matching(&view.state, &identities, &jws.claims))
             .await;
     }
+
     // Reload the view when the job runs, so that a queued request does not pin an old state in
     // memory.
-    drop((first, view));
-    let (views, claims) = (app.views.clone(), jws.claims.clone());
-    let compare = move || {
+    drop(identities);
+    drop(view);
+    let views = app.views.clone();
+    let claims = jws.claims.clone();
+    Box::pin(app.cpu_pool.run(limit_key, move || {
         let state = &views.without_lease().state;
         matching(state, &candidates(state, issuer, agent, usize::MAX), &claims)
-    };
-    Box::pin(app.cpu_pool.run(limit_key, compare)).await
+    }))
+    .await
 }
 
-/// Returns up to `most` of the issuer's identities, optionally for one agent.
+/// Returns up to `limit` of the issuer's identities, optionally for one agent.
 fn candidates(
     state: &State,
     issuer: TrustedIssuerId,
     agent: Option<AgentId>,
-    most: usize,
+    limit: usize,
 ) -> Vec<Arc<Identity>> {
     match agent {
-        None => state.identities.at(issuer).take(most).cloned().collect(),
-        Some(agent) => {
-            let of_agent = state.identities.list(&agent);
-            of_agent.filter(|identity| identity.issuer == issuer).take(most).cloned().collect()
-        }
+        None => state.identities.at(issuer).take(limit).cloned().collect(),
+        Some(agent) => state
+            .identities
+            .list(&agent)
+            .filter(|identity| identity.issuer == issuer)
+            .take(limit)
+            .cloned()
+            .collect(),
     }
 }
 
@@ -76,8 +84,11 @@ fn matching(
     candidates: &[Arc<Identity>],
     claims: &Map<String, Value>,
 ) -> Vec<(Arc<Agent>, IdentityId)> {
-    let matching = candidates.iter().filter(|it| matches(&it.claims, claims));
-    let with_agent = matching.filter_map(|it| Some((state.agents.get(&it.agent)?, it.id)));
-    let usable = with_agent.filter(|(agent, _)| agent.status != AgentStatus::Revoked);
-    usable.map(|(agent, id)| (Arc::clone(agent), id)).collect()
+    candidates
+        .iter()
+        .filter(|identity| matches(&identity.claims, claims))
+        .filter_map(|identity| Some((state.agents.get(&identity.agent)?, identity.id)))
+        .filter(|(agent, _)| agent.status != AgentStatus::Revoked)
+        .map(|(agent, id)| (Arc::clone(agent), id))
+        .collect()
 }

@@ -15,7 +15,7 @@ use authrai_http::{
     auth::perm,
     extract::body::{Json, receive},
     freshness::verdicts::{Verifier, VerifyOutcome, VerifyParams},
-    problem::{ApiResult, Code},
+    problem::{ApiResult, Code, Problem},
     request::client::Client,
 };
 use authrai_token::{ContextClaims, target::normalized};
@@ -30,9 +30,11 @@ use crate::api::oauth::caller::{authenticate, token_in};
 
 /// Returns whether the token is the agent's own, derived from its own, or issued for its resource.
 fn sees(state: &authrai_core::State, agent: AgentId, valid: &Valid<'_>) -> bool {
-    let (tenant, target) = (valid.agent.tenant, &*valid.access.target_service);
+    let tenant = valid.agent.tenant;
+    let target = &*valid.access.target_service;
+
     valid.agent.id == agent
-        || valid.delegation_chain.as_ref().is_some_and(|delegation_chain| delegation_chain.holders.contains(&agent))
+        || valid.delegation_chain.as_ref().is_some_and(|chain| chain.holders.contains(&agent))
         // Most targets are already normalized, and normalizing costs more than the verification
         // itself.
         || state.is_service_at(tenant, target, agent)
@@ -50,35 +52,45 @@ pub async fn introspect(
     if let Some(rates) = &app.address_rates {
         rates.check(address)?;
     }
+
     let (mut parts, body) = request.into_parts();
     let form = read_form(&parts, &receive(&parts, body).await?)?;
-    let asker = authenticate::<perm::TokensRead>(&app, &server, &mut parts, &form).await;
-    // A key without the permission gets a 401 here (RFC 7662, section 2.3).
-    let asker = asker.map_err(|problem| {
-        match [Code::MISSING_PERMISSION, Code::WRONG_KIND_OF_KEY].contains(&problem.code) {
-            true => as_error(problem, 401, "invalid_client"),
-            false => problem,
-        }
-    })?;
+    let caller = authenticate::<perm::TokensRead>(&app, &server, &mut parts, &form)
+        .await
+        .map_err(as_unauthorized)?;
+
     // Charge agents by address, so that they cannot exhaust the capacity of the organization's API
     // keys.
     let client =
-        if asker.agent.is_some() { address } else { Client::Organization(server.tenant.org) };
+        if caller.agent.is_some() { address } else { Client::Organization(server.tenant.org) };
     let request = VerifyRequest {
         is_for_any_target: true,
         environment: Some(server.tenant.environment),
         organization: Some(server.tenant.org),
         ..VerifyRequest::of(token_in(&form)?)
     };
-    let show = |VerifyOutcome { verdict, state, .. }: VerifyOutcome<'_>| match verdict {
-        Verdict::Valid(valid) if asker.agent.is_none_or(|agent| sees(state, agent, &valid)) => {
-            Json(ActiveToken::new(&valid, state, &server)).into_response()
-        }
-        Verdict::Valid(_) | Verdict::Invalid(_) | Verdict::Unseen => {
-            Json(serde_json::json!({"active": false})).into_response()
-        }
-    };
-    Verifier::new(&app, client).verify(VerifyParams { request, max_staleness: None }, show).await
+
+    let params = VerifyParams { request, max_staleness: None };
+    Verifier::new(&app, client)
+        .verify(params, |VerifyOutcome { verdict, state, .. }| match verdict {
+            Verdict::Valid(valid)
+                if caller.agent.is_none_or(|agent| sees(state, agent, &valid)) =>
+            {
+                Json(ActiveToken::new(&valid, state, &server)).into_response()
+            }
+            Verdict::Valid(_) | Verdict::Invalid(_) | Verdict::Unseen => {
+                Json(serde_json::json!({"active": false})).into_response()
+            }
+        })
+        .await
+}
+
+/// Reports a key without the permission as a 401, as RFC 7662, section 2.3, requires.
+fn as_unauthorized(problem: Problem) -> Problem {
+    if [Code::MISSING_PERMISSION, Code::WRONG_KIND_OF_KEY].contains(&problem.code) {
+        return as_error(problem, 401, "invalid_client");
+    }
+    problem
 }
 
 /// The members from RFC 7662, section 2.2, and our extensions.
@@ -107,8 +119,11 @@ struct ActiveToken<'a> {
 
 impl<'a> ActiveToken<'a> {
     fn new(valid: &Valid<'a>, state: &'a authrai_core::State, server: &'a Server) -> Self {
-        let (tenant, target) = (server.tenant, &*valid.access.target_service);
-        let (agent, chain) = (valid.agent.id.text(), valid.delegation_chain.as_ref());
+        let tenant = server.tenant;
+        let target = &*valid.access.target_service;
+        let agent = valid.agent.id.text();
+        let chain = valid.delegation_chain.as_ref();
+
         Self {
             active: true,
             scope: valid.access.scope.join(" "),

@@ -28,40 +28,14 @@ pub async fn document(
     uri: Uri,
 ) -> (Stale, [(HeaderName, &'static str); 1], Json<Value>) {
     let issuer = &server.issuer;
-    let public_url = &app.public_url;
     let stale = Stale::of(&app);
     let view = app.views.without_lease();
-    let (state, tenant) = (&view.state, server.tenant);
-    let grants = GrantType::ALL.into_iter().filter(|kind| *kind != GrantType::None);
-    let grants = grants.map(GrantType::as_str);
-    let methods = ["private_key_jwt", "client_secret_basic", "client_secret_post"];
-    let methods_or_none = [methods.as_slice(), &["none"]].concat();
-    let methods_or_key = [methods.as_slice(), &["Bearer"]].concat();
-    let algorithms = [Algorithm::ALL.map(Algorithm::as_str).as_slice(), &["Ed25519"]].concat();
-    let mut body = json!({
-        "issuer": issuer,
-        "authorization_endpoint": format!("{issuer}/oauth/authorize"),
-        "token_endpoint": format!("{issuer}/oauth/token"),
-        "introspection_endpoint": format!("{issuer}/oauth/introspect"),
-        "revocation_endpoint": format!("{issuer}/oauth/revoke"),
-        "jwks_uri": format!("{public_url}/.well-known/jwks.json"),
-        "response_types_supported": ["code"],
-        "response_modes_supported": ["query"],
-        "code_challenge_methods_supported": ["S256"],
-        "authorization_response_iss_parameter_supported": true,
-        "client_id_metadata_document_supported": true,
-        "grant_types_supported": grants.collect::<Vec<_>>(),
-        // A public client has no credential, and a workload sends its token as the grant.
-        "token_endpoint_auth_methods_supported": methods_or_none,
-        "token_endpoint_auth_signing_alg_values_supported": algorithms,
-        "introspection_endpoint_auth_methods_supported": methods_or_key,
-        "introspection_endpoint_auth_signing_alg_values_supported": algorithms,
-        "revocation_endpoint_auth_methods_supported": ([methods_or_none.as_slice(), &["Bearer"]].concat()),
-        "revocation_endpoint_auth_signing_alg_values_supported": algorithms,
-        "service_documentation": format!("{public_url}/docs/"),
-    });
-    // Discovery requires these. Verifiers take them to describe the access tokens, since there are
-    // no ID tokens.
+    let state = &view.state;
+    let tenant = server.tenant;
+    let mut body = common_members(issuer, &app.public_url);
+
+    // OpenID Connect Discovery requires these members. We issue no ID tokens, so verifiers apply
+    // them to access tokens.
     if uri.path().contains(OPENID_METADATA) {
         body["subject_types_supported"] = json!(["public"]);
         body["id_token_signing_alg_values_supported"] = json!(["EdDSA"]);
@@ -74,7 +48,44 @@ pub async fn document(
         body["authorization_grant_profiles_supported"] =
             json!(["urn:ietf:params:oauth:grant-profile:id-jag"]);
     }
+
     (stale, [(header::CACHE_CONTROL, "max-age=60")], Json(body))
+}
+
+/// Returns the metadata that does not depend on the tenant's settings.
+fn common_members(issuer: &str, public_url: &str) -> Value {
+    let grants: Vec<_> = GrantType::ALL
+        .into_iter()
+        .filter(|kind| *kind != GrantType::None)
+        .map(GrantType::as_str)
+        .collect();
+    let methods = ["private_key_jwt", "client_secret_basic", "client_secret_post"];
+    let methods_or_none = [methods.as_slice(), &["none"]].concat();
+    let methods_or_key = [methods.as_slice(), &["Bearer"]].concat();
+    let algorithms = [Algorithm::ALL.map(Algorithm::as_str).as_slice(), &["Ed25519"]].concat();
+
+    json!({
+        "issuer": issuer,
+        "authorization_endpoint": format!("{issuer}/oauth/authorize"),
+        "token_endpoint": format!("{issuer}/oauth/token"),
+        "introspection_endpoint": format!("{issuer}/oauth/introspect"),
+        "revocation_endpoint": format!("{issuer}/oauth/revoke"),
+        "jwks_uri": format!("{public_url}/.well-known/jwks.json"),
+        "response_types_supported": ["code"],
+        "response_modes_supported": ["query"],
+        "code_challenge_methods_supported": ["S256"],
+        "authorization_response_iss_parameter_supported": true,
+        "client_id_metadata_document_supported": true,
+        "grant_types_supported": grants,
+        // A public client has no credential, and a workload sends its token as the grant.
+        "token_endpoint_auth_methods_supported": methods_or_none,
+        "token_endpoint_auth_signing_alg_values_supported": algorithms,
+        "introspection_endpoint_auth_methods_supported": methods_or_key,
+        "introspection_endpoint_auth_signing_alg_values_supported": algorithms,
+        "revocation_endpoint_auth_methods_supported": ([methods_or_none.as_slice(), &["Bearer"]].concat()),
+        "revocation_endpoint_auth_signing_alg_values_supported": algorithms,
+        "service_documentation": format!("{public_url}/docs/"),
+    })
 }
 
 /// Converts a server error to a 404, keeping its `code` and `Retry-After`.

@@ -30,7 +30,7 @@ mod workload;
 use authrai_http::admission::purpose::Purpose;
 use axum::{
     extract::Request,
-    http::{HeaderName, HeaderValue, Method, StatusCode, header},
+    http::{HeaderValue, Method, StatusCode, header},
     middleware::{self, Next},
     response::{IntoResponse, Response},
 };
@@ -117,27 +117,27 @@ pub(super) fn is_endpoint(path: &str) -> bool {
 
 /// Returns whether `path` is an authorization server's metadata.
 pub(super) fn is_metadata(path: &str) -> bool {
-    let is_at = |it: &str| path.starts_with(it) || path.starts_with("/o/") && path.ends_with(it);
-    is_at(METADATA) || is_at(OPENID_METADATA)
+    [METADATA, OPENID_METADATA].into_iter().any(|well_known| {
+        path.starts_with(well_known) || (path.starts_with("/o/") && path.ends_with(well_known))
+    })
 }
 
 /// Enables CORS for these routes. They ignore cookies and sessions, so no site can use them to act
 /// as a person.
 pub(super) async fn allow_browsers(request: Request, next: Next) -> Response {
-    let is_question = request.method() == Method::OPTIONS;
-    let wanted = request.headers().get(header::ACCESS_CONTROL_REQUEST_HEADERS).cloned();
-    let mut response = match is_question {
-        true => StatusCode::NO_CONTENT.into_response(),
-        false => next.run(request).await,
-    };
+    let is_preflight = request.method() == Method::OPTIONS;
+    let requested_headers = request.headers().get(header::ACCESS_CONTROL_REQUEST_HEADERS).cloned();
+    let mut response =
+        if is_preflight { StatusCode::NO_CONTENT.into_response() } else { next.run(request).await };
+
     let headers = response.headers_mut();
-    let mut allow = |name: HeaderName, value: HeaderValue| headers.insert(name, value);
-    allow(header::ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*"));
-    if is_question {
-        allow(header::ACCESS_CONTROL_ALLOW_METHODS, HeaderValue::from_static("GET, POST"));
-        if let Some(wanted) = wanted {
-            allow(header::ACCESS_CONTROL_ALLOW_HEADERS, wanted);
+    headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*"));
+    if is_preflight {
+        headers.insert(header::ACCESS_CONTROL_ALLOW_METHODS, HeaderValue::from_static("GET, POST"));
+        if let Some(requested_headers) = requested_headers {
+            headers.insert(header::ACCESS_CONTROL_ALLOW_HEADERS, requested_headers);
         }
     }
+
     response
 }

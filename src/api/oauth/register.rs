@@ -29,6 +29,7 @@ pub async fn register(
 ) -> ApiResult<(StatusCode, Json<Value>)> {
     let (parts, body) = request.into_parts();
     let metadata = read_metadata(&receive(&parts, body).await?)?;
+
     // The allowlists are rechecked at each consent, so no lease is needed.
     let view = app.views.without_lease();
     let settings = &view.state.organizations.settings(server.tenant).clients;
@@ -36,9 +37,11 @@ pub async fn register(
     if !allowed.dynamic_registration {
         return Err(as_error(Code::FORBIDDEN.problem(TURNED_OFF), 403, "access_denied"));
     }
-    let client = Registration::read(&metadata, &allowed.redirects).map_err(refused)?;
-    let id = client.id(&app.key_file, &server.issuer).map_err(refused)?;
+
+    let client = Registration::read(&metadata, &allowed.redirects).map_err(rejected)?;
+    let id = client.id(&app.key_file, &server.issuer).map_err(rejected)?;
     let method = secret_method(&metadata);
+
     let mut response = json!({
         "client_id": id,
         "client_name": client.name,
@@ -51,11 +54,12 @@ pub async fn register(
         response["client_secret"] = Registration::secret(&app.key_file, &id).into();
         response["client_secret_expires_at"] = 0.into();
     }
+
     Ok((StatusCode::CREATED, Json(response)))
 }
 
-/// Returns how the client will send its secret, if it expects one, which is the default (RFC 7591,
-/// section 2).
+/// Returns how the client will send its secret, or `None` if it wants no secret. The default is
+/// `client_secret_basic` (RFC 7591, section 2).
 fn secret_method(metadata: &Value) -> Option<&'static str> {
     match metadata["token_endpoint_auth_method"].as_str().unwrap_or_default() {
         "" | "client_secret_basic" => Some("client_secret_basic"),
@@ -72,6 +76,7 @@ fn read_metadata(body: &[u8]) -> ApiResult<Value> {
     if body.len() > REGISTRATION_MAX_BYTES {
         return Err(invalid_metadata(format!("The body exceeds {REGISTRATION_MAX_BYTES} bytes.")));
     }
+
     match json::parse(body, REGISTRATION_JSON) {
         Ok(metadata) if metadata.is_object() => Ok(metadata),
         Ok(_) => Err(invalid_metadata("The body must be a JSON object with redirect_uris.".into())),
@@ -79,7 +84,7 @@ fn read_metadata(body: &[u8]) -> ApiResult<Value> {
     }
 }
 
-fn refused(error: RegistrationError) -> Problem {
+fn rejected(error: RegistrationError) -> Problem {
     match error {
         RegistrationError::NoRedirect => {
             let detail = "redirect_uris has no URI that this organization allows. By default, it \

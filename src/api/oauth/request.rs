@@ -25,7 +25,12 @@ pub struct Request<'a> {
     pub form: &'a Form,
 }
 
-impl Request<'_> {
+impl<'a> Request<'a> {
+    /// Borrows the headers and extensions from `parts`.
+    pub const fn new(app: &'a App, server: &'a Server, parts: &'a Parts, form: &'a Form) -> Self {
+        Self { app, server, headers: &parts.headers, extensions: &parts.extensions, form }
+    }
+
     /// Returns the client to charge for this request.
     pub fn client(&self) -> Client {
         Client::anonymous(self.extensions)
@@ -33,9 +38,10 @@ impl Request<'_> {
 
     /// Returns whether the request has a bearer credential, such as an API key.
     pub fn has_bearer(&self) -> bool {
-        let scheme =
-            self.headers.get(header::AUTHORIZATION).and_then(|it| it.as_bytes().first_chunk::<7>());
-        scheme.is_some_and(|scheme| scheme.eq_ignore_ascii_case(b"bearer "))
+        self.headers
+            .get(header::AUTHORIZATION)
+            .and_then(|value| value.as_bytes().first_chunk::<7>())
+            .is_some_and(|scheme| scheme.eq_ignore_ascii_case(b"bearer "))
     }
 
     /// Returns the key that credential checks are charged to.
@@ -51,8 +57,9 @@ impl Request<'_> {
 
     /// Passes through an authentication result, counting it if the credentials were wrong.
     pub fn count_failure<T>(&self, attempt: Result<T, Problem>) -> Result<T, Problem> {
-        let is_wrong = |it: &Problem| it.code.status == 401 || it.code == Code::ASSERTION_REFUSED;
-        if attempt.as_ref().is_err_and(is_wrong) {
+        if let Err(problem) = &attempt
+            && (problem.code.status == 401 || problem.code == Code::ASSERTION_REFUSED)
+        {
             let _ = Notes::of(self.extensions).failure.set(());
             self.app.auth_failures.fail(self.limit_key(), Proof::of(self.headers, self.form))?;
         }
@@ -99,25 +106,30 @@ const PARAMETERS: &[&str] = &[
 /// for.
 pub fn read_form(parts: &Parts, body: &[u8]) -> Result<Form, Problem> {
     let query = url::form_urlencoded::parse(parts.uri.query().unwrap_or_default().as_bytes());
-    let mut given = query.filter(|(_, value)| !value.is_empty());
-    if let Some((name, _)) = given.find(|(name, _)| PARAMETERS.contains(&&**name)) {
-        return Err(invalid_request(format!("{name} must be in the form body, not in the URL.")));
+    for (name, value) in query {
+        if !value.is_empty() && PARAMETERS.contains(&&*name) {
+            return Err(invalid_request(format!(
+                "{name} must be in the form body, not in the URL."
+            )));
+        }
     }
     if parts.headers.get_all(header::AUTHORIZATION).iter().nth(1).is_some() {
         return Err(invalid_request(
             "The request has more than one Authorization header. Send only one.",
         ));
     }
+
     check_size(body)?;
     if let Some(why) = why_not_form(body) {
         return Err(invalid_request(format!(
             "The body is not a form: {why}. Send application/x-www-form-urlencoded in UTF-8."
         )));
     }
-    let most = authrai_protocol::limits::PARAMETERS_MAX;
-    if str::from_utf8(body).is_ok_and(|text| text.split('&').nth(most).is_some()) {
-        return Err(invalid_request(format!("The form has more than {most} parameters.")));
+    let max = authrai_protocol::limits::PARAMETERS_MAX;
+    if str::from_utf8(body).is_ok_and(|text| text.split('&').nth(max).is_some()) {
+        return Err(invalid_request(format!("The form has more than {max} parameters.")));
     }
+
     Form::read(body).map_err(|name| match name.as_str() {
         // The RFCs allow repeating both (RFC 8707, section 2; RFC 8693, section 2.1), but our
         // tokens have one target.
@@ -131,22 +143,27 @@ pub fn read_form(parts: &Parts, body: &[u8]) -> Result<Form, Problem> {
 }
 
 fn check_size(body: &[u8]) -> Result<(), Problem> {
-    let (most, most_details) = (limits::FORM_MAX_BYTES, limits::FORM_DETAILS_MAX_BYTES);
-    if body.len() <= most {
+    let max = limits::FORM_MAX_BYTES;
+    if body.len() <= max {
         return Ok(());
     }
-    let mut pairs = body.split(|byte| *byte == b'&');
-    let details = pairs.find_map(|it| it.strip_prefix(b"authorization_details="));
-    match details.map_or(0, <[u8]>::len) {
-        bytes if bytes > most_details => Err(Problem::invalid_field(
+
+    let details_max = limits::FORM_DETAILS_MAX_BYTES;
+    let details_len = body
+        .split(|byte| *byte == b'&')
+        .find_map(|pair| pair.strip_prefix(b"authorization_details="))
+        .map_or(0, <[u8]>::len);
+    if details_len > details_max {
+        return Err(Problem::invalid_field(
             "authorization_details",
-            format!("must be at most {most_details} bytes in a form; use POST /v1/calls instead"),
-        )),
-        bytes if body.len() - bytes > most => {
-            Err(invalid_request(format!("The form exceeds {most} bytes.")))
-        }
-        _ => Ok(()),
+            format!("must be at most {details_max} bytes in a form; use POST /v1/calls instead"),
+        ));
     }
+
+    if body.len() - details_len > max {
+        return Err(invalid_request(format!("The form exceeds {max} bytes.")));
+    }
+    Ok(())
 }
 
 /// Detects a body in another format, which would otherwise parse as a form with missing parameters.

@@ -56,39 +56,48 @@ pub async fn revoke(
     server: Server,
     request: HttpRequest,
 ) -> ApiResult<Response> {
-    let (app, server) = (&app, &server);
     let (mut parts, body) = request.into_parts();
     let form = read_form(&parts, &receive(&parts, body).await?)?;
-    let (headers, extensions) = (&parts.headers, &parts.extensions);
-    let request = Request { app, server, headers, extensions, form: &form };
+    let request = Request::new(&app, &server, &parts, &form);
     if knows_only_grants(&request) {
         return Box::pin(revoke_own(&request)).await;
     }
-    let asker = authenticate::<perm::TokensRevoke>(app, server, &mut parts, &form).await?;
+
+    let caller = authenticate::<perm::TokensRevoke>(&app, &server, &mut parts, &form).await?;
     let name = TokenName::Text(token_in(&form)?.to_owned());
     let revoked = match name.grant_secret() {
         Some(secret) => Revoked::Grant(RevokeRefreshToken(secret.grant, secret.hash())),
         None => Revoked::Token(name.meant(&app.views.without_lease().state)),
     };
-    propose(app, asker.context, revoked).await
+    propose(&app, caller.context, revoked).await
 }
 
 /// Returns whether the request's client can be authenticated only through a grant.
 fn knows_only_grants(request: &Request<'_>) -> bool {
-    let Some(id) = request.client_id().filter(|_| !request.has_bearer()) else { return false };
+    if request.has_bearer() {
+        return false;
+    }
+
+    let Some(id) = request.client_id() else { return false };
     let Ok(agent) = id.parse::<AgentId>() else {
         return [REGISTERED_PREFIX, "https://", "http://"]
             .iter()
             .any(|start| id.starts_with(start));
     };
+
     let agent = request.app.views.without_lease().state.agents.get(&agent).cloned();
     !request.has_proof()
-        && agent.is_some_and(|it| it.tenant == request.server.tenant && it.client.public_client)
+        && agent.is_some_and(|agent| {
+            agent.tenant == request.server.tenant && agent.client.public_client
+        })
 }
 
 /// Revokes a token from one of the client's grants. An unrecognized token causes no write.
 async fn revoke_own(request: &Request<'_>) -> ApiResult<Response> {
-    let (app, tenant, text) = (request.app, request.server.tenant, token_in(request.form)?);
+    let app = request.app;
+    let tenant = request.server.tenant;
+    let text = token_in(request.form)?;
+
     serve(app)?;
     if matches!(find_own(request, text), Ok(Found::Valid(..))) {
         catch_up_with_secret(app, request.client(), tenant.org).await?;
@@ -117,53 +126,68 @@ enum Found {
     Valid(Revoked, Arc<Grant>),
 }
 
+impl Found {
+    /// Returns `Valid` if the token's grant is still live, and otherwise `Ended`.
+    fn if_live(state: &authrai_core::State, grant: Option<&Arc<Grant>>, revoked: Revoked) -> Self {
+        match grant {
+            Some(grant) if state.is_live(grant, state.clock) => {
+                Self::Valid(revoked, Arc::clone(grant))
+            }
+            Some(_) | None => Self::Ended,
+        }
+    }
+}
+
+/// Looks up a refresh token, or an access token that was issued under a grant.
+///
 /// # Errors
 ///
 /// If the token is valid but belongs to no grant.
 fn find_own(request: &Request<'_>, text: &str) -> ApiResult<Found> {
-    let (app, tenant) = (request.app, request.server.tenant);
-    let (state, fingerprint) = (&app.views.without_lease().state, TokenFingerprint::of(text));
-    let of_grant = |revoked, id| match state.grants.find(tenant, id) {
-        Some(grant) if state.is_live(grant, state.clock) => {
-            Found::Valid(revoked, Arc::clone(grant))
-        }
-        Some(_) | None => Found::Ended,
-    };
+    let app = request.app;
+    let tenant = request.server.tenant;
+    let state = &app.views.without_lease().state;
+
     if let Some(secret) = GrantSecret::parse(text) {
-        let (id, hash) = (secret.grant, secret.hash());
+        let id = secret.grant;
+        let hash = secret.hash();
         let binding = Binding::to_issuer(&request.server.issuer);
         return Ok(match state.grants.find(tenant, id) {
             // Without its verifier, a code proves nothing about the caller.
             _ if secret.is_code() => Found::Nothing,
             Some(grant) if grant.has_secret(hash) => {
-                of_grant(Revoked::Grant(RevokeRefreshToken(id, hash)), id)
+                Found::if_live(state, Some(grant), Revoked::Grant(RevokeRefreshToken(id, hash)))
             }
             None if secret.has_valid_mac(&app.key_file, binding) => Found::Ended,
             Some(_) | None => Found::Nothing,
         });
     }
-    let token = state.revocation_target(&fingerprint);
-    let Some(token) = token.filter(|it| state.agents.tenant_of(it.live.agent) == Some(tenant))
-    else {
+
+    let fingerprint = TokenFingerprint::of(text);
+    let Some(token) = state.revocation_target(&fingerprint) else { return Ok(Found::Nothing) };
+    if state.agents.tenant_of(token.live.agent) != Some(tenant) {
         return Ok(Found::Nothing);
-    };
-    if state.token(tenant, token.live.id).is_none_or(|it| it.expires_at <= now_s(app, state)) {
+    }
+    if state.token(tenant, token.live.id).is_none_or(|token| token.expires_at <= now_s(app, state))
+    {
         return Ok(Found::Ended);
     }
-    match token.delegation_chain().grant() {
-        Some(grant) => Ok(of_grant(Revoked::Token(TokenRef::Text(fingerprint)), grant)),
-        None => Err(invalid_grant("The token belongs to another client and was not revoked.")),
-    }
+
+    let Some(grant) = token.delegation_chain().grant() else {
+        return Err(invalid_grant("The token belongs to another client and was not revoked."));
+    };
+    let revoked = Revoked::Token(TokenRef::Text(fingerprint));
+    Ok(Found::if_live(state, state.grants.find(tenant, grant), revoked))
 }
 
 async fn propose(app: &App, context: RequestContext, revoked: Revoked) -> ApiResult<Response> {
     match revoked {
-        Revoked::Grant(revoke) => answer(app.requests.propose(context, revoke).await),
-        Revoked::Token(token) => answer(app.requests.propose(context, RevokeToken(token)).await),
+        Revoked::Grant(revoke) => respond(app.requests.propose(context, revoke).await),
+        Revoked::Token(token) => respond(app.requests.propose(context, RevokeToken(token)).await),
     }
 }
 
-fn answer<T>(result: ProposalResult<T>) -> ApiResult<Response> {
+fn respond<T>(result: ProposalResult<T>) -> ApiResult<Response> {
     match result {
         Ok(completed) => {
             Ok([(LOG_INDEX.clone(), HeaderValue::from(completed.index))].into_response())

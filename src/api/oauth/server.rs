@@ -42,28 +42,33 @@ impl FromRequestParts<App> for Server {
             .strip_prefix(METADATA)
             .or_else(|| path.strip_prefix(OPENID_METADATA))
             .unwrap_or(path);
-        let named = path
-            .starts_with("/o/")
-            .then(|| tenant_in(path).ok_or_else(no_such_route))
-            .transpose()?;
+        let path_tenant = if path.starts_with("/o/") {
+            Some(tenant_in(path).ok_or_else(no_such_route)?)
+        } else {
+            None
+        };
         if !can_be_found(&app.issuer, &app.public_url) {
             return Err(no_such_route());
         }
-        let search = || {
+
+        let server = find(app, Client::anonymous(&parts.extensions), || {
             let view = app.views.without_lease();
-            let tenant = named.or_else(|| app.root.tenant(&view.state));
-            let tenant = tenant.filter(|tenant| view.state.organizations.is_open(tenant.org));
-            Ok(tenant.map(|tenant| Self::of(app, &view.state, tenant)))
-        };
-        let client = Client::anonymous(&parts.extensions);
-        find(app, client, search).await?.ok_or_else(no_such_route)
+            Ok(path_tenant
+                .or_else(|| app.root.tenant(&view.state))
+                .filter(|tenant| view.state.organizations.is_open(tenant.org))
+                .map(|tenant| Self::of(app, &view.state, tenant)))
+        })
+        .await?;
+        server.ok_or_else(no_such_route)
     }
 }
 
 /// Parses the tenant in a path, without checking that it exists.
 pub fn tenant_in(path: &str) -> Option<Tenant> {
     let mut segments = path.strip_prefix("/o/")?.split('/');
-    let (org, environment) = (segments.next()?, segments.next()?);
-    let environment = Environment::ALL.into_iter().find(|it| it.as_str() == environment)?;
-    Some(Tenant { org: org.parse().ok()?, environment })
+    let org = segments.next()?.parse().ok()?;
+    let name = segments.next()?;
+    let environment =
+        Environment::ALL.into_iter().find(|environment| environment.as_str() == name)?;
+    Some(Tenant { org, environment })
 }

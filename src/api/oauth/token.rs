@@ -7,6 +7,7 @@
 use authrai_core::{
     Credential, GrantRejection, Rejection,
     approval::{Approval, ApprovalStatus},
+    id::ApprovalId,
     policy::RuleRef,
     protected_resource::Exclusion,
     token::{Basis, GrantType, RequestRef, TokenRequest},
@@ -47,12 +48,11 @@ pub async fn issue(
     server: Server,
     request: HttpRequest,
 ) -> ApiResult<Response> {
-    let (app, server) = (&app, &server);
     let (parts, body) = request.into_parts();
     let form = read_form(&parts, &receive(&parts, body).await?)?;
-    let (headers, extensions) = (&parts.headers, &parts.extensions);
-    let request = Request { app, server, headers, extensions, form: &form };
-    catch_up_for_min_index(app, request.client(), headers).await?;
+    let request = Request::new(&app, &server, &parts, &form);
+    catch_up_for_min_index(&app, request.client(), request.headers).await?;
+
     let grant = match PresentedGrant::read(&request).await {
         Err(problem) if !request.has_credentials() || claims_consent(&form) => return Err(problem),
         // Defer the error, so that the client's assertion is consumed even if its grant is invalid.
@@ -62,31 +62,36 @@ pub async fn issue(
         Ok(grant) => grant.authenticate(&request).await?,
         Err(_) => request.authenticate().await?,
     };
-    let read = async {
-        let grant = grant?;
-        grant.token_request(&request, &client).await.map(|token| (grant, token))
+
+    let problem = match grant {
+        Ok(grant) => match grant.token_request(&request, &client).await {
+            Ok(token) => return respond(&request, &client, &grant, token).await,
+            Err(problem) => problem,
+        },
+        Err(problem) => problem,
     };
-    let (grant, token) = match read.await {
-        Ok(read) => read,
-        Err(problem) => {
-            request.consume_assertion(client.agent.id, client.signed).await?;
-            return Err(problem);
-        }
-    };
-    answer(&request, &client, &grant, token).await
+    request.consume_assertion(client.agent.id, client.signed).await?;
+    Err(problem)
 }
 
 /// Requests the token and builds the response.
-async fn answer(
-    request @ &Request { app, server, .. }: &Request<'_>,
+async fn respond(
+    request: &Request<'_>,
     client: &AgentClient,
     grant: &PresentedGrant<'_>,
     token: TokenRequest,
 ) -> ApiResult<Response> {
+    let app = request.app;
+
     // Omit a workload credential: the token source already carries it, and consumes it if needed.
-    let credential = client.credential.clone().filter(|it| !matches!(it, Credential::Workload(_)));
+    let credential = client
+        .credential
+        .clone()
+        .filter(|credential| !matches!(credential, Credential::Workload(_)));
     let context = request.context(token.agent, credential);
-    let (agent, asked, kind) = (token.agent, token.approval, token.source.grant);
+
+    let TokenRequest { agent, approval, .. } = token;
+    let kind = token.source.grant;
     let has_call = token.call.is_some();
     let is_delegated = token.source.basis != Basis::Own(());
     let delegated = is_delegated.then(|| Box::new(token.clone()));
@@ -94,40 +99,36 @@ async fn answer(
         Basis::Grant(used) => Some((context.clone(), *used)),
         Basis::Own(()) | Basis::Exchange(_) | Basis::Assertion(_) => None,
     };
-    let answer = app.requests.agents().request_token(context, token.into()).await;
-    if let (Some((context, used)), Some(why)) = (&consent, grant_refusal(&answer)) {
-        return Err(Box::pin(consented::reject_grant(request, context.clone(), *used, why)).await);
+
+    let result = app.requests.agents().request_token(context, token.into()).await;
+    if let Some((context, used)) = consent
+        && let Some(rejection) = grant_rejection(&result)
+    {
+        return Err(Box::pin(consented::reject_grant(request, context, used, rejection)).await);
     }
-    let completed = match answer {
-        Err(error @ CommandError::Refused(Rejection::ProofRejected(())))
-            if kind == GrantType::JwtBearer =>
-        {
-            return Err(as_grant(error.into()));
+    let completed = result.map_err(|error| match error {
+        CommandError::Refused(Rejection::ProofRejected(())) if kind == GrantType::JwtBearer => {
+            as_grant(error.into())
         }
-        Err(CommandError::Refused(Rejection::ApprovalWrongStatus(ApprovalStatus::Pending))) => {
-            let view = client.view(app);
-            let pending = asked.and_then(|id| view.state.approvals.find(server.tenant, id));
-            return Err(
-                pending.map_or_else(|| Code::APPROVAL_PENDING.problem(WAITS), |it| waits(it))
-            );
+        CommandError::Refused(Rejection::ApprovalWrongStatus(ApprovalStatus::Pending)) => {
+            still_pending(request, client, approval)
         }
         // A guard passes this error to the model, which must not be told how to ask again.
-        Err(error) if has_call => return Err(error.into()),
-        answer => {
-            answer.map_err(|error| error::with_approval_advice(error.into(), asked.is_some()))?
-        }
-    };
+        _ if has_call => error.into(),
+        _ => error::with_approval_advice(error.into(), approval.is_some()),
+    })?;
+
     match completed.value {
         TokenOutcome::Granted(issued) => {
             let refresh_token = match grant {
-                PresentedGrant::Consented(it) => {
-                    Some(it.refresh_token(request, client, completed.index).await?)
+                PresentedGrant::Consented(consent) => {
+                    Some(consent.refresh_token(request, client, completed.index).await?)
                 }
                 _ => None,
             };
             Ok(success(&issued, refresh_token, kind, completed.index))
         }
-        TokenOutcome::Pending(approval) => Err(waits(&approval)),
+        TokenOutcome::Pending(approval) => Err(pending(&approval)),
         TokenOutcome::Denied(rule) => Err(match (delegated, rule) {
             (Some(token), _) => delegation_denied(&client.view(app).state, &token, rule),
             (None, None) => denial::not_granted(agent),
@@ -147,8 +148,8 @@ async fn answer(
 }
 
 /// Returns why the core rejected the grant, if it did.
-fn grant_refusal<T>(response: &Result<T, CommandError>) -> Option<GrantRejection> {
-    match response {
+fn grant_rejection<T>(result: &Result<T, CommandError>) -> Option<GrantRejection> {
+    match result {
         Err(CommandError::Refused(Rejection::GrantRejected(why))) => Some(*why),
         Err(CommandError::Refused(Rejection::PersonRejected(_))) => Some(GrantRejection::Ended),
         _ => None,
@@ -163,6 +164,7 @@ fn delegation_denied(
 ) -> Problem {
     let Ok(parties) = token.parties(state) else { return error::policy_denied(rule) };
     let problem = denial::denied(state, token, &parties, rule);
+
     match Baseline::of(state, RequestRef::Token(token), &parties) {
         Baseline::Excluded(Exclusion::Unregistered) => as_error(problem, 400, "invalid_target"),
         // The host then sends the person to the consent page, which explains how to get access.
@@ -177,11 +179,22 @@ fn delegation_denied(
     }
 }
 
-const WAITS: &str = "A person has to approve this request. Retry the same request.";
+const PENDING_DETAIL: &str = "A person has to approve this request. Retry the same request.";
 
-fn waits(approval: &Approval) -> Problem {
-    let problem = as_error(Code::APPROVAL_PENDING.problem(WAITS), 400, "authorization_pending");
+/// Returns the error for a retry whose approval is still undecided.
+fn still_pending(request: &Request<'_>, client: &AgentClient, id: Option<ApprovalId>) -> Problem {
+    let view = client.view(request.app);
+    match id.and_then(|id| view.state.approvals.find(request.server.tenant, id)) {
+        Some(approval) => pending(approval),
+        None => Code::APPROVAL_PENDING.problem(PENDING_DETAIL),
+    }
+}
+
+fn pending(approval: &Approval) -> Problem {
+    let problem =
+        as_error(Code::APPROVAL_PENDING.problem(PENDING_DETAIL), 400, "authorization_pending");
     let expires_in_s = approval.expires_at.saturating_sub(authrai_sys::clock::now_ms()) / 1000;
+
     problem.with(Extension::OAuth(OAuthError {
         error: "authorization_pending",
         approval: Some((
@@ -237,5 +250,6 @@ fn success(
         authorization_details: call.as_deref().and_then(shown),
         single_use: *single_use,
     };
+
     ([(LOG_INDEX.clone(), HeaderValue::from(index))], Json(body)).into_response()
 }

@@ -45,15 +45,22 @@ pub struct WorkloadAgent {
 /// Returns a token's enabled issuer. A match on `iss` takes precedence over a trust domain, which
 /// is matched by `sub`.
 pub fn issuer_of(state: &State, tenant: Tenant, jws: &Jws<'_>) -> Option<Arc<TrustedIssuer>> {
-    let (issuer, subject) = (jws.text("iss"), jws.text("sub").unwrap_or_default());
-    let is_issuer = |known: &&Arc<TrustedIssuer>| match known.kind {
-        IssuerKind::Workload => issuer == Some(&known.issuer),
+    state
+        .trusted_issuers
+        .list(&tenant)
+        .filter(|issuer| issuer.enabled && names_issuer(jws, issuer))
+        .min_by_key(|issuer| issuer.kind == IssuerKind::Spiffe)
+        .cloned()
+}
+
+fn names_issuer(jws: &Jws<'_>, trusted: &TrustedIssuer) -> bool {
+    match trusted.kind {
+        IssuerKind::Workload => jws.text("iss") == Some(&trusted.issuer),
         IssuerKind::Spiffe => {
-            subject.strip_prefix(known.issuer.as_str()).is_some_and(|path| path.starts_with('/'))
+            let subject = jws.text("sub").unwrap_or_default();
+            subject.strip_prefix(trusted.issuer.as_str()).is_some_and(|path| path.starts_with('/'))
         }
-    };
-    let found = state.trusted_issuers.list(&tenant).filter(|known| known.enabled).filter(is_issuer);
-    found.min_by_key(|known| known.kind == IssuerKind::Spiffe).cloned()
+    }
 }
 
 /// Removes matches whose identity is too wide for the issuer's current settings. If none remain,
@@ -61,24 +68,32 @@ pub fn issuer_of(state: &State, tenant: Tenant, jws: &Jws<'_>) -> Option<Arc<Tru
 pub fn remove_wide(
     state: &State,
     issuer: &TrustedIssuer,
-    found: &mut Vec<(Arc<Agent>, IdentityId)>,
+    matches: &mut Vec<(Arc<Agent>, IdentityId)>,
 ) -> Option<String> {
-    let customers = IssuerTenancy::of(&issuer.issuer, issuer.dedicated);
-    let mut last = None;
-    found.retain(|(_, id)| {
-        let checked = state.identities.get(id).map(|it| customers.check_specificity(&it.claims));
-        last = checked.and_then(Result::err).map(|why| (*id, why));
-        last.is_none()
+    let tenancy = IssuerTenancy::of(&issuer.issuer, issuer.dedicated);
+    let mut last_removed = None;
+    matches.retain(|(_, id)| {
+        if let Some(identity) = state.identities.get(id)
+            && let Err(reason) = tenancy.check_specificity(&identity.claims)
+        {
+            last_removed = Some((*id, reason));
+            return false;
+        }
+        true
     });
-    let (id, why) = last.filter(|_| found.is_empty())?;
-    Some(format!("the identity {id} matches but is too wide. {why}"))
+
+    if !matches.is_empty() {
+        return None;
+    }
+    let (id, reason) = last_removed?;
+    Some(format!("the identity {id} matches but is too wide. {reason}"))
 }
 
 /// The error for an unknown issuer or an invalid signature. It does not reveal which.
 const NOT_TRUSTED: &str = "The token is not signed by a known agent or trusted issuer. Run \
     `authrai issuer check` or `authrai provider check` for details.";
 
-fn refused(detail: impl Into<String>) -> Problem {
+fn rejected(detail: impl Into<String>) -> Problem {
     as_error(Code::ASSERTION_REFUSED.problem(detail.into()), 401, "invalid_client")
 }
 
@@ -92,13 +107,14 @@ pub async fn check(
 ) -> Result<(), Problem> {
     let is_signed = is_signed(request.app, request.limit_key(), keys, jws).await?;
     let problems = problems(serve(request.app)?.now().latest_ms / 1000).join("; ");
+
     match is_signed {
         Ok(true) if problems.is_empty() => Ok(()),
-        Ok(true) => Err(refused(format!("The token is not valid: {problems}."))),
+        Ok(true) => Err(rejected(format!("The token is not valid: {problems}."))),
         Err(error) if problems.is_empty() => Err(no_keys(&error)),
         // If the claims are also wrong, do not report unavailable keys, since a retry could not
         // succeed.
-        Ok(false) | Err(_) => Err(refused(NOT_TRUSTED)),
+        Ok(false) | Err(_) => Err(rejected(NOT_TRUSTED)),
     }
 }
 
@@ -120,7 +136,7 @@ pub fn no_keys(error: &CacheError) -> Problem {
     match error {
         CacheError::Full(full) => too_many_fetches(*full),
         // Reveal the cause, but not the keys' URL, to an unauthenticated client.
-        CacheError::Fetch(failure) if failure.is_permanent => refused(format!(
+        CacheError::Fetch(failure) if failure.is_permanent => rejected(format!(
             "The trusted issuer's keys cannot be fetched: {}. Run `authrai issuer check` or \
              `authrai provider check` to see what to fix.",
             failure.cause
@@ -133,47 +149,64 @@ pub fn no_keys(error: &CacheError) -> Problem {
     }
 }
 
-/// Finds the agent for a workload token. `named` is the request's `client_id`, which selects among
-/// several matches.
+/// Finds the agent for a workload token. If several match, `client_id` selects one.
 pub async fn identify(
     request: &Request<'_>,
     jws: &Jws<'_>,
-    named: Option<&str>,
+    client_id: Option<&str>,
 ) -> Result<WorkloadAgent, Problem> {
-    jws.check_verifiable().map_err(|why| refused(format!("The token is not valid: {why}.")))?;
-    let search = || Ok(issuer_of(&serve(request.app)?.view().state, request.server.tenant, jws));
-    let issuer = find(request.app, request.client(), search).await?;
-    let issuer = issuer.ok_or_else(|| refused(NOT_TRUSTED))?;
+    jws.check_verifiable().map_err(|why| rejected(format!("The token is not valid: {why}.")))?;
+    let issuer = find(request.app, request.client(), || {
+        Ok(issuer_of(&serve(request.app)?.view().state, request.server.tenant, jws))
+    })
+    .await?
+    .ok_or_else(|| rejected(NOT_TRUSTED))?;
     check(request, issuer.as_ref().into(), jws, |now_s| problems(jws, &issuer, now_s)).await?;
-    let identified = || identified(request.app, request.limit_key(), &issuer, jws, named);
-    let mut found = identified().await?;
-    if found.is_empty() {
-        catch_up(request.app, request.client()).await?;
-        found = identified().await?;
-    }
-    if let Some(why) = remove_wide(&request.app.views.without_lease().state, &issuer, &mut found) {
-        return Err(refused(format!("The token was rejected: {why}.")));
-    }
-    let [(agent, identity), others @ ..] = found.as_slice() else {
-        return Err(refused("No agent identity matches the token's claims."));
-    };
-    if others.iter().any(|(other, _)| other.id != agent.id) {
-        return Err(invalid_client("Several agents match the token. Choose one with client_id."));
-    }
-    let proof = proof(&issuer, jws, *identity);
+
+    let (agent, identity) = match_agent(request, &issuer, jws, client_id).await?;
+    let proof = proof(&issuer, jws, identity);
+
     // The core also rejects replays, but without this check anyone who saw the token could flood
     // the log.
     let serving = serve(request.app)?;
     if let Some(why) = suspension(&serving.view().state, &proof) {
-        return Err(refused(format!("The token was rejected: {why}.")));
+        return Err(rejected(format!("The token was rejected: {why}.")));
     }
     proof
-        .check(&serving.view().state, serving.now().latest_ms, agent)
+        .check(&serving.view().state, serving.now().latest_ms, &agent)
         .map_err(CommandError::Refused)?;
-    let bounds = Bounds::of_workload(jws);
-    let bounds = bounds.map_err(|why| refused(format!("The grant is not valid: {why}.")))?;
+
+    let bounds = Bounds::of_workload(jws)
+        .map_err(|why| rejected(format!("The grant is not valid: {why}.")))?;
     let has_single_use = proof.single_use || issuer.single_use;
-    Ok(WorkloadAgent { agent: Arc::clone(agent), has_single_use, proof, bounds })
+    Ok(WorkloadAgent { agent, has_single_use, proof, bounds })
+}
+
+/// Returns the only agent whose identity matches a verified token, and that identity.
+async fn match_agent(
+    request: &Request<'_>,
+    issuer: &TrustedIssuer,
+    jws: &Jws<'_>,
+    client_id: Option<&str>,
+) -> Result<(Arc<Agent>, IdentityId), Problem> {
+    let app = request.app;
+    let mut matches = identified(app, request.limit_key(), issuer, jws, client_id).await?;
+    if matches.is_empty() {
+        catch_up(app, request.client()).await?;
+        matches = identified(app, request.limit_key(), issuer, jws, client_id).await?;
+    }
+
+    if let Some(why) = remove_wide(&app.views.without_lease().state, issuer, &mut matches) {
+        return Err(rejected(format!("The token was rejected: {why}.")));
+    }
+    let [(agent, identity), others @ ..] = matches.as_slice() else {
+        return Err(rejected("No agent identity matches the token's claims."));
+    };
+    if others.iter().any(|(other, _)| other.id != agent.id) {
+        return Err(invalid_client("Several agents match the token. Choose one with client_id."));
+    }
+
+    Ok((Arc::clone(agent), *identity))
 }
 
 /// Returns the cause and fix if a restore suspended the proof's issuer or identity.
