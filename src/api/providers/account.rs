@@ -24,6 +24,8 @@ pub fn account_of(
 
 /// Returns the ID of the person with this account, or a new ID.
 pub fn id_of(state: &State, account: &Account) -> PersonId {
-    let known = state.people.linked(account.provider, &account.mac);
-    known.map_or_else(|| PersonId::from_ulid(mint::ulid()), |person| person.id)
+    match state.people.linked(account.provider, &account.mac) {
+        Some(person) => person.id,
+        None => PersonId::from_ulid(mint::ulid()),
+    }
 }

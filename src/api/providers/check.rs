@@ -6,7 +6,12 @@
 use std::time::Duration;
 
 use authrai_core::{
-    State, cluster::TrustAnchor, codec, identity_provider::IdentityProvider, person::PersonStatus,
+    State,
+    cluster::TrustAnchor,
+    codec,
+    id::{OrgId, ProviderId},
+    identity_provider::IdentityProvider,
+    person::PersonStatus,
 };
 use authrai_http::{
     app::App,
@@ -38,30 +43,33 @@ pub async fn check(
     provider: &IdentityProvider,
     shows_names: bool,
 ) -> ApiResult<CheckedProvider> {
-    let mut found = CheckedProvider::default();
-    check_settings(&app.views.without_lease().state, provider, &mut found);
+    let mut report = CheckedProvider::default();
+    check_settings(&app.views.without_lease().state, provider, &mut report);
+
     let mut is_discovered = true;
     if let Some(client_id) = &provider.settings.client_id {
         match fetched(app.trusted_keys.refresh_metadata(provider).await)? {
             Ok(metadata) => {
-                check_metadata(provider, &metadata, &mut found);
-                check_client(&ProviderClient { app, provider, client_id, metadata }, &mut found)
+                check_metadata(provider, &metadata, &mut report);
+                check_client(&ProviderClient { app, provider, client_id, metadata }, &mut report)
                     .await?;
             }
             Err(why) => {
                 is_discovered = false;
-                found.problem(sentence(&why.detail), REACH);
+                report.problem(sentence(&why.detail), REACH);
             }
         }
     }
+
     if is_discovered && provider.settings.keys.is_empty() {
-        check_keys(app, provider, &mut found).await?;
+        check_keys(app, provider, &mut report).await?;
     }
     if provider.scim_secret_hash.is_some() {
-        check_scim(app, provider, shows_names, &mut found).await?;
+        check_scim(app, provider, shows_names, &mut report).await?;
     }
-    Box::pin(check_history(app, provider, &mut found)).await;
-    Ok(CheckedProvider { ok: found.problems.is_empty(), ..found })
+    Box::pin(check_history(app, provider, &mut report)).await;
+
+    Ok(CheckedProvider { ok: report.problems.is_empty(), ..report })
 }
 
 /// Returns a provider failure as the inner error, and this node's own overload as the outer one.
@@ -73,35 +81,38 @@ fn fetched<T>(result: Result<T, CacheError>) -> ApiResult<Result<T, FetchFailure
     }
 }
 
-fn check_settings(state: &State, provider: &IdentityProvider, found: &mut CheckedProvider) {
-    let (id, settings) = (provider.id, &provider.settings);
+fn check_settings(state: &State, provider: &IdentityProvider, report: &mut CheckedProvider) {
+    let id = provider.id;
+    let settings = &provider.settings;
+
     if !settings.enabled {
-        found.problem("The provider is disabled.", "Set `enabled` to true.");
+        report.problem("The provider is disabled.", "Set `enabled` to true.");
     }
     if state.is_suspended(TrustAnchor::Provider(id)) {
-        found.problem(
+        report.problem(
             "The provider is suspended because the cluster was restored from a backup.",
             format!("Ask an operator to run `authrai backup lift --trust-anchor {id}`."),
         );
     }
     if settings.client_id.is_none() && !settings.accept_id_jag {
-        found.problem(
+        report.problem(
             "The provider has no `client_id`, so nobody can sign in.",
             "Register an application with `redirect_uri` at the provider, and set its `client_id` and \
              `client_secret` here.",
         );
     }
+
     if settings.default_role.is_some() {
         return;
     }
     if settings.client_id.is_none() && settings.accept_id_jag {
-        found.problem(
+        report.problem(
             "Nobody gets a role, so every new person is rejected: assertions carry no groups, and \
              without a `client_id` nobody can sign in.",
             "Set a `default_role`. `role_mappings` apply only to people who sign in.",
         );
     } else if settings.role_mappings.is_empty() {
-        found.problem(
+        report.problem(
             "Nobody gets a role, so every new person is rejected.",
             "Set a `default_role`, or add `role_mappings` for the groups that should sign in.",
         );
@@ -111,67 +122,73 @@ fn check_settings(state: &State, provider: &IdentityProvider, found: &mut Checke
 fn check_metadata(
     provider: &IdentityProvider,
     metadata: &ProviderMetadata,
-    found: &mut CheckedProvider,
+    report: &mut CheckedProvider,
 ) {
-    let lacks = |list: &Option<Vec<String>>, item: &str| {
-        list.as_ref().is_some_and(|list| !list.iter().any(|it| it == item))
-    };
-    if lacks(&metadata.response_types, "code") || lacks(&metadata.grant_types, "authorization_code")
+    if lacks(metadata.response_types.as_deref(), "code")
+        || lacks(metadata.grant_types.as_deref(), "authorization_code")
     {
-        found.problem(
+        report.problem(
             "The provider does not offer the authorization code flow.",
             "Enable it at the provider.",
         );
     }
+
     let enable_pkce = "Enable PKCE with S256 at the provider.";
-    if lacks(&metadata.challenge_methods, "S256") {
-        found.problem("The provider does not offer PKCE with S256.", enable_pkce);
+    if lacks(metadata.challenge_methods.as_deref(), "S256") {
+        report.problem("The provider does not offer PKCE with S256.", enable_pkce);
     } else if metadata.challenge_methods.is_none() && !is_entra(&provider.issuer) {
-        found.warning("The provider does not advertise PKCE with S256.", enable_pkce);
+        report.warning("The provider does not advertise PKCE with S256.", enable_pkce);
     }
+
     if metadata.usable_algorithms().is_empty() {
-        found.problem(
+        report.problem(
             "The provider does not sign ID tokens with any algorithm that this server accepts.",
             "Configure it to sign with an asymmetric algorithm, such as RS256 or ES256.",
         );
     }
+
     let settings = &provider.settings;
-    for scope in settings.scopes.iter().filter(|scope| lacks(&metadata.scopes, scope)) {
+    for scope in settings.scopes.iter().filter(|scope| lacks(metadata.scopes.as_deref(), scope)) {
         let remedy = "Remove it from `scopes` if the provider rejects sign-ins with invalid_scope.";
-        found.warning(format!("The provider does not list the scope `{scope}`."), remedy);
+        report.warning(format!("The provider does not list the scope `{scope}`."), remedy);
     }
-    let is_groups = |scope: &String| scope == "groups";
     if settings.names_groups()
-        && metadata.scopes.iter().flatten().any(is_groups)
-        && !settings.scopes.iter().any(is_groups)
+        && metadata.scopes.iter().flatten().any(|scope| scope == "groups")
+        && lacks(Some(&settings.scopes), "groups")
     {
-        found.warning(
+        report.warning(
             "The provider has a `groups` scope and may not send groups without it.",
             "Add `groups` to `scopes`.",
         );
     }
 }
 
+/// Returns whether there is a list, and it omits `item`.
+fn lacks(list: Option<&[String]>, item: &str) -> bool {
+    list.is_some_and(|list| !list.iter().any(|entry| entry == item))
+}
+
 /// Presents a dummy code. Providers authenticate the client first, so the error reveals a wrong
 /// secret.
-async fn check_client(client: &ProviderClient<'_>, found: &mut CheckedProvider) -> ApiResult<()> {
-    let invented = hex::encode(*secrets::random::<32>());
-    if let Err(why) = client.authorization_url("", "", &invented) {
-        found.problem(sentence(&why.detail), REACH);
+async fn check_client(client: &ProviderClient<'_>, report: &mut CheckedProvider) -> ApiResult<()> {
+    let dummy = hex::encode(*secrets::random::<32>());
+    if let Err(why) = client.authorization_url("", "", &dummy) {
+        report.problem(sentence(&why.detail), REACH);
     }
+
     let _permit = client.app.trusted_keys.enter(client.provider.org).map_err(too_many_fetches)?;
-    let Err(why) = client.redeem(&invented, &invented).await else { return Ok(()) };
+    let Err(why) = client.redeem(&dummy, &dummy).await else { return Ok(()) };
     match why {
-        RedeemError::Failed(why) => found.problem(sentence(&why.detail), REACH),
-        RedeemError::WrongClient(words) => found.problem(
+        RedeemError::Failed(why) => report.problem(sentence(&why.detail), REACH),
+        RedeemError::WrongClient(message) => report.problem(
             format!(
-                "The provider rejects this server as its client: {words}. {}",
+                "The provider rejects this server as its client: {message}. {}",
                 client_rejection(client.provider)
             ),
             SET_CLIENT,
         ),
-        RedeemError::Refused(error, _) if error == "invalid_grant" => {}
-        RedeemError::Refused(error, description) => found.warning(
+        RedeemError::Rejected(error, _) if error == "invalid_grant" => {}
+        RedeemError::Rejected(error, description) => report.warning(
             format!(
                 "The client secret could not be confirmed: the provider rejects a dummy code with \
                  {} instead of invalid_grant.",
@@ -184,34 +201,36 @@ async fn check_client(client: &ProviderClient<'_>, found: &mut CheckedProvider) 
 }
 
 /// Lists recent failures from all voters.
-async fn check_history(app: &App, provider: &IdentityProvider, found: &mut CheckedProvider) {
+async fn check_history(app: &App, provider: &IdentityProvider, report: &mut CheckedProvider) {
     let mut history = app.provider_failures.history(provider.id);
-    let question = [&[PROVIDER_FAILURES], provider.id.0.as_slice()].concat();
+    let query = [&[PROVIDER_FAILURES], provider.id.0.as_slice()].concat();
     let wait = Duration::from_millis(limits::FAILURES_WAIT_MS);
-    let responses = app.handle.query_other_voters(question, wait).await;
+    let responses = app.handle.query_other_voters(query, wait).await;
     if responses.contains(&None) {
-        found.warning(
+        report.warning(
             "A node did not respond, so its recent failures are missing.",
             "Check again later.",
         );
     }
-    responses
-        .iter()
-        .flatten()
-        .filter_map(|it| codec::decode(it).ok())
-        .for_each(|it| history.merge(it));
+    for response in responses.iter().flatten() {
+        if let Ok(other) = codec::decode(response) {
+            history.merge(other);
+        }
+    }
+
     // Some providers check the code first, so only a real sign-in reveals a wrong secret.
     let fixed_at = history.client_accepted_at.max(provider.updated_at);
     let rejection = history
         .entries
         .iter()
-        .find(|it| it.kind == FailureKind::ClientRejected && it.last_at > fixed_at);
-    if let Some(rejection) =
-        rejection.filter(|_| found.problems.iter().all(|it| it.remedy != SET_CLIENT))
+        .find(|entry| entry.kind == FailureKind::ClientRejected && entry.last_at > fixed_at);
+    if let Some(rejection) = rejection
+        && report.problems.iter().all(|problem| problem.remedy != SET_CLIENT)
     {
-        found.problem(&rejection.cause, SET_CLIENT);
+        report.problem(&rejection.cause, SET_CLIENT);
     }
-    found.recent_failures.extend(history.entries.into_iter().map(|entry| RecentFailure {
+
+    report.recent_failures.extend(history.entries.into_iter().map(|entry| RecentFailure {
         kind: match entry.kind {
             FailureKind::SignIn | FailureKind::ClientRejected => "sign_in",
             FailureKind::Scim => "scim",
@@ -225,13 +244,13 @@ async fn check_history(app: &App, provider: &IdentityProvider, found: &mut Check
 async fn check_keys(
     app: &App,
     provider: &IdentityProvider,
-    found: &mut CheckedProvider,
+    report: &mut CheckedProvider,
 ) -> ApiResult<()> {
     match fetched(app.trusted_keys.refresh_keys(provider).await)? {
         Err(why) => {
-            found.problem(sentence(&why.detail), format!("{REACH} Or set the keys in `jwks`."));
+            report.problem(sentence(&why.detail), format!("{REACH} Or set the keys in `jwks`."));
         }
-        Ok(keys) if keys.is_empty() => found.problem(
+        Ok(keys) if keys.is_empty() => report.problem(
             sentence(&keys.explain(None).join("; ")),
             "Configure the provider to sign with RSA (at least 2048 bits), P-256, P-384 or \
              Ed25519.",
@@ -246,27 +265,18 @@ async fn check_scim(
     app: &App,
     provider: &IdentityProvider,
     shows_names: bool,
-    found: &mut CheckedProvider,
+    report: &mut CheckedProvider,
 ) -> ApiResult<()> {
-    let (views, org, id) = (app.views.clone(), provider.org, provider.id);
-    let search = move || {
-        let state = &views.without_lease().state;
-        let mut unlinked = state.people.list(&(org, PersonStatus::Active)).filter(|person| {
-            let link = person.link.as_ref().filter(|link| link.provider == id);
-            link.is_some_and(|link| state.scim_users.linked(id, &link.mac).is_none())
-        });
-        let first = unlinked.by_ref().take(limits::UNLINKED_PEOPLE_NAMED_MAX);
-        let first = Vec::from_iter(first.map(|person| UnlinkedPerson {
-            id: schema::PersonId(person.id.to_string()),
-            name: person.name.clone().filter(|_| shows_names),
-        }));
-        (first.len() + unlinked.count(), first)
-    };
-    let (number, first) =
-        Box::pin(app.cpu_pool.run(Client::Organization(org).into(), search)).await?;
-    if number > 0 {
-        found.problem(
-            format!("People without a SCIM user stay active when they leave: there are {number}."),
+    let views = app.views.clone();
+    let IdentityProvider { org, id, .. } = *provider;
+    let job = app.cpu_pool.run(Client::Organization(org).into(), move || {
+        unlinked_people(&views.without_lease().state, org, id, shows_names)
+    });
+    let (count, sample) = Box::pin(job).await?;
+
+    if count > 0 {
+        report.problem(
+            format!("People without a SCIM user stay active when they leave: there are {count}."),
             format!(
                 "Provision them with their `{}` claim as `externalId`. In Entra, map `objectId` \
                  to it.",
@@ -274,8 +284,32 @@ async fn check_scim(
             ),
         );
     }
-    found.people_without_scim_user = first;
+    report.people_without_scim_user = sample;
     Ok(())
+}
+
+/// Counts a provider's active people who have no SCIM user, and returns the first few.
+fn unlinked_people(
+    state: &State,
+    org: OrgId,
+    provider: ProviderId,
+    shows_names: bool,
+) -> (usize, Vec<UnlinkedPerson>) {
+    let mut unlinked = state.people.list(&(org, PersonStatus::Active)).filter(|person| {
+        person.link.as_ref().is_some_and(|link| {
+            link.provider == provider && state.scim_users.linked(provider, &link.mac).is_none()
+        })
+    });
+
+    let sample: Vec<_> = unlinked
+        .by_ref()
+        .take(limits::UNLINKED_PEOPLE_NAMED_MAX)
+        .map(|person| UnlinkedPerson {
+            id: schema::PersonId(person.id.to_string()),
+            name: if shows_names { person.name.clone() } else { None },
+        })
+        .collect();
+    (sample.len() + unlinked.count(), sample)
 }
 
 /// Turns a clause into a sentence.

@@ -49,7 +49,7 @@ pub struct Tokens {
 /// Why a code exchange failed.
 pub enum RedeemError {
     /// The provider returned this `error` and description.
-    Refused(String, String),
+    Rejected(String, String),
     /// The provider rejected the client credentials, with this message.
     WrongClient(String),
     /// There was no usable response.
@@ -73,7 +73,7 @@ fn is_about_client(status: StatusCode, error: &str, description: &str) -> bool {
         || status == StatusCode::UNAUTHORIZED && error != "invalid_grant"
         || ["client secret", "client credentials", "client authentication"]
             .iter()
-            .any(|it| description.contains(it))
+            .any(|phrase| description.contains(phrase))
 }
 
 /// Quotes a provider's error for an administrator, without Entra's trace IDs, which would make
@@ -115,6 +115,7 @@ impl ProviderClient<'_> {
     ) -> Result<Url, FetchFailure> {
         let mut url = self
             .endpoint("authorization_endpoint", self.metadata.authorization_endpoint.as_deref())?;
+
         url.query_pairs_mut().extend_pairs([
             ("response_type", "code"),
             ("client_id", self.client_id),
@@ -131,9 +132,11 @@ impl ProviderClient<'_> {
     /// Exchanges a code. Discovery does not say which authentication method this client was
     /// registered with, so each is tried until one is accepted.
     pub async fn redeem(&self, code: &str, verifier: &str) -> Result<Tokens, RedeemError> {
-        let url = self.endpoint("token_endpoint", self.metadata.token_endpoint.as_deref());
-        let url = url.map_err(RedeemError::Failed)?;
+        let url = self
+            .endpoint("token_endpoint", self.metadata.token_endpoint.as_deref())
+            .map_err(RedeemError::Failed)?;
         let secret = self.secret().map_err(RedeemError::Failed)?;
+
         let mut result = Err(RedeemError::Failed(FetchFailure::permanent(
             "it offers no client authentication method that this server supports",
             "the token endpoint offers neither client_secret_basic nor client_secret_post".into(),
@@ -148,8 +151,12 @@ impl ProviderClient<'_> {
 
         for method in self.metadata.client_methods(secret.is_some()) {
             let secret = secret.as_deref().map_or("", String::as_str);
-            let fill = |request| token_request(request, method, self.client_id, secret, &fields);
-            result = read_tokens(self.call(Method::POST, &url, fill).await);
+            let response = self
+                .call(Method::POST, &url, |request| {
+                    token_request(request, method, self.client_id, secret, &fields)
+                })
+                .await;
+            result = read_tokens(response);
             if !matches!(result, Err(RedeemError::WrongClient(_))) {
                 break;
             }
@@ -160,7 +167,10 @@ impl ProviderClient<'_> {
     /// Fetches the access token's claims from the UserInfo endpoint.
     pub async fn user_info(&self, access_token: &str) -> Result<Map<String, Value>, FetchFailure> {
         let url = self.endpoint("userinfo_endpoint", self.metadata.userinfo_endpoint.as_deref())?;
-        let error = match self.call(Method::GET, &url, |it| it.bearer_auth(access_token)).await {
+        let response =
+            self.call(Method::GET, &url, |request| request.bearer_auth(access_token)).await;
+
+        let error = match response {
             Ok((StatusCode::OK, Value::Object(claims))) => return Ok(claims),
             Ok((StatusCode::OK, _)) => FetchError::NotJson("it is not an object".into()),
             Ok((status, _)) => FetchError::Status(status),
@@ -179,8 +189,12 @@ impl ProviderClient<'_> {
     }
 
     fn endpoint(&self, name: &str, url: Option<&str>) -> Result<Url, FetchFailure> {
-        let url = url.ok_or_else(|| "is missing".to_owned());
-        url.and_then(|url| check_url(url, self.app.trusted_keys.private_hosts())).map_err(|why| {
+        let checked = match url {
+            Some(url) => check_url(url, self.app.trusted_keys.private_hosts()),
+            None => Err("is missing".to_owned()),
+        };
+
+        checked.map_err(|why| {
             let detail = format!("`{name}` in the discovery document {why}");
             FetchFailure::permanent("its discovery document lacks a usable endpoint", detail)
         })
@@ -228,23 +242,26 @@ fn form_encoded(text: &str) -> String {
 }
 
 fn read_tokens(response: Result<(StatusCode, Value), FetchError>) -> Result<Tokens, RedeemError> {
-    let failed =
-        |error| RedeemError::Failed(FetchFailure::of("the token endpoint's response", &error));
     let (status, body) = match response {
         Err(FetchError::Status(status @ StatusCode::UNAUTHORIZED)) => (status, Value::Null),
-        other => other.map_err(failed)?,
+        other => other.map_err(|error| unusable(&error))?,
     };
+
     let text = |name: &str| body[name].as_str().map(str::to_owned);
     let description = text("error_description").unwrap_or_default();
     match text("error") {
         Some(error) if is_about_client(status, &error, &description) => {
             Err(RedeemError::WrongClient(quote(&error, &description)))
         }
-        Some(error) if !status.is_server_error() => Err(RedeemError::Refused(error, description)),
+        Some(error) if !status.is_server_error() => Err(RedeemError::Rejected(error, description)),
         _ if status == StatusCode::UNAUTHORIZED => {
             Err(RedeemError::WrongClient(quote("401", &description)))
         }
-        _ if status != StatusCode::OK => Err(failed(FetchError::Status(status))),
+        _ if status != StatusCode::OK => Err(unusable(&FetchError::Status(status))),
         _ => Ok(Tokens { id_token: text("id_token"), access_token: text("access_token") }),
     }
+}
+
+fn unusable(error: &FetchError) -> RedeemError {
+    RedeemError::Failed(FetchFailure::of("the token endpoint's response", error))
 }

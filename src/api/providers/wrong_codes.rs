@@ -59,18 +59,21 @@ impl CodeExchangeLimiter {
             Account::Address(provider, client),
             Account::Provider(provider),
         ];
-        let (mut charges, now) = (self.charges(), Instant::now());
-        let [of_attempt, of_address, of_provider] =
+        let mut charges = self.charges();
+        let now = Instant::now();
+
+        let [by_attempt, by_address, by_provider] =
             accounts.each_ref().map(|account| charges.count(account, now));
-        if of_attempt > 0
-            || of_address >= WRONG_CODES_PER_ADDRESS_PER_SECOND
-            || of_address > 0 && of_provider >= WRONG_CODES_PER_PROVIDER_PER_SECOND
+        if by_attempt > 0
+            || by_address >= WRONG_CODES_PER_ADDRESS_PER_SECOND
+            || by_address > 0 && by_provider >= WRONG_CODES_PER_PROVIDER_PER_SECOND
         {
             return Err(Code::RATE_LIMITED.problem(
                 "Too many recent sign-ins from your address have failed. Reload this page in a \
                  moment.",
             ));
         }
+
         for account in &accounts {
             charges.add(account.clone(), now);
         }

@@ -48,8 +48,12 @@ impl<'a> UpstreamClient<'a> {
         let Some(settings) = &upstream.settings.oauth else { return Ok(None) };
 
         let owner = upstream.settings.client_secret_owner(resource.id);
-        let secret = upstream.client_secret.as_ref().map(|sealed| decrypt(app, owner, sealed));
-        let secret = secret.transpose()?.map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
+        let secret = match &upstream.client_secret {
+            Some(sealed) => {
+                Some(String::from_utf8_lossy(&decrypt(app, owner, sealed)?).into_owned())
+            }
+            None => None,
+        };
         let default =
             if secret.is_some() { AuthMethod::ClientSecretBasic } else { AuthMethod::None };
         let method = settings.token_endpoint_auth_method.unwrap_or(default);
@@ -132,7 +136,7 @@ impl<'a> UpstreamClient<'a> {
         self.exchange(&fields, Credentials { client: registered, ..Credentials::default() }).await
     }
 
-    /// Exchanges the refresh token in `previous`. Having none is an invalid grant.
+    /// Exchanges the refresh token in `previous`. Fails with `InvalidGrant` if there is none.
     pub(super) async fn refresh(&self, previous: Credentials) -> Result<Issued, UpstreamError> {
         let refresh_token = previous.refresh_token.clone().ok_or(UpstreamError::InvalidGrant)?;
         let scope = previous.scope.clone().or_else(|| self.scope());

@@ -55,7 +55,7 @@ impl Refresh {
     pub async fn run(self) -> ApiResult<()> {
         let slot = self.app.upstreams.slot(&self.resource).await?;
 
-        // Do not start what this node could not store.
+        // Do not start a refresh unless this node can encrypt and commit its result.
         self.app.key_file.active()?;
         if self.app.stopping.is_cancelled() {
             return Err(shutting_down());

@@ -72,14 +72,16 @@ impl UpstreamResponse {
         if self.is_error() {
             // The request contained no secret that the server could echo.
             let description = self.text("error_description").unwrap_or_default();
-            let error = self
-                .text("error")
-                .map_or_else(|| "no OAuth error".to_owned(), |error| quote(error, description));
+            let error = match self.text("error") {
+                Some(error) => quote(error, description),
+                None => "no OAuth error".to_owned(),
+            };
             return Err(UpstreamError::Rejected { status: self.status, error });
         }
 
-        let id = self.bounded("client_id", UPSTREAM_FIELD_MAX_BYTES)?;
-        let id = id.ok_or(UpstreamError::Unusable("client_id"))?;
+        let id = self
+            .bounded("client_id", UPSTREAM_FIELD_MAX_BYTES)?
+            .ok_or(UpstreamError::Unusable("client_id"))?;
         let secret = self.bounded("client_secret", UPSTREAM_FIELD_MAX_BYTES)?;
         let method = match self.text("token_endpoint_auth_method") {
             Some(name) => AuthMethod::ALL
@@ -97,7 +99,7 @@ impl UpstreamResponse {
         Ok(ClientCredentials { id, secret, method })
     }
 
-    /// Reads tokens (RFC 6749, section 5), keeping whatever they do not replace in `previous`.
+    /// Reads a token response (RFC 6749, section 5). Omitted fields keep their `previous` values.
     pub(super) fn tokens(
         &self,
         previous: Credentials,
@@ -161,10 +163,10 @@ impl UpstreamResponse {
     fn bounded(
         &self,
         name: &'static str,
-        most_bytes: usize,
+        max_bytes: usize,
     ) -> Result<Option<String>, UpstreamError> {
         match self.text(name) {
-            Some(text) if text.len() > most_bytes => Err(UpstreamError::Unusable(name)),
+            Some(text) if text.len() > max_bytes => Err(UpstreamError::Unusable(name)),
             text => Ok(text.map(str::to_owned)),
         }
     }

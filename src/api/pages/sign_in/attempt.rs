@@ -36,8 +36,10 @@ impl Attempt {
         provider: ProviderId,
         return_to: ReturnTo,
     ) -> Self {
-        let age = |slot: &usize| Self::read(app, headers, *slot).map(|it| it.started_at_ms);
-        let slot = (0..ATTEMPTS_PER_BROWSER_MAX).min_by_key(age).unwrap_or_default();
+        let slot = (0..ATTEMPTS_PER_BROWSER_MAX)
+            .min_by_key(|&slot| Self::read(app, headers, slot).map(|attempt| attempt.started_at_ms))
+            .unwrap_or_default();
+
         Self { slot, provider, seed: secrets::random(), started_at_ms: clock::now_ms(), return_to }
     }
 
@@ -48,11 +50,11 @@ impl Attempt {
         provider: ProviderId,
         state: &str,
     ) -> Option<Self> {
-        let mut all =
+        let mut attempts =
             (0..ATTEMPTS_PER_BROWSER_MAX).filter_map(|slot| Self::read(app, headers, slot));
         // Comparing hashes leaks no timing information about `state`.
-        all.find(|it| {
-            it.provider == provider && Sha256::digest(it.state()) == Sha256::digest(state)
+        attempts.find(|attempt| {
+            attempt.provider == provider && Sha256::digest(attempt.state()) == Sha256::digest(state)
         })
     }
 
@@ -70,8 +72,10 @@ impl Attempt {
 
     /// Returns the `Set-Cookie` value that stores the attempt.
     pub(super) fn keep(&self, app: &App) -> ApiResult<HeaderValue> {
-        let (time, path) = (self.started_at_ms.to_be_bytes(), self.return_to.pack());
+        let time = self.started_at_ms.to_be_bytes();
+        let path = self.return_to.pack();
         let plain = Zeroizing::new([&self.provider.0[..], &*self.seed, &time, &path].concat());
+
         let sealed = URL_SAFE_NO_PAD.encode(app.key_file.active()?.seal(PURPOSE, &plain));
         Ok(cookies::set_for_sign_in(app, &cookie_name(self.slot), &sealed, ATTEMPT_TTL_S))
     }
@@ -82,18 +86,26 @@ impl Attempt {
     }
 
     fn read(app: &App, headers: &HeaderMap, slot: usize) -> Option<Self> {
-        let wanted = cookie_name(slot);
-        let (_, value) = cookies::all(app, headers).find(|(name, _)| *name == wanted)?;
+        let cookie = cookie_name(slot);
+        let (_, value) = cookies::all(app, headers).find(|(name, _)| *name == cookie)?;
         let key = app.key_file.active().ok()?;
         let plain = key.open(PURPOSE, &URL_SAFE_NO_PAD.decode(value).ok()?).ok()?;
+
         let (provider, rest) = plain.split_first_chunk()?;
         let (seed, rest) = rest.split_first_chunk()?;
         let (time, path) = rest.split_first_chunk()?;
         let started_at_ms = u64::from_be_bytes(*time);
-        let return_to = ReturnTo::unpack(path);
-        let (provider, seed) = (ProviderId(*provider), Zeroizing::new(*seed));
-        let is_recent = clock::now_ms().abs_diff(started_at_ms) < ATTEMPT_TTL_S * 1000;
-        is_recent.then_some(Self { slot, provider, seed, started_at_ms, return_to })
+        if clock::now_ms().abs_diff(started_at_ms) >= ATTEMPT_TTL_S * 1000 {
+            return None;
+        }
+
+        Some(Self {
+            slot,
+            provider: ProviderId(*provider),
+            seed: Zeroizing::new(*seed),
+            started_at_ms,
+            return_to: ReturnTo::unpack(path),
+        })
     }
 
     fn derive(&self, purpose: &str) -> String {

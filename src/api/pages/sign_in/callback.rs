@@ -26,7 +26,7 @@ use axum::{
 
 use super::{
     attempt::Attempt,
-    failure::Failure,
+    failure::{Failure, not_valid},
     id_token, report,
     return_to::ReturnTo,
     session::{self, SIGN_INS},
@@ -46,29 +46,41 @@ pub(super) async fn finish(
     Extension(codes): Extension<CodeExchangeLimiter>,
     parts: Parts,
 ) -> ApiResult<Response> {
-    let search = || Ok(app.views.without_lease().state.identity_providers.get(&id).cloned());
-    let provider = find(&app, Client::anonymous(&parts.extensions), search).await?;
-    let provider = provider.ok_or_else(|| not_found(ProviderId::KIND))?;
+    let provider = find(&app, Client::anonymous(&parts.extensions), || {
+        Ok(app.views.without_lease().state.identity_providers.get(&id).cloned())
+    })
+    .await?
+    .ok_or_else(|| not_found(ProviderId::KIND))?;
+
     // A response with duplicate parameters is treated as empty.
     let query = Form::read(parts.uri.query().unwrap_or_default().as_bytes()).unwrap_or_default();
     let state = query.get("state").unwrap_or_default();
-    let fail = |failure: Failure, return_to: &ReturnTo| {
-        report::record(&app, id, &failure);
-        failure.page(&app, provider.org, return_to).map(IntoResponse::into_response)
-    };
+
     // Without the key, this node would mistake a valid cookie for a missing one.
     app.key_file.active()?;
     let Some(attempt) = Attempt::find(&app, &parts.headers, id, state) else {
-        return fail(not_started(&query), &ReturnTo::read(None));
+        return fail(&app, &provider, not_started(&query), &ReturnTo::read(None));
     };
+
     let callback = Callback { app: &app, parts: &parts, provider: &provider, attempt: &attempt };
     // Keep the cookie after a node error, so that a reload can still succeed.
     let mut response = match Box::pin(callback.sign_in(&query, &codes)).await {
         Ok(response) => response,
-        Err(failure) => fail(failure, &attempt.return_to)?,
+        Err(failure) => fail(&app, &provider, failure, &attempt.return_to)?,
     };
     response.headers_mut().append(header::SET_COOKIE, attempt.forget(&app));
     Ok(response)
+}
+
+/// Records a failed sign-in and renders its error page.
+fn fail(
+    app: &App,
+    provider: &IdentityProvider,
+    failure: Failure,
+    return_to: &ReturnTo,
+) -> ApiResult<Response> {
+    report::record(app, provider.id, &failure);
+    Ok(failure.page(app, provider.org, return_to)?.into_response())
 }
 
 /// Explains why a response matches none of the browser's sign-ins.
@@ -115,8 +127,10 @@ impl Callback<'_> {
     ) -> Result<Response, Failure> {
         let Self { app, provider, attempt, .. } = *self;
         let works = app.views.without_lease().state.working_provider(provider.id).is_some();
-        let client_id = provider.settings.client_id.as_deref().filter(|_| works);
-        let client_id = client_id.ok_or(Failure::Refused(PersonRejection::ProviderChanged))?;
+        let client_id = match provider.settings.client_id.as_deref() {
+            Some(client_id) if works => client_id,
+            _ => return Err(Failure::Rejected(PersonRejection::ProviderChanged)),
+        };
         let metadata = app.trusted_keys.metadata(provider).await?;
         let code = read_code(query, &provider.issuer, metadata.sends_issuer)?;
 
@@ -126,22 +140,24 @@ impl Callback<'_> {
         let permit = app.trusted_keys.enter(provider.org).map_err(too_many_fetches)?;
         let client = ProviderClient { app, provider, client_id, metadata };
         let tokens = client.redeem(code, &attempt.verifier()).await.map_err(|why| match why {
-            RedeemError::WrongClient(words) => {
-                Failure::WrongClient(client_rejection(provider), words)
+            RedeemError::WrongClient(message) => {
+                Failure::WrongClient(client_rejection(provider), message)
             }
-            RedeemError::Refused(error, description) => Failure::CodeRejected(error, description),
+            RedeemError::Rejected(error, description) => Failure::CodeRejected(error, description),
             RedeemError::Failed(why) => Failure::Unreachable(why),
         })?;
         charge.refund();
         app.provider_failures.client_accepted(provider.id);
+
         let limit_key = RateLimitKey::from(address);
         let (subject, profile) =
             id_token::identify(&client, limit_key, &tokens, &attempt.nonce()).await?;
         drop(permit);
-        let has_groups = profile.groups.as_ref().is_some_and(|it| it.unknown.is_none());
+
+        let has_groups = profile.groups.as_ref().is_some_and(|groups| groups.unknown.is_none());
         match self.open_session(&subject, profile).await {
-            Err(Failure::Refused(PersonRejection::NoRole)) => Err(no_role(provider, has_groups)),
-            opened => opened,
+            Err(Failure::Rejected(PersonRejection::NoRole)) => Err(no_role(provider, has_groups)),
+            result => result,
         }
     }
 
@@ -149,13 +165,14 @@ impl Callback<'_> {
         let groups = profile.groups.take().unwrap_or(GroupsClaim::missing(UnknownGroups::Absent));
         let account = account_of(self.app, self.provider, subject, profile);
         // A new person has no ID yet, so rate-limit by account.
-        count_write(self.app, std::array::from_fn(|place| account.mac[place]), SIGN_INS)?;
-        let mut opened = self.propose(&account, &groups).await?;
+        count_write(self.app, std::array::from_fn(|index| account.mac[index]), SIGN_INS)?;
+
+        let mut result = self.propose(&account, &groups).await?;
         // Another tab created the person concurrently.
-        if matches!(opened, Err(CommandError::Refused(Rejection::Stale(())))) {
-            opened = self.propose(&account, &groups).await?;
+        if matches!(result, Err(CommandError::Refused(Rejection::Stale(())))) {
+            result = self.propose(&account, &groups).await?;
         }
-        Ok(opened?)
+        Ok(result?)
     }
 
     async fn propose(
@@ -163,24 +180,29 @@ impl Callback<'_> {
         account: &Account,
         groups: &GroupsClaim,
     ) -> ApiResult<Result<Response, CommandError>> {
-        let (app, org) = (self.app, self.provider.org);
+        let app = self.app;
+        let org = self.provider.org;
         catch_up(app, Client::Organization(org)).await?;
         let person = id_of(&app.views.without_lease().state, account);
-        let command = |session| SignIn {
-            account: account.clone(),
-            groups: groups.names.clone(),
-            unknown_groups: groups.unknown,
-            session,
-        };
-        Ok(session::open(app, self.parts, (org, person), &self.attempt.return_to, command).await)
+
+        let result =
+            session::open(app, self.parts, org, person, &self.attempt.return_to, |session| {
+                SignIn {
+                    account: account.clone(),
+                    groups: groups.names.clone(),
+                    unknown_groups: groups.unknown,
+                    session,
+                }
+            })
+            .await;
+        Ok(result)
     }
 }
 
 /// Returns the code, after checking that the response comes from `issuer` (RFC 9207, section 2.4).
 fn read_code<'a>(query: &'a Form, issuer: &str, sends_issuer: bool) -> Result<&'a str, Failure> {
-    let not_valid = |why: &str| Failure::NotValid(vec![why.into()]);
     match query.get("iss") {
-        Some(named) if named != issuer => return Err(not_valid("iss names another provider")),
+        Some(claimed) if claimed != issuer => return Err(not_valid("iss names another provider")),
         // Some providers omit `iss` from error responses, which is harmless because those carry no
         // code.
         None if sends_issuer && query.get("error").is_none() => {
@@ -188,10 +210,14 @@ fn read_code<'a>(query: &'a Form, issuer: &str, sends_issuer: bool) -> Result<&'
         }
         Some(_) | None => {}
     }
+
     if let Some(error) = query.get("error") {
         let description = query.get("error_description").unwrap_or_default();
         return Err(Failure::Denied(error.into(), description.into()));
     }
-    let code = query.get("code").filter(|code| code.len() <= limits::CODE_MAX_BYTES);
-    code.ok_or_else(|| not_valid("code is missing or too long"))
+
+    query
+        .get("code")
+        .filter(|code| code.len() <= limits::CODE_MAX_BYTES)
+        .ok_or_else(|| not_valid("code is missing or too long"))
 }

@@ -1,12 +1,6 @@
 //! Pages that explain why a sign-in failed and what to do next.
 
-use std::sync::Arc;
-
-use authrai_core::{
-    PersonRejection, Rejection, Role, State,
-    id::OrgId,
-    person::{Person, PersonStatus},
-};
+use authrai_core::{PersonRejection, Rejection, Role, State, id::OrgId, person::PersonStatus};
 use authrai_http::{
     app::App,
     problem::{ApiResult, Problem},
@@ -49,7 +43,7 @@ pub(super) enum Failure {
     /// The provider sent a link instead of the groups.
     TooManyGroups,
     /// The core rejected the person.
-    Refused(PersonRejection),
+    Rejected(PersonRejection),
 }
 
 impl From<Problem> for Failure {
@@ -70,7 +64,7 @@ impl From<CacheError> for Failure {
 impl From<CommandError> for Failure {
     fn from(error: CommandError) -> Self {
         match error {
-            CommandError::Refused(Rejection::PersonRejected(why)) => Self::Refused(why),
+            CommandError::Refused(Rejection::PersonRejected(why)) => Self::Rejected(why),
             other => Self::Node(other.into()),
         }
     }
@@ -86,10 +80,12 @@ impl Failure {
         } else {
             ""
         };
+
         let (status, title, body) = self.explain(state, org)?;
         log_limited!(info, title, "a sign-in failed", %org, reason = title);
-        let again = format!("{origin}{}", sign_in_url(app, org, return_to.as_str()));
-        let body = html! { (body) div.actions { a.button href=(again) { "Back to sign-in" } } };
+
+        let retry = format!("{origin}{}", sign_in_url(app, org, return_to.as_str()));
+        let body = html! { (body) div.actions { a.button href=(retry) { "Back to sign-in" } } };
         Ok(Page::new(title, body).of_organization(state, org).status(status))
     }
 
@@ -121,7 +117,7 @@ impl Failure {
                 html! { p { (cause) } },
             ),
             Self::NoRole(cause) => {
-                let (title, body) = refusal(state, org, PersonRejection::NoRole);
+                let (title, body) = explain_rejection(state, org, PersonRejection::NoRole);
                 (
                     StatusCode::FORBIDDEN,
                     title,
@@ -167,12 +163,17 @@ impl Failure {
                                code { "roles" } "." }
                 },
             ),
-            Self::Refused(why) => {
-                let (title, body) = refusal(state, org, why);
+            Self::Rejected(why) => {
+                let (title, body) = explain_rejection(state, org, why);
                 (StatusCode::FORBIDDEN, title, body)
             }
         })
     }
+}
+
+/// Returns the failure for a provider's response that violates one rule.
+pub(super) fn not_valid(problem: &str) -> Failure {
+    Failure::NotValid(vec![problem.into()])
 }
 
 fn for_administrator() -> Markup {
@@ -214,7 +215,7 @@ pub(super) fn advice(error: &str) -> &'static str {
     }
 }
 
-fn refusal(state: &State, org: OrgId, why: PersonRejection) -> (&'static str, Markup) {
+fn explain_rejection(state: &State, org: OrgId, why: PersonRejection) -> (&'static str, Markup) {
     let (title, text) = match why {
         PersonRejection::NoRole => return ("You do not have access yet", whom_to_ask(state, org)),
         PersonRejection::Suspended => (
@@ -240,18 +241,22 @@ fn refusal(state: &State, org: OrgId, why: PersonRejection) -> (&'static str, Ma
              access. Ask an administrator for a new one.",
         ),
     };
+
     (title, html! { p { (text) } })
 }
 
 /// Lists administrators to contact. Shown only to people whom the organization's provider
 /// authenticated.
 fn whom_to_ask(state: &State, org: OrgId) -> Markup {
-    let people = state.people.list(&(org, PersonStatus::Active));
-    let is_admin =
-        |it: &&Arc<Person>| state.can_act(it) && state.roles_of(it).contains(&Role::Admin);
-    let admins = people.take(limits::ADMINISTRATORS_SEARCHED_MAX).filter(is_admin);
-    let names = admins.filter_map(|person| person.name.as_deref());
-    let names = Vec::from_iter(names.take(limits::ADMINISTRATORS_NAMED_MAX));
+    let names: Vec<_> = state
+        .people
+        .list(&(org, PersonStatus::Active))
+        .take(limits::ADMINISTRATORS_SEARCHED_MAX)
+        .filter(|person| state.can_act(person) && state.roles_of(person).contains(&Role::Admin))
+        .filter_map(|person| person.name.as_deref())
+        .take(limits::ADMINISTRATORS_NAMED_MAX)
+        .collect();
+
     html! {
         p { "You signed in at the identity provider, but you have no role here. Ask an \
              administrator of this organization to add you to a group that has one." }

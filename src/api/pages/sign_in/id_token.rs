@@ -10,7 +10,7 @@ use authrai_protocol::oauth::{
 };
 use serde_json::{Map, Value};
 
-use super::failure::Failure;
+use super::failure::{Failure, not_valid};
 use crate::{
     api::providers::client::{ProviderClient, Tokens},
     limits,
@@ -27,18 +27,19 @@ pub(super) async fn identify(
     let text = tokens.id_token.as_deref().ok_or_else(|| {
         not_valid("the response has no ID token; the application must be allowed the scope openid")
     })?;
-    let jws = Jws::read(text, limits::ID_TOKEN_MAX_BYTES);
-    let jws =
-        jws.ok_or_else(|| not_valid("the ID token is encrypted, too large, or not a signed JWT"))?;
+    let jws = Jws::read(text, limits::ID_TOKEN_MAX_BYTES)
+        .ok_or_else(|| not_valid("the ID token is encrypted, too large, or not a signed JWT"))?;
+
     let now_s = serve(client.app)?.now().latest_ms / 1000;
     let problems = id_token_problems(&jws, provider, &client.metadata, nonce, now_s);
     if !problems.is_empty() {
         return Err(Failure::NotValid(
-            problems.iter().map(|it| format!("ID token: {it}")).collect(),
+            problems.iter().map(|problem| format!("ID token: {problem}")).collect(),
         ));
     }
     check_signature(client, limit_key, &jws).await?;
     check_required_claims(&jws.claims, &provider.settings)?;
+
     let profile = read_profile(client, &jws, tokens.access_token.as_deref()).await?;
     if profile.is_email_unverified {
         // Recheck the claims, since `email_verified` may have come only from the UserInfo endpoint.
@@ -49,6 +50,7 @@ pub(super) async fn identify(
     if profile.has_linked_groups {
         return Err(Failure::TooManyGroups);
     }
+
     Ok((subject(&jws.claims, provider).to_owned(), profile))
 }
 
@@ -56,19 +58,17 @@ fn check_required_claims(
     claims: &Map<String, Value>,
     settings: &ProviderSettings,
 ) -> Result<(), Failure> {
-    let describe = |name: &str| {
+    let mut missing = Vec::new();
+    for name in missing_claims(claims, settings) {
         let is_email = name.trim_start_matches('/') == "email";
-        match is_email && Profile::read(claims, settings).is_email_unverified {
-            true => format!("{name} (the provider marks the address as unverified)"),
-            false => name.to_owned(),
+        if is_email && Profile::read(claims, settings).is_email_unverified {
+            missing.push(format!("{name} (the provider marks the address as unverified)"));
+        } else {
+            missing.push(name.to_owned());
         }
-    };
-    let missing = Vec::from_iter(missing_claims(claims, settings).map(describe));
-    if missing.is_empty() { Ok(()) } else { Err(Failure::Outsider(missing)) }
-}
+    }
 
-fn not_valid(why: &str) -> Failure {
-    Failure::NotValid(vec![why.into()])
+    if missing.is_empty() { Ok(()) } else { Err(Failure::Outsider(missing)) }
 }
 
 async fn check_signature(
@@ -76,9 +76,11 @@ async fn check_signature(
     limit_key: RateLimitKey,
     jws: &Jws<'_>,
 ) -> Result<(), Failure> {
-    let (app, provider, key_id) = (client.app, client.provider, jws.key_id.as_deref());
+    let ProviderClient { app, provider, .. } = *client;
+    let key_id = jws.key_id.as_deref();
     let mut keys = app.trusted_keys.of(KeySource::from(provider), key_id).await?;
     let mut is_signed = is_signed_by_named(app, limit_key, jws, &keys).await?;
+
     // The token came directly from the provider, so an unauthenticated client cannot trigger this
     // fetch.
     if !is_signed && provider.settings.keys.is_empty() {
@@ -89,6 +91,7 @@ async fn check_signature(
     if is_signed {
         return Ok(());
     }
+
     let reasons = keys.explain(key_id).into_iter();
     Err(Failure::NotValid(reasons.map(|why| format!("signature of the ID token: {why}")).collect()))
 }
@@ -117,13 +120,16 @@ async fn read_profile(
 ) -> Result<Profile, Failure> {
     let settings = &client.provider.settings;
     let profile = Profile::read(&jws.claims, settings);
+
     // Entra omits the claim for a person without groups, and its UserInfo endpoint never has it.
     let lacks_groups = profile.groups.is_none() && !is_entra(&client.provider.issuer);
-    let is_wanted = lacks_groups || profile.name.is_none() || profile.email.is_none();
+    let is_incomplete = lacks_groups || profile.name.is_none() || profile.email.is_none();
     let is_offered = client.metadata.userinfo_endpoint.is_some() && !profile.has_linked_groups;
-    let Some(access_token) = access_token.filter(|_| is_wanted && is_offered) else {
-        return Ok(profile);
+    let access_token = match access_token {
+        Some(token) if is_incomplete && is_offered => token,
+        _ => return Ok(profile),
     };
+
     match client.user_info(access_token).await {
         Ok(claims) if claims.get("sub") == jws.claims.get("sub") => {
             Ok(profile.or(Profile::read(&claims, settings)))

@@ -55,29 +55,41 @@ pub(super) async fn sign_in(State(app): State<App>, request: Request) -> ApiResu
     let (parts, body) = request.into_parts();
     // Prevents login CSRF.
     check_same_origin(&app, &parts.headers)?;
+
     let form = read_form(&parts, body).await?;
     let return_to = ReturnTo::read(form.get("return_to"));
-    let not_valid =
-        || CommandError::Refused(Rejection::PersonRejected(PersonRejection::LinkNotValid));
     let secret =
         form.get("secret").and_then(|text| Secret::read(text.rsplit('#').next()?.trim()).ok());
     let link_hash = secret.ok_or_else(not_valid)?.hash();
 
     let address = Client::anonymous(&parts.extensions);
-    let known_in =
-        app.views.without_lease().state.people.by_secret(&link_hash).map(|person| person.org);
-    match known_in {
+    let org = app.views.without_lease().state.people.by_secret(&link_hash).map(|person| person.org);
+    match org {
         Some(org) => catch_up_with_secret(&app, address, org).await?,
         None => catch_up(&app, address).await?,
     }
 
-    let person =
-        app.views.without_lease().state.people.by_secret(&link_hash).map(|it| (it.org, it.id));
-    let (org, id) = person.ok_or_else(not_valid)?;
+    let (org, id) = app
+        .views
+        .without_lease()
+        .state
+        .people
+        .by_secret(&link_hash)
+        .map(|person| (person.org, person.id))
+        .ok_or_else(not_valid)?;
     count_write(&app, id.0, SIGN_INS)?;
-    let command = |session| SignInWithLink { link_hash, session };
-    match session::open(&app, &parts, (org, id), &return_to, command).await {
+
+    let result = session::open(&app, &parts, org, id, &return_to, |session| SignInWithLink {
+        link_hash,
+        session,
+    })
+    .await;
+    match result {
         Ok(response) => Ok(response),
         Err(error) => Ok(Failure::from(error).page(&app, org, &return_to)?.into_response()),
     }
+}
+
+const fn not_valid() -> CommandError {
+    CommandError::Refused(Rejection::PersonRejected(PersonRejection::LinkNotValid))
 }

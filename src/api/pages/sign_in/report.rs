@@ -19,37 +19,52 @@ pub(super) fn record(app: &App, provider: ProviderId, failure: &Failure) {
 fn describe(failure: &Failure) -> (&'static str, String) {
     match failure {
         Failure::Node(problem) => ("node", problem.detail.to_string()),
-        Failure::Unreachable(why) => ("fetch", format!("The provider is unavailable: {}.", why.detail)),
-        Failure::Denied(error, description) => ("denied", denial(error, description)),
-        Failure::CodeRejected(error, description) => {
-            ("code", format!("The token endpoint rejected the code: {}.", quote(error, description)))
+        Failure::Unreachable(why) => {
+            ("fetch", format!("The provider is unavailable: {}.", why.detail))
         }
-        Failure::WrongClient(cause, words) => ("client", format!("{cause} The provider said {words}.")),
+        Failure::Denied(error, description) => ("denied", denial(error, description)),
+        Failure::CodeRejected(error, description) => (
+            "code",
+            format!("The token endpoint rejected the code: {}.", quote(error, description)),
+        ),
+        Failure::WrongClient(cause, message) => {
+            ("client", format!("{cause} The provider said {message}."))
+        }
         Failure::NotStarted(cause) => ("state", (*cause).into()),
         Failure::NoRole(cause) => ("role", format!("The account gets no role: {cause}")),
-        Failure::NotValid(problems) => ("invalid", format!("The provider's response is invalid: {}.", problems.join("; "))),
-        Failure::Outsider(claims) => {
-            ("claims", format!("The ID token does not match `required_claims` in: {}.", claims.join(", ")))
+        Failure::NotValid(problems) => {
+            ("invalid", format!("The provider's response is invalid: {}.", problems.join("; ")))
         }
+        Failure::Outsider(claims) => (
+            "claims",
+            format!("The ID token does not match `required_claims` in: {}.", claims.join(", ")),
+        ),
         Failure::TooManyGroups => (
             "groups",
-            "The provider sent a link instead of the groups. Have it send only the application's groups.".into(),
+            "The provider sent a link instead of the groups. Have it send only the application's \
+             groups."
+                .into(),
         ),
-        Failure::Refused(why) => (why.as_str(), refusal(*why).into()),
+        Failure::Rejected(why) => (why.as_str(), describe_rejection(*why).into()),
     }
 }
 
 /// Keeps only the error codes, because anyone can forge an authorization error, and genuine
 /// descriptions may identify the user.
 fn denial(error: &str, description: &str) -> String {
-    let is_code =
-        |it: &&str| it.len() <= 32 && it.bytes().all(|c| c.is_ascii_alphanumeric() || c == b'_');
-    let of_entra = description.split(':').next().filter(|it| it.starts_with("AADSTS"));
-    let codes = Vec::from_iter([error].into_iter().chain(of_entra).filter(is_code)).join(" ");
+    let mut codes = vec![error];
+    codes.extend(description.split(':').next().filter(|code| code.starts_with("AADSTS")));
+    codes.retain(|code| is_error_code(code));
+
+    let codes = codes.join(" ");
     format!("The browser returned with the error {codes:?}, and was told: {}", advice(error))
 }
 
-const fn refusal(why: PersonRejection) -> &'static str {
+fn is_error_code(text: &str) -> bool {
+    text.len() <= 32 && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
+}
+
+const fn describe_rejection(why: PersonRejection) -> &'static str {
     match why {
         PersonRejection::NoRole => "The account gets no role.",
         PersonRejection::Suspended => "The person is suspended.",

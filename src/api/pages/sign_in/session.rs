@@ -35,7 +35,8 @@ pub(super) const SIGN_INS: &str = "sign-ins by one person";
 pub(super) async fn open<C: Decide<Reply = SignedIn> + Into<Action> + Clone>(
     app: &App,
     parts: &Parts,
-    (org, person): (OrgId, PersonId),
+    org: OrgId,
+    person: PersonId,
     return_to: &ReturnTo,
     command: impl FnOnce(NewSession) -> C,
 ) -> Result<Response, CommandError> {
@@ -43,10 +44,13 @@ pub(super) async fn open<C: Decide<Reply = SignedIn> + Into<Action> + Clone>(
     let value = mint_cookie(app, org, proof.as_deref());
     let secret_hash = Sha256::digest(value.as_bytes()).into();
     let session = NewSession { id: SessionId::from_ulid(mint::ulid()), secret_hash };
+
     let context = context_of(Actor::Person(person), org, &parts.extensions);
-    if app.requests.propose_if_it_changes(context, command(session)).await?.session.is_none() {
+    let signed_in = app.requests.propose_if_it_changes(context, command(session)).await?;
+    if signed_in.session.is_none() {
         return Err(CommandError::Refused(Rejection::PersonRejected(PersonRejection::NoRole)));
     }
+
     let mut response = match proof {
         Some(proof) => keep_proof(&proof, return_to).into_response(),
         None => see_other(return_to.as_str()),

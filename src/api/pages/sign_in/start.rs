@@ -3,13 +3,12 @@
 use authrai_core::{
     PersonRejection, RootOrganization,
     id::{OrgId, ProviderId},
-    identity_provider::IdentityProvider,
 };
 use authrai_http::{
     app::App,
     auth::{cookies::check_same_origin, session::SignedIn},
     freshness::catch_up::find,
-    problem::{ApiResult, Code},
+    problem::{ApiResult, Code, Problem},
     request::client::Client,
 };
 use axum::{
@@ -30,18 +29,21 @@ use crate::{
 
 pub(super) async fn page(
     State(app): State<App>,
-    named: Option<Path<String>>,
+    path: Option<Path<String>>,
     parts: Parts,
 ) -> ApiResult<Page> {
-    let org = organization(&app, &parts, named).await?;
+    let org = organization(&app, &parts, path).await?;
     let return_to = ReturnTo::of_query(&parts.uri);
     let signed_in = SignedIn::find(&app, &parts, org)?;
+
     let state = &app.views.without_lease().state;
-    let offers = |it: &&IdentityProvider| {
-        it.settings.client_id.is_some() && state.working_provider(it.id).is_some()
-    };
-    let providers =
-        Vec::from_iter(state.identity_providers.list(&org).map(|it| &**it).filter(offers));
+    let providers: Vec<_> = state
+        .identity_providers
+        .list(&org)
+        .filter(|provider| provider.settings.client_id.is_some())
+        .filter(|provider| state.working_provider(provider.id).is_some())
+        .collect();
+
     let body = html! {
         p.muted { (purpose(&return_to)) }
         @if let Some(SignedIn { person, .. }) = &signed_in {
@@ -70,6 +72,7 @@ pub(super) async fn page(
             details { summary { "I have a sign-in link" } (link::form(&return_to, false)) }
         }
     };
+
     Ok(Page::new("Sign in", body).of_organization(state, org))
 }
 
@@ -99,20 +102,24 @@ fn without_provider(return_to: &ReturnTo, is_primary: bool) -> Markup {
 
 pub(super) async fn begin(
     State(app): State<App>,
-    named: Option<Path<String>>,
+    path: Option<Path<String>>,
     request: Request,
 ) -> ApiResult<Response> {
     let (parts, body) = request.into_parts();
     check_same_origin(&app, &parts.headers)?;
     let form = read_form(&parts, body).await?;
-    let org = organization(&app, &parts, named).await?;
+    let org = organization(&app, &parts, path).await?;
+
     let id =
         form.get("provider").and_then(|id| id.parse::<ProviderId>().ok()).ok_or_else(|| {
             Code::BAD_REQUEST.problem("No identity provider was selected. Go back and choose one.")
         })?;
-    let return_to = Some(ReturnTo::read(form.get("return_to"))).filter(ReturnTo::fits_cookie);
-    let attempt =
-        Attempt::new(&app, &parts.headers, id, return_to.unwrap_or_else(|| ReturnTo::read(None)));
+    let mut return_to = ReturnTo::read(form.get("return_to"));
+    if !return_to.fits_cookie() {
+        return_to = ReturnTo::read(None);
+    }
+
+    let attempt = Attempt::new(&app, &parts.headers, id, return_to);
     match send_to_provider(&app, &parts, org, id, &attempt).await {
         Ok(response) => Ok(response),
         Err(failure) => {
@@ -129,37 +136,54 @@ async fn send_to_provider(
     id: ProviderId,
     attempt: &Attempt,
 ) -> Result<Response, Failure> {
-    let search = || {
-        Ok(app.views.without_lease().state.working_provider(id).filter(|it| it.org == org).cloned())
-    };
-    let provider = find(app, Client::anonymous(&parts.extensions), search).await?;
-    let gone = || Failure::Refused(PersonRejection::ProviderChanged);
-    let provider = provider.as_deref().ok_or_else(gone)?;
-    let client_id = provider.settings.client_id.as_deref().ok_or_else(gone)?;
+    let provider = find(app, Client::anonymous(&parts.extensions), || {
+        let state = &app.views.without_lease().state;
+        Ok(state.working_provider(id).filter(|provider| provider.org == org).cloned())
+    })
+    .await?;
+
+    let changed = PersonRejection::ProviderChanged;
+    let provider = provider.as_deref().ok_or(Failure::Rejected(changed))?;
+    let client_id = provider.settings.client_id.as_deref().ok_or(Failure::Rejected(changed))?;
+
     let metadata = app.trusted_keys.metadata(provider).await?;
     let client = ProviderClient { app, provider, client_id, metadata };
-    let url = client.authorization_url(&attempt.state(), &attempt.nonce(), &attempt.verifier());
-    let mut response = see_other(url.map_err(Failure::Unreachable)?.as_str());
+    let url = client
+        .authorization_url(&attempt.state(), &attempt.nonce(), &attempt.verifier())
+        .map_err(Failure::Unreachable)?;
+
+    let mut response = see_other(url.as_str());
     response.headers_mut().append(header::SET_COOKIE, attempt.keep(app)?);
     Ok(response)
 }
 
 /// Returns the organization in the path, or else the root organization, or else the only one.
-async fn organization(app: &App, parts: &Parts, named: Option<Path<String>>) -> ApiResult<OrgId> {
-    let not_found = || {
-        Code::NOT_FOUND.problem(
-            "There is no organization at this address. Ask an administrator for your sign-in URL, \
-             which is /sign-in/ followed by the organization ID.",
-        )
+async fn organization(app: &App, parts: &Parts, path: Option<Path<String>>) -> ApiResult<OrgId> {
+    let requested = match path {
+        Some(Path(text)) => Some(text.parse::<OrgId>().map_err(|_| no_organization())?),
+        None => None,
     };
-    let named =
-        named.map(|Path(text)| text.parse::<OrgId>()).transpose().map_err(|_| not_found())?;
-    let search = || {
+
+    let org = find(app, Client::anonymous(&parts.extensions), || {
         let state = &app.views.without_lease().state;
-        let org = named.or_else(|| app.root.tenant(state).map(|tenant| tenant.org));
-        let org = org
-            .or_else(|| state.organizations.only().filter(|_| app.root == RootOrganization::None));
+        let org = requested.or_else(|| default_organization(app, state));
         Ok(org.filter(|org| state.organizations.is_open(*org)))
-    };
-    find(app, Client::anonymous(&parts.extensions), search).await?.ok_or_else(not_found)
+    })
+    .await?;
+    org.ok_or_else(no_organization)
+}
+
+fn default_organization(app: &App, state: &authrai_core::State) -> Option<OrgId> {
+    match app.root.tenant(state) {
+        Some(root) => Some(root.org),
+        None if app.root == RootOrganization::None => state.organizations.only(),
+        None => None,
+    }
+}
+
+fn no_organization() -> Problem {
+    Code::NOT_FOUND.problem(
+        "There is no organization at this address. Ask an administrator for your sign-in URL, \
+         which is /sign-in/ followed by the organization ID.",
+    )
 }
