@@ -103,7 +103,7 @@ pub const ADMINISTRATORS_SEARCHED_MAX: usize = 1_000;
 pub const UNLINKED_PEOPLE_NAMED_MAX: usize = 100;
 /// Maximum approvals per status, newest first, that the approval page scans to count earlier
 /// decisions.
-pub const ANSWERS_SEARCHED_MAX: usize = 250;
+pub const DECISIONS_SEARCHED_MAX: usize = 250;
 
 /// How long a provider check waits for the other voters' failure logs.
 pub const FAILURES_WAIT_MS: u64 = 2_000;

@@ -49,8 +49,15 @@ pub struct Page {
 impl Page {
     /// Creates a page. The title is also the heading above `body`.
     pub fn new(title: impl Into<String>, body: Markup) -> Self {
-        let (title, status) = (title.into(), StatusCode::OK);
-        Self { title, body, place: None, aside: None, banner: None, scripts: Vec::new(), status }
+        Self {
+            title: title.into(),
+            body,
+            place: None,
+            aside: None,
+            banner: None,
+            scripts: Vec::new(),
+            status: StatusCode::OK,
+        }
     }
 
     /// Creates an error page for `problem`.
@@ -62,9 +69,10 @@ impl Page {
             }
             p.muted.small { "For an administrator: " code { (problem.code.name) } ", request " code { (request_id) } }
         };
-        let status = StatusCode::from_u16(problem.code.status);
-        Self::new(problem.code.title, body)
-            .status(status.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR))
+
+        let status =
+            StatusCode::from_u16(problem.code.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+        Self::new(problem.code.title, body).status(status)
     }
 
     /// Shows the organization and environment in the header.
@@ -92,7 +100,7 @@ impl Page {
         Self { status, ..self }
     }
 
-    /// Shows something that is not part of the page's subject above its heading.
+    /// Shows a banner above the page's heading.
     pub(super) fn banner(self, banner: Markup) -> Self {
         Self { banner: Some(banner), ..self }
     }
@@ -105,9 +113,10 @@ impl Page {
 
     /// Adds the script that sends the session proof with forms, if this browser needs one.
     pub fn with_session_proof(self, app: &App, parts: &Parts) -> Self {
-        match session_proof::is_needed(app, &parts.headers) {
-            true => self.script(include_str!("send_proofs.js")),
-            false => self,
+        if session_proof::is_needed(app, &parts.headers) {
+            self.script(include_str!("send_proofs.js"))
+        } else {
+            self
         }
     }
 
@@ -149,6 +158,7 @@ impl IntoResponse for Page {
              base-uri 'none'; frame-ancestors 'none'",
             *STYLE_SOURCE
         );
+
         let headers = [
             (header::CONTENT_SECURITY_POLICY, policy.as_str()),
             (header::X_FRAME_OPTIONS, "DENY"),
@@ -170,8 +180,8 @@ fn hash_source(text: &str) -> String {
 fn with_code(detail: &str) -> Markup {
     let detail = shortened(&line(detail), limits::PROBLEM_MAX_CHARS);
     html! {
-        @for (place, part) in detail.split('`').enumerate() {
-            @if place % 2 == 0 { (part) } @else { code { (part) } }
+        @for (index, part) in detail.split('`').enumerate() {
+            @if index % 2 == 0 { (part) } @else { code { (part) } }
         }
     }
 }
@@ -205,8 +215,10 @@ pub fn sign_in_path(app: &App, org: OrgId) -> String {
 
 /// Returns the URL of the sign-in page, which then redirects to `return_to`.
 pub fn sign_in_url(app: &App, org: OrgId, return_to: &str) -> String {
-    let mut query = url::form_urlencoded::Serializer::new(String::new());
-    format!("{}?{}", sign_in_path(app, org), query.append_pair("return_to", return_to).finish())
+    let query = url::form_urlencoded::Serializer::new(String::new())
+        .append_pair("return_to", return_to)
+        .finish();
+    format!("{}?{query}", sign_in_path(app, org))
 }
 
 /// Redirects to the sign-in page, and from there to `return_to`.
@@ -223,6 +235,7 @@ pub fn see_other(location: &str) -> Response {
         };
         return Page::new("Redirecting", body).into_response();
     }
+
     ([(header::CACHE_CONTROL, "no-store")], Redirect::to(location)).into_response()
 }
 
@@ -233,6 +246,7 @@ pub async fn read_form(parts: &Parts, body: Body) -> ApiResult<Form> {
     if body.len() > limits::FORM_MAX_BYTES || fields > limits::FORM_FIELDS_MAX {
         return Err(Code::BODY_TOO_LARGE.problem("The form is too large."));
     }
+
     Form::read(&body).map_err(|_| {
         Code::BAD_REQUEST.problem("The form has a duplicate field. Go back and reload the page.")
     })

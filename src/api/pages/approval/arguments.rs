@@ -9,7 +9,7 @@ use authrai_sys::{
 use authrai_wire::approval::{Approval, Argument};
 use maud::{Markup, html};
 
-/// How many long arguments are announced by name, and how much of each name.
+/// How many long arguments to name at the top, and where to truncate each name.
 const ANNOUNCED_MAX: usize = 5;
 const ANNOUNCED_MAX_CHARS: usize = 30;
 
@@ -63,8 +63,8 @@ fn row(argument: &Argument) -> Markup {
     }
 }
 
-/// Renders escaped text. A single right-to-left letter would reorder adjacent numbers and words, so
-/// text that has any is displayed in logical order.
+/// Renders escaped text. Text with digits or Latin letters is forced left to right, because one
+/// right-to-left character could otherwise reorder them.
 pub fn inline(text: &str) -> Markup {
     html! {
         @if text.contains(|c: char| c.is_numeric() || c.is_ascii_alphabetic()) {

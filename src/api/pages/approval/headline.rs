@@ -2,7 +2,10 @@
 
 use authrai_core::{State, approval::Approval, limits};
 use authrai_node::call_summary::{SummaryPart, SummaryPartKind, summary};
-use authrai_sys::untrusted::{line, shortened};
+use authrai_sys::{
+    units::counted,
+    untrusted::{line, shortened},
+};
 use maud::{Markup, html};
 
 use super::arguments;
@@ -38,8 +41,11 @@ fn summary_part(SummaryPart { kind, text }: &SummaryPart) -> Markup {
 
 /// Formats a duration in the largest unit that divides it evenly.
 pub fn exactly(seconds: u64) -> String {
-    let units = [(3600, "hour"), (60, "minute")];
-    let divides = |(length, _): &(u64, &str)| seconds > 60 && seconds.is_multiple_of(*length);
-    let (length, unit) = units.into_iter().find(divides).unwrap_or((1, "second"));
-    format!("{} {unit}{}", seconds / length, if seconds == length { "" } else { "s" })
+    if seconds >= 3600 && seconds.is_multiple_of(3600) {
+        counted(seconds / 3600, "hour")
+    } else if seconds > 60 && seconds.is_multiple_of(60) {
+        counted(seconds / 60, "minute")
+    } else {
+        counted(seconds, "second")
+    }
 }

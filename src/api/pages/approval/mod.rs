@@ -91,26 +91,32 @@ fn not_shown() -> Problem {
 impl<'a> ApprovalViewer<'a> {
     async fn open(app: &'a App, parts: &'a Parts, id: &str) -> ApiResult<PageAccess<'a>> {
         let id: ApprovalId = id.parse().map_err(|_| not_shown())?;
-        let look_up = || Ok(app.views.without_lease().state.approvals.get(&id).map(|it| it.tenant));
-        let tenant = find(app, Client::anonymous(&parts.extensions), look_up).await?;
+        let tenant = find(app, Client::anonymous(&parts.extensions), || {
+            let state = &app.views.without_lease().state;
+            Ok(state.approvals.get(&id).map(|approval| approval.tenant))
+        })
+        .await?;
+
         // To an unauthenticated client, an unknown ID looks like an approval in the root
         // organization.
-        let tenant = tenant.or_else(|| app.root.tenant(&app.views.without_lease().state));
-        let tenant = tenant.ok_or_else(not_shown)?;
+        let tenant = tenant
+            .or_else(|| app.root.tenant(&app.views.without_lease().state))
+            .ok_or_else(not_shown)?;
         let Some(signed_in) = SignedIn::find(app, parts, tenant.org)? else {
             return Ok(PageAccess::SignInRequired(sign_in_first(app, tenant.org, &path_of(id))));
         };
+
         // Someone may have decided through another node.
         catch_up(app, Client::Organization(tenant.org)).await?;
         let state = &app.views.without_lease().state;
         let permissions = state.permissions_of(&signed_in.person, tenant.environment);
         let approval = state.approvals.find(tenant, id).ok_or_else(not_shown)?;
 
-        let visit = Self { app, parts, signed_in, approval: Arc::clone(approval), permissions };
-        if !visit.can_see(state, approval) {
+        let viewer = Self { app, parts, signed_in, approval: Arc::clone(approval), permissions };
+        if !viewer.can_see(state, approval) {
             return Err(not_shown());
         }
-        Ok(PageAccess::ApprovalViewer(visit))
+        Ok(PageAccess::ApprovalViewer(viewer))
     }
 
     fn party(&self) -> Party {
@@ -140,12 +146,14 @@ impl<'a> ApprovalViewer<'a> {
         let viewer = Viewer::new(state, at, &self.context(), self.permissions);
 
         let progress = state.approval_progress(&approval, at);
-        let has_reviewed = progress.iter().any(|one| one.approved_by.contains(&self.party()));
+        let has_reviewed =
+            progress.iter().any(|requirement| requirement.approved_by.contains(&self.party()));
         let shown = authrai_wire::approval::Approval::new(&viewer, &approval, &forecast);
         Viewed { status: approval.status_at(at), approval, shown, has_reviewed }
     }
 
-    /// Finds the person's other requests. That reads every pending one, so it is queued like a list.
+    /// Finds the person's other requests. This scans all pending approvals, so it shares the queue
+    /// for list requests.
     async fn queue(&self) -> ApiResult<Queue> {
         let view = self.view();
         let at = now_ms(self.app, &view.state);
@@ -154,10 +162,13 @@ impl<'a> ApprovalViewer<'a> {
         let party = self.party();
         let current = Arc::clone(&self.approval);
 
-        let scan = move || {
-            Queue::after(&Viewer::new(&view.state, at, &context, permissions), party, &current)
-        };
-        self.app.pages.run(self.approval.tenant.org, scan).await
+        self.app
+            .pages
+            .run(self.approval.tenant.org, move || {
+                let viewer = Viewer::new(&view.state, at, &context, permissions);
+                Queue::after(&viewer, party, &current)
+            })
+            .await
     }
 
     /// Loads the latest view, which is at least as new as the one that authenticated the person.
@@ -182,9 +193,11 @@ impl<'a> ApprovalViewer<'a> {
             checked_in: None,
             client_address: None,
         };
-        let decided = state.decide(now_ms(self.app, state), &command);
-        let changes = decided.and_then(|it| it.reply.map(|_| !it.events.is_empty()));
-        Ok(changes.map_err(CommandError::Refused)?)
+
+        let decision =
+            state.decide(now_ms(self.app, state), &command).map_err(CommandError::Refused)?;
+        decision.reply.map_err(CommandError::Refused)?;
+        Ok(!decision.events.is_empty())
     }
 
     fn form_token(&self, purpose: &str) -> ApiResult<String> {
@@ -193,16 +206,19 @@ impl<'a> ApprovalViewer<'a> {
 
     /// Returns a form token if the person could deny the request now.
     fn offer_denial(&self, state: &State) -> ApiResult<Option<String>> {
-        let changes = self.rehearse(state, DenyApproval { id: self.approval.id, reason: None })?;
-        changes.then(|| self.form_token(DENY)).transpose()
+        if !self.rehearse(state, DenyApproval { id: self.approval.id, reason: None })? {
+            return Ok(None);
+        }
+        self.form_token(DENY).map(Some)
     }
 
     /// Applies a submitted form and redirects to the next request or, if there is none, the result.
-    async fn answer<C>(&self, purpose: &str, form: &Form, command: C) -> ApiResult<Response>
+    async fn decide<C>(&self, purpose: &str, form: &Form, command: C) -> ApiResult<Response>
     where
         C: Decide + Into<Action> + Clone,
     {
-        let (app, id) = (self.app, self.approval.id);
+        let app = self.app;
+        let id = self.approval.id;
         self.signed_in.check_form(app, self.parts, purpose, &id.0, form)?;
         if self.rehearse(&self.view().state, command.clone())? {
             app.requests.propose(self.context(), command).await?;
@@ -218,26 +234,28 @@ impl<'a> ApprovalViewer<'a> {
 
 /// `GET /approvals/{id}`
 async fn show(Node(app): Node<App>, Path(id): Path<String>, parts: Parts) -> ApiResult<Response> {
-    let visit = match ApprovalViewer::open(&app, &parts, &id).await? {
-        PageAccess::ApprovalViewer(visit) => visit,
+    let viewer = match ApprovalViewer::open(&app, &parts, &id).await? {
+        PageAccess::ApprovalViewer(viewer) => viewer,
         PageAccess::SignInRequired(sign_in) => return Ok(sign_in),
     };
-    let at = now_ms(&app, &visit.view().state);
-    let queue = visit.queue().await.ok();
-    let viewed = visit.describe(Arc::clone(&visit.approval), at).await;
-    let previous = match visit.previous() {
-        Some(approval) => Some(visit.describe(approval, at).await),
+
+    let at = now_ms(&app, &viewer.view().state);
+    let queue = viewer.queue().await.ok();
+    let viewed = viewer.describe(Arc::clone(&viewer.approval), at).await;
+    let previous = match viewer.previous() {
+        Some(approval) => Some(viewer.describe(approval, at).await),
         None => None,
     };
 
-    let state = &visit.view().state;
+    let state = &viewer.view().state;
     let can_approve = viewed.shown.cannot_approve.is_none();
     let choices = view::AvailableActions {
-        approve: can_approve.then(|| visit.form_token(APPROVE)).transpose()?,
-        can_deny: matches!(visit.offer_denial(state), Ok(Some(_))),
-        can_read: visit.can_read(),
+        approve: if can_approve { Some(viewer.form_token(APPROVE)?) } else { None },
+        can_deny: matches!(viewer.offer_denial(state), Ok(Some(_))),
+        can_read: viewer.can_read(),
         queue,
     };
+
     let page = view::request(state, at, &viewed, previous.as_ref(), &choices);
     Ok(page.with_session_proof(&app, &parts).into_response())
 }
@@ -248,13 +266,15 @@ async fn ask_for_reason(
     Path(id): Path<String>,
     parts: Parts,
 ) -> ApiResult<Response> {
-    let visit = match ApprovalViewer::open(&app, &parts, &id).await? {
-        PageAccess::ApprovalViewer(visit) => visit,
+    let viewer = match ApprovalViewer::open(&app, &parts, &id).await? {
+        PageAccess::ApprovalViewer(viewer) => viewer,
         PageAccess::SignInRequired(sign_in) => return Ok(sign_in),
     };
-    let (state, path) = (&visit.view().state, path_of(visit.approval.id));
-    Ok(match visit.offer_denial(state)? {
-        Some(token) => view::denial(state, &visit.approval, &path, &token)
+
+    let state = &viewer.view().state;
+    let path = path_of(viewer.approval.id);
+    Ok(match viewer.offer_denial(state)? {
+        Some(token) => view::denial(state, &viewer.approval, &path, &token)
             .with_session_proof(&app, &parts)
             .into_response(),
         None => see_other(&path),
@@ -268,13 +288,14 @@ async fn approve(
     request: Request,
 ) -> ApiResult<Response> {
     let (parts, body) = request.into_parts();
-    let visit = match ApprovalViewer::open(&app, &parts, &id).await? {
-        PageAccess::ApprovalViewer(visit) => visit,
+    let viewer = match ApprovalViewer::open(&app, &parts, &id).await? {
+        PageAccess::ApprovalViewer(viewer) => viewer,
         PageAccess::SignInRequired(sign_in) => return Ok(sign_in),
     };
+
     let form = read_form(&parts, body).await?;
     let comment = optional_text(&form, "comment")?;
-    visit.answer(APPROVE, &form, Approve { id: visit.approval.id, comment }).await
+    viewer.decide(APPROVE, &form, Approve { id: viewer.approval.id, comment }).await
 }
 
 /// `POST /approvals/{id}/deny`
@@ -284,19 +305,24 @@ async fn deny(
     request: Request,
 ) -> ApiResult<Response> {
     let (parts, body) = request.into_parts();
-    let visit = match ApprovalViewer::open(&app, &parts, &id).await? {
-        PageAccess::ApprovalViewer(visit) => visit,
+    let viewer = match ApprovalViewer::open(&app, &parts, &id).await? {
+        PageAccess::ApprovalViewer(viewer) => viewer,
         PageAccess::SignInRequired(sign_in) => return Ok(sign_in),
     };
+
     let form = read_form(&parts, body).await?;
     let reason = optional_text(&form, "reason")?;
-    visit.answer(DENY, &form, DenyApproval { id: visit.approval.id, reason }).await
+    viewer.decide(DENY, &form, DenyApproval { id: viewer.approval.id, reason }).await
 }
 
 /// Reads a reviewer's reason or comment, unless it is blank.
 fn optional_text(form: &Form, field: &'static str) -> ApiResult<Option<String>> {
-    let text = form.get(field).map(str::trim).filter(|text| !text.is_empty());
-    text.map(|text| description(text.into())).transpose().map_err(|FieldErrors(errors)| {
+    let text = form.get(field).unwrap_or_default().trim();
+    if text.is_empty() {
+        return Ok(None);
+    }
+
+    description(text.into()).map(Some).map_err(|FieldErrors(errors)| {
         let message: String = errors.into_iter().map(|(_, why)| why).collect();
         Problem::invalid_field(field, message)
     })

@@ -1,4 +1,4 @@
-//! Says where a request stands, and never promises more than the node expects to happen.
+//! Describes a request's status, including any obstacle that the node foresees.
 
 use authrai_core::{
     State,
@@ -14,7 +14,7 @@ use super::{
 };
 use crate::api::pages::layout::name;
 
-/// How good the news is.
+/// The color of a notice.
 #[derive(Clone, Copy)]
 enum Tone {
     Good,

@@ -13,7 +13,7 @@ use crate::api::pages::layout::{name, untrusted, untrusted_whole};
 
 /// Further budgets are collapsed, so that they do not push the arguments away.
 const BUDGETS_SHOWN_MAX: usize = 2;
-/// So is a longer condition.
+/// Longer conditions are collapsed.
 const CONDITION_SHOWN_MAX_CHARS: usize = 120;
 
 /// Renders each requirement with its reasons, and then the budgets.
@@ -43,11 +43,11 @@ pub fn list(
             @if !budgets.is_empty() {
                 dt { "Budget" }
                 dd {
-                    @for one in budgets { (budget(one)) }
+                    @for budget in budgets { (budget_row(budget)) }
                     @if !other_budgets.is_empty() {
                         details {
                             summary { (counted(other_budgets.len(), "more budget")) }
-                            @for one in other_budgets { (budget(one)) }
+                            @for budget in other_budgets { (budget_row(budget)) }
                         }
                     }
                 }
@@ -103,7 +103,7 @@ fn reason(rule: &ApprovalRule) -> Markup {
     }
 }
 
-fn budget(budget: &ApprovalBudget) -> Markup {
+fn budget_row(budget: &ApprovalBudget) -> Markup {
     html! {
         div.budget.exceeded[budget.exceeded] {
             @if let Some(name) = &budget.name { span.name { (untrusted(name)) } ": " }

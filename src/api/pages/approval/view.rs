@@ -1,6 +1,6 @@
 //! Renders an approval.
 //!
-//! What is asked, and by whom, comes first. Text that the agent wrote follows in full, and the
+//! The request and the requester come first. Text that the agent wrote follows in full, and the
 //! buttons stay in view however long it is.
 
 use authrai_core::{
@@ -8,6 +8,7 @@ use authrai_core::{
     approval::{Approval, ApprovalStatus},
     id::AgentId,
     limits,
+    protected_resource::ProtectedResource,
     token::ANY_TARGET,
 };
 use authrai_http::auth::session::FORM_TOKEN_FIELD;
@@ -50,12 +51,13 @@ pub fn request(
 ) -> Page {
     let Viewed { approval, shown, status, .. } = viewed;
     let is_pending = *status == ApprovalStatus::Pending;
-    let earlier = (choices.can_read && is_pending).then(|| earlier::answers(state, at, approval));
+    let earlier =
+        if choices.can_read && is_pending { earlier::decisions(state, at, approval) } else { None };
 
     let body = html! {
         (outcome::notice(state, viewed))
         (facts(state, approval))
-        @if is_pending { (refusal(viewed, choices)) }
+        @if is_pending { (cannot_approve(viewed, choices)) }
         (requirements::list(state, shown, &state.approval_progress(approval, at), *status))
         @if let Some(error) = &approval.error {
             p.notice.warn { "A rule applies only because it could not be evaluated: " (line(&error.detail)) "." }
@@ -70,7 +72,7 @@ pub fn request(
                 p { (name(name_of(state, review.by), &review.by)) " commented: " (words(comment)) }
             }
         }
-        @if let Some(earlier) = earlier.flatten() { p.muted { (earlier) } }
+        @if let Some(earlier) = earlier { p.muted { (earlier) } }
         (buttons(viewed, choices))
     };
 
@@ -103,6 +105,7 @@ pub fn denial(state: &State, approval: &Approval, path: &str, token: &str) -> Pa
             }
         }
     };
+
     Page::new("Deny this request?", body).of(state, approval.tenant).script(KEYS)
 }
 
@@ -114,14 +117,18 @@ fn key(label: &str) -> Markup {
 /// Renders who asks, such as "Claude, for Dana".
 fn requester(state: &State, approval: &Approval) -> Markup {
     let grant = grant_of(state, approval);
-    let source = approval.source.as_ref().filter(|it| it.subject != approval.agent.to_string());
+    let source =
+        approval.source.as_ref().filter(|source| source.subject != approval.agent.to_string());
+
     html! {
         @match grant {
             Some(grant) => (client(&grant.into())),
             None => (agent(state, approval.agent)),
         }
         @if let Some(source) = source { ", for " (name(subject_name(state, approval), &source.subject)) }
-        @if grant.is_some_and(|it| it.agent != approval.agent) { ", through " (agent(state, approval.agent)) }
+        @if grant.is_some_and(|grant| grant.agent != approval.agent) {
+            ", through " (agent(state, approval.agent))
+        }
     }
 }
 
@@ -135,7 +142,9 @@ fn client(ApprovalClient { name, verified, host }: &ApprovalClient) -> Markup {
 
 /// Names are not unique, so this adds the owner and the end of the ID.
 fn agent(state: &State, id: AgentId) -> Markup {
-    let (agent, text) = (state.agents.get(&id), id.to_string());
+    let agent = state.agents.get(&id);
+    let text = id.to_string();
+
     html! {
         (name(agent.map(|agent| agent.name.clone()), &id))
         @if let Some(agent) = agent {
@@ -169,13 +178,13 @@ fn facts(state: &State, approval: &Approval) -> Markup {
 /// Renders what the approval gives access to.
 fn access(state: &State, approval: &Approval) -> Markup {
     let resource = state.resources.at(approval.tenant, &approval.target_service);
-    let description = |scope: &String| {
-        resource?.scopes.iter().find(|it| it.name == *scope)?.description.as_deref()
-    };
+
     html! {
         dl.facts {
             dt { "Resource" } dd { (service(state, approval)) }
-            @if let Some(call) = &approval.call { dt { "Tool" } dd { code { (call.tool) } } } @else if let Some(ttl_s) = approval.ttl_s {
+            @if let Some(call) = &approval.call {
+                dt { "Tool" } dd { code { (call.tool) } }
+            } @else if let Some(ttl_s) = approval.ttl_s {
                 dt { "Valid for" }
                 dd { (exactly(ttl_s)) @if !approval.single_use { span.muted { "any number of times" } } }
             }
@@ -186,16 +195,23 @@ fn access(state: &State, approval: &Approval) -> Markup {
             dd {
                 @for scope in &approval.scope {
                     code { (scope) } " "
-                    @if let Some(text) = description(scope) { span.muted { (untrusted(text)) } }
+                    @if let Some(text) = resource.and_then(|resource| describe(resource, scope)) {
+                        span.muted { (untrusted(text)) }
+                    }
                 }
             }
         }
     }
 }
 
+fn describe<'a>(resource: &'a ProtectedResource, name: &str) -> Option<&'a str> {
+    resource.scopes.iter().find(|scope| scope.name == name)?.description.as_deref()
+}
+
 fn service(state: &State, approval: &Approval) -> Markup {
     let target = approval.target_service.as_str();
     let shown = untrusted_whole(&address(target));
+
     html! {
         @match state.resources.at(approval.tenant, target) {
             _ if target == ANY_TARGET => strong { "Every resource" }
@@ -206,11 +222,11 @@ fn service(state: &State, approval: &Approval) -> Markup {
 }
 
 /// Explains why the person cannot approve a pending request, unless the notice above already does.
-fn refusal(viewed: &Viewed, choices: &AvailableActions) -> Markup {
+fn cannot_approve(viewed: &Viewed, choices: &AvailableActions) -> Markup {
     let is_news = choices.approve.is_none() && !viewed.has_reviewed && !viewed.shown.stale;
 
     html! {
-        @if let Some(reason) = viewed.shown.cannot_approve.as_ref().filter(|_| is_news) {
+        @if is_news && let Some(reason) = &viewed.shown.cannot_approve {
             p.notice.warn {
                 strong { "You cannot approve this. " } (line(reason))
                 " Send this page's link to someone who can approve it."
