@@ -16,6 +16,7 @@ pub fn finish(mut response: Response, request_id: &str) -> Response {
         if problem.code.status == 422 {
             problem.code.status = 400;
         }
+
         let mut body = json!({
             "schemas": ["urn:ietf:params:scim:api:messages:2.0:Error"],
             "status": problem.code.status.to_string(),
@@ -26,6 +27,7 @@ pub fn finish(mut response: Response, request_id: &str) -> Response {
         }
         response = problem.write_to(response, request_id).map(|_| Body::from(body.to_string()));
     }
+
     let headers = response.headers_mut();
     if let Some(kind) = headers.get_mut(header::CONTENT_TYPE) {
         *kind = HeaderValue::from_static("application/scim+json");

@@ -36,16 +36,17 @@ pub(super) fn router() -> Routes {
 
 async fn serve(State(app): State<App>, request: Request) -> Response {
     let (parts, body) = request.into_parts();
-    let (method, id) = (parts.method.clone(), provider::id_in(&parts));
+    let method = parts.method.clone();
+    let id = provider::id_in(&parts);
     let response = match Provider::authenticate(&app, parts) {
         Ok(provider) => Box::pin(route(provider, &method, body)).await,
         Err(problem) => problem.into_response(),
     };
-    // Providers routinely look up resources that do not exist.
-    let is_probe = |problem: &Problem| method.is_safe() && problem.code == Code::NOT_FOUND;
-    if let Some(problem) = response.extensions().get::<Problem>().filter(|it| !is_probe(it))
-        && let Some(id) =
-            id.filter(|id| app.views.without_lease().state.identity_providers.contains(id))
+
+    if let Some(problem) = response.extensions().get::<Problem>()
+        && !is_probe(&method, problem)
+        && let Some(id) = id
+        && app.views.without_lease().state.identity_providers.contains(&id)
     {
         let topic = problem.code.status.to_string();
         app.provider_failures.record(id, FailureKind::Scim, &topic, &problem.detail);
@@ -53,10 +54,16 @@ async fn serve(State(app): State<App>, request: Request) -> Response {
     response
 }
 
+/// Returns whether a request merely looked up a missing resource, as providers routinely do.
+fn is_probe(method: &Method, problem: &Problem) -> bool {
+    method.is_safe() && problem.code == Code::NOT_FOUND
+}
+
 async fn route(provider: Provider, method: &Method, body: Body) -> Response {
     let path = provider.path();
-    let path = Vec::from_iter(path.iter().map(String::as_str));
+    let path: Vec<_> = path.iter().map(String::as_str).collect();
     let method = if method == Method::HEAD { "GET" } else { method.as_str() };
+
     match (method, path.as_slice()) {
         ("GET", ["users"]) => users::list(provider).await.into_response(),
         ("POST", ["users"]) => writes::create(provider, body).await.into_response(),
@@ -74,6 +81,7 @@ async fn route(provider: Provider, method: &Method, body: Body) -> Response {
 /// Handles requests that neither read nor change a user.
 fn without_users(provider: &Provider, method: &str, path: &[&str]) -> ApiResult<Response> {
     provider.count(false)?;
+
     Ok(match (method, path) {
         (_, ["users"]) => wrong_method("GET, POST"),
         (_, ["users", _]) => wrong_method("GET, PUT, PATCH, DELETE"),

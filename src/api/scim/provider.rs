@@ -69,26 +69,37 @@ fn identify<'a>(state: &'a State, parts: &Parts) -> ApiResult<(&'a IdentityProvi
                      …/scim/v2/idp_….",
         )
     })?;
-    let provider = state.identity_providers.get(&id).filter(|it| it.scim_secret_hash == Some(hash));
-    Ok((provider.ok_or_else(wrong_secret)?, hash))
+
+    match state.identity_providers.get(&id) {
+        Some(provider) if provider.scim_secret_hash == Some(hash) => Ok((provider, hash)),
+        Some(_) | None => Err(wrong_secret()),
+    }
 }
 
 /// Reads the secret. Providers disagree on who adds `Bearer`, so it may be missing or doubled.
 fn presented_secret(parts: &Parts) -> ApiResult<Secret> {
-    let rejected =
-        |cause: &str| invalid_key(format!("{cause}. Send Authorization: Bearer rai_scim_…."));
-    let headers = parts.headers.get_all(AUTHORIZATION).iter();
-    let words = headers.flat_map(|value| value.to_str().unwrap_or_default().split_whitespace());
-    match Vec::from_iter(words.filter(|word| !word.eq_ignore_ascii_case("bearer")))[..] {
-        [] => Err(rejected("The request has no SCIM secret")),
+    let words: Vec<_> = parts
+        .headers
+        .get_all(AUTHORIZATION)
+        .iter()
+        .flat_map(|value| value.to_str().unwrap_or_default().split_whitespace())
+        .filter(|word| !word.eq_ignore_ascii_case("bearer"))
+        .collect();
+
+    match words[..] {
+        [] => Err(malformed("The request has no SCIM secret")),
         [text] if text.starts_with(KeyKind::Scim.prefix()) => {
-            Secret::read(text).map_err(|_| rejected("The SCIM secret is truncated or mistyped"))
+            Secret::read(text).map_err(|_| malformed("The SCIM secret is truncated or mistyped"))
         }
-        [_] => Err(rejected(
+        [_] => Err(malformed(
             "The bearer token is not a SCIM secret; API keys and OAuth tokens do not work here",
         )),
-        _ => Err(rejected("Only a single bearer token is supported, not Basic authentication")),
+        _ => Err(malformed("Only a single bearer token is supported, not Basic authentication")),
     }
+}
+
+fn malformed(cause: &str) -> Problem {
+    invalid_key(format!("{cause}. Send Authorization: Bearer rai_scim_…."))
 }
 
 /// Returns a 401 that does not reveal whether the provider exists.
@@ -111,9 +122,11 @@ impl Provider {
     /// Checks the request's secret. A disabled or suspended provider can still deprovision people.
     pub fn authenticate(app: &App, parts: Parts) -> ApiResult<Self> {
         let serving = serve(app)?;
-        let (state, notes) = (&serving.view().state, Notes::of(&parts.extensions));
+        let state = &serving.view().state;
+        let notes = Notes::of(&parts.extensions);
+
         let (provider, secret_hash) = match identify(state, &parts) {
-            Ok(found) => found,
+            Ok(identity) => identity,
             Err(problem) => {
                 let _ = notes.failure.set(());
                 app.auth_failures
@@ -121,7 +134,9 @@ impl Provider {
                 return Err(problem);
             }
         };
-        let (id, org, issuer) = (provider.id, provider.org, provider.issuer.clone());
+
+        let IdentityProvider { id, org, .. } = *provider;
+        let issuer = provider.issuer.clone();
         let _ = notes.client.set(Client::Organization(org));
         match state.organizations.status(org) {
             OrganizationStatus::Active | OrganizationStatus::Suspended => {
@@ -156,6 +171,7 @@ impl Provider {
                 "A SCIM request must be at most {SCIM_BODY_MAX_BYTES} bytes. Map fewer attributes."
             )));
         }
+
         let text = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes);
         json::parse(text, SCIM_BODY_JSON).map_err(|error| {
             Code::INVALID_JSON.problem(format!("The body is not valid JSON: {error}."))
@@ -165,8 +181,10 @@ impl Provider {
     /// Returns the query parameters as a JSON object.
     pub fn query(&self) -> Value {
         let query = self.parts.uri.query().unwrap_or_default();
-        let pairs = url::form_urlencoded::parse(query.as_bytes()).take(PARAMETERS_MAX);
-        pairs.map(|(name, value)| (name, json!(value))).collect()
+        url::form_urlencoded::parse(query.as_bytes())
+            .take(PARAMETERS_MAX)
+            .map(|(name, value)| (name, json!(value)))
+            .collect()
     }
 
     /// Returns the user ID in the path.

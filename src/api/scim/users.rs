@@ -23,35 +23,45 @@ pub fn get(provider: &Provider) -> ApiResult<Json<Value>> {
 
 pub async fn list(provider: Provider) -> ApiResult<Response> {
     provider.count(false)?;
-    answer(&provider, &provider.query()).await
+    run_search(&provider, &provider.query()).await
 }
 
 /// Searches with the parameters in the body.
 pub async fn search(provider: Provider, body: Body) -> ApiResult<Response> {
     provider.count(false)?;
-    answer(&provider, &provider.read(body).await?).await
+    run_search(&provider, &provider.read(body).await?).await
 }
 
 /// Runs a search. Unfiltered pages run on the CPU pool, because they skip over all preceding users.
-async fn answer(provider: &Provider, parameters: &Value) -> ApiResult<Response> {
-    let (search, app) = (Search::read(parameters)?, &provider.app);
-    let (view, id, url) = (provider.view(), provider.id, provider.url());
-    let (is_indexed, is_filtered) =
-        (search.id().is_some() || search.key().is_some(), search.is_filtered());
+async fn run_search(provider: &Provider, parameters: &Value) -> ApiResult<Response> {
+    let search = Search::read(parameters)?;
+    let is_indexed = search.id().is_some() || search.key().is_some();
+    let is_filtered = search.is_filtered();
+
+    let view = provider.view();
+    let id = provider.id;
+    let url = provider.url();
     let work = move || Json(page(&view.state, id, &url, &search)).into_response();
+    if is_indexed {
+        return Ok(work());
+    }
+
+    let pool = &provider.app.cpu_pool;
     let limit_key = Client::Organization(provider.org).into();
-    match (is_indexed, is_filtered) {
-        (true, _) => Ok(work()),
-        (false, true) => app.cpu_pool.run(limit_key, work).await,
-        (false, false) => app.cpu_pool.run_unmetered(limit_key, work).await,
+    if is_filtered {
+        pool.run(limit_key, work).await
+    } else {
+        pool.run_unmetered(limit_key, work).await
     }
 }
 
 fn page(state: &State, provider: ProviderId, url: &str, search: &Search) -> Value {
-    let (users, offset) = (&state.scim_users, search.offset);
+    let users = &state.scim_users;
+    let offset = search.offset;
     let lists = [ScimStatus::Active, ScimStatus::Inactive].map(|status| (provider, status));
     let show = |user: &ScimUser| search.selection.of(User::show(user, url));
-    let mut found: Vec<_> = match (search.id(), search.key()) {
+
+    let mut matches: Vec<_> = match (search.id(), search.key()) {
         (Some(id), _) => {
             id.parse().ok().and_then(|id| users.of(provider, id)).into_iter().collect()
         }
@@ -68,8 +78,9 @@ fn page(state: &State, provider: ProviderId, url: &str, search: &Search) -> Valu
             );
         }
     };
-    found.retain(|user| search.accepts(&User::show(user, url)));
-    found.sort_by_key(|user| user.id);
-    let page = found.iter().skip(offset).take(search.count).map(|user| show(user));
-    scim::list(page.collect(), offset, found.len() as u64)
+
+    matches.retain(|user| search.accepts(&User::show(user, url)));
+    matches.sort_by_key(|user| user.id);
+    let page = matches.iter().skip(offset).take(search.count).map(|user| show(user));
+    scim::list(page.collect(), offset, matches.len() as u64)
 }

@@ -34,16 +34,19 @@ pub async fn create(provider: Provider, body: Body) -> ApiResult<impl IntoRespon
     let changes = read(&provider, body, Changes::of_user).await?;
     let stored = store(&provider, &changes, || Ok(None)).await;
     let user = or_end_subject(&provider, &changes, stored).await?;
+
     let location = [(header::LOCATION, format!("{}/Users/{}", provider.url(), user.id))];
     Ok((StatusCode::CREATED, location, Json(provider.show(&user))))
 }
 
 pub async fn replace(provider: Provider, body: Body) -> ApiResult<Json<Value>> {
-    update(&provider, &read(&provider, body, Changes::of_user).await?).await
+    let changes = read(&provider, body, Changes::of_user).await?;
+    update(&provider, &changes).await
 }
 
 pub async fn patch(provider: Provider, body: Body) -> ApiResult<Json<Value>> {
-    update(&provider, &read(&provider, body, Changes::of_patch).await?).await
+    let changes = read(&provider, body, Changes::of_patch).await?;
+    update(&provider, &changes).await
 }
 
 pub async fn delete(provider: Provider) -> ApiResult<StatusCode> {
@@ -53,8 +56,8 @@ pub async fn delete(provider: Provider) -> ApiResult<StatusCode> {
 }
 
 /// Parses the changes in the body and applies the rate limit.
-async fn read(provider: &Provider, body: Body, of: fn(&Value) -> Changes) -> ApiResult<Changes> {
-    let changes = provider.read(body).await.map(|body| of(&body));
+async fn read(provider: &Provider, body: Body, parse: fn(&Value) -> Changes) -> ApiResult<Changes> {
+    let changes = provider.read(body).await.map(|body| parse(&body));
     provider.count(changes.as_ref().is_ok_and(Changes::deactivates))?;
     changes
 }
@@ -70,20 +73,25 @@ async fn or_end_subject<T>(
     changes: &Changes,
     result: ApiResult<T>,
 ) -> ApiResult<T> {
-    let subject = changes.external_id().filter(|_| changes.deactivates());
-    let (Err(problem), Some(subject)) = (&result, subject) else { return result };
-    let detail =
-        format!("{} The account with this externalId is locked out regardless.", problem.detail);
-    let problem = Problem { detail: detail.into(), ..problem.clone() };
+    let Err(problem) = result else { return result };
+    let subject = match changes.external_id() {
+        Some(subject) if changes.deactivates() => subject,
+        _ => return Err(problem),
+    };
+
     let command = EndScimSubject(provider.link_mac(&subject));
     provider.app.requests.propose(provider.context(), command).await.map_err(explain)?;
-    Err(problem)
+
+    let detail =
+        format!("{} The account with this externalId is locked out regardless.", problem.detail);
+    Err(Problem { detail: detail.into(), ..problem })
 }
 
 async fn end_and_store(provider: &Provider, changes: &Changes) -> ApiResult<Json<Value>> {
     if changes.deactivates() {
         end(provider, false).await?;
     }
+
     match store(provider, changes, || provider.user().map(Some)).await {
         Ok(user) => Ok(Json(provider.show(&user))),
         Err(problem) if changes.deactivates() => {
@@ -111,6 +119,7 @@ async fn store(
     old: impl Fn() -> ApiResult<Option<Arc<ScimUser>>>,
 ) -> ApiResult<Arc<ScimUser>> {
     catch_up(&provider.app, Client::Organization(provider.org)).await?;
+
     for _ in 0..limits::ATTEMPTS_MAX {
         let command = command_for(provider, old()?.as_deref(), changes)?;
         match provider.app.requests.propose_if_it_changes(provider.context(), command.clone()).await
@@ -122,6 +131,7 @@ async fn store(
             result => return result.map_err(explain),
         }
     }
+
     Err(Code::OVERLOADED.problem("Other requests keep changing this user. Retry shortly."))
 }
 
@@ -132,15 +142,16 @@ fn command_for(
 ) -> ApiResult<PutScimUser> {
     let user = old.map(User::from).unwrap_or_default().changed(changes)?;
     let Stored { user_name, external_id, active, attributes } = user;
-    let with_link = |subject: String| {
+    let external_id = external_id.map(|subject| {
         let link = provider.link_mac(&subject);
         (subject, link)
-    };
+    });
+
     Ok(PutScimUser {
         id: old.map_or_else(|| ScimUserId::from_ulid(mint::ulid()), |old| old.id),
         replaces: old.map(|old| old.version),
         user_name,
-        external_id: external_id.map(with_link),
+        external_id,
         active,
         attributes,
     })
@@ -151,7 +162,8 @@ fn conflict(provider: &Provider, command: &PutScimUser) -> Problem {
     let users = &provider.view().state.scim_users;
     let namesake = users.with(provider.id, ScimKey::user_name(&command.user_name));
     let attribute =
-        if namesake.is_some_and(|it| it.id != command.id) { "userName" } else { "externalId" };
+        if namesake.is_some_and(|user| user.id != command.id) { "userName" } else { "externalId" };
+
     Code::ALREADY_EXISTS.problem(format!(
         "Another user, possibly an inactive one, has this {attribute}. Change or delete that user."
     ))
