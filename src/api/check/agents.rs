@@ -13,7 +13,7 @@ use crate::api::routes::configuration::{matching::Index, offline::create_agent};
 
 pub(super) struct Agents {
     defined: Index<AgentId>,
-    /// By their descriptions, so that equal ones share budgets.
+    /// Keyed by description, so that identical descriptions share an agent and its budgets.
     described: BTreeMap<String, AgentId>,
     unnamed: AgentId,
 }

@@ -40,8 +40,7 @@ use crate::api::routes::configuration::offline::{self, Applied};
 /// The invalid fields of the configuration or the tests. A failing test is not an error.
 pub fn run(configuration: Value, tests: Option<Value>) -> Result<Report, Vec<FieldError>> {
     // Every parse of a condition would otherwise start a thread of its own.
-    let report = authrai_policy::on_parser_stack(|| check(configuration, tests));
-    report
+    authrai_policy::on_parser_stack(|| check(configuration, tests))
         .unwrap_or_else(|| Err(error_at("configuration", "could not be checked: a thread failed")))
 }
 
@@ -68,16 +67,21 @@ fn check(configuration: Value, tests: Option<Value>) -> Result<Report, Vec<Field
     let mut runner = Runner::new(sandbox, applied.agents, &rules).map_err(errors_of)?;
     let tests = runner.run_all(tests)?;
 
-    let untested = rules.iter().filter(|(at, _)| !runner.triggered.contains(at));
-    let untested_rules = untested.map(|(_, rule)| rule.clone()).collect();
+    let untested_rules = rules
+        .iter()
+        .filter(|(rule_ref, _)| !runner.triggered.contains(rule_ref))
+        .map(|(_, rule)| rule.clone())
+        .collect();
     Ok(Report { warnings: applied.warnings, tests, untested_rules })
 }
 
 fn active_rules(applied: &Applied) -> BTreeMap<RuleRef, NamedRule> {
     let mut rules = BTreeMap::new();
     for (id, path) in &applied.policy_paths {
-        let policy = applied.state.policies.get(id);
-        let Some(policy) = policy.filter(|policy| policy.is_active) else { continue };
+        let Some(policy) = applied.state.policies.get(id) else { continue };
+        if !policy.is_active {
+            continue;
+        }
 
         for index in (0..=u16::MAX).take(policy.rules.len()) {
             let path = format!("{path}.rules[{index}]");

@@ -36,9 +36,9 @@ pub(super) struct Observation {
     pub(super) stage: Stage,
     pub(super) outcome: Outcome,
     pub(super) cause: Cause,
-    /// The evaluation error without which the outcome would differ.
+    /// The evaluation error that caused the outcome, if any.
     pub(super) error: Option<Arc<EvaluationError>>,
-    /// The errors of the other rules that match through one, such as a budget that is charged.
+    /// Evaluation errors that made other rules match, such as a budget that was then charged.
     pub(super) other_errors: Vec<Arc<EvaluationError>>,
     /// The rules that give the request this outcome without an error.
     pub(super) triggered: Vec<RuleRef>,
@@ -91,13 +91,17 @@ impl Observation {
         // An allow rule lifts neither a call rule nor a throttle.
         let is_liftable = matches!(outcome, Outcome::Denied | Outcome::Pending)
             && !triggered.iter().any(|rule| is_call_rule(state, *rule));
-        let failed_allow = failed_allow.filter(|_| is_liftable).map(Arc::new);
+        let error = match own_error {
+            Some(error) if triggered.is_empty() => Some(error),
+            _ if is_liftable => failed_allow.map(Arc::new),
+            _ => None,
+        };
 
         Ok(Self {
             stage,
             outcome,
             cause: triggered.first().copied().or(rule).map_or(Cause::Default, Cause::Rule),
-            error: own_error.filter(|_| triggered.is_empty()).or(failed_allow),
+            error,
             other_errors: explanation.result.other_errors.clone(),
             triggered,
             token: issued,

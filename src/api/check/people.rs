@@ -90,7 +90,7 @@ impl People {
     }
 
     fn id_of(&mut self, sandbox: &mut Sandbox, person: &TestPerson) -> PersonId {
-        if let Some((_, id)) = self.0.iter().find(|(known, _)| known == person) {
+        if let Some((_, id)) = self.0.iter().find(|(other, _)| other == person) {
             return *id;
         }
 
@@ -113,10 +113,10 @@ fn sign_in(
 ) -> Result<SessionId, CommandError> {
     let roles = person.role_set();
     let provider = provider_of(roles.first().copied().unwrap_or(Role::Member));
-    let known = sandbox.state().identity_providers.get(&provider);
+    let record = sandbox.state().identity_providers.get(&provider);
     let account = Account {
         provider,
-        revision: known.map_or(0, |provider| provider.revision),
+        revision: record.map_or(0, |provider| provider.revision),
         subject: id.to_string(),
         mac: secret_of(id.0),
         name: person.name.clone(),

@@ -42,7 +42,7 @@ pub(super) enum Access {
         /// The decisions on the tokens so far, in order.
         decisions: Vec<Observation>,
     },
-    Refused(Observation),
+    Rejected(Observation),
 }
 
 impl Requests {
@@ -71,10 +71,10 @@ impl Requests {
                 Outcome::Denied if is_unnamed && decided.cause == Cause::Default => {
                     self.assume_token(step, hop, parent)?
                 }
-                Outcome::Denied | Outcome::Throttled => return Ok(Access::Refused(decided)),
+                Outcome::Denied | Outcome::Throttled => return Ok(Access::Rejected(decided)),
             };
             if issued.token.is_none() {
-                return Ok(Access::Refused(issued));
+                return Ok(Access::Rejected(issued));
             }
 
             token = issued.token;
@@ -87,14 +87,15 @@ impl Requests {
     pub(super) fn make(&mut self, step: &Step, access: &Access) -> ApiResult<Observation> {
         let (token, earlier) = match access {
             Access::Granted { token, decisions } => (token.as_ref(), decisions),
-            Access::Refused(refusal) => return Ok(refusal.clone()),
+            Access::Rejected(rejection) => return Ok(rejection.clone()),
         };
 
-        let mut decided = match step.bearer_call().zip(token) {
-            Some((call, token)) => self.call(step, call, token)?,
-            None => {
-                self.request_token(step, step.holders.len() - 1, token.map(|token| token.id))?
-            }
+        let mut decided = if let Some(call) = step.bearer_call()
+            && let Some(token) = token
+        {
+            self.call(step, call, token)?
+        } else {
+            self.request_token(step, step.holders.len() - 1, token.map(|token| token.id))?
         };
 
         for token_decision in earlier {
@@ -212,7 +213,9 @@ impl Requests {
             return Ok((GrantType::TokenExchange, Basis::Exchange(parent)));
         }
 
-        if let Some((person, resource)) = step.person.as_ref().zip(step.resource.as_ref()) {
+        if let Some(person) = &step.person
+            && let Some(resource) = &step.resource
+        {
             let code =
                 self.people.consent(&mut self.sandbox, person, agent, resource.id, &step.scope)?;
             return Ok((GrantType::AuthorizationCode, Basis::Grant(code)));
@@ -225,7 +228,8 @@ impl Requests {
         Ok((grant, Basis::Own(())))
     }
 
-    /// Returns a fresh signature of `agent`, if the test or else the agent's settings ask for one.
+    /// Returns a fresh signature if the request is `signed`, which defaults to whether the agent
+    /// requires one.
     fn signature(
         &mut self,
         agent: AgentId,
@@ -233,8 +237,9 @@ impl Requests {
     ) -> Result<Option<SignedRequest>, CommandError> {
         let nonce = secret_of(self.sandbox.next_id().to_be_bytes());
         let state = self.sandbox.state();
-        let agent = state.agents.get(&agent);
-        let agent = agent.ok_or(CommandError::Refused(Rejection::NotFound(AgentId::KIND)))?;
+        let Some(agent) = state.agents.get(&agent) else {
+            return Err(CommandError::Refused(Rejection::NotFound(AgentId::KIND)));
+        };
 
         let signature = SignedRequest {
             key_epoch: agent.key_epoch,

@@ -139,7 +139,8 @@ impl<'a> Runner<'a> {
         {
             observed.error.get_or_insert(error);
         }
-        let problem = judge(&test, &observed);
+
+        let problem = failure_reason(&test, &observed);
         Ok(self.result(test.name, &test.own, &observed, problem))
     }
 
@@ -214,7 +215,7 @@ fn check_sequence(before: &[Step], own: &Step) -> Result<(), FieldError> {
 }
 
 /// Returns why the test fails, if it does.
-fn judge(test: &ResolvedTest, observed: &Observation) -> Option<String> {
+fn failure_reason(test: &ResolvedTest, observed: &Observation) -> Option<String> {
     if observed.outcome != test.own.expect {
         return Some(mismatch(&test.own, observed));
     }

@@ -4,7 +4,7 @@ use authrai_wire::configuration::test_case::{TestRequest, TestSection};
 use serde_json::{Map, Value, json};
 use utoipa::{PartialSchema, ToSchema};
 
-/// Returns the schema of the section, and by name those that it refers to, in OpenAPI's form.
+/// Returns the section's OpenAPI schema, and the schemas that it references, keyed by name.
 pub fn schemas() -> (Value, Map<String, Value>) {
     let mut referenced = Vec::new();
     TestSection::schemas(&mut referenced);

@@ -62,26 +62,26 @@ impl TestCall {
 impl Step {
     /// Returns the call, if it is made with an access token.
     pub(super) fn bearer_call(&self) -> Option<&TestCall> {
-        self.call.as_ref().filter(|_| !self.single_use)
+        if self.single_use { None } else { self.call.as_ref() }
     }
 
     pub(super) fn calls_hidden_tool(&self) -> bool {
-        let Some((resource, call)) = self.resource.as_ref().zip(self.call.as_ref()) else {
-            return false;
-        };
+        let Some(resource) = &self.resource else { return false };
+        let Some(call) = &self.call else { return false };
         resource.tool(&call.parsed.tool).is_some_and(|tool| tool.hidden)
     }
 
     /// Returns the call to which the token of the holder at `hop` is bound, if any.
     pub(super) fn bound_call(&self, hop: usize) -> Option<&TestCall> {
-        self.call.as_ref().filter(|_| self.single_use && hop + 1 == self.holders.len())
+        let is_last_hop = hop + 1 == self.holders.len();
+        if self.single_use && is_last_hop { self.call.as_ref() } else { None }
     }
 
     /// Resolves `request`, and adds the agents that it describes to `sandbox`.
     ///
     /// # Errors
     ///
-    /// On the field that is at fault.
+    /// A problem that names the invalid field.
     pub(super) fn resolve(
         sandbox: &mut Sandbox,
         agents: &mut Agents,
@@ -92,8 +92,8 @@ impl Step {
         check_combination(&request)?;
 
         let state = sandbox.state();
-        let resource = request.resource.as_ref().map(|name| find_resource(state, name));
-        let resource = resource.transpose()?;
+        let resource =
+            request.resource.as_ref().map(|name| find_resource(state, name)).transpose()?;
         let target_service = match (&resource, request.target_service) {
             (Some(resource), _) => resource.identifier.to_string(),
             (None, Some(target)) => literal_target(state, target)?,
@@ -106,9 +106,9 @@ impl Step {
         });
         check_intended(unlisted, request.unlisted == Some(true))?;
 
-        let scope = match resource.as_deref().zip(call.as_ref()) {
-            Some((resource, call)) => scope_for_call(resource, &call.parsed, request.scope)?,
-            None => request.scope.ok_or_else(|| {
+        let scope = match (&resource, &call) {
+            (Some(resource), Some(call)) => scope_for_call(resource, &call.parsed, request.scope)?,
+            _ => request.scope.ok_or_else(|| {
                 Problem::invalid_field(
                     "scope",
                     "is required for a token request; a call needs tool",
@@ -216,9 +216,12 @@ fn find_resource(state: &State, name: &str) -> ApiResult<Arc<ProtectedResource>>
     }
 
     let names = state.resources.list(&Sandbox::TENANT).map(|resource| resource.name.as_str());
-    let at_identifier = state.resources.at(Sandbox::TENANT, name);
-    let meant = at_identifier.map(|resource| resource.name.as_str());
-    let hint = did_you_mean(meant.or_else(|| nearest(name, names)));
+    let suggestion = match state.resources.at(Sandbox::TENANT, name) {
+        Some(resource) => Some(resource.name.as_str()),
+        None => nearest(name, names),
+    };
+
+    let hint = did_you_mean(suggestion);
     let message = format!("{} is not the name of a resource in the files{hint}", quoted(name));
     Err(Problem::invalid_field("resource", message))
 }
@@ -245,7 +248,7 @@ fn unlisted_name(
 ) -> Option<Unlisted> {
     let offered = resource.scopes.iter().map(|scope| scope.name.as_str());
     for (index, name) in requested.iter().enumerate() {
-        if !offered.clone().any(|own| scope::covers(name, own) || scope::covers(own, name)) {
+        if !offered.clone().any(|other| scope::covers(name, other) || scope::covers(other, name)) {
             let hint = did_you_mean(nearest(name, offered));
             let message = format!("{} is not a scope of {}{hint}", quoted(name), resource.name);
             return Some(Unlisted { field: format!("scope[{index}]"), message });
