@@ -152,7 +152,7 @@ pub fn names_of(state: &State, approval: &authrai_core::approval::Approval) -> N
     }
 
     keys.extend(approval.reviews.iter().map(|review| review.by.to_string()));
-    keys.extend(approval.answered_by.map(|party| party.to_string()));
+    keys.extend(approval.decided_by.map(|party| party.to_string()));
     for requirement in &approval.requirements {
         keys.extend(requirement.rules.iter().map(|rule| rule.policy.to_string()));
     }
@@ -324,13 +324,13 @@ pub struct Approval {
     /// The reviews that count, oldest first.
     pub reviews: Vec<Review>,
     /// The IDs of the API keys and people behind the request. None of them can be a reviewer.
-    pub asked_by: Vec<schema::PartyId>,
+    pub requested_by: Vec<schema::PartyId>,
     /// The ID of the API key or person that denied the request or gave the final approval.
     #[schema(required)]
-    pub answered_by: Option<schema::PartyId>,
+    pub decided_by: Option<schema::PartyId>,
     /// When the request was approved or denied.
     #[schema(required)]
-    pub answered_at: Option<schema::Timestamp>,
+    pub decided_at: Option<schema::Timestamp>,
     /// The reason given for the denial.
     #[schema(required)]
     pub reason: Option<String>,
@@ -398,9 +398,9 @@ impl Approval {
             budgets: outlook::budgets(viewer, approval, forecast),
             obstacle: outlook::obstacle(viewer, approval, forecast),
             reviews: reviews.collect(),
-            asked_by: requesters.into_iter().map(party_id).collect(),
-            answered_by: approval.answered_by.map(party_id),
-            answered_at: approval.answered_at.map(time),
+            requested_by: requesters.into_iter().map(party_id).collect(),
+            decided_by: approval.decided_by.map(party_id),
+            decided_at: approval.decided_at.map(time),
             reason: approval.reason.clone(),
             token_id: approval.token.map(|token| schema::TokenId(token.to_string())),
             created_at: time(approval.created_at),

@@ -25,7 +25,7 @@ export function todaysDecisions(approval: Approval, { data, has_more }: Recent):
   const today = data.filter(({ created_at }) => Date.parse(created_at) >= midnight);
   const similar = today.filter((other) => isSimilar(approval, other));
   const denials = similar.filter(({ status }) => status === "denied").length;
-  const approvals = similar.filter(({ status, answered_at }) => answered_at && status !== "denied").length;
+  const approvals = similar.filter(({ status, decided_at }) => decided_at && status !== "denied").length;
   if (!denials && !approvals) return undefined;
 
   const bound = has_more && today.length === data.length ? "at least " : "";

@@ -83,13 +83,24 @@ function ToInbox({ from }: { from: Approval }) {
 }
 
 function ApprovalPage({ approval }: { approval: Approval }) {
-  const { id, status, agent, waiting_for, asked_by, reviews, reason, answered_at, answered_by, expires_at, token_id } =
-    approval;
+  const {
+    id,
+    status,
+    agent,
+    waiting_for,
+    requested_by,
+    reviews,
+    reason,
+    decided_at,
+    decided_by,
+    expires_at,
+    token_id,
+  } = approval;
   const model = [agent?.model_provider, agent?.model_name].filter(Boolean).join(" ");
   const facts = {
     "Requested by":
-      asked_by.length > 0 &&
-      asked_by.map((party) => (
+      requested_by.length > 0 &&
+      requested_by.map((party) => (
         <div key={party}>
           <Name id={party} />
         </div>
@@ -104,9 +115,9 @@ function ApprovalPage({ approval }: { approval: Approval }) {
           <Name id={by} name={name} />, <Time at={at} />
         </div>
       )),
-    "Denied by": status === "denied" && answered_by && (
+    "Denied by": status === "denied" && decided_by && (
       <>
-        <Name id={answered_by} />, <Time at={answered_at} />
+        <Name id={decided_by} />, <Time at={decided_at} />
       </>
     ),
     [status === "expired" ? "Expired" : "Expires"]: !["denied", "consumed", "canceled"].includes(status) && (

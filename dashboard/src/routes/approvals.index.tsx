@@ -47,7 +47,7 @@ const COLUMNS: Column<Approval>[] = [
       ),
   },
   { title: "Status", cell: (approval) => <ApprovalStatus of={approval} /> },
-  { title: "Decided by", cell: ({ answered_by }) => answered_by && <Name id={answered_by} /> },
+  { title: "Decided by", cell: ({ decided_by }) => decided_by && <Name id={decided_by} /> },
   {
     title: "Requested",
     end: true,

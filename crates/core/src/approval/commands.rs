@@ -43,8 +43,8 @@ impl Decide for Approve {
         }
 
         new.status = ApprovalStatus::Approved;
-        new.answered_by = Some(by);
-        new.answered_at = Some(at);
+        new.decided_by = Some(by);
+        new.decided_at = Some(at);
         Ok(Decision::storing(new.tenant, new, ApprovalEvent::Approved))
     }
 }
@@ -107,8 +107,8 @@ impl Decide for DenyApproval {
 
         let approval = Approval {
             status: ApprovalStatus::Denied,
-            answered_by: Some(by),
-            answered_at: Some(at),
+            decided_by: Some(by),
+            decided_at: Some(at),
             reason: self.reason.clone(),
             ..Approval::clone(old)
         };

@@ -103,9 +103,9 @@ pub struct Approval {
     /// When the approval expires, unless it has been used.
     pub expires_at: Millis,
     /// The caller who denied the request or gave the final review.
-    pub answered_by: Option<Party>,
+    pub decided_by: Option<Party>,
     /// When the request was approved or denied.
-    pub answered_at: Option<Millis>,
+    pub decided_at: Option<Millis>,
     /// The issued token.
     pub token: Option<TokenId>,
     /// The reason for the denial.
@@ -198,7 +198,7 @@ impl Approval {
         if self.status.is_open() {
             return self.expires_at;
         }
-        let ended_at = self.expires_at.max(self.answered_at.unwrap_or(0));
+        let ended_at = self.expires_at.max(self.decided_at.unwrap_or(0));
         ended_at.saturating_add(limits::APPROVAL_RETENTION_S * 1000)
     }
 }

@@ -117,7 +117,7 @@ pub(crate) fn find_settled(state: &State, at: Millis, new: &Approval) -> Option<
 
 /// Returns when a denied or expired request may be made again.
 fn cooldown_end(approval: &Approval) -> Millis {
-    match approval.answered_at {
+    match approval.decided_at {
         Some(at) => at.saturating_add(limits::APPROVAL_DENIAL_COOLDOWN_S * 1000),
         None => approval.expires_at.saturating_add(limits::APPROVAL_EXPIRY_COOLDOWN_S * 1000),
     }

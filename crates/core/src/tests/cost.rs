@@ -110,8 +110,8 @@ fn pending(n: u128, of: AgentId) -> Arc<Approval> {
         call: None,
         single_use: false,
         reviews: Vec::new(),
-        answered_by: None,
-        answered_at: None,
+        decided_by: None,
+        decided_at: None,
         token: None,
         ..an_approval()
     })
@@ -133,7 +133,7 @@ fn denied_for_old_agent(n: u128) -> Arc<Approval> {
 
 fn denied(n: u128, of: AgentId) -> Arc<Approval> {
     let status = ApprovalStatus::Denied;
-    Arc::new(Approval { status, answered_at: Some(T0), ..Approval::clone(&pending(n, of)) })
+    Arc::new(Approval { status, decided_at: Some(T0), ..Approval::clone(&pending(n, of)) })
 }
 
 fn hash_of(n: u128) -> Hash {

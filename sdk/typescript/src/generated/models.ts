@@ -792,9 +792,9 @@ export interface components {
             /** @description The agent's current details, or null if it no longer exists. */
             agent: components["schemas"]["ApprovalAgent"] | null;
             /** @description When the request was approved or denied. */
-            answered_at: string | null;
+            decided_at: string | null;
             /** @description The ID of the API key or person that denied the request or gave the final approval. */
-            answered_by: string | null;
+            decided_by: string | null;
             /** @description The URL of the page where a reviewer approves or denies the request. */
             approval_url: string;
             /** @description How many values the call has, at any depth. */
@@ -805,7 +805,7 @@ export interface components {
              */
             arguments: components["schemas"]["Argument"][];
             /** @description The IDs of the API keys and people behind the request. None of them can be a reviewer. */
-            asked_by: string[];
+            requested_by: string[];
             /**
              * @description The budgets that the request would be charged to if it ran now. Empty unless the approval is
              *     `pending` or `approved`, and its rules are unchanged.

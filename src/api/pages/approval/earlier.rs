@@ -65,7 +65,7 @@ fn count_similar(
         tally.count += recent
             .by_ref()
             .take(DECISIONS_SEARCHED_MAX)
-            .filter(|other| other.agent == approval.agent && other.answered_at.is_some())
+            .filter(|other| other.agent == approval.agent && other.decided_at.is_some())
             .filter(|other| match &approval.call {
                 Some(call) => other.call.as_ref().is_some_and(|other| other.tool == call.tool),
                 None => other.scope.iter().any(|scope| scopes.contains(scope)),

@@ -195,7 +195,7 @@ fn requester(approval: &Approval) -> String {
     out += &rows("on behalf of", request.subject.as_slice());
     out += &rows("derived from", request.parent_token_id.as_slice());
     out += &rows("can be passed to", request.may_act.as_slice());
-    out += &rows("requested by", &approval.asked_by);
+    out += &rows("requested by", &approval.requested_by);
 
     if let Some(error) = &approval.evaluation_error {
         out += &row("could not evaluate", &word(&error.detail));

@@ -7206,9 +7206,9 @@ class Approval(Model):
 
     agent: ApprovalAgent | None
     """The agent's current details, or null if it no longer exists."""
-    answered_at: datetime | None
+    decided_at: datetime | None
     """When the request was approved or denied."""
-    answered_by: str | None
+    decided_by: str | None
     """The ID of the API key or person that denied the request or gave the final approval."""
     approval_url: str
     """The URL of the page where a reviewer approves or denies the request."""
@@ -7219,7 +7219,7 @@ class Approval(Model):
     The call's values, in the order in which to show them: short before long, and declared before
     undeclared. Empty if the request has no call.
     """
-    asked_by: list[str]
+    requested_by: list[str]
     """The IDs of the API keys and people behind the request. None of them can be a reviewer."""
     budgets: list[ApprovalBudget]
     """
