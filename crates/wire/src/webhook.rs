@@ -10,7 +10,7 @@ use authrai_core::{
 };
 use authrai_http::{
     extract::{Checked, request_body, rules},
-    problem::{ApiResult, Problem, TargetAnswer},
+    problem::{ApiResult, Problem, TargetResponse},
 };
 use authrai_node::{
     delivery::{DeliveryResult, fault},
@@ -383,7 +383,7 @@ pub struct Delivery {
     pub response_body: Option<String>,
     /// Why the latest attempt failed, or null if it succeeded.
     #[schema(required)]
-    pub error: Option<schema::DeliveryFault>,
+    pub error: Option<schema::DeliveryError>,
     /// A human-readable explanation of `error` and how to fix it, or null if the attempt succeeded.
     #[schema(required)]
     pub error_detail: Option<String>,
@@ -402,7 +402,7 @@ impl From<&authrai_core::webhook::Delivery> for Delivery {
             response_status: delivery.response_status,
             latency_ms: delivery.latency_ms,
             response_body: delivery.response_body.clone(),
-            error: delivery.fault.map(|fault| schema::DeliveryFault(fault.as_str())),
+            error: delivery.fault.map(|fault| schema::DeliveryError(fault.as_str())),
             error_detail: delivery.fault.map(fault::explain),
         }
     }
@@ -429,13 +429,13 @@ impl TestResult {
     /// # Errors
     ///
     /// The receiver's response, if it did not accept the message.
-    pub fn of(response: DeliveryResult) -> Result<Self, TargetAnswer> {
+    pub fn of(response: DeliveryResult) -> Result<Self, TargetResponse> {
         let DeliveryResult { status, fault, latency_ms, body, .. } = response;
         match (fault, status) {
             (None, Some(response_status)) => {
                 Ok(Self { delivered: true, response_status, latency_ms, response_body: body })
             }
-            (fault, response_status) => Err(TargetAnswer {
+            (fault, response_status) => Err(TargetResponse {
                 response_status,
                 latency_ms,
                 response_body: response_status.map(|_| body),

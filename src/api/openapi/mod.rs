@@ -13,7 +13,7 @@ use authrai_core::{Permission, Permissions, limits};
 use authrai_http::{
     admission::budget::Shared,
     app::App,
-    problem::{Code, FieldError, MEDIA_TYPE, PlanLimit, ProblemBody, TargetAnswer},
+    problem::{Code, FieldError, MEDIA_TYPE, PlanLimit, ProblemBody, TargetResponse},
     request::route::{Access, access, has_query},
     schema,
 };
@@ -68,7 +68,7 @@ write.";
 #[derive(OpenApi)]
 #[openapi(
     info(title = "AuthRAI API", license(name = "Apache-2.0", identifier = "Apache-2.0")),
-    components(schemas(ProblemBody, FieldError, PlanLimit, TargetAnswer)),
+    components(schemas(ProblemBody, FieldError, PlanLimit, TargetResponse)),
     tags(
         (name = "Agents", description = "Register and manage agents."),
         (name = "Tokens", description = "Issue, verify and revoke short-lived, scoped tokens."),

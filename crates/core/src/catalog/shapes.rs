@@ -97,7 +97,7 @@ const TEXT_OR_NULL: Type = Nullable(&Text);
 const TEXTS_OR_NULL: Type = Nullable(&TEXTS);
 const TIME_OR_NULL: Type = Nullable(&Time);
 const INTEGER_OR_NULL: Type = Nullable(&Integer);
-const REQUEST: Type = Optional(&Record(&Asked));
+const REQUEST: Type = Optional(&Record(&RequestAttributes));
 const UNEVALUATED: Type = Optional(&Record(&Unevaluated));
 const KEYS: Type = List(&Record(&KeyName));
 
@@ -135,7 +135,7 @@ shapes! {
     }
 
     /// Additional request attributes seen by policies. An omitted field is false, zero, empty, or the same as in the event.
-    Asked {
+    RequestAttributes {
         scope: Optional(&TEXTS), ttl: Optional(&Integer), signed: Optional(&Boolean), single_use: Optional(&Boolean),
         trusted_issuer: Optional(&Text), depth: Optional(&Integer), parent_agent_id: Optional(&Text),
         on_approval: Optional(&TEXTS), has_asserted_scope: Optional(&Boolean), changes_target: Optional(&Boolean),

@@ -69,7 +69,7 @@ pub enum Extension {
     /// The policy that denied the request.
     Policy(PolicyId),
     /// The webhook receiver's response.
-    Target(TargetAnswer),
+    Target(TargetResponse),
     /// The plan limit that was reached.
     PlanLimit(PlanLimit),
     /// Why the node is not ready.
@@ -110,7 +110,7 @@ pub struct Check {
 
 /// The receiver's response to a failed webhook test.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
-pub struct TargetAnswer {
+pub struct TargetResponse {
     /// The HTTP status, or null if there was no response.
     #[schema(required, minimum = 100, maximum = 999)]
     pub response_status: Option<u16>,
@@ -120,7 +120,7 @@ pub struct TargetAnswer {
     #[schema(required)]
     pub response_body: Option<String>,
     /// Why the test failed.
-    #[schema(value_type = schema::DeliveryFault)]
+    #[schema(value_type = schema::DeliveryError)]
     pub error: &'static str,
 }
 
@@ -172,8 +172,8 @@ pub struct ProblemBody<'a> {
     pub policy_id: Option<String>,
     /// The receiver's response, if a webhook test failed.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = TargetAnswer, required = false)]
-    pub target: Option<&'a TargetAnswer>,
+    #[schema(value_type = TargetResponse, required = false)]
+    pub target: Option<&'a TargetResponse>,
     /// Why the node is not ready.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = schema::NotReady, required = false)]

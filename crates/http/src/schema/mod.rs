@@ -378,7 +378,7 @@ schemas! {
     DisabledReason(Word) = words(authrai_core::webhook::DisabledReason::ALL.map(authrai_core::webhook::DisabledReason::as_str));
     DeliveryStatus(Word) = words(authrai_core::webhook::DeliveryStatus::ALL.map(authrai_core::webhook::DeliveryStatus::as_str));
     /// Why a delivery attempt failed.
-    DeliveryFault(Word) = words(authrai_core::webhook::DeliveryError::ALL.map(authrai_core::webhook::DeliveryError::as_str));
+    DeliveryError(Word) = words(authrai_core::webhook::DeliveryError::ALL.map(authrai_core::webhook::DeliveryError::as_str));
     /// A signing secret: `whsec_` followed by 32 bytes in base64.
     WebhookSecret = string()
         .format(Some(SchemaFormat::KnownFormat(KnownFormat::Password)))

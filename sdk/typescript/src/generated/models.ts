@@ -1177,7 +1177,7 @@ export interface components {
             intent: string | null;
             is_client_unverified?: boolean;
             may_act: string | null;
-            request?: components["schemas"]["AskedData"];
+            request?: components["schemas"]["RequestAttributesData"];
             requirements: components["schemas"]["RequirementProgressData"][];
             rule: number;
             scope: string[];
@@ -1229,7 +1229,7 @@ export interface components {
             is_client_unverified?: boolean;
             may_act: string | null;
             policy_id: string;
-            request?: components["schemas"]["AskedData"];
+            request?: components["schemas"]["RequestAttributesData"];
             requirements: components["schemas"]["RequirementProgressData"][];
             rule: number;
             scope: string[];
@@ -1417,7 +1417,7 @@ export interface components {
             [key: string]: unknown;
         };
         /** @description Additional request attributes seen by policies. An omitted field is false, zero, empty, or the same as in the event. */
-        AskedData: {
+        RequestAttributesData: {
             approval_id?: string;
             changes_target?: boolean;
             depth?: number;
@@ -1827,7 +1827,7 @@ export interface components {
             encoded_arguments?: string[];
             grant_id?: string;
             is_client_unverified?: boolean;
-            request?: components["schemas"]["AskedData"];
+            request?: components["schemas"]["RequestAttributesData"];
             rule: number | null;
             scope: string[];
             subject: string;
@@ -1867,7 +1867,7 @@ export interface components {
             grant_id?: string;
             is_client_unverified?: boolean;
             policy_id?: string;
-            request?: components["schemas"]["AskedData"];
+            request?: components["schemas"]["RequestAttributesData"];
             rule: number | null;
             scope: string[];
             subject: string;
@@ -1895,7 +1895,7 @@ export interface components {
             reason: string;
             rejected?: string;
             repeat_of?: number;
-            request?: components["schemas"]["AskedData"];
+            request?: components["schemas"]["RequestAttributesData"];
             retry_after?: number;
             rule: number | null;
             scope: string[];
@@ -1943,7 +1943,7 @@ export interface components {
             reason: string;
             rejected?: string;
             repeat_of?: number;
-            request?: components["schemas"]["AskedData"];
+            request?: components["schemas"]["RequestAttributesData"];
             retry_after?: number;
             rule: number | null;
             scope: string[];
@@ -3220,7 +3220,7 @@ export interface components {
             /** @description The number of attempts so far. */
             attempts: number;
             /** @description Why the latest attempt failed, or null if it succeeded. */
-            error: components["schemas"]["DeliveryFault"] | null;
+            error: components["schemas"]["DeliveryError"] | null;
             /** @description A human-readable explanation of `error` and how to fix it, or null if the attempt succeeded. */
             error_detail: string | null;
             /** @description The event's name, or `event.lost` if disk damage destroyed it before the first attempt. */
@@ -3246,7 +3246,7 @@ export interface components {
             status: components["schemas"]["DeliveryStatus"];
         };
         /** @enum {string} */
-        DeliveryFault: "bad_status" | "timed_out" | "unreachable" | "forbidden_address" | "name_not_resolved" | "dns_failed" | "connection_refused" | "connection_timed_out" | "connection_closed" | "not_http" | "not_tls" | "tls_failed" | "certificate_of_unknown_ca" | "certificate_for_other_name" | "certificate_expired" | "certificate_not_yet_valid" | "certificate_is_ca" | "certificate_invalid" | "client_certificate_required" | "proxy_unreachable" | "proxy_authentication_failed" | "proxy_refused" | "invalid_url" | "event_lost";
+        DeliveryError: "bad_status" | "timed_out" | "unreachable" | "forbidden_address" | "name_not_resolved" | "dns_failed" | "connection_refused" | "connection_timed_out" | "connection_closed" | "not_http" | "not_tls" | "tls_failed" | "certificate_of_unknown_ca" | "certificate_for_other_name" | "certificate_expired" | "certificate_not_yet_valid" | "certificate_is_ca" | "certificate_invalid" | "client_certificate_required" | "proxy_unreachable" | "proxy_authentication_failed" | "proxy_refused" | "invalid_url" | "event_lost";
         /** @description One page of a list. */
         DeliveryList: {
             /** @description The results, newest first. */
@@ -7476,7 +7476,7 @@ export interface components {
             reason: string;
             rejected?: string;
             repeat_of?: number;
-            request?: components["schemas"]["AskedData"];
+            request?: components["schemas"]["RequestAttributesData"];
             retry_after?: number;
             rule: number | null;
             scope: string[];
@@ -7528,7 +7528,7 @@ export interface components {
             reason: string;
             rejected?: string;
             repeat_of?: number;
-            request?: components["schemas"]["AskedData"];
+            request?: components["schemas"]["RequestAttributesData"];
             retry_after?: number;
             rule: number | null;
             scope: string[];
@@ -7563,7 +7563,7 @@ export interface components {
             kid: string;
             may_act: string | null;
             parent_token_id: string | null;
-            request?: components["schemas"]["AskedData"];
+            request?: components["schemas"]["RequestAttributesData"];
             root_token_id: string | null;
             rule?: number | null;
             scope: string[];
@@ -7618,7 +7618,7 @@ export interface components {
             may_act: string | null;
             parent_token_id: string | null;
             policy_id?: string;
-            request?: components["schemas"]["AskedData"];
+            request?: components["schemas"]["RequestAttributesData"];
             root_token_id: string | null;
             rule?: number | null;
             scope: string[];
@@ -8843,7 +8843,7 @@ export type Approvers = components['schemas']['Approvers'];
 export type Argument = components['schemas']['Argument'];
 export type ArgumentNames = components['schemas']['ArgumentNames'];
 export type Arguments = components['schemas']['Arguments'];
-export type AskedData = components['schemas']['AskedData'];
+export type RequestAttributesData = components['schemas']['RequestAttributesData'];
 export type Audiences = components['schemas']['Audiences'];
 export type AuditActor = components['schemas']['AuditActor'];
 export type AuditEvent = components['schemas']['AuditEvent'];
@@ -8958,7 +8958,7 @@ export type DefaultEffect = components['schemas']['DefaultEffect'];
 export type Delegation = components['schemas']['Delegation'];
 export type Deleted = components['schemas']['Deleted'];
 export type Delivery = components['schemas']['Delivery'];
-export type DeliveryFault = components['schemas']['DeliveryFault'];
+export type DeliveryError = components['schemas']['DeliveryError'];
 export type DeliveryList = components['schemas']['DeliveryList'];
 export type DeliveryStatus = components['schemas']['DeliveryStatus'];
 export type DenyApprovalParams = components['schemas']['DenyApprovalParams'];

@@ -325,7 +325,7 @@ class Argument(Model):
 ArgumentNames = TypeAliasType("ArgumentNames", list[str])
 
 
-class AskedData(Model):
+class RequestAttributesData(Model):
     """Additional request attributes seen by policies. An omitted field is false, zero, empty, or the same as in the event."""
 
     approval_id: str | None = None
@@ -466,7 +466,7 @@ class CallAllowedData(Model):
     encoded_arguments: list[str] | None = None
     grant_id: str | None = None
     is_client_unverified: bool | None = None
-    request: AskedData | None = None
+    request: RequestAttributesData | None = None
     rule: int | None
     scope: list[str]
     subject: str
@@ -498,7 +498,7 @@ class CallAllowedMessageData(Model):
     grant_id: str | None = None
     is_client_unverified: bool | None = None
     policy_id: str | None = None
-    request: AskedData | None = None
+    request: RequestAttributesData | None = None
     rule: int | None
     scope: list[str]
     subject: str
@@ -765,8 +765,8 @@ class Deleted(Model):
     """The ID of the deleted resource."""
 
 
-DeliveryFault = TypeAliasType(
-    "DeliveryFault",
+DeliveryError = TypeAliasType(
+    "DeliveryError",
     Literal[
         "bad_status",
         "timed_out",
@@ -2547,7 +2547,7 @@ class TokenIssuedData(Model):
     kid: str
     may_act: str | None
     parent_token_id: str | None
-    request: AskedData | None = None
+    request: RequestAttributesData | None = None
     root_token_id: str | None
     rule: int | None = None
     scope: list[str]
@@ -2593,7 +2593,7 @@ class TokenIssuedMessageData(Model):
     may_act: str | None
     parent_token_id: str | None
     policy_id: str | None = None
-    request: AskedData | None = None
+    request: RequestAttributesData | None = None
     root_token_id: str | None
     rule: int | None = None
     scope: list[str]
@@ -4033,7 +4033,7 @@ class CallDeniedData(Model):
     reason: str
     rejected: str | None = None
     repeat_of: int | None = None
-    request: AskedData | None = None
+    request: RequestAttributesData | None = None
     retry_after: int | None = None
     rule: int | None
     scope: list[str]
@@ -4071,7 +4071,7 @@ class CallDeniedMessageData(Model):
     reason: str
     rejected: str | None = None
     repeat_of: int | None = None
-    request: AskedData | None = None
+    request: RequestAttributesData | None = None
     retry_after: int | None = None
     rule: int | None
     scope: list[str]
@@ -4616,7 +4616,7 @@ class Delivery(Model):
 
     attempts: int
     """The number of attempts so far."""
-    error: DeliveryFault | None
+    error: DeliveryError | None
     """Why the latest attempt failed, or null if it succeeded."""
     error_detail: str | None
     """A human-readable explanation of `error` and how to fix it, or null if the attempt succeeded."""
@@ -6059,7 +6059,7 @@ class TokenDeniedData(Model):
     reason: str
     rejected: str | None = None
     repeat_of: int | None = None
-    request: AskedData | None = None
+    request: RequestAttributesData | None = None
     retry_after: int | None = None
     rule: int | None
     scope: list[str]
@@ -6101,7 +6101,7 @@ class TokenDeniedMessageData(Model):
     reason: str
     rejected: str | None = None
     repeat_of: int | None = None
-    request: AskedData | None = None
+    request: RequestAttributesData | None = None
     retry_after: int | None = None
     rule: int | None
     scope: list[str]
@@ -6642,7 +6642,7 @@ class ApprovalRequestedData(Model):
     intent: str | None
     is_client_unverified: bool | None = None
     may_act: str | None
-    request: AskedData | None = None
+    request: RequestAttributesData | None = None
     requirements: list[RequirementProgressData]
     rule: int
     scope: list[str]
@@ -6685,7 +6685,7 @@ class ApprovalRequestedMessageData(Model):
     is_client_unverified: bool | None = None
     may_act: str | None
     policy_id: str
-    request: AskedData | None = None
+    request: RequestAttributesData | None = None
     requirements: list[RequirementProgressData]
     rule: int
     scope: list[str]
