@@ -31,7 +31,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is not ready: {{ $labels.reason }}"
           description: See the /readyz response, the node's log and docs/cluster.md for the fix.
-      - alert: AuthraiVerificationsRefused
+      - alert: AuthraiVerificationsRejected
         expr: increase(authrai_verification_unavailable_total[5m]) > 0
         for: 5m
         labels: { severity: critical }
@@ -128,7 +128,7 @@ groups:
         annotations:
           summary: "The {{ $labels.of }} certificate on {{ $labels.instance }} expires within two weeks"
           description: Renew it. See "Rotate every key and certificate".
-      - alert: AuthraiConnectionsRefused
+      - alert: AuthraiConnectionsRejected
         expr: rate(authrai_connections_shed_total{reason=~"total|descriptors"}[5m]) > 0
         for: 5m
         labels: { severity: warning }

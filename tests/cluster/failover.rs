@@ -320,6 +320,6 @@ async fn a_learner_verifies_exactly_and_forwards_writes() {
     assert_eq!(other.get("/v1/cluster").await.expect(200)["removed"], json!([4]));
     assert!(api.metric("authrai_verification_unavailable_total").await >= Some(1.0));
     assert_eq!(api.metric("authrai_may_serve{node=\"4\"}").await, Some(0.0));
-    let rejected = "authrai_lease_rejections_total{reason=\"unanswered\"}";
+    let rejected = "authrai_lease_rejections_total{reason=\"no_response\"}";
     assert!(api.metric(rejected).await >= Some(1.0));
 }

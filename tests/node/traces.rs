@@ -115,7 +115,7 @@ async fn a_trace_shows_proposal_sync_commit_and_lease_wait_on_every_node() {
 
     let names =
         || -> BTreeSet<_> { collector.trace().into_iter().map(|it| it.span.name).collect() };
-    let expected = ["answer_peer", "commit", "lease_wait", "propose", "sync"];
+    let expected = ["handle_peer_request", "commit", "lease_wait", "propose", "sync"];
     until_true("the spans of both nodes", async || {
         expected.iter().all(|name| names().contains(*name)) && names().len() > expected.len()
     })
@@ -129,10 +129,10 @@ async fn a_trace_shows_proposal_sync_commit_and_lease_wait_on_every_node() {
     assert_eq!(http.attribute("authrai.request_id"), Some(request));
     for (name, parent, node) in [
         ("propose", "POST /v1/tokens/revoke", follower),
-        ("answer_peer", "propose", leading),
-        ("commit", "answer_peer", leading),
+        ("handle_peer_request", "propose", leading),
+        ("commit", "handle_peer_request", leading),
         ("sync", "commit", leading),
-        ("lease_wait", "answer_peer", leading),
+        ("lease_wait", "handle_peer_request", leading),
     ] {
         let (found, parent) = (named(name), named(parent));
         assert_eq!(found.span.parent_span_id, parent.span.span_id, "the parent of {name}");

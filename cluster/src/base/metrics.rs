@@ -17,7 +17,7 @@ pub const LEASE_REJECTIONS_METRIC: &str = "authrai_lease_rejections_total";
 pub const SNAPSHOTS_REJECTED_METRIC: &str = "authrai_snapshots_rejected_total";
 
 /// The `reason` label for a lease request that got no response.
-const NO_RESPONSE: &str = "unanswered";
+const NO_RESPONSE: &str = "no_response";
 
 /// Registers every series, so that a rate includes the first event.
 pub(crate) fn register(lease_rejections: impl IntoIterator<Item = &'static str>) {

@@ -28,7 +28,7 @@ pub(crate) fn server_span(headers: &HeaderMap, rpc: &'static str) -> Span {
         return Span::none();
     }
 
-    let span = tracing::debug_span!("answer_peer", otel.kind = "server", rpc);
+    let span = tracing::debug_span!("handle_peer_request", otel.kind = "server", rpc);
     if !span.is_disabled() {
         let context = global::get_text_map_propagator(|propagator| {
             propagator.extract(&HeaderExtractor(headers))

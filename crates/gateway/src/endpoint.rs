@@ -287,7 +287,7 @@ impl Endpoint {
             TransportError::NotTls => "Check the scheme and port of its url",
             TransportError::ProxyUnreachable
             | TransportError::ProxyLogin
-            | TransportError::ProxyRefused => "Check the gateway's HTTPS_PROXY and NO_PROXY",
+            | TransportError::ProxyRejected => "Check the gateway's HTTPS_PROXY and NO_PROXY",
             _ => "Check its url, and that it is running",
         };
 

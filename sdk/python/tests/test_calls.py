@@ -119,7 +119,7 @@ def test_invalid_arguments_are_explained(verifier: Verifier, token: Token, error
     [
         ('{"code": "approval_stale"}', Denied),
         ('{"code": "approval_consumed"}', Denied),
-        ('{"code": "assertion_refused", "error": "invalid_grant"}', Denied),
+        ('{"code": "assertion_rejected", "error": "invalid_grant"}', Denied),
         ('{"code": "other", "error": "expired_token"}', Denied),
         ('{"code": "plan_limit_reached", "error": "access_denied"}', PlanLimitReached),
     ],

@@ -202,7 +202,7 @@ fn classify(status: StatusCode, body: &Value) -> ErrorKind {
     );
 
     match (status.as_u16(), body["code"].as_str()) {
-        (_, Some("subject_token_refused")) => ErrorKind::Denied,
+        (_, Some("subject_token_rejected")) => ErrorKind::Denied,
         (401, Some("invalid_token")) => ErrorKind::InvalidToken,
         (403, Some("insufficient_scope")) => ErrorKind::InsufficientScope,
         (429, _) => ErrorKind::RateLimited,

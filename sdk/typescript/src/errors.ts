@@ -202,7 +202,7 @@ const DENIALS = new Set<unknown>([
   "approval_expired",
   "approval_stale",
   "approval_consumed",
-  "subject_token_refused",
+  "subject_token_rejected",
   "access_denied",
   "expired_token",
   "unauthorized_client",
@@ -221,7 +221,7 @@ export function errorOf(response: Response, text: string): AuthRAIError {
   if (code === undefined) {
     const message = `The ${status} response is not from AuthRAI. Check the URL and any proxy in front of the node.`;
     const Kind = status >= 500 || status === 408 ? Unavailable : status === 429 ? RateLimited : ConfigurationError;
-    return new Kind(message, { ...facts, code: "unexpected_answer" });
+    return new Kind(message, { ...facts, code: "unexpected_response" });
   }
 
   if (body.error === "authorization_pending" && typeof body.approval_id === "string") {
@@ -239,7 +239,7 @@ export function errorOf(response: Response, text: string): AuthRAIError {
 /** Returns the error for a successful response that is not what was `expected`. */
 export function unexpectedResponse(expected: string, requestId?: string): Unavailable {
   const message = `The response is not ${expected}. Check the URL and any proxy in front of the node.`;
-  return new Unavailable(message, { code: "unexpected_answer", requestId });
+  return new Unavailable(message, { code: "unexpected_response", requestId });
 }
 
 function kindOf(status: number, body: Record<string, unknown>): typeof AuthRAIError {

@@ -231,7 +231,7 @@ export function isTemporary(error: unknown): error is Unavailable | RateLimited 
 class NotSent extends Unavailable {}
 
 function canHaveEffect(error: AuthRAIError): boolean {
-  const unknown = ["unavailable", "unexpected_answer", "outcome_unknown", "timed_out"];
+  const unknown = ["unavailable", "unexpected_response", "outcome_unknown", "timed_out"];
   return error instanceof Unavailable && !(error instanceof NotSent) && unknown.includes(error.code);
 }
 

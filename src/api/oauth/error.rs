@@ -16,7 +16,7 @@ const TABLE: &[(u16, &str, &[Code])] = &[
             Code::NONCE_USED,
             Code::AGENT_REVOKED,
             Code::AGENT_KEY_REPLACED,
-            Code::ASSERTION_REFUSED,
+            Code::ASSERTION_REJECTED,
         ],
     ),
     (
@@ -96,7 +96,7 @@ pub fn oauth_for(challenge: Option<&'static str>, mut problem: Problem) -> Probl
         // RFC 8693, section 2.2.2, has no dedicated error, so only the code distinguishes this from
         // a malformed request.
         Some("subject_token") => {
-            problem.code = Code::SUBJECT_TOKEN_REFUSED;
+            problem.code = Code::SUBJECT_TOKEN_REJECTED;
             (400, "invalid_request")
         }
         _ => look_up(problem.code),
@@ -140,7 +140,7 @@ pub fn as_error(problem: Problem, status: u16, error: &'static str) -> Problem {
 /// When an assertion or token is itself the grant, reports an authentication failure as an invalid
 /// grant rather than an invalid client.
 pub fn as_grant(problem: Problem) -> Problem {
-    if problem.code != Code::ASSERTION_REFUSED {
+    if problem.code != Code::ASSERTION_REJECTED {
         return problem;
     }
     as_error(Problem { extension: None, ..problem }, 400, "invalid_grant")
@@ -153,7 +153,7 @@ pub fn invalid_client(detail: impl Into<std::borrow::Cow<'static, str>>) -> Prob
 
 /// Returns an `invalid_grant` error.
 pub fn invalid_grant(detail: impl Into<std::borrow::Cow<'static, str>>) -> Problem {
-    as_error(Code::ASSERTION_REFUSED.problem(detail), 400, "invalid_grant")
+    as_error(Code::ASSERTION_REJECTED.problem(detail), 400, "invalid_grant")
 }
 
 /// Returns an `invalid_request` error.

@@ -58,7 +58,7 @@ impl<'a> Request<'a> {
     /// Passes through an authentication result, counting it if the credentials were wrong.
     pub fn count_failure<T>(&self, attempt: Result<T, Problem>) -> Result<T, Problem> {
         if let Err(problem) = &attempt
-            && (problem.code.status == 401 || problem.code == Code::ASSERTION_REFUSED)
+            && (problem.code.status == 401 || problem.code == Code::ASSERTION_REJECTED)
         {
             let _ = Notes::of(self.extensions).failure.set(());
             self.app.auth_failures.fail(self.limit_key(), Proof::of(self.headers, self.form))?;

@@ -94,7 +94,7 @@ const NOT_TRUSTED: &str = "The token is not signed by a known agent or trusted i
     `authrai issuer check` or `authrai provider check` for details.";
 
 fn rejected(detail: impl Into<String>) -> Problem {
-    as_error(Code::ASSERTION_REFUSED.problem(detail.into()), 401, "invalid_client")
+    as_error(Code::ASSERTION_REJECTED.problem(detail.into()), 401, "invalid_client")
 }
 
 /// Checks a token's signature and that it currently has no `problems`. The issuer's requirements

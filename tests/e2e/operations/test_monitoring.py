@@ -23,7 +23,7 @@ FIRING = {
     "AuthraiNoLeader": ("authrai_leads", "0x60"),
     "AuthraiCannotVerify": ("authrai_may_serve", "0x60"),
     "AuthraiNotReady": ('authrai_not_ready{reason="no_leader"}', "1x60"),
-    "AuthraiVerificationsRefused": ("authrai_verification_unavailable_total", "0+1x60"),
+    "AuthraiVerificationsRejected": ("authrai_verification_unavailable_total", "0+1x60"),
     "AuthraiRevokesWait": ('authrai_revoke_wait_seconds_bucket{le="+Inf"}', "0+9x60"),
     "AuthraiServerErrors": ('authrai_http_requests_total{status="500"}', "0+9x60"),
     "AuthraiNodeBehind": ('authrai_applied_index{instance="behind"}', "1x60"),
@@ -37,7 +37,7 @@ FIRING = {
     "AuthraiArchiveFails": ("authrai_archive_failing", "1x60"),
     "AuthraiRetentionHeld": ("authrai_retention_held_age_seconds", "86400x60"),
     "AuthraiCertificateEnds": ('authrai_certificate_expiry_timestamp_seconds{of="api"}', "86400x60"),
-    "AuthraiConnectionsRefused": ('authrai_connections_shed_total{reason="total"}', "0+1x60"),
+    "AuthraiConnectionsRejected": ('authrai_connections_shed_total{reason="total"}', "0+1x60"),
     "AuthraiWebhooksFail": ("authrai_webhook_open_retries", "2000x60"),
 }
 # Additional series that some of these alerts need.

@@ -148,7 +148,7 @@ def test_requests_pass_the_proxy_behind_the_address_guard(ca, tmp_path):
             assert deliver(node, url).get("delivered") and fetch(node, url) == ""
             assert log.read_text().count(f"CONNECT {url.removeprefix('https://')} ") == 2
             assert deliver(node, serve(response(KEYS)).replace("localhost", "127.0.0.1")).get("delivered")
-            assert deliver(node, "https://blocked.example")["target"]["error"] == "proxy_refused"
+            assert deliver(node, "https://blocked.example")["target"]["error"] == "proxy_rejected"
             shown = run_shell(node, "authrai config show", tmp_path, **settings)
             assert shown.returncode == 0 and "hunter2" not in shown.stdout + (tmp_path / "log").read_text()
         (tmp_path / "guarded").mkdir()

@@ -73,7 +73,7 @@ stored_tags! {
         /// The proxy responded with 407.
         21 => ProxyLogin = "proxy_authentication_failed",
         /// The proxy did not open the tunnel.
-        22 => ProxyRefused = "proxy_refused",
+        22 => ProxyRejected = "proxy_rejected",
         /// The URL cannot be used in an HTTP request.
         23 => InvalidUrl = "invalid_url",
         /// The event was lost to disk damage, so nothing was sent.

@@ -69,7 +69,7 @@ codes! {
          docs/agent-signatures.md for a worked example.";
     401 NONCE_USED = "nonce_used", "The request's nonce was already used",
         "Generate a new nonce for each request. Do not resend a signed request.";
-    401 ASSERTION_REFUSED = "assertion_refused", "The trusted issuer's token was rejected",
+    401 ASSERTION_REJECTED = "assertion_rejected", "The trusted issuer's token was rejected",
         "See `detail` for the reason. Use `authrai issuer check` to test a token without making a \
          token request.";
     402 PLAN_LIMIT_REACHED = "plan_limit_reached", "A plan limit was reached",
@@ -189,7 +189,7 @@ codes! {
         "Call one of the resource's `tools` with that tool's scope, or add the tool to them.";
     422 UNKNOWN_RESOURCE = "unknown_resource", "The call's resource is not registered",
         "Use the `identifier` of a registered resource, not its name, or register the resource.";
-    422 SUBJECT_TOKEN_REFUSED = "subject_token_refused", "The agent cannot exchange this token",
+    422 SUBJECT_TOKEN_REJECTED = "subject_token_rejected", "The agent cannot exchange this token",
         "Use a valid token that lists this agent in `may_act` or was issued for this agent's \
          resource.";
     422 INDEX_UNKNOWN = "index_unknown", "The log index does not exist",

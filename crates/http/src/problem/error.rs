@@ -228,7 +228,7 @@ impl From<Rejection> for Problem {
                 &format!("This environment already has a {} with the same identifier.", noun(kind)),
                 "Update that one, or delete it first.",
             ),
-            Rejection::ProofRejected(()) => Code::ASSERTION_REFUSED.problem(
+            Rejection::ProofRejected(()) => Code::ASSERTION_REJECTED.problem(
                 "The trusted issuer's token was already used or has expired, or the issuer or the \
                  agent's identity changed during the request. Get a new token from the issuer.",
             ),

@@ -56,7 +56,7 @@ pub enum TransportError {
     /// The proxy returned 407.
     ProxyLogin,
     /// The proxy did not open the tunnel.
-    ProxyRefused,
+    ProxyRejected,
     /// The URL cannot be used in an HTTP request.
     InvalidUrl,
 }
@@ -159,7 +159,7 @@ fn of_tunnel(message: &str) -> Option<TransportError> {
     Some(match message.strip_prefix("tunnel error: ")? {
         "failed to create underlying connection" => TransportError::ProxyUnreachable,
         "proxy authorization required" => TransportError::ProxyLogin,
-        _ => TransportError::ProxyRefused,
+        _ => TransportError::ProxyRejected,
     })
 }
 
@@ -210,7 +210,7 @@ pub const fn cause(error: TransportError) -> &'static str {
         TransportError::ClientCertificate => "the server requires a TLS client certificate",
         TransportError::ProxyUnreachable => "the proxy cannot be reached",
         TransportError::ProxyLogin => "the proxy requires valid credentials (407)",
-        TransportError::ProxyRefused => {
+        TransportError::ProxyRejected => {
             "the proxy rejected the tunnel, or could not reach the host"
         }
         TransportError::InvalidUrl => "the URL has characters that HTTP does not allow",
@@ -246,7 +246,7 @@ pub fn explain(error: TransportError) -> String {
         TransportError::ProxyUnreachable | TransportError::ProxyLogin => {
             "an operator must check outbound.proxy"
         }
-        TransportError::ProxyRefused => "check the proxy's log",
+        TransportError::ProxyRejected => "check the proxy's log",
     };
     format!("{}; {remedy}", cause(error))
 }

@@ -71,7 +71,7 @@ const fn is_permanent(fault: TransportError) -> bool {
         | TransportError::Closed
         | TransportError::TlsFailed
         | TransportError::ProxyUnreachable
-        | TransportError::ProxyRefused => false,
+        | TransportError::ProxyRejected => false,
     }
 }
 

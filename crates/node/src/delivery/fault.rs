@@ -24,7 +24,7 @@ macro_rules! convert {
 convert! {
     Status Timeout Unreachable Forbidden Unresolved DnsFailed Refused ConnectTimeout Closed NotHttp
     NotTls TlsFailed UnknownCa WrongName CertificateExpired CertificateNotYetValid CertificateOfCa
-    BadCertificate ClientCertificate ProxyUnreachable ProxyLogin ProxyRefused InvalidUrl
+    BadCertificate ClientCertificate ProxyUnreachable ProxyLogin ProxyRejected InvalidUrl
 }
 
 /// Describes a stored `fault` in a few words.

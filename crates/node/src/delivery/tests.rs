@@ -127,7 +127,7 @@ async fn a_proxy_gets_no_name_with_a_private_address() {
     let resolver = ScriptedResolver::new(&[&["10.0.0.1"], &["8.8.8.8"]]);
     let deliverer =
         Deliverer::new(Guard::new(resolver, PrivateHosts::none()), &network.expect("no CA file"));
-    for (fault, connections) in [(DeliveryError::Forbidden, 0), (DeliveryError::ProxyRefused, 1)] {
+    for (fault, connections) in [(DeliveryError::Forbidden, 0), (DeliveryError::ProxyRejected, 1)] {
         assert_eq!(post(&deliverer, "https://hooks.example/").await.fault, Some(fault));
         assert_eq!(reached.load(Ordering::SeqCst), connections);
     }

@@ -51,7 +51,7 @@ async def _send(
         return read(response)
     except (AttributeError, KeyError, TypeError, ValueError):
         message = "The response is not from AuthRAI. Check the URL and any proxy."
-        raise Unavailable(message, code="unexpected_answer") from None
+        raise Unavailable(message, code="unexpected_response") from None
 
 
 def _decision_of(body: dict[str, Any], token: str) -> Decision:

@@ -22,7 +22,7 @@ class AuthRAIError(Exception):
         body: The full response body, with fields such as `errors` or `policy_id`.
     """
 
-    code: str = "unexpected_answer"
+    code: str = "unexpected_response"
     status: int | None = None
 
     def __init__(
@@ -180,7 +180,7 @@ _DENYING_CODES = (
     "approval_expired",
     "approval_stale",
     "policy_denied",
-    "subject_token_refused",
+    "subject_token_rejected",
 )
 _DENYING_OAUTH_ERRORS = ("access_denied", "expired_token", "invalid_grant", "invalid_scope", "unauthorized_client")
 

@@ -400,4 +400,6 @@ def _invalid(reason: str, service: str = "") -> InvalidToken:
 
 
 def _unreadable() -> Unavailable:
-    return Unavailable("The response is not an AuthRAI verdict. Check the URL and any proxy.", code="unexpected_answer")
+    return Unavailable(
+        "The response is not an AuthRAI verdict. Check the URL and any proxy.", code="unexpected_response"
+    )

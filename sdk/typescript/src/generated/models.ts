@@ -3246,7 +3246,7 @@ export interface components {
             status: components["schemas"]["DeliveryStatus"];
         };
         /** @enum {string} */
-        DeliveryError: "bad_status" | "timed_out" | "unreachable" | "forbidden_address" | "name_not_resolved" | "dns_failed" | "connection_refused" | "connection_timed_out" | "connection_closed" | "not_http" | "not_tls" | "tls_failed" | "certificate_of_unknown_ca" | "certificate_for_other_name" | "certificate_expired" | "certificate_not_yet_valid" | "certificate_is_ca" | "certificate_invalid" | "client_certificate_required" | "proxy_unreachable" | "proxy_authentication_failed" | "proxy_refused" | "invalid_url" | "event_lost";
+        DeliveryError: "bad_status" | "timed_out" | "unreachable" | "forbidden_address" | "name_not_resolved" | "dns_failed" | "connection_refused" | "connection_timed_out" | "connection_closed" | "not_http" | "not_tls" | "tls_failed" | "certificate_of_unknown_ca" | "certificate_for_other_name" | "certificate_expired" | "certificate_not_yet_valid" | "certificate_is_ca" | "certificate_invalid" | "client_certificate_required" | "proxy_unreachable" | "proxy_authentication_failed" | "proxy_rejected" | "invalid_url" | "event_lost";
         /** @description One page of a list. */
         DeliveryList: {
             /** @description The results, newest first. */

@@ -74,7 +74,7 @@ fn every_rejection_has_a_status() {
         (Rejection::AgentSuspended(()), 409, "agent_suspended"),
         (Rejection::EventsSpent(spent), 429, "event_quota_reached"),
         (Rejection::Exists(ResourceKind::TrustedIssuer(())), 409, "already_exists"),
-        (Rejection::ProofRejected(()), 401, "assertion_refused"),
+        (Rejection::ProofRejected(()), 401, "assertion_rejected"),
         (Rejection::PersonRejected(PersonRejection::ProviderChanged), 409, "provider_changed"),
         (Rejection::PersonRejected(PersonRejection::Erased), 403, "person_suspended"),
         (Rejection::PersonRejected(PersonRejection::NoRole), 403, "person_has_no_role"),

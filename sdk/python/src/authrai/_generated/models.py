@@ -789,7 +789,7 @@ DeliveryError = TypeAliasType(
         "client_certificate_required",
         "proxy_unreachable",
         "proxy_authentication_failed",
-        "proxy_refused",
+        "proxy_rejected",
         "invalid_url",
         "event_lost",
     ]
