@@ -59,7 +59,7 @@ macro_rules! replies {
                 /// The token needs an approval.
                 15 => ApprovalPending(Arc<Approval>),
                 /// The command was rejected, but its signed request's nonce was consumed.
-                16 => Refused(Rejection),
+                16 => Rejected(Rejection),
                 19 => CallAdmitted(Admission),
                 /// Denied regardless of the policies, because of this part of the request.
                 20 => NotAllowed(Rejected),
@@ -81,7 +81,7 @@ macro_rules! replies {
                     // A retry must check the token again.
                     | Self::CallAdmitted(_)
                     | Self::NotAllowed(_)
-                    | Self::Refused(_)
+                    | Self::Rejected(_)
                     | Self::Replayed(_) => false,
                     Self::TokenIssued(_) $( | Self::$variant(_) )+ => true,
                 }

@@ -65,7 +65,7 @@ impl Observation {
     ) -> ApiResult<Self> {
         let SandboxDecision { reply, token, explanation, failed_allow } = match decided {
             Ok(decision) => decision,
-            Err(CommandError::Refused(rejection)) => return Self::of_rejection(stage, rejection),
+            Err(CommandError::Rejected(rejection)) => return Self::of_rejection(stage, rejection),
             Err(error) => return Err(error.into()),
         };
 

@@ -199,7 +199,7 @@ impl Requests {
             has_prefix: grant == GrantType::None,
             source: TokenSource { basis, may_act: next, ..source },
         };
-        request.check_size(self.sandbox.state()).map_err(CommandError::Refused)?;
+        request.check_size(self.sandbox.state()).map_err(CommandError::Rejected)?;
         Ok(request)
     }
 
@@ -238,7 +238,7 @@ impl Requests {
         let nonce = secret_of(self.sandbox.next_id().to_be_bytes());
         let state = self.sandbox.state();
         let Some(agent) = state.agents.get(&agent) else {
-            return Err(CommandError::Refused(Rejection::NotFound(AgentId::KIND)));
+            return Err(CommandError::Rejected(Rejection::NotFound(AgentId::KIND)));
         };
 
         let signature = SignedRequest {

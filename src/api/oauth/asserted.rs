@@ -136,7 +136,7 @@ async fn admit(
 
     let mut admitted = Box::pin(propose()).await;
     // A concurrent request created the person.
-    if matches!(admitted, Err(CommandError::Refused(Rejection::Stale(())))) {
+    if matches!(admitted, Err(CommandError::Rejected(Rejection::Stale(())))) {
         catch_up(app, waiter).await?;
         admitted = Box::pin(propose()).await;
     }
@@ -150,11 +150,13 @@ async fn admit(
 
 fn as_grant_error(error: CommandError) -> Problem {
     match error {
-        CommandError::Refused(Rejection::PersonRejected(PersonRejection::NoRole)) => invalid_grant(
-            "The person has no role in this organization. Assertions carry no groups, so the \
+        CommandError::Rejected(Rejection::PersonRejected(PersonRejection::NoRole)) => {
+            invalid_grant(
+                "The person has no role in this organization. Assertions carry no groups, so the \
              person must sign in once, or the identity provider needs a default_role.",
-        ),
-        CommandError::Refused(Rejection::PersonRejected(_)) => {
+            )
+        }
+        CommandError::Rejected(Rejection::PersonRejected(_)) => {
             as_error(error.into(), 400, "invalid_grant")
         }
         other => other.into(),

@@ -193,7 +193,7 @@ fn respond<T>(result: ProposalResult<T>) -> ApiResult<Response> {
             Ok([(LOG_INDEX.clone(), HeaderValue::from(completed.index))].into_response())
         }
         // The token is already invalid or never existed (RFC 7009, section 2.2).
-        Err(CommandError::Refused(Rejection::NotFound(_))) => Ok(StatusCode::OK.into_response()),
+        Err(CommandError::Rejected(Rejection::NotFound(_))) => Ok(StatusCode::OK.into_response()),
         Err(error) => Err(error.into()),
     }
 }

@@ -107,10 +107,10 @@ async fn respond(
         return Err(Box::pin(consented::reject_grant(request, context, used, rejection)).await);
     }
     let completed = result.map_err(|error| match error {
-        CommandError::Refused(Rejection::ProofRejected(())) if kind == GrantType::JwtBearer => {
+        CommandError::Rejected(Rejection::ProofRejected(())) if kind == GrantType::JwtBearer => {
             as_grant(error.into())
         }
-        CommandError::Refused(Rejection::ApprovalWrongStatus(ApprovalStatus::Pending)) => {
+        CommandError::Rejected(Rejection::ApprovalWrongStatus(ApprovalStatus::Pending)) => {
             still_pending(request, client, approval)
         }
         // A guard passes this error to the model, which must not be told how to ask again.
@@ -150,8 +150,8 @@ async fn respond(
 /// Returns why the core rejected the grant, if it did.
 fn grant_rejection<T>(result: &Result<T, CommandError>) -> Option<GrantRejection> {
     match result {
-        Err(CommandError::Refused(Rejection::GrantRejected(why))) => Some(*why),
-        Err(CommandError::Refused(Rejection::PersonRejected(_))) => Some(GrantRejection::Ended),
+        Err(CommandError::Rejected(Rejection::GrantRejected(why))) => Some(*why),
+        Err(CommandError::Rejected(Rejection::PersonRejected(_))) => Some(GrantRejection::Ended),
         _ => None,
     }
 }

@@ -174,7 +174,7 @@ pub async fn identify(
     }
     proof
         .check(&serving.view().state, serving.now().latest_ms, &agent)
-        .map_err(CommandError::Refused)?;
+        .map_err(CommandError::Rejected)?;
 
     let bounds = Bounds::of_workload(jws)
         .map_err(|why| rejected(format!("The grant is not valid: {why}.")))?;

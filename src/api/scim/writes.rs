@@ -124,10 +124,10 @@ async fn store(
         let command = command_for(provider, old()?.as_deref(), changes)?;
         match provider.app.requests.propose_if_it_changes(provider.context(), command.clone()).await
         {
-            Err(CommandError::Refused(Rejection::Exists(_))) => {
+            Err(CommandError::Rejected(Rejection::Exists(_))) => {
                 return Err(conflict(provider, &command));
             }
-            Err(CommandError::Refused(Rejection::Stale(()))) => {}
+            Err(CommandError::Rejected(Rejection::Stale(()))) => {}
             result => return result.map_err(explain),
         }
     }
@@ -172,9 +172,9 @@ fn conflict(provider: &Provider, command: &PutScimUser) -> Problem {
 /// Maps a failed command to a SCIM problem.
 fn explain(error: CommandError) -> Problem {
     match error {
-        CommandError::Refused(Rejection::NotFound(_)) => no_such_user(),
-        CommandError::Refused(Rejection::CallerUnknown(())) => wrong_secret(),
-        CommandError::Refused(Rejection::CallerSuspended(())) => Code::FORBIDDEN.problem(
+        CommandError::Rejected(Rejection::NotFound(_)) => no_such_user(),
+        CommandError::Rejected(Rejection::CallerUnknown(())) => wrong_secret(),
+        CommandError::Rejected(Rejection::CallerSuspended(())) => Code::FORBIDDEN.problem(
             "The cluster was restored from a backup, so this provider can only read, deactivate \
              and delete users. An operator must lift the suspension; see \
              docs/runbooks/restore.md.",

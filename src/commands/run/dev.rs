@@ -171,7 +171,7 @@ async fn run_with_demo(
 /// Explains the errors that the developer can correct.
 fn setup_failure(error: CommandError) -> Failure {
     match error {
-        CommandError::Refused(Rejection::PlanTooSmall(too_small)) => Failure::new(
+        CommandError::Rejected(Rejection::PlanTooSmall(too_small)) => Failure::new(
             Exit::Config,
             format!(
                 "the development organization uses more than the plan {} allows, so its plan was \

@@ -41,7 +41,7 @@ fn issue(world: &World, n: u128, agent: u128) -> Command {
 
 fn rejection_of(world: &mut World, command: &Command) -> Option<Rejection> {
     match world.run(command) {
-        Err(rejection) | Ok((Outcome::Refused(rejection), _)) => Some(rejection),
+        Err(rejection) | Ok((Outcome::Rejected(rejection), _)) => Some(rejection),
         Ok(_) => None,
     }
 }

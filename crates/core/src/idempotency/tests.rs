@@ -112,7 +112,7 @@ fn rejected_signed_request_consumes_its_nonce() {
         ("no room", full, claim(4, 2), Rejection::too_many(no_room, most)),
     ] {
         let new = signed_issue(2, claim);
-        assert_eq!(world.run(&new), Ok((Outcome::Refused(rejection), vec!["-"])), "{case}");
+        assert_eq!(world.run(&new), Ok((Outcome::Rejected(rejection), vec!["-"])), "{case}");
         let captured = Command { idempotency: None, ..new };
         assert_eq!(world.run(&captured), Err(Rejection::NonceUsed(())), "{case}");
     }

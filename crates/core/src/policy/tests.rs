@@ -345,7 +345,7 @@ fn an_approval_is_valid_only_while_the_agent_stays_as_the_approver_saw_it() {
         let result = approved.run_as(ALICE, Action::IssueToken(collected));
         assert_eq!(
             result.map(|(outcome, _)| outcome),
-            Ok(Outcome::Refused(stale.clone())),
+            Ok(Outcome::Rejected(stale.clone())),
             "{change:?}"
         );
     }
@@ -382,7 +382,7 @@ fn a_signature_is_accepted_once_and_only_in_its_time_window() {
     world.events(ALICE, Action::UpdateAgent(pause));
     let (outcome, events) = world.run_as(ALICE, issue_signed(signed(1, S0))).expect("an outcome");
     let paused = Rejection::AgentNotActive(AgentStatus::Paused);
-    assert_eq!((outcome, events), (Outcome::Refused(paused), vec!["-"]));
+    assert_eq!((outcome, events), (Outcome::Rejected(paused), vec!["-"]));
     let resume = UpdateAgent { paused: Some(false), ..update_agent(1) };
     world.events(ALICE, Action::UpdateAgent(resume));
     world.rejects("repeated", ALICE, issue_signed(signed(1, S0)), Rejection::NonceUsed(()));

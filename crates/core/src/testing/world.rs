@@ -343,7 +343,7 @@ impl World {
             }
         }
         let names = decision.events.iter().map(|event| event.fact.name().unwrap_or("-")).collect();
-        Ok((decision.reply.unwrap_or_else(Outcome::Refused), names))
+        Ok((decision.reply.unwrap_or_else(Outcome::Rejected), names))
     }
 
     pub fn run_as(&mut self, actor: Actor, action: Action) -> RunResult {

@@ -24,7 +24,7 @@ pub async fn await_all_nodes(app: &App, org: OrgId) -> Result<(), Problem> {
     // node must still see it first.
     let context = RequestContext { org, ..app.requests.node_context() };
     match app.requests.propose(context, EndSession(SessionId([0; 16]))).await {
-        Ok(_) | Err(CommandError::Refused(_)) => Ok(()),
+        Ok(_) | Err(CommandError::Rejected(_)) => Ok(()),
         Err(error) => Err(error.into()),
     }
 }

@@ -22,7 +22,7 @@ use quotas::{approval_backlog, budget_spent, events_spent, plan_limit_reached, p
 impl From<CommandError> for Problem {
     fn from(error: CommandError) -> Self {
         match error {
-            CommandError::Refused(rejection) => rejection.into(),
+            CommandError::Rejected(rejection) => rejection.into(),
             CommandError::Unrecoverable => Code::IDEMPOTENCY_UNRECOVERABLE.unchanged(
                 "This request already succeeded. Only the API key that sent it, using the same \
                  secret, can retrieve the secret in the response again.",

@@ -109,7 +109,7 @@ impl<T> Completed<T> {
 pub enum CommandError {
     /// The core rejected the command.
     #[error("the command was rejected: {0:?}")]
-    Refused(Rejection),
+    Rejected(Rejection),
     /// An earlier request with the same `Idempotency-Key` succeeded, but the caller's current API
     /// key cannot decrypt the secret in its reply.
     #[error(

@@ -158,7 +158,7 @@ impl RechecksState {
             Err(LookupError::NoResponse(why)) => {
                 warn!(domain = %domain.name, %why, "no DNS response; the domain's status is unchanged");
             }
-            Err(LookupError::Command(CommandError::Refused(rejection))) => {
+            Err(LookupError::Command(CommandError::Rejected(rejection))) => {
                 debug!(domain = %domain.name, ?rejection, "a DNS lookup result was rejected");
             }
             Err(LookupError::Command(error)) => {

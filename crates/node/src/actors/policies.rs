@@ -115,7 +115,7 @@ impl ResolvedRequest {
         let max_bytes = size_of::<char>() * authrai_core::limits::TARGET_SERVICE_MAX_CHARS;
         if self.normal_target.as_ref().is_some_and(|normal| normal.len() > max_bytes) {
             let message = "is too long when percent-encoded; use a shorter URL".into();
-            return Err(CommandError::Refused(Rejection::Invalid((
+            return Err(CommandError::Rejected(Rejection::Invalid((
                 "target_service".into(),
                 message,
             ))));
@@ -293,7 +293,7 @@ impl Policies {
 
     fn resolve(&self, request: Request) -> Result<ResolvedRequest, CommandError> {
         let view = self.views.load_full();
-        let parties = request.to_ref().parties(&view.state).map_err(CommandError::Refused)?;
+        let parties = request.to_ref().parties(&view.state).map_err(CommandError::Rejected)?;
         ResolvedRequest::new(view, request, parties).checked()
     }
 

@@ -107,7 +107,7 @@ impl Proposals {
     ///
     /// # Errors
     ///
-    /// [`CommandError::Refused`] if the core rejects the command. Fails immediately with
+    /// [`CommandError::Rejected`] if the core rejects the command. Fails immediately with
     /// [`CommandError::Overloaded`] or [`CommandError::Share`] if too many commands are in flight.
     pub async fn propose<C: Decide + Into<Action>>(
         &self,
@@ -133,8 +133,8 @@ impl Proposals {
         let view = self.views.load_full();
         let dry_run =
             Proposal::new(&view.state, context.clone(), command.clone().into(), None).command;
-        let decided = view.state.decide(self.now_ms(), &dry_run).map_err(CommandError::Refused)?;
-        let outcome = decided.reply.map_err(CommandError::Refused)?;
+        let decided = view.state.decide(self.now_ms(), &dry_run).map_err(CommandError::Rejected)?;
+        let outcome = decided.reply.map_err(CommandError::Rejected)?;
 
         if decided.events.is_empty()
             && let Some(reply) = Reply::read(outcome)
@@ -305,9 +305,9 @@ impl ReplyReader {
             }
             // A retry may be rejected only because the first attempt succeeded, so the outcome is
             // unknown.
-            Ok(Outcome::Refused(_)) | Err(_) if retried => Err(CommandError::OutcomeUnknown),
-            Ok(Outcome::Refused(rejection)) | Err(rejection) => {
-                Err(CommandError::Refused(rejection))
+            Ok(Outcome::Rejected(_)) | Err(_) if retried => Err(CommandError::OutcomeUnknown),
+            Ok(Outcome::Rejected(rejection)) | Err(rejection) => {
+                Err(CommandError::Rejected(rejection))
             }
             Ok(outcome) => Ok(Completed { index, value: (outcome, self.secret), replayed: false }),
         }

@@ -133,7 +133,7 @@ impl Sandbox {
     ///
     /// # Errors
     ///
-    /// [`CommandError::Refused`] if the core rejects it.
+    /// [`CommandError::Rejected`] if the core rejects it.
     pub fn run<C: Decide + Into<Action>>(
         &mut self,
         actor: Actor,
@@ -147,7 +147,7 @@ impl Sandbox {
     ///
     /// # Errors
     ///
-    /// [`CommandError::Refused`] if the core rejects it. A denial is not an error.
+    /// [`CommandError::Rejected`] if the core rejects it. A denial is not an error.
     pub fn decide(
         &mut self,
         actor: Actor,
@@ -221,7 +221,7 @@ impl Sandbox {
 }
 
 fn typed<R: Reply>(committed: Result<Outcome, Rejection>) -> Result<R, CommandError> {
-    let outcome = committed.map_err(CommandError::Refused)?;
+    let outcome = committed.map_err(CommandError::Rejected)?;
     R::read(outcome)
         .ok_or_else(|| CommandError::Failed("the core returned a reply of the wrong type".into()))
 }

@@ -62,7 +62,7 @@ impl AuthMachine {
             self.state.apply(event);
             records.extend(self.link(at, (&command.actor, address), &command.request_id, event));
         }
-        Ok(decision.reply.unwrap_or_else(Outcome::Refused))
+        Ok(decision.reply.unwrap_or_else(Outcome::Rejected))
     }
 
     /// Applies an event that no command caused, and appends it to the cluster's audit chain.

@@ -45,11 +45,11 @@ impl Requests {
         let mut attempt = 1;
         loop {
             let view = self.actors.node.views.load_full();
-            let not_found = CommandError::Refused(Rejection::NotFound(ResourceKind::Domain(())));
+            let not_found = CommandError::Rejected(Rejection::NotFound(ResourceKind::Domain(())));
             let domain = view.state.domains.find(context.org, id).ok_or(not_found)?;
 
             match self.actors.node.look_up(context.clone(), domain).await {
-                Err(LookupError::Command(CommandError::Refused(Rejection::DomainCheckStale(
+                Err(LookupError::Command(CommandError::Rejected(Rejection::DomainCheckStale(
                     (),
                 )))) if attempt < limits::DOMAIN_CHECK_ATTEMPTS_MAX => {
                     attempt += 1;

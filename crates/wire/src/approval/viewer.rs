@@ -49,7 +49,7 @@ impl<'a> Viewer<'a> {
                 Some("You have already approved this request.".into())
             }
             Ok(false) => Some("This request is already approved.".into()),
-            Err(rejection) => Some(Problem::from(CommandError::Refused(rejection)).detail.into()),
+            Err(rejection) => Some(Problem::from(CommandError::Rejected(rejection)).detail.into()),
         }
     }
 

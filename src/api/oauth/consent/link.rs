@@ -162,7 +162,7 @@ async fn respond(app: &App, id: ResourceId, parts: &Parts) -> ApiResult<Option<R
 
     let context = signed_in.context(parts, tenant.environment);
     let grant = match app.requests.propose_if_it_changes(context.clone(), claim).await {
-        Err(CommandError::Refused(Rejection::UpstreamRejected(_))) => return Ok(None),
+        Err(CommandError::Rejected(Rejection::UpstreamRejected(_))) => return Ok(None),
         claimed => claimed?,
     };
     let attempt: Attempt = account::open(app, &resource, &grant)?;

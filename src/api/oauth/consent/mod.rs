@@ -217,7 +217,7 @@ impl ConsentRequest<'_> {
             ));
         }
 
-        self.state.check_upstream_reinstated(resource.id).map_err(CommandError::Refused)?;
+        self.state.check_upstream_reinstated(resource.id).map_err(CommandError::Rejected)?;
         Ok(())
     }
 

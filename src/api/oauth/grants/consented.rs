@@ -351,7 +351,7 @@ pub async fn reject_grant(
     if rejection == GrantRejection::Reused {
         match request.app.requests.propose(context, ReportReuse(used)).await {
             // A concurrent request already revoked the grant.
-            Ok(_) | Err(CommandError::Refused(Rejection::NotFound(_))) => {}
+            Ok(_) | Err(CommandError::Rejected(Rejection::NotFound(_))) => {}
             Err(error) => return error.into(),
         }
     }

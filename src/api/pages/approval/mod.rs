@@ -195,8 +195,8 @@ impl<'a> ApprovalViewer<'a> {
         };
 
         let decision =
-            state.decide(now_ms(self.app, state), &command).map_err(CommandError::Refused)?;
-        decision.reply.map_err(CommandError::Refused)?;
+            state.decide(now_ms(self.app, state), &command).map_err(CommandError::Rejected)?;
+        decision.reply.map_err(CommandError::Rejected)?;
         Ok(!decision.events.is_empty())
     }
 

@@ -64,7 +64,7 @@ impl From<CacheError> for Failure {
 impl From<CommandError> for Failure {
     fn from(error: CommandError) -> Self {
         match error {
-            CommandError::Refused(Rejection::PersonRejected(why)) => Self::Rejected(why),
+            CommandError::Rejected(Rejection::PersonRejected(why)) => Self::Rejected(why),
             other => Self::Node(other.into()),
         }
     }

@@ -91,5 +91,5 @@ pub(super) async fn sign_in(State(app): State<App>, request: Request) -> ApiResu
 }
 
 const fn not_valid() -> CommandError {
-    CommandError::Refused(Rejection::PersonRejected(PersonRejection::LinkNotValid))
+    CommandError::Rejected(Rejection::PersonRejected(PersonRejection::LinkNotValid))
 }

@@ -48,7 +48,7 @@ pub(super) async fn open<C: Decide<Reply = SignedIn> + Into<Action> + Clone>(
     let context = context_of(Actor::Person(person), org, &parts.extensions);
     let signed_in = app.requests.propose_if_it_changes(context, command(session)).await?;
     if signed_in.session.is_none() {
-        return Err(CommandError::Refused(Rejection::PersonRejected(PersonRejection::NoRole)));
+        return Err(CommandError::Rejected(Rejection::PersonRejected(PersonRejection::NoRole)));
     }
 
     let mut response = match proof {

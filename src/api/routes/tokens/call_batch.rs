@@ -179,7 +179,7 @@ async fn respond(app: &App, calls: Vec<ApiResult<Enqueued<'_>>>) -> ApiResult<Re
         };
 
         let decision = match queued.outcome().await {
-            Some(Err(CommandError::Refused(why))) if approval_denial(&why).is_some() => {
+            Some(Err(CommandError::Rejected(why))) if approval_denial(&why).is_some() => {
                 Err(send_alone("its approval cannot be used, and recording that takes longer"))
             }
             Some(outcome) => {

@@ -140,7 +140,7 @@ impl<'a> CheckedCall<'a> {
         let Self { token, state, valid, request } = self;
         let completed = match outcome {
             Ok(completed) => completed,
-            Err(CommandError::Refused(why)) => {
+            Err(CommandError::Rejected(why)) => {
                 return Box::pin(rejected(app, token, request, why)).await;
             }
             Err(error) => return Err(error.into()),

@@ -157,14 +157,14 @@ async fn issue(
     let excessive = exceeds_scope.then(|| Arc::clone(&request));
     let result = app.requests.agents().request_token(caller.idempotent_context(), request).await;
     if let Some(request) = excessive
-        && matches!(result, Err(CommandError::Refused(_)))
+        && matches!(result, Err(CommandError::Rejected(_)))
     {
         record_rejection(&caller, &request, Rejected::Scope).await;
     }
 
     match result {
         Ok(completed) => respond(&caller, &issuer, completed),
-        Err(CommandError::Refused(Rejection::ApprovalWrongStatus(ApprovalStatus::Pending))) => {
+        Err(CommandError::Rejected(Rejection::ApprovalWrongStatus(ApprovalStatus::Pending))) => {
             Box::pin(still_pending(&caller, approval)).await
         }
         Err(error) => Err(with_approval_advice(error.into(), approval.is_some())),
@@ -332,7 +332,7 @@ async fn revoke_grant(
     let index = match app.requests.propose(caller.context(), revoke).await {
         Ok(completed) => completed.index,
         // A revoked grant leaves no record, so only the MAC shows that this is a retry.
-        Err(error @ CommandError::Refused(Rejection::NotFound(_))) => {
+        Err(error @ CommandError::Rejected(Rejection::NotFound(_))) => {
             catch_up(app, caller.client()).await?;
             let view = caller.view();
             let issuer = caller.issuer();

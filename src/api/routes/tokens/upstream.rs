@@ -134,8 +134,8 @@ impl Exchange<'_> {
         let at = now_ms(self.app, state);
 
         let resource =
-            state.resource_of_gateway(&self.request.secret_hash).map_err(CommandError::Refused)?;
-        let (grant, account) = self.request.check(state, at).map_err(CommandError::Refused)?;
+            state.resource_of_gateway(&self.request.secret_hash).map_err(CommandError::Rejected)?;
+        let (grant, account) = self.request.check(state, at).map_err(CommandError::Rejected)?;
         Ok(AccountStatus {
             resource: Arc::clone(resource),
             grant: Arc::clone(grant),

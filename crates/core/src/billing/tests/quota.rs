@@ -292,7 +292,7 @@ fn signed_request_rejected_by_a_quota_consumes_its_nonce() {
     let issue = issue(&world, 20).with(|it| it.signed = Some(signed(1, S0)));
     let issue = Action::IssueToken(issue);
     let (outcome, events) = world.run_as(ALICE, issue.clone()).expect("decided");
-    assert!(matches!(outcome, Outcome::Refused(Rejection::EventsSpent(_))), "{outcome:?}");
+    assert!(matches!(outcome, Outcome::Rejected(Rejection::EventsSpent(_))), "{outcome:?}");
     assert_eq!(events, ["-"]);
     world.state.usage.events.clear();
     assert_eq!(world.run_as(ALICE, issue), Err(Rejection::NonceUsed(())), "a replayed request");

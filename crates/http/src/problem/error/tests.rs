@@ -87,7 +87,7 @@ fn every_rejection_has_a_status() {
         (UpstreamRejection::NotPending.into(), 403, "forbidden"),
     ] {
         tested.insert(refusal.variant());
-        let problem = Problem::from(CommandError::Refused(refusal));
+        let problem = Problem::from(CommandError::Rejected(refusal));
         assert_eq!((problem.code.status, problem.code.name), (status, name));
         assert!(problem.detail.ends_with(['.', '"']), "{}", problem.detail);
     }

@@ -97,7 +97,7 @@ impl QueuedCall {
     pub async fn outcome(self) -> Option<ProposalResult<CallOutcome>> {
         let completed = match self.reply.await {
             Ok(Ok(completed)) => completed,
-            Ok(Err(CommandError::Refused(rejection))) if needs_new_evaluation(&rejection) => {
+            Ok(Err(CommandError::Rejected(rejection))) if needs_new_evaluation(&rejection) => {
                 return None;
             }
             Ok(Err(error)) => return Some(Err(error)),

@@ -161,7 +161,7 @@ impl Agents {
 
         loop {
             match self.submit(&permit, context, request).await {
-                Err(CommandError::Refused(rejection))
+                Err(CommandError::Rejected(rejection))
                     if needs_new_evaluation(&rejection)
                         && attempts < limits::EVALUATION_ATTEMPTS_MAX =>
                 {

@@ -147,7 +147,7 @@ async fn retire_signing_keys(
 
     for key in old_signing_keys(node, rotation) {
         match node.proposals.propose(context.clone(), RetireSigningKey(key.id)).await {
-            Ok(_) | Err(CommandError::Refused(Rejection::NotFound(_))) => {}
+            Ok(_) | Err(CommandError::Rejected(Rejection::NotFound(_))) => {}
             Err(error) => return Err(error),
         }
     }

@@ -96,7 +96,7 @@ impl Policies {
             Ok(Arc::new(View { index: current.index, state }))
         })
         .await?
-        .map_err(CommandError::Refused)
+        .map_err(CommandError::Rejected)
     }
 
     /// Returns a function that compiles `tenant`'s policies in `view`, bypassing the cache. It must

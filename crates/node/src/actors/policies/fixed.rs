@@ -39,7 +39,7 @@ impl FixedPolicies {
         request: Request,
         at: Millis,
     ) -> Result<FixedEvaluation, CommandError> {
-        let parties = request.to_ref().parties(&view.state).map_err(CommandError::Refused)?;
+        let parties = request.to_ref().parties(&view.state).map_err(CommandError::Rejected)?;
         let mut resolved = ResolvedRequest::new(Arc::new(view), request, parties).checked()?;
         resolved.at = Some(at);
 
