@@ -7,7 +7,7 @@ use std::{
 
 use authrai_cli::{Failure, output::print};
 use authrai_node::config::{self, Config, Profile};
-use authrai_protocol::oauth::can_be_found;
+use authrai_protocol::oauth::is_discoverable;
 use clap::{Subcommand, ValueEnum};
 
 use super::Overrides;
@@ -68,7 +68,7 @@ pub(super) fn warnings(config: &Config) -> Vec<&'static str> {
     let mut warnings = Vec::new();
 
     let url = config.public_url.0.as_str();
-    if !can_be_found(config.tokens.issuer.0.as_str(), url) {
+    if !is_discoverable(config.tokens.issuer.0.as_str(), url) {
         warnings.push(NO_OAUTH);
     }
     if config.tls.certificate_file.is_some() && url.starts_with("http://") {

@@ -129,7 +129,7 @@ The script also completes IDs by querying the current context's node (see authra
 /// Parses the process arguments and runs the command.
 pub fn run() -> ExitCode {
     // Must run before much is allocated, or any thread starts. Failure only costs memory.
-    let _ = authrai_sys::platform::refuse_huge_pages();
+    let _ = authrai_sys::platform::disable_huge_pages();
     // Exits the process if a shell is requesting completions.
     CompleteEnv::with_factory(command).complete();
 

@@ -49,7 +49,7 @@ pub type QueryFuture = Pin<Box<dyn Future<Output = Option<Vec<u8>>> + Send>>;
 /// Handles application queries from other nodes.
 pub trait QueryHandler: Send + Sync + 'static {
     /// Handles a query from the member `from`, whose certificate and membership have been verified.
-    fn answer(&self, from: u64, query: Vec<u8>) -> QueryFuture;
+    fn respond(&self, from: u64, query: Vec<u8>) -> QueryFuture;
 }
 
 /// The application's [`QueryHandler`], and the runtime that it runs on.

@@ -309,7 +309,7 @@ impl<M: Machine> Core<M> {
 
         // The task completes even if the sender disconnects.
         let task = runtime.spawn(async move {
-            let response = handler.answer(from, bytes).await;
+            let response = handler.respond(from, bytes).await;
             drop(permit);
             response
         });

@@ -63,10 +63,10 @@ pub const HTTP2_HEADERS_MAX_BYTES: u32 = 64 * 1024;
 pub const HEADER_FIELDS_MAX: usize = 100;
 /// Concurrent requests per connection that are exempt from the per-address limit, so that other
 /// clients cannot crowd them out.
-pub const REQUESTS_OF_A_CONNECTION: usize = 4;
+pub const REQUESTS_PER_CONNECTION: usize = 4;
 /// Maximum additional concurrent requests per address on a node. Excess requests get a 503. The
 /// effective limit is never below the per-address connection limit.
-pub const REQUESTS_UNDER_WAY_PER_ADDRESS_MAX: usize = 4_096;
+pub const REQUESTS_IN_FLIGHT_PER_ADDRESS_MAX: usize = 4_096;
 authrai_sys::fair::capacities! {
     /// Unread 503 responses to excess requests, keyed by address. At the limit, excess requests get
     /// no response.

@@ -88,7 +88,7 @@ pub const KEY_ROTATION_STEP_MS: u64 = 5_000;
 /// A command costs one extra unit in the proposal queue per this many encoded bytes.
 pub const COMMAND_BYTES_PER_COST_UNIT: usize = 256;
 /// Maximum response size for a request forwarded by a non-voter.
-pub const FORWARDED_ANSWER_MAX_BYTES: usize = 8 * 1024 * 1024;
+pub const FORWARDED_RESPONSE_MAX_BYTES: usize = 8 * 1024 * 1024;
 
 /// Maximum snapshot blocks that have been read but not yet indexed.
 pub const RESTORED_BLOCKS_WAITING_MAX: usize = 16;

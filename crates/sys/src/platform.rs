@@ -54,7 +54,7 @@ pub fn lower_thread_priority(nice: i32) -> io::Result<()> {
 /// # Errors
 ///
 /// Fails if the system call does.
-pub fn refuse_huge_pages() -> io::Result<()> {
+pub fn disable_huge_pages() -> io::Result<()> {
     #[cfg(target_os = "linux")]
     if is_linux() {
         rustix::thread::disable_transparent_huge_pages(true)?;

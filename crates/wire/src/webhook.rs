@@ -319,7 +319,7 @@ impl Webhook {
     }
 
     /// Describes a webhook for a caller who may lack `webhooks:write`.
-    pub fn seen_with(state: &State, webhook: &webhook::Webhook, permissions: Permissions) -> Self {
+    pub fn for_caller(state: &State, webhook: &webhook::Webhook, permissions: Permissions) -> Self {
         let mut response = Self::new(state, webhook);
         if !permissions.contains(Permission::WebhooksWrite) {
             response.url = schema::WebhookUrl(origin_only(&webhook.url));

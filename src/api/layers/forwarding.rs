@@ -382,7 +382,7 @@ impl ForwardedRequests {
         Arc::new(Self { router, stopping })
     }
 
-    async fn respond(self, from: u64, query: Vec<u8>) -> Option<Vec<u8>> {
+    async fn execute(self, from: u64, query: Vec<u8>) -> Option<Vec<u8>> {
         if self.stopping.is_cancelled() {
             return None;
         }
@@ -398,7 +398,7 @@ impl ForwardedRequests {
             status: parts.status.as_u16(),
             headers: to_fields(&parts.headers),
         };
-        let Ok(body) = to_bytes(body, authrai_node::limits::FORWARDED_ANSWER_MAX_BYTES).await
+        let Ok(body) = to_bytes(body, authrai_node::limits::FORWARDED_RESPONSE_MAX_BYTES).await
         else {
             head.status = StatusCode::INTERNAL_SERVER_ERROR.as_u16();
             return Some(encode(&head, &[]));
@@ -408,8 +408,8 @@ impl ForwardedRequests {
 }
 
 impl QueryHandler for ForwardedRequests {
-    fn answer(&self, from: u64, query: Vec<u8>) -> QueryFuture {
-        Box::pin(self.clone().respond(from, query))
+    fn respond(&self, from: u64, query: Vec<u8>) -> QueryFuture {
+        Box::pin(self.clone().execute(from, query))
     }
 }
 
@@ -449,7 +449,7 @@ mod tests {
         let question = posted("/v1/tokens/verify", &HeaderMap::new(), b"");
         let mut answered = Vec::new();
         for node in [4, 4, 5] {
-            let response = forwarded.answer(node, question.clone()).await.expect("taken");
+            let response = forwarded.respond(node, question.clone()).await.expect("taken");
             answered.push(decode_response(&response).expect("a response").status().as_u16());
         }
         assert_eq!(answered, [200, 429, 200]);
@@ -469,16 +469,16 @@ mod tests {
             headers.append(name, HeaderValue::from_static(value));
         }
         let question = posted("/v1/a?b=%20", &headers, b"body");
-        let answer = forwarded.answer(4, question.clone()).await.expect("taken");
+        let answer = forwarded.respond(4, question.clone()).await.expect("taken");
         let response = decode_response(&answer).expect("a response");
         assert_eq!(response.status(), StatusCode::CREATED);
         assert_eq!(response.headers()["x-seen"], "/v1/a?b=%20 2 false");
         assert_eq!(to_bytes(response.into_body(), 100).await.expect("a body"), "body");
         // Truncated requests are rejected, and so is everything during shutdown.
         for cut in [0, 3, 10] {
-            assert_eq!(forwarded.answer(4, question[..cut].to_vec()).await, None);
+            assert_eq!(forwarded.respond(4, question[..cut].to_vec()).await, None);
         }
         forwarded.stopping.cancel();
-        assert_eq!(forwarded.answer(4, question).await, None);
+        assert_eq!(forwarded.respond(4, question).await, None);
     }
 }

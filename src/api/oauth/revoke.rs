@@ -67,7 +67,7 @@ pub async fn revoke(
     let name = TokenName::Text(token_in(&form)?.to_owned());
     let revoked = match name.grant_secret() {
         Some(secret) => Revoked::Grant(RevokeRefreshToken(secret.grant, secret.hash())),
-        None => Revoked::Token(name.meant(&app.views.without_lease().state)),
+        None => Revoked::Token(name.resolve(&app.views.without_lease().state)),
     };
     propose(&app, caller.context, revoked).await
 }

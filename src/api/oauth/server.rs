@@ -10,7 +10,7 @@ use authrai_http::{
     problem::{Problem, no_such_route},
     request::client::Client,
 };
-use authrai_protocol::oauth::can_be_found;
+use authrai_protocol::oauth::is_discoverable;
 use axum::{extract::FromRequestParts, http::request::Parts};
 
 /// The well-known metadata path (RFC 8414, section 3).
@@ -47,7 +47,7 @@ impl FromRequestParts<App> for Server {
         } else {
             None
         };
-        if !can_be_found(&app.issuer, &app.public_url) {
+        if !is_discoverable(&app.issuer, &app.public_url) {
             return Err(no_such_route());
         }
 

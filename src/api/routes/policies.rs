@@ -387,7 +387,7 @@ async fn replay(
     // Include every request and policy that any node has already acknowledged.
     catch_up(app, Client::Organization(tenant.org)).await?;
 
-    let bounds = body.extent(clock::now_ms().max(caller.view().state.clock), started)?;
+    let bounds = body.bounds(clock::now_ms().max(caller.view().state.clock), started)?;
     let changes = check_changes(&caller, body.changes).await?;
     let resources = body.changed_resources.into_iter().flatten().collect();
     let replayed = app.policies.replay(&app.audit, tenant, changes, resources, bounds).await?;

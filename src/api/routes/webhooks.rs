@@ -124,7 +124,7 @@ async fn list(
     caller
         .list(move |state| {
             let page = state.webhooks.page(&[tenant], span);
-            List::of(&span, page, |webhook| Webhook::seen_with(state, &webhook, permissions))
+            List::of(&span, page, |webhook| Webhook::for_caller(state, &webhook, permissions))
         })
         .await
 }
@@ -144,7 +144,7 @@ async fn get(
     Id(id): Id<WebhookId>,
 ) -> ApiResult<Json<Webhook>> {
     let webhook = find_webhook(&caller, id).await?;
-    Ok(Json(Webhook::seen_with(&caller.view().state, &webhook, caller.permissions())))
+    Ok(Json(Webhook::for_caller(&caller.view().state, &webhook, caller.permissions())))
 }
 
 /// Looks up a webhook in the caller's tenant.

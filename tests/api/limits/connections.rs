@@ -125,10 +125,10 @@ async fn connections_with_unread_responses_are_evicted_for_new_ones() {
 #[tokio::test]
 async fn concurrent_requests_are_limited_per_address() {
     const STREAMS: usize = limits::HTTP2_STREAMS_MAX as usize;
-    const SHARED: usize = STREAMS - limits::REQUESTS_OF_A_CONNECTION;
+    const SHARED: usize = STREAMS - limits::REQUESTS_PER_CONNECTION;
     let node = TestNode::start().await;
     let mut held = Vec::new();
-    for _ in 0..limits::REQUESTS_UNDER_WAY_PER_ADDRESS_MAX.div_ceil(SHARED) {
+    for _ in 0..limits::REQUESTS_IN_FLIGHT_PER_ADDRESS_MAX.div_ceil(SHARED) {
         let posts = (0..STREAMS as u32).flat_map(|n| http2::post(2 * n + 1, "/v1/tokens/verify"));
         let requests: Vec<u8> = http2::preface(0).into_iter().chain(posts).collect();
         held.push(connect_with(&node.api.url, &requests).await);
@@ -139,7 +139,7 @@ async fn concurrent_requests_are_limited_per_address() {
     // All further requests of this client share its connection.
     busy.get("/healthz").await.expect(200);
     let url = format!("{}/v1/tokens/verify", node.api.url);
-    let waiting = [(); limits::REQUESTS_OF_A_CONNECTION].map(|()| {
+    let waiting = [(); limits::REQUESTS_PER_CONNECTION].map(|()| {
         let never = tokio_stream::pending::<Result<Vec<u8>, std::io::Error>>();
         let post = busy.client.post(&url).header("content-type", "application/json");
         tokio::spawn(post.body(reqwest::Body::wrap_stream(never)).send())

@@ -77,7 +77,7 @@ async fn learners_do_not_count_toward_the_quorum() {
 struct Echo;
 
 impl QueryHandler for Echo {
-    fn answer(&self, from: u64, query: Vec<u8>) -> QueryFuture {
+    fn respond(&self, from: u64, query: Vec<u8>) -> QueryFuture {
         Box::pin(async move {
             let taken = !query.is_empty();
             taken.then(|| [query.as_slice(), &[from as u8]].concat())

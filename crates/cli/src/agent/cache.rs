@@ -26,7 +26,6 @@ pub struct TokenResponse {
 /// The contents of a cache file.
 #[derive(Serialize, Deserialize)]
 struct Entry {
-    #[serde(rename = "answer")]
     response: Value,
     /// In seconds since the Unix epoch.
     expires_at: u64,

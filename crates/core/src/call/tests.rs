@@ -158,7 +158,7 @@ impl Node {
         let evaluation = self.evaluate(request, cents);
         let opens_approval = request.approval().is_none()
             && matches!(evaluation.result.decision, PolicyDecision::RequireApproval(_))
-            && request.answered(state, state.clock, &evaluation).is_none();
+            && request.settled_approval(state, state.clock, &evaluation).is_none();
         let logged = request.for_log(state, ALICE_TENANT, opens_approval);
         (logged.to_ref().call().cloned(), evaluation)
     }

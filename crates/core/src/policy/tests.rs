@@ -241,7 +241,7 @@ fn retried_request_gets_the_same_denial_for_a_while() {
     let (world, id) = with_pending_approval();
     let answered = |world: &World, at| {
         let again = deny(world, 9, PolicyDecision::RequireApproval(rule_ref(1, 0).into()));
-        RequestRef::Token(&again.request).answered(&world.state, at, &again.evaluation)
+        RequestRef::Token(&again.request).settled_approval(&world.state, at, &again.evaluation)
     };
     assert_eq!(answered(&world, T0), None, "pending");
     let mut denied = world.clone();

@@ -62,7 +62,7 @@ fn the_event_of_a_token_shows_the_request_where_it_differs_from_the_token() {
     let new = new_token(2, 1, S0, 300).with(|it| {
         (it.ttl_s, it.single_use) = (900, true);
         it.target_service = "https://a.example/?key=secret".into();
-        it.source.asked_scope = vec!["db.read".into(), "db.write".into()];
+        it.source.requested_scope = vec!["db.read".into(), "db.write".into()];
     });
     let events = audited(&mut world, ALICE, new.into());
     let asked = json!({

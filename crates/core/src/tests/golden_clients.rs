@@ -147,7 +147,7 @@ fn client_action_encodings_are_stable() {
         may_act: Some(agent(2)),
         workload: Some(proof(1, 2, 3)),
         basis: Basis::Grant(use_of(4, Presented::Code(()))),
-        asked_scope: vec!["a".into()],
+        requested_scope: vec!["a".into()],
         ..source()
     };
     let denied = evaluation(1, 2, PolicyDecision::Deny(None));

@@ -136,7 +136,7 @@ impl TokenRequest {
             is_target_shortened: RequestRef::Token(self).is_target_shortened(),
             on_approval,
             parent_agent_id: exchange.map(|subject| subject.token.live.agent.to_string()),
-            scope: source.asked_scope.clone(),
+            scope: source.requested_scope.clone(),
             signed: self.signed.is_some(),
             single_use: self.single_use,
             trusted_issuer: self.vouching_issuer(state).map(without_secrets),

@@ -249,7 +249,7 @@ impl DenyToken {
 impl RequestRef<'_> {
     /// If `evaluation` requires approval, returns the approval that already settles an identical
     /// request. This lets a client poll by retrying its request.
-    pub fn answered(
+    pub fn settled_approval(
         self,
         state: &State,
         at: Millis,

@@ -411,7 +411,7 @@ pub(super) fn check_scope(scope: &[String]) -> Result<(), Rejection> {
 
 /// Validates all the scopes that a grant's client requested, if policies dropped some.
 pub(super) fn check_requested_scope(request: &TokenRequest) -> Result<(), Rejection> {
-    match request.source.asked_scope.as_slice() {
+    match request.source.requested_scope.as_slice() {
         [] => Ok(()),
         requested => check_scope(requested),
     }

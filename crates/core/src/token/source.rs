@@ -110,7 +110,7 @@ pub struct TokenSource {
     /// Whether the identity provider's token restricts the scopes.
     pub has_asserted_scope: bool,
     /// All scopes the grant's client requested, if policies dropped some. Otherwise empty.
-    pub asked_scope: Vec<String>,
+    pub requested_scope: Vec<String>,
 }
 
 /// The part of the source that the audit log shows.
@@ -221,7 +221,7 @@ impl TokenSource {
             may_act: None,
             workload: None,
             has_asserted_scope: false,
-            asked_scope: Vec::new(),
+            requested_scope: Vec::new(),
         }
     }
 

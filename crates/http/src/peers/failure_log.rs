@@ -127,7 +127,7 @@ impl FailureLog {
 }
 
 impl QueryHandler for FailureLog {
-    fn answer(&self, _from: u64, query: Vec<u8>) -> QueryFuture {
+    fn respond(&self, _from: u64, query: Vec<u8>) -> QueryFuture {
         let history = query.try_into().ok().map(|id| codec::encode(&self.history(ProviderId(id))));
         Box::pin(async move { history })
     }

@@ -108,17 +108,17 @@ impl Keys {
 }
 
 impl<R: QueryHandler> QueryHandler for Handover<R> {
-    fn answer(&self, from: u64, mut query: Vec<u8>) -> QueryFuture {
+    fn respond(&self, from: u64, mut query: Vec<u8>) -> QueryFuture {
         match query.first() {
             Some(&FORWARDED_REQUEST) => {
                 query.remove(0);
-                self.requests.answer(from, query)
+                self.requests.respond(from, query)
             }
-            Some(&WRONG_SECRETS) => self.wrong_secrets.answer(from, query.split_off(1)),
-            Some(&CHECKPOINT) => self.checkpoints.answer(from, query.split_off(1)),
-            Some(&PROVIDER_FAILURES) => self.provider_failures.answer(from, query.split_off(1)),
-            Some(&ARCHIVE_REPORT) => self.archive.answer(from, query),
-            Some(&FETCH_KEY) => self.key_offers.answer(from, query.split_off(1)),
+            Some(&WRONG_SECRETS) => self.wrong_secrets.respond(from, query.split_off(1)),
+            Some(&CHECKPOINT) => self.checkpoints.respond(from, query.split_off(1)),
+            Some(&PROVIDER_FAILURES) => self.provider_failures.respond(from, query.split_off(1)),
+            Some(&ARCHIVE_REPORT) => self.archive.respond(from, query),
+            Some(&FETCH_KEY) => self.key_offers.respond(from, query.split_off(1)),
             Some(&KEY_FILE) if self.keys.has(&query[1..]) => {
                 let keys = Arc::clone(&self.keys);
                 Box::pin(async move { keys.send_to(from).await })
@@ -186,7 +186,7 @@ mod tests {
     struct Echo;
 
     impl QueryHandler for Echo {
-        fn answer(&self, _from: u64, question: Vec<u8>) -> QueryFuture {
+        fn respond(&self, _from: u64, question: Vec<u8>) -> QueryFuture {
             Box::pin(async move { Some(question) })
         }
     }
@@ -232,15 +232,15 @@ mod tests {
             keys: Arc::new(keys),
             key_offers: Arc::new(Echo),
         };
-        assert_eq!(handover.answer(2, vec![FORWARDED_REQUEST, 7, 8]).await, Some(vec![7, 8]));
+        assert_eq!(handover.respond(2, vec![FORWARDED_REQUEST, 7, 8]).await, Some(vec![7, 8]));
         for unknown in [vec![], vec![KEY_FILE, 0], vec![KEY_FILE, 0, 0, 0, 2], vec![9]] {
-            assert_eq!(handover.answer(2, unknown).await, None);
+            assert_eq!(handover.respond(2, unknown).await, None);
         }
-        assert_eq!(handover.answer(3, vec![KEY_FILE]).await, None, "not a voter");
+        assert_eq!(handover.respond(3, vec![KEY_FILE]).await, None, "not a voter");
         assert_eq!(nodes.try_iter().count(), 0, "nothing to record");
-        assert_eq!(handover.answer(4, vec![KEY_FILE]).await, None, "not recorded");
+        assert_eq!(handover.respond(4, vec![KEY_FILE]).await, None, "not recorded");
         assert_eq!(nodes.try_iter().collect::<Vec<_>>(), [4]);
-        let given = handover.answer(2, vec![KEY_FILE]).await.unwrap();
+        let given = handover.respond(2, vec![KEY_FILE]).await.unwrap();
         assert_eq!(nodes.try_iter().collect::<Vec<_>>(), [2]);
         let path = folder.path().join("deeper/b");
         let kept = KeyFile::import(&path, &given).unwrap();

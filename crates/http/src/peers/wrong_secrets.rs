@@ -145,7 +145,7 @@ impl WrongSecrets {
 }
 
 impl QueryHandler for WrongSecrets {
-    fn answer(&self, _from: u64, query: Vec<u8>) -> QueryFuture {
+    fn respond(&self, _from: u64, query: Vec<u8>) -> QueryFuture {
         let tenant = codec::decode(&query).ok();
         let counts = tenant.map(|tenant| codec::encode(&self.local(tenant, clock::now_ms())));
         Box::pin(async move { counts })

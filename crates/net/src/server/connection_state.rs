@@ -149,7 +149,7 @@ impl ConnectionState {
             self.is_http2.store(is_http2, Ordering::Relaxed);
         }
 
-        if others < limits::REQUESTS_OF_A_CONNECTION { Quota::Connection } else { Quota::Address }
+        if others < limits::REQUESTS_PER_CONNECTION { Quota::Connection } else { Quota::Address }
     }
 
     /// Records the end of a request, once its response is complete.

@@ -29,7 +29,7 @@ pub struct RequestPermit {
 impl RequestLimiter {
     /// Creates a limiter sized for this many connections, in total and per address.
     pub fn new(connections_max: usize, address_max: usize) -> Self {
-        let per_address = address_max.max(limits::REQUESTS_UNDER_WAY_PER_ADDRESS_MAX);
+        let per_address = address_max.max(limits::REQUESTS_IN_FLIGHT_PER_ADDRESS_MAX);
         Self {
             in_progress: Limiter::new(Capacity::new(connections_max + per_address, per_address)),
             rejections: Limiter::new(limits::UNREAD_REJECTIONS),

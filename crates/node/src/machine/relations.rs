@@ -14,7 +14,7 @@ use authrai_core::limits::{
     ITEM_MAX_BYTES, POLICY_MAX_BYTES, PROPOSED_MAX_BYTES, STORED_ITEM_MAX_BYTES, TOOLS_MAX_BYTES,
 };
 
-use crate::limits::{CALL_BODY_MAX_BYTES, CONFIGURATION_MAX_BYTES, FORWARDED_ANSWER_MAX_BYTES};
+use crate::limits::{CALL_BODY_MAX_BYTES, CONFIGURATION_MAX_BYTES, FORWARDED_RESPONSE_MAX_BYTES};
 
 /// An upper bound for the headers of a forwarded request or response, and for the framing of an
 /// item.
@@ -32,9 +32,9 @@ const _: () = assert!(4 * IDEMPOTENCY_REPLY_MAX_BYTES as usize <= STORED_ITEM_MA
 // A non-voter forwards every request that a voter accepts, and returns the response.
 const _: () = assert!(CONFIGURATION_MAX_BYTES + HEAD_MAX_BYTES < QUERY_MAX_BYTES);
 const _: () = assert!(CALL_BODY_MAX_BYTES + HEAD_MAX_BYTES < QUERY_MAX_BYTES);
-const _: () = assert!(FORWARDED_ANSWER_MAX_BYTES + HEAD_MAX_BYTES < QUERY_MAX_BYTES);
+const _: () = assert!(FORWARDED_RESPONSE_MAX_BYTES + HEAD_MAX_BYTES < QUERY_MAX_BYTES);
 // A response may echo a command's contents, with worst-case escaping.
-const _: () = assert!(FORWARDED_ANSWER_MAX_BYTES >= 7 * PROPOSED_MAX_BYTES);
+const _: () = assert!(FORWARDED_RESPONSE_MAX_BYTES >= 7 * PROPOSED_MAX_BYTES);
 // Offline verification accepts any exported record, with room for reformatting.
 const _: () = assert!(AUDIT_ROW_MAX_BYTES >= 3 * RECORD_MAX_BYTES);
 // `State::decide` limits events and items to less than half the downstream limits.

@@ -34,6 +34,6 @@ pub use authrai_token::Jws;
 
 /// Returns whether clients can discover the cluster's authorization servers. They require the
 /// issuer to match the URL they fetched its metadata from (RFC 8414, section 3.3).
-pub fn can_be_found(issuer: &str, public_url: &str) -> bool {
+pub fn is_discoverable(issuer: &str, public_url: &str) -> bool {
     issuer.trim_end_matches('/') == public_url.trim_end_matches('/')
 }

@@ -58,7 +58,7 @@ impl ReplayPolicies {
     /// # Errors
     ///
     /// If the period is empty.
-    pub fn extent(&self, now: Millis, start: Instant) -> Result<ReplayBounds, Problem> {
+    pub fn bounds(&self, now: Millis, start: Instant) -> Result<ReplayBounds, Problem> {
         let to = self.to.unwrap_or(now + 1);
         let from = self.from.unwrap_or(to.saturating_sub(REPLAY_PERIOD_DEFAULT_S * 1000));
         if from >= to {

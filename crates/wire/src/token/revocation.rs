@@ -69,7 +69,7 @@ impl TokenName {
     /// The string may be the token, its ID or its unprefixed JWT, possibly copied from a header or
     /// file. Be lenient, because reporting "no such token" would leave a live one valid. A JWT is
     /// taken as is unless `state` has it with a prefix, since OAuth issues tokens without one.
-    pub fn meant(&self, state: &State) -> TokenRef {
+    pub fn resolve(&self, state: &State) -> TokenRef {
         let text = match self {
             Self::Id(id) => return TokenRef::Id(*id),
             Self::Text(text) => unwrapped(text),

@@ -242,8 +242,8 @@ async fn allowed_part(
         return Err(no_allowed_scope(parties.person.and_then(|person| person.groups.err())));
     }
 
-    let asked_scope = if scope == token.scope { Vec::new() } else { token.scope };
-    Ok(TokenRequest { scope, source: TokenSource { asked_scope, ..token.source }, ..token })
+    let requested_scope = if scope == token.scope { Vec::new() } else { token.scope };
+    Ok(TokenRequest { scope, source: TokenSource { requested_scope, ..token.source }, ..token })
 }
 
 fn no_allowed_scope(unknown_groups: Option<UnknownGroups>) -> Problem {

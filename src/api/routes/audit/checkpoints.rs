@@ -41,7 +41,7 @@ pub(super) async fn signed(app: &App, tenant: Tenant, head: &Head) -> Result<Str
 pub struct CheckpointRequests(pub App);
 
 impl QueryHandler for CheckpointRequests {
-    fn answer(&self, from: u64, query: Vec<u8>) -> QueryFuture {
+    fn respond(&self, from: u64, query: Vec<u8>) -> QueryFuture {
         let app = self.0.clone();
         Box::pin(async move {
             let (tenant, size): (Tenant, u64) = codec::decode(&query).ok()?;

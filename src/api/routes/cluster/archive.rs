@@ -28,7 +28,7 @@ pub(super) async fn report(app: &App) -> ArchiveReport {
 pub struct ArchiveQueries(pub ArchiveReports);
 
 impl QueryHandler for ArchiveQueries {
-    fn answer(&self, _from: u64, _query: Vec<u8>) -> QueryFuture {
+    fn respond(&self, _from: u64, _query: Vec<u8>) -> QueryFuture {
         let report = codec::encode(&*self.0.newest());
         Box::pin(async move { Some(report) })
     }

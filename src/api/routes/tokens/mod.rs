@@ -302,7 +302,7 @@ async fn revoke(
         return Box::pin(revoke_grant(&caller, &secret)).await;
     }
 
-    let token = name.meant(&caller.view().state);
+    let token = name.resolve(&caller.view().state);
     let id = match token {
         TokenRef::Id(id) => id,
         TokenRef::Text(fingerprint) => fingerprint.id,

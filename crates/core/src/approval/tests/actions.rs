@@ -153,7 +153,7 @@ fn collecting_again_replaces_the_token_until_it_is_consumed_or_revoked() {
     let again = |world: &World, n| by_holder(collect(world, payment(world, n, Some(FIVE), false)));
     let answered = |world: &World| {
         let again = ask(world, 2, payment(world, 9, Some(FIVE), false));
-        RequestRef::Token(&again.request).answered(&world.state, T0, &again.evaluation)
+        RequestRef::Token(&again.request).settled_approval(&world.state, T0, &again.evaluation)
     };
     world.accepts(&again(&world, 2));
     assert_eq!(answered(&world), Some(apr(1)));

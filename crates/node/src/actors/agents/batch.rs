@@ -76,7 +76,7 @@ impl Evaluated {
         let needs_approval =
             matches!(evaluation.result.decision, PolicyDecision::RequireApproval(_));
         if needs_approval && request.approval().is_none() {
-            let approval = logged.to_ref().answered(state, now_ms(), &evaluation);
+            let approval = logged.to_ref().settled_approval(state, now_ms(), &evaluation);
             match (approval, &mut logged) {
                 (None, _) => logged = request.for_log(state, tenant, true),
                 // The core picks a call's approval itself, so that a call that loses the race for

@@ -97,7 +97,7 @@ pub(super) async fn offer(node: &NodeContext, voter: u64, version: u32) -> Resul
 pub struct KeyOffers(pub Arc<NodeContext>);
 
 impl QueryHandler for KeyOffers {
-    fn answer(&self, from: u64, query: Vec<u8>) -> QueryFuture {
+    fn respond(&self, from: u64, query: Vec<u8>) -> QueryFuture {
         let node = Arc::clone(&self.0);
         Box::pin(async move {
             let version = u32::from_be_bytes(query.try_into().ok()?);
