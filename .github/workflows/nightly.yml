@@ -17,7 +17,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [advisories, rust, searches, release, python, dashboard, chaos]
+        part: [advisories, rust, randomized, release, python, dashboard, chaos]
     runs-on: ubuntu-24.04
     container: rust:1.95.0-bookworm
     timeout-minutes: 90

@@ -375,6 +375,7 @@ async fn a_certificate_is_trusted_only_with_its_ca_file() {
     node.stop();
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn the_command_line_works_while_the_leader_hangs_and_after_it_was_killed() {
     let dir = tempfile::tempdir().unwrap();

@@ -119,6 +119,7 @@ const AS_BOT: &str = r#"export AUTHRAI_CLIENT_ID=$(authrai agent get bot -q) \
     AUTHRAI_ISSUER=$(authrai whoami -o json | grep '"issuer"' | cut -d '"' -f 4) \
     AUTHRAI_CLIENT_SECRET=$(< "$XDG_CONFIG_HOME/bot") XDG_CACHE_HOME=$XDG_CONFIG_HOME"#;
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn every_newcomer_mistake_works_or_suggests_the_fix() {
     let node = TestNode::start().await;

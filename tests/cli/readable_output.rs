@@ -44,6 +44,7 @@ async fn logged_in(node: &TestNode) -> User {
     User::log_in(&node.api.url, node.api.key.as_deref().expect("a key")).await
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_terminal_gets_colors_and_lines_that_fit_and_a_pipe_gets_everything() {
     let node = TestNode::start().await;

@@ -75,6 +75,7 @@ async fn assert_export_is_intact(caller: &Caller, folder: &Path) {
     ended(&checked, 0);
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restored_cluster_revives_no_token_and_accepts_new_nodes() {
     let node = TestNode::start_with(&[("tokens.issuer", ISSUER)]).await;
@@ -333,6 +334,8 @@ const BACKUP_MIN_BYTES: u64 = 32 << 20;
 /// The number of attempts. At least one must stay below the limit.
 const BACKUPS: usize = 3;
 
+#[tier::nightly]
+#[tier::alone]
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_memory_for_a_backup_does_not_depend_on_its_size() {
     let folder = tempfile::tempdir().expect("a folder");

@@ -42,6 +42,7 @@ fn log_index(response: &TestResponse) -> u64 {
     response.header("authrai-log-index").and_then(|index| index.parse().ok()).expect("an index")
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn three_nodes_share_one_budget_one_attempt_and_one_approval() {
     let dir = tempfile::tempdir().expect("a directory");
@@ -74,6 +75,7 @@ async fn three_nodes_share_one_budget_one_attempt_and_one_approval() {
     assert_eq!(api.count("approval.requested").await, 3);
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_learner_forwards_calls_and_serves_held_ones() {
     let dir = tempfile::tempdir().expect("a directory");
@@ -96,6 +98,7 @@ async fn a_learner_forwards_calls_and_serves_held_ones() {
     caller.held(&pending).await.expect_problem(401, "invalid_token");
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_learner_limits_batched_calls_per_caller_and_not_per_address() {
     let dir = tempfile::tempdir().expect("a directory");
@@ -119,6 +122,7 @@ async fn a_learner_limits_batched_calls_per_caller_and_not_per_address() {
     }
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn no_call_is_admitted_after_a_revocation_or_without_a_quorum() {
     let dir = tempfile::tempdir().expect("a directory");

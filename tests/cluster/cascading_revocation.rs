@@ -134,6 +134,7 @@ fn log_index(response: &TestResponse) -> u64 {
     response.header("authrai-log-index").and_then(|index| index.parse().ok()).expect("an index")
 }
 
+#[tier::nightly]
 #[tokio::test(flavor = "multi_thread")]
 async fn revoking_any_ancestor_cascades_to_a_thousand_leaves_on_every_node() {
     let dir = tempfile::tempdir().expect("a directory");
@@ -177,6 +178,7 @@ async fn revoking_any_ancestor_cascades_to_a_thousand_leaves_on_every_node() {
     }
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn an_exchange_that_races_a_revocation_leaves_no_valid_child() {
     let dir = tempfile::tempdir().expect("a directory");

@@ -215,6 +215,7 @@ async fn assert_sound(node: &Caller, stranger: &Caller, history: &[String]) {
     assert_eq!(items(&plan["changes"]).len(), entries, "{plan}");
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn no_sequence_of_concurrent_writes_stores_a_rule_with_an_error() {
     let dir = tempfile::tempdir().expect("a directory");

@@ -96,6 +96,7 @@ async fn a_cluster_keeps_serving_after_its_leader_dies() {
     nobody.expect_problem(404, "not_found");
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn acknowledged_writes_are_visible_on_every_node() {
     let dir = tempfile::tempdir().expect("a directory");
@@ -123,6 +124,7 @@ async fn acknowledged_writes_are_visible_on_every_node() {
     }
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn an_isolated_node_reports_the_missing_leader_and_recovers() {
     let dir = tempfile::tempdir().expect("a directory");
@@ -181,6 +183,7 @@ async fn an_isolated_node_reports_the_missing_leader_and_recovers() {
 /// The number of events before and after the leader dies.
 const EVENTS: usize = 30;
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn events_are_delivered_once_across_a_change_of_leader() {
     let dir = tempfile::tempdir().expect("a directory");
@@ -223,6 +226,7 @@ async fn events_are_delivered_once_across_a_change_of_leader() {
     assert!(ids.values().all(|times| *times == 1), "{ids:?}");
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_learner_verifies_exactly_and_forwards_writes() {
     let dir = tempfile::tempdir().expect("a directory");

@@ -35,6 +35,7 @@ async fn reason(node: &Caller) -> Value {
     node.get("/readyz").await.json()["reason"].clone()
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_whose_disk_hangs_hands_over_and_the_others_stay_ready() {
     let dir = tempfile::tempdir().expect("a directory");
@@ -72,6 +73,7 @@ async fn a_leader_whose_disk_hangs_hands_over_and_the_others_stay_ready() {
     .await;
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_whose_vote_is_needed_keeps_granting_leases_while_its_disk_hangs() {
     let dir = tempfile::tempdir().expect("a directory");

@@ -156,6 +156,7 @@ async fn a_rotation_interrupted_after_activation_completes_automatically() {
     node.stop().await;
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn the_new_file_restores_every_backup_and_the_old_file_no_later_one() {
     let node = TestNode::start().await;
@@ -187,6 +188,7 @@ async fn the_new_file_restores_every_backup_and_the_old_file_no_later_one() {
     node.stop().await;
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_rotation_survives_absent_nodes_crashes_and_concurrent_rotations() {
     let (dir, receiver) = (tempfile::tempdir().expect("a folder"), Receiver::start().await);

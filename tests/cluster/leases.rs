@@ -215,6 +215,8 @@ async fn batch_requests(api: &Caller) -> Vec<Prepared> {
     ]
 }
 
+#[tier::extended]
+#[tier::alone]
 #[tokio::test(flavor = "multi_thread")]
 async fn commands_that_every_node_must_see_wait_for_the_lease_of_a_paused_node() {
     let dir = tempfile::tempdir().expect("a directory");

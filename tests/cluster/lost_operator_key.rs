@@ -29,6 +29,7 @@ fn directory(folder: &Path) -> [&str; 2] {
     ["--data-dir", folder.to_str().expect("UTF-8")]
 }
 
+#[tier::extended]
 #[tokio::test]
 async fn only_a_person_with_the_data_directory_can_replace_a_lost_operator_key() {
     let folder = tempfile::tempdir().expect("a folder");
@@ -67,6 +68,7 @@ async fn only_a_person_with_the_data_directory_can_replace_a_lost_operator_key()
     node.stop();
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn every_node_of_a_cluster_accepts_only_the_replacement_of_a_lost_operator_key() {
     let dir = tempfile::tempdir().expect("a directory");

@@ -118,6 +118,7 @@ fn failed_start(config: &Path, more: &[&str], code: i32) -> String {
     message
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_command_that_no_node_can_apply_can_be_skipped_as_documented() {
     let folder = tempfile::tempdir().expect("a folder");
@@ -253,6 +254,7 @@ fn configure(folder: &Path, certs: &Path, node: u64, more: &str) -> (PathBuf, So
     (path, address)
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_joining_node_also_needs_the_skip_entry_of_a_command_that_it_cannot_apply() {
     let folder = tempfile::tempdir().expect("a folder");
@@ -290,6 +292,7 @@ fn signing_key(folder: &Path) -> PathBuf {
     keys.max().expect("one")
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_voter_restores_its_key_file_from_a_peer_and_replaces_a_lost_signing_key() {
     let folder = tempfile::tempdir().expect("a folder");

@@ -52,6 +52,7 @@ async fn run_client(
     retried
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_rolling_upgrade_loses_no_request_that_is_retried_once() {
     let dir = tempfile::tempdir().expect("a directory");

@@ -94,6 +94,7 @@ async fn check_forward_auth(node: &Caller, live: &str, revoked: &str) {
     assert_unavailable(&forward_auth(node, live, below, &conditions("scope=db.read")).await);
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_without_a_lease_is_only_as_stale_as_the_request_allows() {
     let dir = tempfile::tempdir().expect("a directory");

@@ -96,6 +96,7 @@ async fn await_snapshot(data_dir: &Path) {
     until_true("a snapshot", async || has_one()).await;
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_killed_node_yields_every_acknowledged_write_and_stays_unchanged() {
     let place = NodeDir::new();
@@ -141,6 +142,7 @@ async fn a_killed_node_yields_every_acknowledged_write_and_stays_unchanged() {
     assert_eq!(agents(&api).await, 120);
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn lost_entries_need_consent_and_their_audit_events_are_kept() {
     let place = NodeDir::new();
@@ -174,6 +176,7 @@ async fn lost_entries_need_consent_and_their_audit_events_are_kept() {
     assert_eq!(agents(&api).await, 1);
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_a_restart_would_repair_exits_so_that_systemd_restarts_it() {
     let place = NodeDir::new();

@@ -21,6 +21,7 @@ async fn is_stale(node: &Caller) -> bool {
     response.is_ok_and(|response| response.header("authrai-stale") == Some("true"))
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn without_a_quorum_only_keys_metadata_and_status_are_served() {
     let dir = tempfile::tempdir().expect("a directory");

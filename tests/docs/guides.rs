@@ -118,6 +118,7 @@ voters() {
 }
 "#;
 
+#[tier::extended]
 #[test]
 fn a_lost_node_is_replaced() {
     let failure = format!(
@@ -129,6 +130,7 @@ fn a_lost_node_is_replaced() {
     assert!(printed.ends_with("[1,2,3]\n"), "{printed}");
 }
 
+#[tier::nightly]
 #[test]
 fn nodes_are_added_by_listing_them_and_by_hand() {
     let page = read("docs/runbooks/add-node.md");
@@ -150,6 +152,7 @@ fn lost_quorum() -> (String, String) {
     (restart.to_owned(), recover.to_owned())
 }
 
+#[tier::extended]
 #[test]
 fn a_lost_quorum_returns_with_its_nodes() {
     // Node 1 stays ready until its lease expires.
@@ -182,6 +185,7 @@ authrai token issue $AGENT_ID --scope db.read -q
 [[ $(voters 3) == '[1,2,3]' ]]
 "#;
 
+#[tier::extended]
 #[test]
 fn one_survivor_seeds_a_new_cluster_with_every_audit_event() {
     let failure = "
@@ -195,6 +199,7 @@ fn one_survivor_seeds_a_new_cluster_with_every_audit_event() {
     follow_text(&recover, &format!("{KEYS}{VOTERS}{LAST_WORDS}{failure}"), IS_SAVED);
 }
 
+#[tier::extended]
 #[test]
 fn a_leader_without_a_quorum_does_not_keep_emptied_nodes_waiting() {
     let failure = "
@@ -223,6 +228,7 @@ fn nodes_that_were_emptied_one_after_another_say_how_to_start_over() {
 }
 
 /// Both followers move their files aside and wait for a leader, which they cannot elect.
+#[tier::extended]
 #[test]
 fn a_cluster_is_saved_after_a_flipped_bit_in_the_log_of_each_follower() {
     let failure = r#"
@@ -245,6 +251,7 @@ fn a_cluster_is_saved_after_a_flipped_bit_in_the_log_of_each_follower() {
     follow_text(&recover, &format!("{KEYS}{VOTERS}{LAST_WORDS}{failure}"), IS_SAVED);
 }
 
+#[tier::extended]
 #[test]
 fn a_node_recovers_from_a_full_disk() {
     let page = "docs/runbooks/full-disk.md";
@@ -252,6 +259,7 @@ fn a_node_recovers_from_a_full_disk() {
     assert!(printed.contains("MiB free"), "{printed}");
 }
 
+#[tier::extended]
 #[test]
 fn a_corrupt_store_is_rebuilt_from_the_other_nodes() {
     let failure = "stop 3 -KILL
@@ -260,6 +268,7 @@ fn a_corrupt_store_is_rebuilt_from_the_other_nodes() {
     follow("docs/runbooks/damaged-store.md", failure, then);
 }
 
+#[tier::extended]
 #[test]
 fn every_kind_of_leaked_key_is_replaced() {
     let then = r#"
@@ -268,6 +277,7 @@ fn every_kind_of_leaked_key_is_replaced() {
     follow("docs/runbooks/leaked-key.md", KEYS, then);
 }
 
+#[tier::extended]
 #[test]
 fn a_leaked_key_file_is_rotated() {
     let before = format!("{KEYS}cp node-1/secrets.key stolen.key");
@@ -278,6 +288,7 @@ fn a_leaked_key_file_is_rotated() {
     follow("docs/runbooks/key-file.md", &before, then);
 }
 
+#[tier::extended]
 #[test]
 fn every_key_and_certificate_is_rotated() {
     let then = "stop 3 -TERM
@@ -286,6 +297,7 @@ fn every_key_and_certificate_is_rotated() {
     follow("docs/runbooks/rotation.md", KEYS, then);
 }
 
+#[tier::extended]
 #[test]
 fn a_cluster_is_backed_up_and_its_version_raised() {
     let printed = follow("docs/upgrading.md", "", "");
@@ -293,6 +305,7 @@ fn a_cluster_is_backed_up_and_its_version_raised() {
 }
 
 /// Omits the package, the service manager, and the public hostname and port.
+#[tier::extended]
 #[test]
 fn a_node_in_production_serves_https() {
     let page = &read("docs/production.md");

@@ -45,6 +45,7 @@ const SHOWN_ADDRESS: &str = "127.0.0.1:8080";
 /// The addresses of `scripts/cluster`, without the last digit.
 const SHOWN_PORTS: &str = "127.0.0.1:818";
 
+#[tier::extended]
 #[test]
 fn the_commands_that_kill_a_leader_print_the_documented_output() {
     let folder = tempfile::tempdir().expect("a folder");
@@ -56,12 +57,14 @@ fn the_commands_that_kill_a_leader_print_the_documented_output() {
     follow(&blocks(&page, "bash"), folder.path(), &Script::environment());
 }
 
+#[tier::extended]
 #[tokio::test]
 async fn the_commands_for_beginners_print_the_documented_output() {
     follow_with_dev("docs/getting-started.md", &[]).await;
     follow_with_dev("docs/command-line.md", &[]).await;
 }
 
+#[tier::extended]
 #[tokio::test]
 async fn the_commands_on_the_http_api_print_the_documented_output() {
     let welcome = follow_with_dev("docs/http-api.md", &[]).await;
@@ -70,6 +73,7 @@ async fn the_commands_on_the_http_api_print_the_documented_output() {
     follow_with_dev("docs/idempotency.md", &[]).await;
 }
 
+#[tier::extended]
 #[tokio::test]
 async fn the_commands_on_plans_and_audits_print_the_documented_output() {
     follow_with_dev("docs/limits.md", &["--plan", "free"]).await;
@@ -80,11 +84,13 @@ async fn the_commands_on_plans_and_audits_print_the_documented_output() {
     follow_with_dev("docs/audit-monitor.md", &[]).await;
 }
 
+#[tier::extended]
 #[tokio::test]
 async fn the_commands_for_a_siem_print_the_documented_output() {
     follow_with_dev("docs/audit-siem.md", &[]).await;
 }
 
+#[tier::extended]
 #[tokio::test]
 async fn the_commands_on_policies_print_the_documented_output() {
     follow_with_dev("docs/policies.md", &[]).await;
@@ -94,16 +100,19 @@ async fn the_commands_on_policies_print_the_documented_output() {
     follow_with_dev("docs/replay.md", &[]).await;
 }
 
+#[tier::extended]
 #[tokio::test]
 async fn the_commands_on_delegation_print_the_documented_output() {
     follow_with_dev("docs/delegation.md", &[]).await;
 }
 
+#[tier::extended]
 #[tokio::test]
 async fn the_commands_for_somebody_who_leaves_print_the_documented_output() {
     follow_with_dev("docs/offboarding.md", &[]).await;
 }
 
+#[tier::extended]
 #[tokio::test]
 async fn the_commands_on_fleets_print_the_documented_output() {
     follow_with_dev("docs/fleet.md", &[]).await;
@@ -142,6 +151,7 @@ impl Python {
     }
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn the_commands_on_domains_print_the_documented_output() {
     let folder = tempfile::tempdir().expect("a folder");

@@ -54,6 +54,7 @@ fn check_the_documented_tests(url: &str, key: &str) {
     follow(&[(&commands, "…\n✓ 5 tests passed.")], folder.path(), &environment);
 }
 
+#[tier::extended]
 #[tokio::test]
 async fn the_demonstration_fills_every_list_and_survives_visitors_and_a_crash() {
     let folder = tempfile::tempdir().expect("a folder");

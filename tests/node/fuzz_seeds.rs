@@ -40,6 +40,7 @@ fn every_seed_is_accepted() {
     }
 }
 
+#[tier::nightly]
 #[test]
 fn damaged_seeds_cause_no_panic() {
     for (target, places, feed) in TARGETS {

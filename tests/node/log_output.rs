@@ -40,6 +40,7 @@ fn full() -> Stdio {
     File::options().write(true).open("/dev/full").expect("the device").into()
 }
 
+#[tier::extended]
 #[tokio::test]
 async fn unwritable_outputs_do_not_affect_the_node() {
     assert_works("true", full(), full(), "a full device").await;
@@ -73,6 +74,7 @@ fn full_pipe() -> (std::io::PipeReader, OwnedFd) {
 }
 
 /// A node must exit even if its last messages cannot be written.
+#[tier::extended]
 #[tokio::test]
 async fn a_node_with_unread_output_still_exits() {
     let (reader, writer) = full_pipe();

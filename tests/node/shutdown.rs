@@ -221,6 +221,7 @@ async fn stalled_clients_do_not_delay_a_shutdown() {
 
 /// A follower forwards writes to the leader, which transfers leadership before it stops. A client
 /// may get a retryable error, but only if the write was not applied.
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stopping_leader_leaves_no_forwarded_write_with_an_unknown_outcome() {
     let folder = tempfile::tempdir().expect("a folder");
@@ -271,6 +272,7 @@ async fn a_stopping_leader_leaves_no_forwarded_write_with_an_unknown_outcome() {
 }
 
 /// Three nodes stop at the same time, with concurrent writes and unfinished uploads.
+#[tier::extended]
 #[tokio::test]
 async fn a_whole_cluster_stops_without_waiting_for_the_grace_period() {
     let folder = tempfile::tempdir().expect("a folder");

@@ -92,6 +92,7 @@ impl Collector {
 }
 
 /// The revocation starts on a follower, so its trace spans two nodes.
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_trace_shows_proposal_sync_commit_and_lease_wait_on_every_node() {
     let (address, collector) = Collector::start().await;

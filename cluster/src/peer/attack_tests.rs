@@ -410,6 +410,7 @@ async fn no_learner_response_halts_or_deposes_the_leader() {
     }
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn leader_keeps_a_bounded_log_for_a_slow_learner() {
     let few = |config: &mut Config| {

@@ -80,11 +80,13 @@ async fn attempt(
     attempt
 }
 
+#[tier::nightly]
 #[tokio::test(flavor = "multi_thread")]
 async fn first_startup_can_be_retried_after_a_failure_at_any_call() {
     every_call(Scenario::First, Path::new("/nonexistent"), Deaths::All).await;
 }
 
+#[tier::nightly]
 #[tokio::test(flavor = "multi_thread")]
 async fn startup_can_be_retried_after_a_failure_at_any_call() {
     let pristine = tempfile::tempdir().expect("a directory");
@@ -99,6 +101,7 @@ async fn a_snapshot_that_fails_at_any_call_loses_no_write() {
     every_call(Scenario::Snapshot, pristine.path(), Deaths::Sample).await;
 }
 
+#[tier::nightly]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_seal_or_compaction_that_fails_at_any_call_loses_no_write() {
     let pristine = tempfile::tempdir().expect("a directory");
@@ -106,6 +109,7 @@ async fn a_seal_or_compaction_that_fails_at_any_call_loses_no_write() {
     every_call(Scenario::Segment, pristine.path(), Deaths::All).await;
 }
 
+#[tier::nightly]
 #[tokio::test(flavor = "multi_thread")]
 async fn restore_can_be_retried_after_a_failure_at_any_call() {
     let backup = scenario::backup().await;
@@ -114,11 +118,13 @@ async fn restore_can_be_retried_after_a_failure_at_any_call() {
     drop(backup);
 }
 
+#[tier::nightly]
 #[tokio::test(flavor = "multi_thread")]
 async fn join_can_be_retried_after_a_failure_at_any_call() {
     every_call(Scenario::Join, Path::new("/nonexistent"), Deaths::Sample).await;
 }
 
+#[tier::nightly]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_rebuild_completes_after_a_failure_at_any_call() {
     every_call(Scenario::Rebuild, Path::new("/nonexistent"), Deaths::Sample).await;

@@ -55,6 +55,7 @@ fn replay_command(seed: u64, mutant: Mutant) -> String {
     )
 }
 
+#[tier::randomized]
 #[test]
 fn no_key_is_valid_after_revocation_with_all_rules_enabled() {
     let first = setting("AUTHRAI_MODEL_FIRST_SEED").unwrap_or(0);
@@ -105,6 +106,7 @@ fn must_break(mutant: Mutant) {
 macro_rules! breaks {
     ($($name:ident: $mutant:expr,)+) => {
         $(
+            #[tier::nightly]
             #[test]
             fn $name() {
                 must_break($mutant);
@@ -147,6 +149,7 @@ mod breaks_without {
         checking_every_ancestor: Mutant::ParentOnly,
     }
 
+    #[tier::nightly]
     #[test]
     fn every_rule_has_a_test() {
         for mutant in Mutant::all() {

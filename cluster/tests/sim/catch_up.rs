@@ -28,6 +28,7 @@ async fn advance(cluster: &Cluster) {
     }
 }
 
+#[tier::nightly]
 #[test]
 fn a_distant_voter_catches_up_on_many_chains_with_one_snapshot() {
     let (violations, installs, reports) = executor::run(1, |simulation| async move {

@@ -77,6 +77,7 @@ fn run(seed: u64, timing: Timing) -> Vec<String> {
     })
 }
 
+#[tier::nightly]
 #[test]
 fn voters_serve_at_the_distance_that_their_timing_allows() {
     for (seed, timing) in (1..).zip([Timing::default(), Timing::new(ROUND_TRIP_MAX)]) {

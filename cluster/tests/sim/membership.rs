@@ -120,6 +120,7 @@ fn found_and_replace(seed: u64) -> Run {
     })
 }
 
+#[tier::randomized]
 #[test]
 fn no_seed_breaks_a_promise_during_founding_or_replacement() {
     let required = [REPLACED, "died during a disk operation", "snapshots installed"];

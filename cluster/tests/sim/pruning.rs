@@ -48,6 +48,7 @@ async fn leave_behind(cluster: &Cluster, keep: u16) {
     sleep(2 * PURGE_INTERVAL).await;
 }
 
+#[tier::nightly]
 #[test]
 fn node_behind_its_peers_retained_range_catches_up_wherever_it_dies() {
     let (violations, deaths) = executor::run(1, |simulation| async move {

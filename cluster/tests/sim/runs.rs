@@ -261,6 +261,7 @@ fn number(name: &str) -> Option<u64> {
     std::env::var(name).ok().map(|text| text.parse().expect("a number"))
 }
 
+#[tier::randomized]
 #[test]
 fn no_seed_breaks_a_promise_and_the_same_seed_gives_the_same_bytes() {
     let required = MUST_HAPPEN.into_iter().chain(faults::names());
@@ -331,6 +332,7 @@ fn run_twice(
     done.counts
 }
 
+#[tier::nightly]
 #[test]
 fn injected_bugs_are_found() {
     let mutants = [

@@ -154,6 +154,7 @@ async fn a_tenants_first_key_can_change_the_plan_only_if_the_operator_allows_it(
     node.stop().await;
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn the_commands_on_tenants_print_the_documented_output() {
     let node = TestNode::start().await;

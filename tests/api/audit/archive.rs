@@ -216,6 +216,7 @@ async fn an_organization_has_its_own_retention_which_a_webhook_visibly_holds_bac
     node.stop().await;
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn every_node_tells_the_failure_of_the_leader_and_the_next_leader_continues() {
     let (place, dir) = (ArchiveDir::created(), tempfile::tempdir().expect("a directory"));

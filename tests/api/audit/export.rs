@@ -20,6 +20,7 @@ const EXPORTS_MAX: usize = 5;
 /// The number of events, of about 10 KB each.
 const EVENTS: usize = 4_000;
 
+#[tier::nightly]
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_export_needs_far_less_memory_than_its_size_and_its_events_survive_a_kill() {
     let folder = tempfile::tempdir().expect("a folder");

@@ -379,6 +379,7 @@ async fn streams_close_when_their_key_is_revoked_and_are_limited_per_organizatio
     node.stop().await;
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_quiet_stream_is_kept_alive_while_other_chains_grow() {
     let node = TestNode::start().await;

@@ -95,6 +95,7 @@ async fn the_log_key_survives_a_restart_and_cosigns_with_its_successor() {
     node.stop().await;
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_learner_serves_signed_proofs_without_the_key_file() {
     let dir = tempfile::tempdir().expect("a directory");

@@ -116,6 +116,7 @@ impl Auditor {
     }
 }
 
+#[tier::nightly]
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_nodes_proofs_hold_for_every_small_size_a_new_key_and_a_pruned_log() {
     let node = TestNode::start().await;
@@ -221,6 +222,7 @@ impl LargeTree {
     }
 }
 
+#[tier::nightly]
 #[test]
 fn core_proofs_hold_for_random_sizes_up_to_a_million() {
     let mut random = random();

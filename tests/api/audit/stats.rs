@@ -141,6 +141,7 @@ async fn a_period_is_not_rounded_and_has_a_limited_number_of_buckets() {
     node.stop().await;
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn counts_equal_the_log_after_a_restart_and_after_pruning_which_last_token_at_outlasts() {
     let node = TestNode::start_with(&[("storage.snapshot_every_entries", "100")]).await;

@@ -232,6 +232,7 @@ async fn a_target_receives_all_events_after_an_outage() {
     node.stop().await;
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn events_beyond_the_limit_of_open_retries_are_delivered_later() {
     // Long enough for a slow machine to attempt each event once before the first retry.

@@ -261,6 +261,7 @@ async fn stored_responses_survive_a_kill() {
     assert_eq!(api.get("/v1/agents").await.expect(200)["total"], 1);
 }
 
+#[tier::nightly]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_full_table_rejects_new_keys_and_blocks_nothing_else() {
     let node = TestNode::start().await;

@@ -234,6 +234,7 @@ fn stall(address: &str, sent: &str) -> String {
     response
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_stalled_request_is_closed_with_a_408() {
     let node = TestNode::start().await;

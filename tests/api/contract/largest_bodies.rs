@@ -381,6 +381,8 @@ async fn check_export(caller: &Caller, folder: &Path) {
     assert!(rows.len() as u64 >= verified["length"].as_u64().expect("a number"));
 }
 
+#[tier::nightly]
+#[tier::alone]
 #[tokio::test(flavor = "multi_thread")]
 async fn the_largest_body_of_every_route_is_applied_stored_installed_and_exported() {
     let dir = tempfile::tempdir().expect("a directory");

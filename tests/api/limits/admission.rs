@@ -139,6 +139,7 @@ fn has_used_cpu_pool(node: &Node) -> bool {
     threads.flatten().filter_map(name).any(|name| name.trim() == "long-work")
 }
 
+#[tier::nightly]
 #[tokio::test(flavor = "multi_thread")]
 async fn many_keys_many_identities_and_large_bodies_leave_the_threads_that_serve_requests() {
     for (keys, identities, items, values, is_long) in [

@@ -47,6 +47,7 @@ async fn is_open(stream: &mut TcpStream) -> bool {
     timeout(Duration::from_millis(1), stream.read(&mut byte)).await.is_err()
 }
 
+#[tier::extended]
 #[tokio::test]
 async fn connections_without_a_complete_first_request_are_closed() {
     let node = TestNode::start().await;
@@ -122,6 +123,8 @@ async fn connections_with_unread_responses_are_evicted_for_new_ones() {
 
 /// An HTTP/2 request uses memory for its headers while its body is pending, and one connection can
 /// carry many requests.
+#[tier::extended]
+#[tier::alone]
 #[tokio::test]
 async fn concurrent_requests_are_limited_per_address() {
     const STREAMS: usize = limits::HTTP2_STREAMS_MAX as usize;
@@ -229,6 +232,7 @@ async fn a_starting_node_is_alive_and_not_ready() {
 
 /// A node with few file descriptors continues to serve and to write while a client keeps hundreds
 /// of connections open.
+#[tier::extended]
 #[tokio::test]
 async fn a_lack_of_file_descriptors_stops_neither_the_store_nor_the_api() {
     const DESCRIPTORS: usize = 160;

@@ -227,6 +227,8 @@ impl Backlog {
 
 /// In a FIFO queue, the other organization's request would wait for the whole backlog, as the
 /// attacker's next request does.
+#[tier::nightly]
+#[tier::alone]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_request_is_served_before_the_backlog_of_another_organization() {
     let mut setup = Setup::new("unlimited", "0").await;

@@ -332,6 +332,8 @@ fn summary(mut took: Vec<Duration>) -> String {
     format!("{} requests, p50 {:?}, p99 {:?}", took.len(), at(50), at(99))
 }
 
+#[tier::nightly]
+#[tier::alone]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_hostile_tenant_neither_stops_nor_fills_a_node() {
     let requests = std::env::var("AUTHRAI_HOSTILE_REQUESTS");

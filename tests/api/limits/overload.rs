@@ -11,6 +11,8 @@ use crate::testkit::harness::{Caller, TIMEOUT, TestNode};
 /// More requests than one organization may have in flight.
 const REQUESTS: usize = authrai_node::limits::TOKEN_REQUESTS.total * 7 / 8;
 
+#[tier::nightly]
+#[tier::alone]
 #[tokio::test(flavor = "multi_thread")]
 async fn surplus_token_requests_are_shed_while_the_node_verifies() {
     let node = TestNode::start().await;

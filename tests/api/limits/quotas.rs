@@ -43,6 +43,7 @@ async fn repeat_until_rejected<F: Future<Output = TestResponse>>(
     panic!("none of {REQUESTS_MAX} requests was rejected");
 }
 
+#[tier::nightly]
 #[tokio::test]
 async fn exhausted_quotas_are_reported_and_do_not_prevent_revocation() {
     let node = TestNode::start_with(&[

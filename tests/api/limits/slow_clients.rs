@@ -49,6 +49,7 @@ async fn large_agents(api: &Caller, count: usize) {
     }
 }
 
+#[tier::nightly]
 #[tokio::test]
 async fn pages_are_bounded_and_complete_and_a_stream_without_a_window_is_closed() {
     let node = TestNode::start().await;
@@ -87,6 +88,8 @@ async fn pages_are_bounded_and_complete_and_a_stream_without_a_window_is_closed(
 
 /// One tenant requests large pages on sixty connections and reads nothing. The connections use
 /// bounded memory and are closed.
+#[tier::nightly]
+#[tier::alone]
 #[tokio::test]
 async fn clients_that_read_nothing_use_bounded_memory_and_are_disconnected() {
     let folder = tempfile::tempdir().expect("a folder");
@@ -140,6 +143,8 @@ async fn clients_that_read_nothing_use_bounded_memory_and_are_disconnected() {
 
 /// Large pages are CPU-intensive. Sixty clients of one organization reading them in a tight loop
 /// must not starve the node's own tasks, such as lease renewal.
+#[tier::nightly]
+#[tier::alone]
 #[tokio::test(flavor = "multi_thread")]
 async fn constant_requests_for_large_pages_do_not_cost_the_node_its_lease() {
     let folder = tempfile::tempdir().expect("a folder");

@@ -99,6 +99,7 @@ impl Flood {
     }
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn all_revocations_succeed_during_floods_by_agents_and_unauthenticated_clients() {
     let settings =

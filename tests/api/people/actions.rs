@@ -172,6 +172,7 @@ async fn a_token_for_one_action_is_valid_for_nothing_else() {
     node.stop().await;
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn an_approved_payment_is_paid_once_in_the_whole_cluster() {
     let dir = tempfile::tempdir().expect("a directory");

@@ -91,6 +91,7 @@ async fn the_check_lists_why_sign_ins_failed_without_personal_data() {
     assert!(!listed.contains("sam@"), "{listed}");
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn the_check_lists_the_scim_failures_of_every_voter() {
     let dir = tempfile::tempdir().expect("a directory");

@@ -10,6 +10,7 @@ use crate::testkit::{
     personal_account,
 };
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_learner_signs_people_in_and_out_and_sees_revocations_immediately() {
     let dir = tempfile::tempdir().expect("a directory");

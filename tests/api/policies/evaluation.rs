@@ -160,6 +160,7 @@ async fn a_throttle_is_exact_under_concurrent_requests() {
 /// The number of policy changes made while tokens are being requested.
 const CHANGES: usize = 40;
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn no_token_is_issued_under_old_policies_after_a_change_is_acknowledged() {
     let node = TestNode::start().await;

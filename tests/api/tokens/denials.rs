@@ -142,6 +142,7 @@ async fn every_request_beyond_an_agents_limits_is_recorded() {
     node.stop().await;
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn wrong_secrets_are_counted_across_the_cluster_without_an_event() {
     let dir = tempfile::tempdir().expect("a directory");

@@ -287,6 +287,7 @@ async fn a_client_discovers_its_organizations_endpoints() {
     node.stop().await;
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn an_assertion_works_once_in_the_cluster() {
     let dir = tempfile::tempdir().expect("a directory");
@@ -324,6 +325,7 @@ async fn an_assertion_works_once_in_the_cluster() {
     assert_eq!(api.count("token.issued").await, 12);
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_organization_and_its_workloads_are_immediately_known_on_every_node() {
     let dir = tempfile::tempdir().expect("a directory");
@@ -376,6 +378,7 @@ async fn a_new_organization_and_its_workloads_are_immediately_known_on_every_nod
     }
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_learner_rejects_with_oauth_errors_and_serves_metadata_without_a_leader() {
     let dir = tempfile::tempdir().expect("a directory");
@@ -398,6 +401,7 @@ async fn a_learner_rejects_with_oauth_errors_and_serves_metadata_without_a_leade
     signal(&info, 1, "-KILL");
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_follower_that_is_behind_accepts_a_new_token() {
     const TYPE: &str = "urn:ietf:params:oauth:token-type:access_token";

@@ -50,6 +50,7 @@ async fn agent(node: &TestNode) -> (String, String) {
     (text(&made, "id"), text(&made, "secret_key"))
 }
 
+#[tier::extended]
 #[tokio::test]
 async fn a_signature_of_the_shell_example_is_accepted_once_and_replayed_only_while_it_is_valid() {
     let node = TestNode::start().await;
@@ -83,6 +84,7 @@ async fn a_signature_of_the_shell_example_is_accepted_once_and_replayed_only_whi
     node.stop().await;
 }
 
+#[tier::extended]
 #[tokio::test]
 async fn a_signature_is_valid_for_one_agent_and_body_and_its_nonce_for_one_request() {
     let node = TestNode::start().await;

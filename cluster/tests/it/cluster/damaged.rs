@@ -106,6 +106,7 @@ async fn until_repaired(cluster: &mut Cluster, id: u64, records: u64, what: &str
     panic!("{what}: node {id} does not recover");
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_flipped_bit_in_any_file_of_a_stopped_node_is_repaired_without_an_operator() {
     let mut cluster = cluster_with_segments().await;
@@ -155,6 +156,7 @@ async fn a_flipped_bit_in_any_file_of_a_stopped_node_is_repaired_without_an_oper
     cluster.stop_all().await;
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_learner_with_a_damaged_store_is_rebuilt() {
     let mut cluster = Cluster::start(1).await;
@@ -173,6 +175,7 @@ async fn a_learner_with_a_damaged_store_is_rebuilt() {
     cluster.stop_all().await;
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_voter_joins_across_a_gap() {
     let mut cluster = Cluster::start_with(1, Some(10)).await;
@@ -203,6 +206,7 @@ async fn a_new_voter_joins_across_a_gap() {
     cluster.stop_all().await;
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn segment_corrupted_at_runtime_is_refetched() {
     let mut cluster = cluster_with_segments().await;
@@ -232,6 +236,7 @@ async fn segment_corrupted_at_runtime_is_refetched() {
     cluster.stop_all().await;
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_with_possibly_lost_entries_does_not_vote_until_its_rebuild_ends() {
     let mut cluster = Cluster::start(3).await;
@@ -267,6 +272,7 @@ async fn a_node_with_possibly_lost_entries_does_not_vote_until_its_rebuild_ends(
 }
 
 /// A node does not vote during its rebuild, and one node out of two is not a majority.
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_with_damaged_data_stops_only_after_another_node_leads() {
     let mut cluster = Cluster::start_with(2, Some(50)).await;
@@ -287,6 +293,7 @@ async fn a_leader_with_damaged_data_stops_only_after_another_node_leads() {
 }
 
 /// Early in the bootstrap node's log, there is no other voter.
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn bootstrap_node_does_not_lead_while_being_rebuilt() {
     let mut cluster = Cluster::start(1).await;
@@ -322,6 +329,7 @@ async fn bootstrap_node_does_not_lead_while_being_rebuilt() {
     cluster.stop_all().await;
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_on_an_older_copy_of_its_directory_is_detected() {
     let mut cluster = Cluster::start(3).await;

@@ -162,6 +162,7 @@ async fn cost(cluster: &Cluster, count: u64) -> (Duration, Duration, f64, f64) {
 }
 
 /// To measure, run a release build with `AUTHRAI_LEARNERS=50`.
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn revocation_costs_one_message_to_and_from_each_learner() {
     let named = std::env::var("AUTHRAI_LEARNERS").ok();

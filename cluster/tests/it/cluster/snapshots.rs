@@ -25,6 +25,7 @@ async fn purged(writes: u64) -> Cluster {
     cluster
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_node_that_joins_behind_a_purged_log_gets_every_record_during_writes() {
     let mut cluster = purged(300).await;
@@ -56,6 +57,7 @@ async fn a_node_that_joins_behind_a_purged_log_gets_every_record_during_writes()
 }
 
 /// To measure, run a release build with `AUTHRAI_JOIN_RECORDS=1000000`.
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_new_node_joins_a_cluster_with_many_records_during_writes() {
     let named = std::env::var("AUTHRAI_JOIN_RECORDS").ok();
@@ -108,6 +110,7 @@ async fn a_new_node_joins_a_cluster_with_many_records_during_writes() {
     cluster.stop_all().await;
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn member_isolated_past_the_log_retention_catches_up() {
     let mut cluster = purged(100).await;
@@ -133,6 +136,7 @@ async fn member_isolated_past_the_log_retention_catches_up() {
     cluster.stop_all().await;
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_leader_that_joined_after_its_newest_snapshot_backfills_the_next_node() {
     let mut cluster = purged(100).await;
@@ -146,6 +150,7 @@ async fn a_leader_that_joined_after_its_newest_snapshot_backfills_the_next_node(
     cluster.stop_all().await;
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn snapshots_contain_the_removed_ids() {
     let mut cluster = purged(60).await;
@@ -166,6 +171,7 @@ async fn snapshots_contain_the_removed_ids() {
     cluster.stop_all().await;
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_snapshot_that_a_node_cannot_restore_is_rejected_before_its_installation() {
     let mut cluster = Cluster::start_with(1, Some(50)).await;

@@ -180,6 +180,7 @@ fn only_the_head_reveals_truncation_between_rows() {
     }
 }
 
+#[tier::nightly]
 #[test]
 fn truncation_inside_a_row_is_detected_without_the_head() {
     for format in FORMATS {
@@ -238,6 +239,7 @@ fn a_file_that_is_not_an_export_is_reported_as_such() {
     }
 }
 
+#[tier::extended]
 #[test]
 fn endless_row_does_not_exhaust_memory() {
     let endless = || std::io::BufReader::new(std::io::repeat(b' '));
@@ -252,6 +254,7 @@ fn endless_row_does_not_exhaust_memory() {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 2_000, ..ProptestConfig::default() })]
 
+    #[tier::randomized]
     #[test]
     fn any_changed_byte_is_found_and_its_row_reported(
         place in any::<prop::sample::Index>(),
@@ -274,6 +277,7 @@ proptest! {
         );
     }
 
+    #[tier::randomized]
     #[test]
     fn any_dropped_swapped_or_repeated_row_is_found(
         lines: bool,

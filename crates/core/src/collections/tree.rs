@@ -391,6 +391,7 @@ mod tests {
 
     proptest! {
         /// Compares the tree with a standard library map after every change.
+        #[tier::randomized]
         #[test]
         fn a_tree_is_a_sorted_map_with_positions(
             changes in prop::collection::vec((0u16..2_000, 0u8..4), 1..3_000),

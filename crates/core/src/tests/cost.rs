@@ -407,6 +407,7 @@ fn median(mut times: Vec<Duration>) -> Duration {
     times[times.len() / 2]
 }
 
+#[tier::nightly]
 #[test]
 fn the_cost_of_a_command_does_not_grow_with_the_state() {
     let (small, large) = (small(), large());

@@ -164,6 +164,7 @@ fn shared_limits() -> Vec<SharedLimit> {
     ]
 }
 
+#[tier::nightly]
 #[test]
 fn a_tenant_that_holds_as_much_as_is_free_gets_no_more_and_others_do() {
     for SharedLimit { name, most, fill, set_own, command } in shared_limits() {

@@ -142,6 +142,7 @@ fn token_with_an_invalid_parent_is_rejected() {
 }
 
 /// Races an exchange against a revocation, in either log order, 128 times per `PROPTEST_CASES`.
+#[tier::randomized]
 #[test]
 fn no_race_leaves_a_valid_child_of_a_revoked_token() {
     let races = 128 * u128::from(proptest::test_runner::Config::default().cases);

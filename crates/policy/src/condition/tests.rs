@@ -431,6 +431,7 @@ proptest! {
         let _ = compile(&text);
     }
 
+    #[tier::randomized]
     #[test]
     fn an_accepted_condition_never_panics_and_returns_a_bool(
         pieces in prop::collection::vec(fragment(), 0..24),
@@ -477,6 +478,7 @@ fn boolean() -> impl Strategy<Value = String> {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(200))]
 
+    #[tier::randomized]
     #[test]
     fn a_well_typed_condition_is_accepted_and_never_panics(text in boolean()) {
         prop_assume!(text.len() <= limits::CONDITION_MAX_BYTES);

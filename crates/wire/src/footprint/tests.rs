@@ -415,6 +415,7 @@ fn containment_turns_off_what_the_thief_turned_back_on() {
 }
 
 proptest! {
+    #[tier::randomized]
     #[test]
     fn no_thief_outlasts_containment(before in steps(30), racing in steps(5)) {
         let stolen = key(STOLEN_KEY.into());
@@ -427,6 +428,7 @@ proptest! {
         attack.assert_only_the_thief_lost_access();
     }
 
+    #[tier::randomized]
     #[test]
     fn no_insider_outlasts_containment(before in steps(30), racing in steps(5)) {
         let mut attack = Attack::new(Login::Session { person: INSIDER, session: INSIDER }, None);
@@ -439,6 +441,7 @@ proptest! {
         attack.assert_only_the_thief_lost_access();
     }
 
+    #[tier::randomized]
     #[test]
     fn no_key_outlives_the_key_that_it_came_from(all in steps(30)) {
         let mut attack = Attack::new(Login::Key(key(STOLEN_KEY.into())), Some(EXPIRY));

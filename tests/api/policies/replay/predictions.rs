@@ -195,6 +195,7 @@ async fn replacing(api: &Caller, new: &[Value]) -> Vec<Value> {
     deleted.chain(new.iter().map(create)).collect()
 }
 
+#[tier::extended]
 #[tokio::test]
 async fn a_replay_predicts_what_the_same_requests_get_once_the_changes_are_applied() {
     let node = TestNode::start().await;

@@ -151,6 +151,7 @@ impl Node {
 }
 
 proptest! {
+    #[tier::randomized]
     #[test]
     fn the_journal_has_exactly_what_the_state_needs(steps in prop::collection::vec(step(), 1..60)) {
         let (generations, state, snapshot, log) = Default::default();

@@ -60,6 +60,7 @@ fn with_most_open_approvals() -> World {
     world
 }
 
+#[tier::nightly]
 #[test]
 fn the_cost_of_a_command_that_changes_many_records_is_limited() {
     let median = median_time(&small());

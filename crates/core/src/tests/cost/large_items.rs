@@ -76,6 +76,7 @@ fn small_changes() -> Vec<(Actor, Action)> {
 /// computes its encoded length, which can include a thousand event names.
 const SMALL_CHANGE_MAX: u32 = 40;
 
+#[tier::nightly]
 #[test]
 fn the_cost_of_a_small_change_of_a_large_record_is_limited() {
     let (median, large) = (median_time(&small()), with_large_items());

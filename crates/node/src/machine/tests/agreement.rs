@@ -358,6 +358,7 @@ pub(super) fn run(mut replicas: Replicas, steps: &[(Step, u8)]) {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 96, ..ProptestConfig::default() })]
 
+    #[tier::randomized]
     #[test]
     fn replicas_agree_and_revoked_access_stays_revoked(
         steps in vec((step(), any::<u8>()), 1..120),
@@ -392,6 +393,7 @@ const OTHER_REFUSALS: [&str; 8] = [
 ];
 
 /// Without this coverage, the test above would prove little.
+#[tier::nightly]
 #[test]
 fn random_commands_reach_every_event_and_every_rejection() {
     use proptest::{strategy::ValueTree, test_runner::TestRunner};

@@ -110,6 +110,7 @@ impl Ledger {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 32, ..ProptestConfig::default() })]
 
+    #[tier::randomized]
     #[test]
     fn budgets_are_exact_and_each_approval_admits_one_call(steps in vec(step(), 1..100)) {
         let (mut replicas, mut ledger) = (replicas(), Ledger::default());

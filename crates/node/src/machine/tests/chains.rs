@@ -43,6 +43,7 @@ fn step() -> impl Strategy<Value = Step> {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 48, ..ProptestConfig::default() })]
 
+    #[tier::randomized]
     #[test]
     fn restored_machine_agrees_on_dead_tokens(steps in vec(step(), 1..80)) {
         let mut replicas = Replicas::new();

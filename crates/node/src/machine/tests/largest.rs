@@ -382,6 +382,7 @@ fn run(steps: &[(Step, Fill, bool, u8)]) {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 32, ..ProptestConfig::default() })]
 
+    #[tier::randomized]
     #[test]
     fn the_largest_commands_are_stored_and_read_back(
         steps in vec((step(), fill(), proptest::bool::weighted(0.8), any::<u8>()), 1..60),

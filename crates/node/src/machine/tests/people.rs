@@ -31,6 +31,7 @@ fn step() -> impl Strategy<Value = Step> {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 32, ..ProptestConfig::default() })]
 
+    #[tier::randomized]
     #[test]
     fn replicas_agree_on_people_and_their_tokens_stay_revoked(
         // Every other step restores a machine.

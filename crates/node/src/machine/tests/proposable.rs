@@ -34,6 +34,7 @@ fn is_proposable(command: &Command) -> bool {
     }
 }
 
+#[tier::extended]
 #[test]
 fn command_near_the_size_limit_is_rejected_or_readable() {
     // One long string, and many empty strings, each stored as one byte but counted as nine.

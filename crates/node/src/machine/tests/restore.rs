@@ -115,6 +115,7 @@ fn snapshot_with_a_missing_moved_or_duplicate_record_is_rejected() {
     }
 }
 
+#[tier::nightly]
 #[test]
 fn truncated_or_extended_snapshot_is_rejected() {
     let bytes = snapshot(&machine());
