@@ -38,31 +38,31 @@ const INTRODUCTION: &str = "\
 Manage agents, issue and verify tokens, and decide tool calls. All endpoints use JSON for request and response bodies, \
 except for downloads and streams.
 
-**Authentication.** All API requests except verifications and calls require an API key in the \
-header `Authorization: Bearer rai_pk_live_…`. For a call, that header carries the caller's access \
-token instead. A key belongs to one environment of one organization, live \
-or test. Keep your API keys secret, never expose them in client-side code, use separate keys for \
-development and production environments, and rotate keys if you suspect they've been compromised.
+**Authentication.** Send an API key in the header `Authorization: Bearer rai_pk_live_…`. Verifying a \
+token needs no key, and deciding a call takes the caller's access token instead. Each key belongs to \
+one organization's live or test environment. Keep your API keys secret, never expose them in \
+client-side code, use separate keys for development and production environments, and rotate keys if \
+you suspect they've been compromised.
 
-**People** call the same routes with the cookie of their session, and have the permissions of their \
-roles. `AuthRAI-Environment` names the environment (default `live`). A request that changes something \
-needs `AuthRAI-Session: 1`, and a browser with several sessions chooses one with \
-`AuthRAI-Organization`.
+**Sessions.** Signed-in people call the same endpoints with a session cookie, and their roles \
+determine their permissions. Writes require the header `AuthRAI-Session: 1`. Use \
+`AuthRAI-Environment` to select an environment (default `live`), and `AuthRAI-Organization` to select \
+an organization if the browser is signed in to several.
 
-**Errors** are `application/problem+json` (RFC 9457) with a stable `code`. For an invalid request, \
-`errors` names each invalid field.
+**Errors** are `application/problem+json` (RFC 9457) with a stable `code`. If validation fails, \
+`errors` lists each invalid field.
 
-**Idempotency.** The API applies a creating POST with an `Idempotency-Key` once, however often you \
-send it within 24 hours. Each repetition returns the first answer, including secrets, with \
-`Idempotent-Replayed: true`. Without the key, repeat a request whose outcome is unknown only if its \
-operation is `x-repeatable`.
+**Idempotency.** To safely retry a POST that creates something, send an `Idempotency-Key`. Retries \
+within 24 hours return the original response, including any secrets, with \
+`Idempotent-Replayed: true`. Without a key, retry after an unknown outcome only if the operation is \
+marked `x-repeatable`.
 
-**Limits.** The plan of the organization limits agents, tokens and calls per month, and webhooks (402), and \
-the requests per second of each API key (429 with `Retry-After`). `RateLimit` and \
-`RateLimit-Policy` show the status of the limit.
+**Limits.** Your plan limits agents, webhooks, and monthly tokens and calls. Exceeding one of these \
+returns 402. It also limits each API key's requests per second, and exceeding that returns 429 with \
+`Retry-After`. The `RateLimit` and `RateLimit-Policy` headers show how many requests remain.
 
-**Read your writes.** The answer to a write has the header `AuthRAI-Log-Index`. Send its value as \
-`AuthRAI-Min-Index` with a read or a verification, and any node waits until it has applied that \
+**Read your writes.** Responses to writes include the header `AuthRAI-Log-Index`. Pass its value as \
+`AuthRAI-Min-Index` with a read or a verification, and the node waits until it has applied that \
 write.";
 
 #[derive(OpenApi)]
