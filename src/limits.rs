@@ -10,7 +10,7 @@ pub const STOP_WITHOUT_QUORUM_MS: u64 = 1_000;
 /// How long shutdown waits for in-flight requests when all other voters are also shutting down.
 pub const STOP_WITH_OTHERS_MS: u64 = 500;
 /// How often a node checks the quorum and the other voters during shutdown.
-pub const STOP_LOOK_EVERY_MS: u64 = 50;
+pub const STOP_POLL_MS: u64 = 50;
 /// Maximum buffered log lines. Further lines are dropped.
 pub const LOG_LINES_WAITING_MAX: usize = 8_192;
 /// How long a membership or leadership change may take before the operator gets a 503.

@@ -170,7 +170,7 @@ fn dispatch_derived(matches: &ArgMatches) -> Result<(), Failure> {
 
     match cli.command {
         Command::Dev(args) => block_on(run::dev::run(args)),
-        Command::Serve(args) => block_on(run::serve::run(args, BootstrapMode::Refused)),
+        Command::Serve(args) => block_on(run::serve::run(args, BootstrapMode::Forbidden)),
         Command::Cluster(command) => block_on(cluster::run(command)),
         Command::Audit(audit::Command::Export { out, format })
             if let Some((data_dir, flags)) = stopped_export::data_dir(matches) =>

@@ -445,7 +445,7 @@ async fn without_quorum(handle: &Handle<AuthMachine>) {
     let mut last_quorum = Instant::now();
 
     while last_quorum.elapsed() < wait_max {
-        tokio::time::sleep(Duration::from_millis(limits::STOP_LOOK_EVERY_MS)).await;
+        tokio::time::sleep(Duration::from_millis(limits::STOP_POLL_MS)).await;
         if handle.may_serve() && handle.status().leader.is_some() {
             last_quorum = Instant::now();
         }

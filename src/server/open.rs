@@ -29,7 +29,7 @@ pub enum BootstrapMode {
     /// Create a new cluster, and the key file if it is missing.
     Allowed,
     /// Fail.
-    Refused,
+    Forbidden,
     /// Join these members' cluster as a new node, or found it if `founding.members` says so.
     Joining(Vec<JoinTarget>),
 }
@@ -81,7 +81,7 @@ pub(super) async fn open(
     let machine = AuthMachine::new(views.clone());
     let node = match mode {
         BootstrapMode::Allowed => Box::pin(Node::start(storage, machine, true)).await?,
-        BootstrapMode::Refused => Box::pin(Node::start(storage, machine, false)).await?,
+        BootstrapMode::Forbidden => Box::pin(Node::start(storage, machine, false)).await?,
         BootstrapMode::Joining(targets) => {
             let is_listed = config.listed_self().is_some();
             Box::pin(Node::join(storage, machine, targets, |node| {

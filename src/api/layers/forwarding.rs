@@ -365,7 +365,7 @@ pub async fn other_voters_stop(handle: &Handle<AuthMachine>) {
 
     let timeout = Duration::from_millis(limits::STOP_WITH_OTHERS_MS);
     while handle.query_voter(query.clone(), timeout).await != Err(PeerQueryError::NotAccepted) {
-        tokio::time::sleep(Duration::from_millis(limits::STOP_LOOK_EVERY_MS)).await;
+        tokio::time::sleep(Duration::from_millis(limits::STOP_POLL_MS)).await;
     }
 }
 

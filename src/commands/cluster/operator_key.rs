@@ -56,7 +56,7 @@ pub async fn run(
     config.listen = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
     config.metrics.listen = None;
 
-    let server = Server::start(&config, BootstrapMode::Refused).await?;
+    let server = Server::start(&config, BootstrapMode::Forbidden).await?;
     let replaced = replace_key(&server, lost).await;
     server.stop().await.map_err(exit::stopped)?;
     replaced

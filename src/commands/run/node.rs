@@ -84,7 +84,7 @@ fn awaits_admission(config: &Config, mode: &BootstrapMode) -> bool {
     let lacks_key_file = config.peers.voter && !config.secrets.key_file.exists();
     match mode {
         BootstrapMode::Allowed => false,
-        BootstrapMode::Refused => lacks_key_file,
+        BootstrapMode::Forbidden => lacks_key_file,
         BootstrapMode::Joining(_) => lacks_key_file || !config.data_dir.join(SIGNING_KEYS).exists(),
     }
 }

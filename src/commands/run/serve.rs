@@ -57,10 +57,10 @@ pub async fn run(serve: Serve, mode: BootstrapMode) -> Result<(), Failure> {
     let _log = logging::start(&config)?;
 
     let mode = match (mode, founding::join_targets(&config)) {
-        (BootstrapMode::Refused, Some(listed)) => BootstrapMode::Joining(listed),
+        (BootstrapMode::Forbidden, Some(listed)) => BootstrapMode::Joining(listed),
         (mode, _) => mode,
     };
-    if mode == BootstrapMode::Refused && has_no_node(&config.data_dir) {
+    if mode == BootstrapMode::Forbidden && has_no_node(&config.data_dir) {
         return Err(Failure::new(
             Exit::Config,
             format!(

@@ -87,8 +87,9 @@ impl Redirect {
     /// section 4.1.1). A loopback URI needs its port, or the code would go to the wrong program.
     pub fn default_among(registered: &[String]) -> Option<Self> {
         let [only] = registered else { return None };
-        Self::among(registered, only)
-            .filter(|it| !is_native_app_loopback(&it.url) || it.url.port().is_some())
+        Self::among(registered, only).filter(|redirect| {
+            !is_native_app_loopback(&redirect.url) || redirect.url.port().is_some()
+        })
     }
 
     /// Returns whether this is the `registered` URI, ignoring a loopback port.
