@@ -1,5 +1,6 @@
 //! Static rules for the source code. `docs/architecture.md` explains them.
 
+mod bodies;
 mod dependencies;
 mod imports;
 mod layers;
