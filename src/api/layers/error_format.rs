@@ -71,7 +71,8 @@ pub fn is_page(path: &str) -> bool {
     path.starts_with("/sign-in")
         || path.starts_with("/approvals/")
         || path.starts_with("/upstreams/")
-        || path.ends_with("/oauth/authorize")
+        || path == "/oauth/authorize"
+        || (path.starts_with("/o/") && path.ends_with("/oauth/authorize"))
 }
 
 /// Renders an error response's problem as a page, keeping its other headers.
@@ -98,4 +99,32 @@ fn with_oauth_headers(mut response: Response) -> Response {
         headers.insert(header::PRAGMA, HeaderValue::from_static("no-cache"));
     }
     response
+}
+
+#[cfg(test)]
+mod tests {
+    use authrai_http::problem::{Code, Extension};
+
+    use super::*;
+
+    #[test]
+    fn consent_paths_are_pages() {
+        assert!(is_page("/oauth/authorize"));
+        assert!(is_page("/o/acme/live/oauth/authorize"));
+    }
+
+    #[test]
+    fn forward_auth_keeps_its_challenge_on_a_subpath_that_resembles_a_page() {
+        let request = Request::get("/v1/forward-auth/oauth/authorize").body(()).unwrap();
+        let challenge = r#"Bearer realm="authrai", scope="db.read""#;
+        let problem = Code::INVALID_TOKEN
+            .problem("The token is invalid.")
+            .with(Extension::Challenge(challenge.to_owned()));
+
+        let response = ErrorFormat::of(&request).finish(problem, "req_1");
+
+        assert_eq!(response.status().as_u16(), 401);
+        assert_eq!(response.headers()[header::CONTENT_TYPE], "application/problem+json");
+        assert_eq!(response.headers()[header::WWW_AUTHENTICATE], challenge);
+    }
 }
