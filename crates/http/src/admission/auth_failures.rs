@@ -64,7 +64,7 @@ pub struct AuthFailures {
 }
 
 impl AuthFailures {
-    /// Creates an empty table that allows `limit` failures per second; 0 disables it.
+    /// Creates an empty table that allows `limit` failures per second; 0 means unlimited.
     pub fn new(limit: u64) -> Self {
         Self {
             limit,

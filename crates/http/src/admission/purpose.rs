@@ -26,7 +26,7 @@ pub enum Purpose {
     Urgent,
     /// Token introspection (RFC 7662), which counts as a verification.
     Introspection,
-    /// Tool calls, which must not use up the rate of token requests.
+    /// Tool calls, which are rate-limited separately from token requests.
     Call,
 }
 

@@ -1,4 +1,4 @@
-//! Limits a node's requests to upstreams' authorization servers, so that a slow one delays no other.
+//! Limits requests to upstream authorization servers, so that a slow one cannot delay the others.
 
 use std::{sync::Arc, time::Duration};
 
@@ -28,7 +28,7 @@ pub struct UpstreamRequests {
     registrations: Arc<RateLimiter<(PersonId, ResourceId)>>,
 }
 
-/// The right to send one request, released on drop.
+/// A permit to send one request, released on drop.
 pub struct UpstreamSlot {
     _resource: Slot<ResourceId>,
     _organization: Slot<OrgId>,

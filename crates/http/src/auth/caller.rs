@@ -140,7 +140,7 @@ impl<P, K> Caller<P, K> {
         Ok(self.app.requests.propose(self.idempotent_context(), command).await?)
     }
 
-    /// Returns the client whose share of the node's queues the request uses.
+    /// Returns the client that this request is charged to in the node's queues.
     pub fn client(&self) -> Client {
         waiter(&self.context)
     }
