@@ -200,12 +200,20 @@ fn exported(chain: Chain, filter: &Filter, format: Format) -> String {
 
 #[test]
 fn an_export_in_many_chunks_is_a_whole_chain() {
-    for (length, format) in [(0, Format::Json), (3_000, Format::Json), (3_000, Format::Csv)] {
+    for (length, format) in [(0, Format::Json), (3_000, Format::Json), (3_000, Format::Jsonl)] {
         let file = exported(sample(length), &Filter::default(), format);
         let expected = Expected { head: Some(sample::head(length).hash), ..Expected::default() };
         let intact = offline::check(file.as_bytes(), None, expected).unwrap();
         assert_eq!(intact.length, length);
     }
+}
+
+#[test]
+fn a_csv_export_in_many_chunks_has_one_header_and_every_event() {
+    let file = exported(sample(3_000), &Filter::default(), Format::Csv);
+    let mut rows = csv::Reader::from_reader(file.as_bytes());
+    let seqs = rows.records().map(|row| row.unwrap()[0].parse::<u64>().unwrap());
+    assert!(seqs.eq(1..=3_000));
 }
 
 #[test]
