@@ -144,12 +144,17 @@ impl RechecksState {
     /// Returns the next few domains last checked at or before `checked_by`.
     fn next(&mut self, checked_by: Millis) -> Vec<Arc<DnsDomain>> {
         let view = self.node.views.load();
-        let due = view.state.domains.to_recheck(self.position, checked_by);
-        let next: Vec<_> = due.take(crate::limits::DOMAIN_RECHECKS_AT_ONCE).collect();
-        if let Some((position, _)) = next.last() {
+        let due: Vec<_> = view
+            .state
+            .domains
+            .to_recheck(self.position, checked_by)
+            .take(crate::limits::DOMAIN_RECHECKS_AT_ONCE)
+            .collect();
+
+        if let Some((position, _)) = due.last() {
             self.position = *position;
         }
-        next.into_iter().map(|(_, domain)| Arc::clone(domain)).collect()
+        due.into_iter().map(|(_, domain)| Arc::clone(domain)).collect()
     }
 
     async fn recheck(&self, domain: &DnsDomain) {

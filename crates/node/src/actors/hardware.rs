@@ -7,7 +7,7 @@ use authrai_core::capacity::{Hardware, ReportHardware};
 use super::{CommandError, NodeContext};
 use crate::{host::HostStatus, limits::DISK_RESERVE_BYTES};
 
-/// Proposes a report if the cluster's record of this node, or of who votes, is out of date.
+/// Proposes a report if this node's recorded hardware or the recorded voter list is out of date.
 pub(super) async fn report(node: &NodeContext) -> Result<(), CommandError> {
     if let Some(report) = due_report(node) {
         node.propose(report).await?;
@@ -19,6 +19,7 @@ fn due_report(node: &NodeContext) -> Option<ReportHardware> {
     if !node.handle.is_voter(node.id) {
         return None;
     }
+
     let view = node.views.load();
     let voters = &view.state.capacity.voters;
     let previous = voters.get(&node.id).copied();
@@ -45,7 +46,8 @@ fn current(host: &HostStatus, previous: Option<Hardware>, state_bytes: u64) -> O
     }
     let is_disk_low = host.disk_free_bytes < reserve;
 
-    // A volume shrinks as others fill its pool. One full disk must not shrink the whole cluster.
+    // In a shared storage pool, a volume shrinks as other volumes grow. Keep the old size, so that
+    // one full disk does not reduce the whole cluster's capacity.
     if is_disk_low && let Some(previous) = previous {
         disk_bytes = previous.disk_bytes;
     }
@@ -57,6 +59,7 @@ fn current(host: &HostStatus, previous: Option<Hardware>, state_bytes: u64) -> O
     })
 }
 
+/// Returns `previous` if `measured` is within about 3% of it, and `measured` otherwise.
 fn steady(measured: u64, previous: Option<u64>) -> u64 {
     previous.filter(|previous| previous.abs_diff(measured) < previous / 32).unwrap_or(measured)
 }

@@ -115,10 +115,8 @@ impl ResolvedRequest {
         let max_bytes = size_of::<char>() * authrai_core::limits::TARGET_SERVICE_MAX_CHARS;
         if self.normal_target.as_ref().is_some_and(|normal| normal.len() > max_bytes) {
             let message = "is too long when percent-encoded; use a shorter URL".into();
-            return Err(CommandError::Rejected(Rejection::Invalid((
-                "target_service".into(),
-                message,
-            ))));
+            let rejection = Rejection::Invalid(("target_service".into(), message));
+            return Err(CommandError::Rejected(rejection));
         }
         Ok(self)
     }
@@ -128,15 +126,15 @@ impl ResolvedRequest {
         self.parties.person.as_ref().map_or(self.parties.agent.id.0, |person| person.id.0)
     }
 
-    /// Decides the request and lists the matching rules, however long that takes.
+    /// Decides the request and lists the matching rules, with no step budget.
     fn explain(&self, set: &PolicySet) -> Explanation {
         let mut explanation = set.explain(&self.input(), self.baseline.effect());
         self.baseline.enforce(&mut explanation.result);
         explanation
     }
 
-    /// Adds the periods of calendar budgets, and the digests by which the core recognizes a stale
-    /// `result`.
+    /// Completes `result` with calendar budget periods, and with the digests that the core uses to
+    /// detect a stale evaluation.
     fn evaluation(&self, mut result: PolicyResult, at: Millis) -> Evaluation {
         let state = &self.view.state;
         calendar::add_periods(state, &mut result, at);
@@ -207,7 +205,7 @@ pub struct Policies {
     replays: Limiter<OrgId>,
     /// Conditions can be slow, so expensive ones never run on request threads.
     lanes: Lanes,
-    /// Orders the writes that the checker must see.
+    /// Serializes the writes that require a policy check.
     pub write_turns: turns::WriteTurns,
     /// The cache entries published by the actor.
     published: Arc<ArcSwap<OrdMap<Tenant, CacheEntry>>>,
@@ -345,7 +343,7 @@ struct CacheEntry {
 }
 
 impl CacheEntry {
-    /// Returns the compiled policies if they are those of `epoch`.
+    /// Returns the compiled policies if they match `epoch`.
     fn compiled_at(&self, epoch: u64) -> Option<Arc<CompiledPolicies>> {
         // If the lock is held, another thread is compiling the policies.
         let latest = self.latest.try_lock().ok()?;

@@ -1,4 +1,4 @@
-//! A node's decisions without the node: no actor, log, disk or real clock.
+//! Decides requests exactly like a node, but without actors, a log, a disk or a real clock.
 //!
 //! A request takes the same steps as in the agents actor. The policies evaluate it, it becomes a
 //! command, and the core decides that command and applies its events. `authrai check` runs its tests
@@ -38,7 +38,7 @@ const NAME: &str = "sandbox";
 pub struct Sandbox {
     state: State,
     policies: FixedPolicies,
-    /// Its key is no secret, because no node trusts it.
+    /// Uses a fixed key, which is safe because no node trusts it.
     signer: Arc<NodeSigner>,
     last_id: u128,
 }
@@ -50,7 +50,7 @@ pub struct SandboxDecision {
     pub token: Option<String>,
     /// What the policies decided, and the rules that matched.
     pub explanation: Explanation,
-    /// Why the `allow` rule that would have decided could not be evaluated, if there is one.
+    /// The error, if an `allow` rule would have decided the request but failed to evaluate.
     pub failed_allow: Option<EvaluationError>,
 }
 
@@ -111,8 +111,8 @@ impl Sandbox {
         &self.state
     }
 
-    /// Continues with `state`, which must derive from this sandbox's, and compiles its policies.
-    /// No other method may change a policy.
+    /// Replaces the state and recompiles its policies. `state` must be derived from this sandbox's
+    /// state. Policy changes must always go through this method.
     pub fn adopt(&mut self, state: State) {
         self.policies = FixedPolicies::compile(&state, Self::TENANT);
         self.state = state;

@@ -33,7 +33,7 @@ impl TokenPermit {
     }
 }
 
-/// A permit for one call, within the shares of both its organization and its caller.
+/// A permit for one call. It counts toward both the organization's and the caller's share.
 pub struct CallPermit {
     pub(super) request: TokenPermit,
     pub(super) caller: Permit<[u8; 16]>,
@@ -67,7 +67,7 @@ impl Admission {
         Ok(TokenPermit(Arc::new(permit)))
     }
 
-    /// Admits a call within the share of the person or agent `caller`.
+    /// Admits a call if `caller`, a person or an agent, has not exhausted their share.
     pub(super) async fn enter_caller(
         &self,
         org: OrgId,

@@ -31,18 +31,18 @@ use crate::actors::{
 /// The core's reply, and the token if one was issued.
 pub(super) type BatchReply = ProposalResult<(TokenReply, Option<ReplySecret>)>;
 
-/// An evaluated request, in the form in which it enters the log.
+/// An evaluated request, ready to be written to the log.
 pub(in crate::actors) struct Evaluated {
     pub(super) request: Request,
     pub(super) evaluation: Evaluation,
     pub(super) parties: Parties,
-    /// Explains [`Evaluation::has_unlisted_name`]. It stays out of the log.
+    /// The name behind [`Evaluation::has_unlisted_name`]. It is not written to the log.
     pub(super) unlisted: Option<UnlistedName>,
 }
 
 impl Evaluated {
-    /// Checks the names in a call, drops the arguments that the log does not need, and finds the
-    /// approval of a retried request.
+    /// Validates a call's argument names, drops the arguments that the log does not need, and looks
+    /// up a retried request's approval.
     pub(super) fn new(
         node: &NodeContext,
         request: &Request,
@@ -79,13 +79,14 @@ impl Evaluated {
             let approval = logged.to_ref().settled_approval(state, now_ms(), &evaluation);
             match (approval, &mut logged) {
                 (None, _) => logged = request.for_log(state, tenant, true),
-                // The core picks a call's approval itself, so that a call that loses the race for
-                // one can open another.
+                // The core picks a call's approval itself. If a concurrent call consumes it first,
+                // this call can then open a new one.
                 (Some(_), Request::Call(_)) => {}
                 // A caller retrying its request does not have to specify the approval.
                 (Some(_), Request::Token(logged)) => Arc::make_mut(logged).approval = approval,
             }
         }
+
         Self { request: logged, evaluation, parties, unlisted }
     }
 
@@ -161,7 +162,7 @@ pub(super) async fn issue(node: &NodeContext, keys: &Keys, batch: Vec<PendingReq
     }
 }
 
-/// What all commands of a batch share.
+/// Builds a batch's commands from one view of the state and one timestamp.
 pub(in crate::actors) struct CommandBuilder<'a> {
     pub(in crate::actors) signer: Option<&'a NodeSigner>,
     pub(in crate::actors) state: &'a State,
@@ -170,7 +171,7 @@ pub(in crate::actors) struct CommandBuilder<'a> {
 }
 
 impl CommandBuilder<'_> {
-    /// Builds the command for a request, and signs its token if it is granted one.
+    /// Builds the command for a request, and signs a token if the request is granted.
     pub(in crate::actors) fn command(
         &self,
         Evaluated { request, evaluation, parties, .. }: Evaluated,
@@ -204,6 +205,7 @@ impl CommandBuilder<'_> {
         let issued_at = self.now_ms / 1000;
         let claims = request.claims(&parties, id, issued_at, entropy);
         let expires_at = claims.exp;
+
         let tenant = parties.agent.tenant;
         let prefix = tenant.environment.prefix();
         let is_opaque = request.is_single_use(self.state, tenant, &evaluation);

@@ -1,8 +1,8 @@
 //! Submits the calls of one request together, so that they share log entries.
 //!
-//! The calls belong to different callers but get one response, so none of them may wait for anything
-//! except the log. Where a single call would wait or retry, these functions return `None`. The call
-//! then has no effect, and must be sent alone.
+//! The calls belong to different callers but share one response, so none may wait for anything but
+//! the log. These functions return `None` wherever an unbatched call would wait or retry. Such a
+//! call has no effect, and must be resubmitted on its own.
 
 use std::{sync::Arc, time::Instant};
 
@@ -45,7 +45,7 @@ impl<'a> CallBatch<'a> {
         Self { agents, requests: Vec::with_capacity(calls) }
     }
 
-    /// Admits a call of the person or agent `caller`, unless the node or one of its shares is full.
+    /// Admits a call, unless the node, the organization or `caller` is at its limit.
     pub fn admit(&self, org: OrgId, caller: [u8; 16]) -> Option<CallPermit> {
         self.agents.admission.try_enter_call(org, caller)
     }
@@ -86,7 +86,7 @@ impl<'a> CallBatch<'a> {
         if !self.requests.is_empty()
             && let Some(actor) = self.agents.slot.load_full()
         {
-            // If the actor is restarting, each call learns it from its closed channel.
+            // If the actor is restarting, each call sees its reply channel close.
             let _ = actor.send_message(AgentsMessage::Calls(self.requests));
         }
     }

@@ -1,8 +1,8 @@
 //! Keeps token requests from taking the CPU time that verifications need.
 //!
-//! While a node serves verifications, it starts only as many token requests as keep its request
-//! threads [`THREADS_BUSY_MAX_PERCENT`] busy, but at least [`TOKENS_PER_THREAD_SECOND_MIN`]. This
-//! limits a rate, so it does not depend on how long commits take.
+//! While a node serves verifications, it throttles token requests to keep its request threads at
+//! most [`THREADS_BUSY_MAX_PERCENT`] busy, but never below [`TOKENS_PER_THREAD_SECOND_MIN`]. The
+//! limit is a rate, so it does not depend on commit latency.
 
 use std::time::{Duration, Instant};
 
@@ -36,9 +36,9 @@ impl Load {
     /// Returns how many requests the next interval may start, given how many this one started.
     pub(super) fn allowance(self, started: usize) -> usize {
         let busy_percent = 100.0 * self.busy.div_duration_f64(self.available);
-        let fitting = started as f64 * THREADS_BUSY_MAX_PERCENT as f64 / busy_percent.max(1.0);
+        let sustainable = started as f64 * THREADS_BUSY_MAX_PERCENT as f64 / busy_percent.max(1.0);
         let guaranteed = self.available.as_secs_f64() * TOKENS_PER_THREAD_SECOND_MIN as f64;
-        fitting.max(guaranteed) as usize
+        sustainable.max(guaranteed) as usize
     }
 }
 
@@ -47,7 +47,7 @@ pub(super) fn worker_threads() -> u64 {
     Handle::current().metrics().num_workers() as u64
 }
 
-/// Returns the total time that those threads have spent running tasks.
+/// Returns the total time that the request threads have spent running tasks.
 fn busy_time() -> Duration {
     let metrics = Handle::current().metrics();
     (0..metrics.num_workers()).map(|worker| metrics.worker_total_busy_duration(worker)).sum()

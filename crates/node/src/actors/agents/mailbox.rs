@@ -67,7 +67,7 @@ pub(in crate::actors) struct AgentsState {
     admission: Admission,
     /// Needs no bound of its own, because each request holds a permit.
     queue: RoundRobin<OrgId, Box<PendingRequest>>,
-    /// When the queue grew beyond one batch, unless it has been empty since.
+    /// When the queue grew beyond one batch. Cleared once the queue is empty.
     backlog_since: Option<Instant>,
     in_flight: Arc<InFlight>,
     last_batch_at: Instant,
@@ -75,7 +75,7 @@ pub(in crate::actors) struct AgentsState {
     interval: Option<Interval>,
 }
 
-/// The requests of the interval that is being measured.
+/// Request counts for the current load measurement interval.
 struct Interval {
     started: usize,
     /// `None` if the node serves no verifications.
@@ -212,6 +212,7 @@ impl AgentsState {
         } else {
             burst_max
         };
+
         for late in self.queue.remove_late(|request| now.duration_since(request.since) > wait_max) {
             // Fails if the client has disconnected.
             let _ = late.reply.send(Err(CommandError::Overloaded));
@@ -219,13 +220,13 @@ impl AgentsState {
     }
 }
 
-/// Counts the running batches. They update it themselves, so that a lone request's reply does not
-/// compete with a message to the actor.
+/// Counts the running batches. Each batch updates the counts directly, because messaging the actor
+/// would delay the reply to a lone request.
 #[derive(Default)]
 struct InFlight {
     batches: AtomicUsize,
     requests: AtomicUsize,
-    /// Whether the actor has requests that wait for a batch to end.
+    /// Whether queued requests are waiting for a batch to finish.
     is_awaited: AtomicBool,
 }
 

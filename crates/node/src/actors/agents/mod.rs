@@ -59,7 +59,7 @@ use crate::limits;
 use admission::TokenPermit;
 use batch::{PendingRequest, needs_new_evaluation};
 
-/// The core's reply, and what this node kept out of the log.
+/// The core's reply, plus the details that were not written to the log.
 struct Decided {
     reply: TokenReply,
     token: Option<ReplySecret>,
@@ -129,8 +129,10 @@ impl Agents {
         request: Arc<CallRequest>,
     ) -> ProposalResult<CallOutcome> {
         let _share = self.admission.enter_caller(context.org, caller).await?;
-        self.decide(&context, &Request::Call(request)).await?.try_map(|decided| {
-            CallOutcome::of_call(decided.reply, decided.unlisted, decided.failed.as_ref())
+        let completed = self.decide(&context, &Request::Call(request)).await?;
+
+        completed.try_map(|Decided { reply, unlisted, failed, .. }| {
+            CallOutcome::of_call(reply, unlisted, failed.as_ref())
         })
     }
 
@@ -205,7 +207,7 @@ impl Agents {
         let (evaluation, parties) =
             self.policies.evaluate(request.clone(), || self.node.proposals.now_ms()).await?;
 
-        // Checking the names and picking the audited arguments both read all arguments.
+        // `Evaluated::new` reads every argument, so large calls run on a policy thread.
         let argument_bytes = request.to_ref().call().map_or(0, |call| call.bytes);
         let cost = argument_bytes / limits::ARGUMENT_BYTES_PER_COST_UNIT;
         if cost == 0 {

@@ -14,7 +14,7 @@ use zeroize::Zeroizing;
 
 use crate::actors::CommandError;
 
-/// The reply to a request that gets a `T` if it is granted.
+/// The outcome of a token request or a call. `T` is the value returned on success.
 pub enum RequestOutcome<T> {
     Granted(T),
     /// The request requires this approval.
@@ -47,8 +47,8 @@ pub struct SignedToken {
 }
 
 impl<T> RequestOutcome<T> {
-    /// Converts the core's reply. `granted` converts a grant of the expected kind. `failed` is the
-    /// result that was proposed, if it has evaluation errors.
+    /// Converts the core's reply. `granted` extracts the value from a successful reply. `failed` is
+    /// the proposed policy result, if it had evaluation errors.
     pub(super) fn of(
         reply: TokenReply,
         unlisted: Option<UnlistedName>,

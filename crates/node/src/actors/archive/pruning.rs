@@ -114,6 +114,7 @@ impl LeaderJob for Pruning {
                 node.propose(PruneAudit { chain: tenant, through, newest_at }).await?;
             }
         }
+
         progress.pruned_at = now;
         Ok(())
     }
@@ -158,9 +159,8 @@ impl JobScheduler<Pruning> {
         for (tenant, progress) in self.progress() {
             let Some(retention_ms) = retention_ms(state, tenant) else { continue };
             let Some((seq, oldest_at)) = progress.oldest(&state.chain(tenant)) else { continue };
-            if now
-                < oldest_at + retention_ms + pause_ms(retention_ms) + PRUNING_HELD_AFTER_S * 1_000
-            {
+            let prune_by = oldest_at + retention_ms + pause_ms(retention_ms);
+            if now < prune_by + PRUNING_HELD_AFTER_S * 1_000 {
                 continue;
             }
 

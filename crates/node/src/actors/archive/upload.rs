@@ -59,7 +59,8 @@ impl LeaderJob for Upload {
         let backlog = chain.head.seq - chain.archived;
 
         // Archive each event before its retention period ends.
-        let half_retention = state.retention(tenant.org).seconds().map(|kept| kept * 1_000 / 2);
+        let half_retention =
+            state.retention(tenant.org).seconds().map(|seconds| seconds * 1_000 / 2);
         let wait_ms = self.every_ms.min(half_retention.unwrap_or(Millis::MAX));
 
         // A new leader uploads one object immediately to find out whether the store accepts its
@@ -110,8 +111,8 @@ impl Upload {
         Self { archive, every_ms: node.archive.every.as_secs() * 1_000 }
     }
 
-    /// Builds the objects for the next range, and returns them with the range's last event. There
-    /// is exactly one, unless the range has a gap.
+    /// Builds the objects for the next range, and returns them with the range's last event. A range
+    /// without gaps yields exactly one object.
     async fn prepare(
         &self,
         node: &NodeContext,

@@ -32,7 +32,8 @@ impl FixedPolicies {
         Self(Arc::new(CompiledPolicies::new(epoch, state.policies.list(&tenant), None)))
     }
 
-    /// Evaluates `request` as a node would at `at`. `view` must have the compiled policies.
+    /// Evaluates `request` as a node would at time `at`. The policies in `view` must be the ones
+    /// that were compiled.
     pub(in crate::actors) fn evaluate(
         &self,
         view: View,

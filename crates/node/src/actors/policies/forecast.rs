@@ -1,4 +1,4 @@
-//! Predicts what would happen if a request that is held for approval were made again now.
+//! Predicts the outcome of retrying a request that is held for approval.
 //!
 //! An approval does not store what its request costs, and policies can change while it waits. So
 //! the request is rebuilt and evaluated again. Nothing is decided here: the core checks everything
@@ -23,7 +23,7 @@ use authrai_token::visible::Visible;
 use super::{LatestPolicies, Policies, ResolvedRequest, scheduling::attempt};
 use crate::limits::LISTED_FORECAST_STEPS_MAX;
 
-/// What the current policies say about an open approval's request.
+/// The result of evaluating an open approval's request under the current policies.
 #[derive(Debug, Clone)]
 pub enum Forecast {
     /// The same rules still require the approval.
@@ -39,14 +39,14 @@ pub enum Forecast {
     Unknown,
 }
 
-/// Forecasts the approvals of one page, with a small allowance for each.
+/// Forecasts a page of approvals, with a small step budget for each.
 pub struct Forecaster {
     view: Arc<View>,
     latest: Option<LatestPolicies>,
 }
 
 impl Policies {
-    /// Forecasts one approval, however long its evaluation takes. A closed one is not evaluated.
+    /// Forecasts one approval, with no step budget. Closed approvals are not evaluated.
     pub async fn forecast(&self, approval: &Approval, at: Millis) -> Forecast {
         let Some(resolved) = resolve(self.views.load_full(), approval, at) else {
             return Forecast::Unknown;
@@ -68,7 +68,7 @@ impl Policies {
         let cached = self.published.load().get(&tenant).and_then(|entry| entry.compiled_at(epoch));
 
         if cached.is_none() {
-            // Any evaluation compiles the tenant's policies.
+            // Evaluate any open approval, which compiles the tenant's policies as a side effect.
             let lists =
                 [ApprovalStatus::Pending, ApprovalStatus::Approved].map(|status| (tenant, status));
             let open_approval = lists
@@ -109,7 +109,9 @@ impl Forecaster {
         if !is_current || policies.set.token_steps(&resolved.input()) > LISTED_FORECAST_STEPS_MAX {
             return None;
         }
-        Some(attempt(&policies.set, resolved, false, LISTED_FORECAST_STEPS_MAX)?.result)
+
+        let explanation = attempt(&policies.set, resolved, false, LISTED_FORECAST_STEPS_MAX)?;
+        Some(explanation.result)
     }
 }
 

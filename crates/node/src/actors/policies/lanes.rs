@@ -21,8 +21,8 @@ pub(super) enum Lane {
 pub(super) struct Lanes {
     ordinary: Threads<OrgId>,
     heavy: Threads<OrgId>,
-    /// An organization's evaluations run in order of arrival. Admitting only a few per person or
-    /// agent makes its callers take turns.
+    /// Limits concurrent evaluations per person or agent. An organization's queue is FIFO, so one
+    /// caller could otherwise starve the others.
     pub(super) callers: FairQueue<[u8; 16]>,
 }
 

@@ -1,13 +1,13 @@
-//! Decides on which thread an evaluation runs, and what the caller pays for it.
+//! Chooses the thread for each evaluation, and its cost in the fair queue.
 //!
-//! The cost of token rules is known in advance. That of call rules depends on the arguments, and
-//! ranges over five orders of magnitude. So a call is attempted with a small allowance first, and
-//! again with a larger one if that does not suffice. Every operation is paid for before it runs, so
-//! an attempt never takes longer than its allowance, which is also its cost in the fair queue.
+//! The cost of token rules is known in advance, but the cost of call rules depends on the arguments
+//! and spans five orders of magnitude. So a call is first attempted with a small step budget, and
+//! retried with a larger one if it runs out. Each operation is charged before it runs, so an
+//! attempt never exceeds its budget, which is also its cost in the fair queue.
 //!
-//! The first attempt runs inline, and the last on threads of its own. A caller with huge arguments
-//! therefore delays neither requests nor the ordinary calls of its own organization. Each caller also
-//! waits in proportion to the CPU time that its calls took, whatever their size.
+//! The first attempt runs inline, and the last in a dedicated pool. Huge arguments therefore delay
+//! neither the request threads nor the organization's ordinary calls. Each caller is also throttled
+//! in proportion to the CPU time that its calls use, regardless of their size.
 
 use std::sync::Arc;
 
@@ -20,12 +20,12 @@ use super::{
 };
 use crate::{actors::CommandError, limits};
 
-/// The attempts that follow the inline one, and the steps that each allows the call rules.
+/// The pool and the call rule step budget for each attempt after the inline one.
 const ATTEMPTS: [(Lane, u64); 3] =
     [(Lane::Ordinary, 20_000), (Lane::Ordinary, 150_000), (Lane::Heavy, u64::MAX)];
 
 impl Policies {
-    /// Decides the request on this thread, if its policies are compiled and that takes few steps.
+    /// Decides the request on this thread, if its policies are already compiled and cheap to run.
     pub(super) fn evaluate_inline(&self, resolved: &ResolvedRequest) -> Option<PolicyResult> {
         let stored = &resolved.view.state.policies;
         if !stored.list(&resolved.tenant).any(|policy| policy.is_active) {
@@ -39,7 +39,9 @@ impl Policies {
         if policies.set.token_steps(&resolved.input()) >= limits::POLICY_STEPS_PER_COST_UNIT {
             return None;
         }
-        Some(attempt(&policies.set, resolved, false, limits::INLINE_CALL_STEPS_MAX)?.result)
+
+        let explanation = attempt(&policies.set, resolved, false, limits::INLINE_CALL_STEPS_MAX)?;
+        Some(explanation.result)
     }
 
     /// Evaluates the request on policy threads, and compiles the policies in `entry` if necessary.

@@ -60,8 +60,8 @@ impl Policies {
         Ok(decisions)
     }
 
-    /// Returns the names of the tools, under the scopes of `request`, that these parties may need an
-    /// approval to call even if the scope is allowed.
+    /// Returns the tools covered by `request`'s scopes that may require approval when these parties
+    /// call them, even if the scope is allowed.
     ///
     /// # Errors
     ///
@@ -75,15 +75,16 @@ impl Policies {
         let resolved =
             ResolvedRequest::new(view, request.clone().into(), parties.clone()).checked()?;
         let tenant = resolved.tenant;
-        let listed = resolved.resource.as_ref().and_then(|resource| resource.tools.as_ref());
-        let tools = listed.map_or(0, Vec::len) as u64;
-        if tools == 0 {
+
+        let tools = resolved.resource.as_ref().and_then(|resource| resource.tools.as_ref());
+        let tool_count = tools.map_or(0, Vec::len) as u64;
+        if tool_count == 0 {
             return Ok(BTreeSet::new());
         }
 
         let policies = resolved.view.state.policies.list(&tenant);
         let steps: u64 = policies.map(|policy| policy.steps).sum();
-        let cost = cost_of(steps.saturating_mul(tools).min(ApprovalForecast::STEPS_MAX));
+        let cost = cost_of(steps.saturating_mul(tool_count).min(ApprovalForecast::STEPS_MAX));
 
         let _permit = self.limiter.enter(tenant.org)?;
         self.run(tenant.org, cost, move || gated_tools(&resolved)).await

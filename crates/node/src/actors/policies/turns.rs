@@ -1,8 +1,8 @@
 //! Serializes each tenant's checked writes on this node.
 //!
-//! Each such write makes the check of every concurrent one stale. Without turns, a burst of writes
-//! would be checked and proposed a quadratic number of times. Only one write per [`Writer`] queues for
-//! the turn, so deleting a resource or hiding a tool never waits for someone else's backlog.
+//! Each such write invalidates the checks of all concurrent ones, so a burst of unserialized writes
+//! would need a quadratic number of retries. Each [`Writer`] has at most one write in the tenant's
+//! queue, so deleting a resource or hiding a tool never waits behind someone else's backlog.
 
 use authrai_core::id::Tenant;
 use authrai_sys::fair::{Capacity, FairQueue, Slot};

@@ -58,11 +58,11 @@ pub(super) fn register_metrics() {
 pub(super) struct Sent {
     /// The result to record for each of its events. Other planned events were not attempted.
     pub(super) attempts: Vec<DeliveryAttempt>,
-    /// How long the endpoint asks to wait.
+    /// The delay from the endpoint's `Retry-After` header.
     pub(super) retry_after: Option<Duration>,
 }
 
-/// Sends one message with the `planned` events. Only a chat gets more than one.
+/// Sends one message with the `planned` events. Only chat messages combine several events.
 pub(super) async fn make(
     context: &DeliveryContext,
     id: WebhookId,
@@ -100,32 +100,31 @@ pub(super) async fn make(
     counter!(ATTEMPTS_METRIC, "outcome" => outcome).increment(1);
     histogram!(ATTEMPT_SECONDS_METRIC).record(f64::from(response.latency_ms) / 1000.0);
 
-    // The same jitter keeps the events of one message together.
+    // Use the same jitter for all of the message's events, so that they are retried together.
     let jitter = *secrets::random();
     let now = clock::now_ms();
-    let attempts = planned
-        .iter()
-        .zip(events)
-        .map(|(planned, (event, event_name))| DeliveryAttempt {
-            seq: planned.seq,
+    let mut attempts = Vec::with_capacity(planned.len());
+    for (&PlannedAttempt { seq, number }, (event, event_name)) in planned.iter().zip(events) {
+        let retry_at = match response.fault {
+            Some(_) => retry_at(&node.retry_schedule, number, now, jitter),
+            None => None,
+        };
+        attempts.push(DeliveryAttempt {
+            seq,
             event,
             event_name,
-            number: planned.number,
+            number,
             at,
             latency_ms: response.latency_ms,
-            retry_at: response.fault.and(retry_at(
-                &node.retry_schedule,
-                planned.number,
-                now,
-                jitter,
-            )),
+            retry_at,
             result: result(response.clone()),
-        })
-        .collect();
+        });
+    }
+
     Ok(Sent { attempts, retry_after: response.retry_after })
 }
 
-/// Permanently fails the `planned` events that no voter has any longer.
+/// Permanently fails any `planned` events that have been lost on every voter.
 async fn fail_lost(
     node: &NodeContext,
     webhook: &Webhook,
@@ -147,7 +146,7 @@ async fn fail_lost(
 
         let (event, event_name) = match outbox.log.iter().find(|delivery| delivery.seq == seq) {
             Some(earlier) => (earlier.event, earlier.event_name.clone()),
-            // A ULID with only a timestamp, which delivery ids sort by.
+            // Delivery ids sort by time, so synthesize a ULID from just the timestamp.
             None => (EventId((u128::from(at) << 80).to_be_bytes()), UNKNOWN_EVENT.to_owned()),
         };
         let fault = DeliveryError::EventLost;
@@ -235,15 +234,18 @@ async fn read(
 fn sign_checkpoint(node: &NodeContext, id: WebhookId, tenant: Tenant) -> Option<Message> {
     let view = node.views.load_full();
     let checkpoint = view.state.webhooks.outbox(&id)?.progress.checkpoint.as_ref()?;
-    let note = node.log_signer.checkpoint(&view.state, tenant, &checkpoint.head);
-    let note = note.inspect_err(|error| {
-        log_limited!(
-            error, error,
-            "failed to sign a checkpoint; postponing its delivery",
-            %error, webhook = %id
-        );
-    });
-    Some(Message::of_checkpoint(tenant, checkpoint, note.ok()?))
+
+    match node.log_signer.checkpoint(&view.state, tenant, &checkpoint.head) {
+        Ok(note) => Some(Message::of_checkpoint(tenant, checkpoint, note)),
+        Err(error) => {
+            log_limited!(
+                error, &error,
+                "failed to sign a checkpoint; postponing its delivery",
+                %error, webhook = %id
+            );
+            None
+        }
+    }
 }
 
 fn open(node: &NodeContext, webhook: &Webhook, at: Millis) -> Option<Destination> {

@@ -68,7 +68,7 @@ pub(super) struct EndpointState {
     timer: Option<AbortOnDropHandle<Result<(), MessagingErr<EndpointMessage>>>>,
     /// No event is read or sent before this time.
     paused_until: Instant,
-    /// No message is sent to a chat before this time. Its events are still read, to be combined.
+    /// No message is sent to a chat before this time. Events are still read, for the next batch.
     quiet_until: Instant,
     /// The number of consecutive 429s.
     throttled: u32,
@@ -225,7 +225,7 @@ impl EndpointState {
         let entries = match audit.few_after(webhook.tenant, after, records, bytes).await {
             Ok(entries) => entries,
             Err(AuditError::Lost(gap)) if !self.context.node.handle.journal().is_repairing() => {
-                // One failed delivery stands for the whole gap.
+                // Record a single failed delivery for the whole gap.
                 self.queue.add(outbox, after + 1, true);
                 self.queue.add(outbox, gap.last, false);
                 Vec::new()
@@ -303,7 +303,8 @@ impl EndpointState {
             }
         }
 
-        // Report each event before the position passes the next, or the core would ignore it.
+        // Report each result before finishing the next event. The core would ignore an event that
+        // an earlier report's position has already passed.
         for attempt in attempts {
             let has_failed = matches!(attempt.result, AttemptResult::Failed(_));
             self.is_struggling = has_failed || attempt.latency_ms >= limits::WEBHOOK_SLOW_MS;

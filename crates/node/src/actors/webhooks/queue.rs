@@ -99,7 +99,7 @@ impl DeliveryQueue {
         while self.has_slot(self.first_attempts.len()) && self.has_room_for_failures(outbox) {
             let Some(&seq) = self.waiting.first() else { break };
             let last = self.position().saturating_add(limits::WEBHOOK_AHEAD_MAX);
-            // Combined events end in order, so none gets ahead of the position.
+            // Batched events finish in order, so they need no limit on running ahead.
             if !self.combines && seq > last {
                 break;
             }
@@ -170,8 +170,12 @@ impl DeliveryQueue {
 
     /// Returns the time of the next retry that is not in progress.
     pub(super) fn next_due(&self, outbox: &Outbox) -> Option<Millis> {
-        let waiting = outbox.open.iter().filter(|(seq, _)| !self.is_in_progress(**seq));
-        waiting.map(|(_, retry)| retry.due_at).min()
+        outbox
+            .open
+            .iter()
+            .filter(|(seq, _)| !self.is_in_progress(**seq))
+            .map(|(_, retry)| retry.due_at)
+            .min()
     }
 }
 

@@ -73,7 +73,7 @@ pub enum StopReason {
 pub struct Replayed {
     /// The counts and groups.
     pub tally: Tally,
-    /// The rules about which the replay gives no verdict.
+    /// The rules that the replay could not evaluate.
     pub skipped: BTreeMap<RuleRef, SkippedRule>,
     /// The states containing the current and the proposed policies.
     pub views: [Arc<View>; 2],
@@ -99,7 +99,7 @@ pub enum ReplayError {
 
 impl Policies {
     /// Replays `tenant`'s requests from `audit` under its current policies and with `changes`
-    /// applied. It gives no verdict about changed rules for `changed_resources`.
+    /// applied. Changed rules that cover any of `changed_resources` are reported as skipped.
     ///
     /// # Errors
     ///
@@ -121,6 +121,7 @@ impl Policies {
         let current = self.views.load_full();
         let proposed = self.preview(Arc::clone(&current), tenant, changes).await?;
         let sides = [self.side(current, tenant).await?, self.side(proposed, tenant).await?];
+
         let mut replay = self
             .run(tenant.org, TURN_COST, move || {
                 Box::new(Replay::new(tenant, sides, &changed_resources, bounds))
@@ -213,6 +214,7 @@ impl Replay {
                 self.open = Some((example, comparison));
                 continue;
             };
+
             self.reached = example.at;
             match result {
                 Ok(compared) => self.tally.add(example, compared),

@@ -225,7 +225,7 @@ impl PastRequest {
         let Some(allowed) = &agent.client.allowed_scope else { return Ok(()) };
         let scope = within(request.scope(), allowed);
         let is_api = request.token().is_none_or(|token| token.source.grant == GrantType::None);
-        if scope.is_empty() || is_api && scope != request.scope() {
+        if scope.is_empty() || (is_api && scope != request.scope()) {
             return Err(Ineligible::AgentRestricted);
         }
 
@@ -258,7 +258,7 @@ fn insert_argument(members: &mut BTreeMap<String, Visible>, path: &str, value: V
 }
 
 impl Data {
-    /// Returns the call, with only the arguments that the event has in full.
+    /// Returns the call. Only arguments that were recorded in full are visible.
     fn call(&self) -> Option<Call> {
         let mut members = BTreeMap::new();
         for (path, value) in &self.arguments {

@@ -1,4 +1,4 @@
-//! Collects the rules about which a replay can give no verdict.
+//! Collects the rules that a replay cannot evaluate.
 //!
 //! "Nothing would have changed" is true only if every changed rule was evaluated. The report lists
 //! any that were not, so that nobody assumes they have no effect.
@@ -26,20 +26,20 @@ pub enum SkipReason {
     Approvers,
 }
 
-/// A rule without a verdict.
+/// A rule that the replay could not evaluate.
 #[derive(Debug, Clone, Copy)]
 pub struct SkippedRule {
     pub reason: SkipReason,
-    /// Whether it is one of the proposed rules, rather than one that they remove.
+    /// Whether the rule is from the proposed policies rather than the current ones.
     pub is_proposed: bool,
 }
 
-/// The rules that differ between the two sides of a replay, and those without a verdict so far.
+/// Tracks which rules differ between the two sides of a replay, and which were skipped.
 #[derive(Debug, Default)]
 pub struct Skipped {
-    /// The rules that only the current policies have, and those that only the proposed ones have.
+    /// The rules unique to each side: current, then proposed.
     changed: [BTreeSet<RuleRef>; 2],
-    /// If both sides have a skipped rule at one position, this has the proposed one.
+    /// The skipped rules. If both sides have one at the same position, the proposed rule wins.
     pub rules: BTreeMap<RuleRef, SkippedRule>,
 }
 
@@ -91,13 +91,12 @@ impl Skipped {
             .all(|result| matches!(result.decision, PolicyDecision::RequireApproval(_)));
 
         for (side, result) in results.iter().enumerate() {
-            let errors =
-                result.errors().filter(|error| error.kind == EvaluationErrorKind::NotRecorded);
-            self.add_changed(
-                side,
-                errors.map(|error| error.rule).collect(),
-                SkipReason::UnrecordedArgument,
-            );
+            let unrecorded = result
+                .errors()
+                .filter(|error| error.kind == EvaluationErrorKind::NotRecorded)
+                .map(|error| error.rule)
+                .collect();
+            self.add_changed(side, unrecorded, SkipReason::UnrecordedArgument);
             if is_denied {
                 continue;
             }
@@ -126,7 +125,7 @@ impl Skipped {
     }
 }
 
-/// Returns the rules of `policy` that its `other` version does not apply in the same way.
+/// Returns `policy`'s rules that are missing, inactive or reprioritized in its `other` version.
 fn changed_rules<'a>(policy: &'a Policy, other: Option<&Policy>) -> Vec<(RuleRef, &'a Rule)> {
     let other = other.filter(|other| other.is_active);
     if other == Some(policy) {
@@ -158,7 +157,7 @@ fn covers_changing_resource(
     };
 
     resources.iter().any(|id| {
-        changed_resources.contains(id) || side == PROPOSED && state.resources.get(id).is_none()
+        changed_resources.contains(id) || (side == PROPOSED && state.resources.get(id).is_none())
     })
 }
 

@@ -27,11 +27,11 @@ pub struct Tally {
     pub need_approval: u64,
     /// Changed requests that get a token either way, but with different scopes.
     pub other_scopes: u64,
-    /// Requests that were skipped, by reason.
+    /// Requests skipped because the agent is no longer active.
     pub agent_inactive: u64,
-    /// See `agent_inactive`.
+    /// Requests skipped because the agent is no longer allowed to make them.
     pub agent_restricted: u64,
-    /// See `agent_inactive`.
+    /// Requests skipped because the person is no longer active.
     pub person_inactive: u64,
     /// Denials whose requests were not recorded.
     pub summarized: u64,
