@@ -36,14 +36,15 @@ impl Gap {
         after.max(self.first - 1) < last.min(self.last)
     }
 
-    /// Widens the gap to the events whose proofs need a lost hash: up to 15 more on each side.
+    /// Widens the gap by up to 15 events per side, to include those whose proofs need a lost hash.
     pub(super) const fn unprovable(self) -> Self {
         let subtree = 1 << STORED_LEVEL;
         let first = (self.first - 1) / subtree * subtree + 1;
         Self { first, last: self.last.next_multiple_of(subtree), ..self }
     }
 
-    /// Returns the parts of `seqs` outside one chain's sorted `gaps`, which may overlap.
+    /// Returns the parts of `seqs` not covered by `gaps`. The gaps must be sorted and belong to one
+    /// chain, but may overlap.
     pub fn around(gaps: &[Self], seqs: RangeInclusive<u64>) -> Vec<RangeInclusive<u64>> {
         let (mut next, end) = seqs.into_inner();
         let mut parts = Vec::new();

@@ -68,7 +68,7 @@ fn growth(
 ) -> Result<Growth, AuditError> {
     let retention_s = state.retention(chain.tenant.org).seconds();
     // Older events may have been pruned.
-    let period_s = retention_s.map_or(period_s, |kept| kept.clamp(1, period_s));
+    let period_s = retention_s.map_or(period_s, |retention_s| retention_s.clamp(1, period_s));
     let head = chain.state.head.seq;
     let recent = head + 1 - first_seq_at(chain, now.saturating_sub(period_s * 1_000))?;
     let events_per_s = recent as f64 / period_s as f64;
@@ -76,9 +76,11 @@ fn growth(
     let needed = state.prunable_seq(chain.tenant).max(chain.state.pruned.seq) + 1;
     let needed_age_s = if needed <= head { age_s(chain, needed, now)? } else { 0 };
     let lasts_s = match retention_s {
-        Some(kept_s) if needed_age_s <= kept_s.saturating_add(AUDIT_PRUNING_OVERDUE_S) => {
-            let kept = head - chain.state.pruned.seq;
-            (kept_s as f64 - kept as f64 / events_per_s).max(0.0)
+        Some(retention_s)
+            if needed_age_s <= retention_s.saturating_add(AUDIT_PRUNING_OVERDUE_S) =>
+        {
+            let retained = head - chain.state.pruned.seq;
+            (retention_s as f64 - retained as f64 / events_per_s).max(0.0)
         }
         Some(_) | None => f64::INFINITY,
     };

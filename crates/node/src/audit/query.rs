@@ -251,7 +251,7 @@ impl Search {
             Total::Selected
         };
 
-        // An offset can skip a gap only without a filter, when every lost event is a match.
+        // Only an unfiltered query can skip a gap by offset, since each lost event must be a match.
         let skipped = if is_unfiltered { span.offset as u64 } else { 0 };
         let gap = match order {
             Order::Ascending => {

@@ -205,7 +205,7 @@ impl Chain {
         }
     }
 
-    /// Returns the hashes that remain of the lost event `seq`, if any.
+    /// Returns the surviving hashes of the lost event `seq`, if any.
     pub(super) fn remnant(&self, seq: u64) -> Result<Vec<u8>, AuditError> {
         self.records.remnant(&self.key, seq).map_err(|error| self.error(error))
     }
@@ -367,8 +367,8 @@ impl EventReader {
         }
     }
 
-    /// Seeks to the event before `seq`, whose hash `seq` must link to. For the first event, that
-    /// hash comes from the state, and after a gap from a remnant.
+    /// Seeks to the event before `seq`, whose hash `seq` must link to. If that event was pruned,
+    /// its hash comes from the state. If it was lost, the hash comes from its remnant.
     fn seek(&mut self, seq: u64) -> Result<(), AuditError> {
         self.ahead.clear();
         self.next = seq.saturating_sub(1).max(self.chain.state.first_seq());

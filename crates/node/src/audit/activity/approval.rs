@@ -1,5 +1,5 @@
-//! Finds out how a held call's approval ended. The state forgets closed approvals, so this reads the
-//! audit log.
+//! Looks up how a held call's approval ended. Closed approvals are eventually removed from the
+//! state, so this reads the audit log.
 
 use std::ops::Range;
 
@@ -10,7 +10,7 @@ use serde::Deserialize;
 
 use crate::audit::source::{AuditError, EventReader};
 
-/// Where a call's approval stands.
+/// The current state of a call's approval.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ApprovalOutcome {
     /// It is pending, or approved and not used yet.
@@ -82,6 +82,7 @@ pub(super) fn end_of(
     let Entry { text, .. } = reader.entry(seq)?;
     let Event { event, actor, data } = serde_json::from_str(&text)
         .map_err(|error| reader.chain.damaged(seq, error.to_string()))?;
+
     Ok(Some(match event.as_str() {
         "call.allowed" | "token.issued" => ApprovalEnd::Consumed(seq),
         "approval.denied" => ApprovalEnd::Denied { by: actor.id, reason: data.reason },

@@ -17,7 +17,7 @@ use crate::audit::{
     summary::counted::{Counted, Counts},
 };
 
-/// What became of a call.
+/// A call's outcome.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Decision {
     Allowed,
@@ -61,10 +61,10 @@ impl Decision {
 /// An event that allowed, denied or held a call.
 #[derive(Debug)]
 pub struct CallEvent {
-    /// The event's ID. Repeats that are not in the chain yet have a provisional one.
+    /// The event's ID. It is provisional for coalesced denials that are not in the chain yet.
     pub id: EventId,
-    /// The event's position. Repeats that are not in the chain yet use the first denial's position,
-    /// or 0 if they were summarized.
+    /// The event's position. Coalesced denials that are not in the chain yet use the first denial's
+    /// position, or 0 if they were summarized.
     pub seq: u64,
     pub at: Millis,
     /// The decision at the time.
@@ -167,7 +167,7 @@ impl CallEvent {
         self.data.approval_id.or(self.data.request.approval_id)
     }
 
-    /// Returns whether these repeats had the provisional `id` before they were written.
+    /// Returns whether this event had the provisional `id` before it was written to the chain.
     pub(super) fn had_id(&self, id: EventId) -> bool {
         let CallData { first_at: Some(first_at), last_at: Some(last_at), .. } = self.data else {
             return false;
@@ -177,7 +177,7 @@ impl CallEvent {
         (first_at..=last_at).contains(&at) && self.provisional_id(at) == id
     }
 
-    /// Derives an ID from the series of denials and the time `at` of its latest denial.
+    /// Derives an ID for a series of coalesced denials whose latest denial was at `at`.
     fn provisional_id(&self, at: Millis) -> EventId {
         let series = Sha256::new()
             .chain_update(self.agent.0)

@@ -1,8 +1,8 @@
 //! Activity: the tool calls in the audit log, whichever entry point they used.
 //!
-//! A `scan` of the statistics' summaries selects a page and computes the totals in one pass, so the
-//! two always agree. Only the page's events are read from the journal. The `reader` completes each
-//! with what happened to its `approval`, and with the `rules` as they were when it was decided.
+//! A `scan` of the summary files selects a page and computes the totals in one pass, so the two
+//! always agree. Only the page's events are read from the journal. The `reader` then adds each
+//! call's `approval` outcome, and the version of the `rules` that decided it.
 
 mod approval;
 mod event;
@@ -27,7 +27,7 @@ pub use reader::RecordedCall;
 pub use rules::{DecidingRule, RuleText};
 pub use scan::{Activity, ActivityError, CallFilter, Totals};
 
-/// The cost of reading calls in the readers' fair queue: that of an audit page with several filters.
+/// The fair queue cost of reading a page of calls. Equal to an audit query with several filters.
 const READ_COST: u64 = 1 + AUDIT_SCAN_MAX_RECORDS / AUDIT_CHUNK_MAX_RECORDS as u64;
 
 impl AuditLog {
@@ -50,7 +50,7 @@ impl AuditLog {
             let reader = CallReader::new(self, tenant, now);
             let chain = reader.chain().clone();
             match self.scan(reader, filter.clone(), span).await {
-                // Pruning can overtake a query.
+                // Restart if the events were pruned during the scan.
                 Err(_) if self.pruned_since(&chain).is_some() => {}
                 result => return result,
             }

@@ -1,4 +1,4 @@
-//! Reads calls from the journal, and completes them with their approvals and rules.
+//! Reads calls from the journal, along with their approvals and deciding rules.
 
 use authrai_audit::record::Entry;
 use authrai_core::{
@@ -24,16 +24,16 @@ use crate::{
     limits::AUDIT_SCAN_MAX_RECORDS,
 };
 
-/// How soon a tick writes coalesced repeats, with a minute to spare.
+/// The maximum delay before coalesced denials are written, plus a one-minute margin.
 const REPEATS_WRITTEN_WITHIN_MS: u64 = (*DENIAL_DELAY_S.end() + 60) * 1000;
 
-/// A call, and what is known about its decision.
+/// A call, with its outcome, approval and deciding rule.
 #[derive(Debug)]
 pub struct RecordedCall {
     pub event: CallEvent,
-    /// What has become of the call. For a held call, that differs from the event's decision.
+    /// The call's current outcome. For a held call, this may differ from the event's decision.
     pub decision: Decision,
-    /// `None` without an approval, or if it is not known why a repeated call could not use it.
+    /// `None` if there is no approval, or if a retry failed to use it for an unknown reason.
     pub approval: Option<ApprovalOutcome>,
     pub rule: Option<DecidingRule>,
 }
@@ -62,7 +62,7 @@ impl CallReader {
         &self.events.chain
     }
 
-    /// Returns an approval's status, unless the state has forgotten it.
+    /// Returns an approval's status, or `None` if it is no longer in the state.
     pub fn status_of(&self, id: ApprovalId) -> Option<ApprovalStatus> {
         self.approvals.get(&id).map(|approval| approval.status_at(self.now))
     }
@@ -81,7 +81,7 @@ impl CallReader {
         self.complete(event)
     }
 
-    /// Returns the call that has or had this ID.
+    /// Looks up a call by its current ID or an earlier one.
     pub fn find(&mut self, id: EventId) -> Result<Option<RecordedCall>, AuditError> {
         let event = match self.written(id)? {
             None => self.repeats(id)?,
@@ -119,7 +119,7 @@ impl CallReader {
         Ok(None)
     }
 
-    /// Returns the coalesced repeats with this provisional ID, even if they were written since.
+    /// Looks up coalesced denials by their provisional ID, even if they have since been written.
     fn repeats(&mut self, id: EventId) -> Result<Option<CallEvent>, AuditError> {
         let chain = self.chain().clone();
         let at = id.minted_at_ms();
@@ -181,8 +181,8 @@ impl CallReader {
             (Decision::Pending | Decision::Allowed, _) => {
                 end_of(&mut self.events, id, event.seq..end)?
             }
-            // Only what happened before the call explains it. Without an event, the approval may
-            // have been void rather than expired.
+            // Only earlier events can explain a denial. If none closed the approval, don't assume
+            // that it expired, since it may have been invalidated instead.
             (Decision::Denied | Decision::Throttled, _) => {
                 let before = event.data.repeat_of.unwrap_or(event.seq).max(first);
                 let ended = end_of(&mut self.events, id, first..before)?;

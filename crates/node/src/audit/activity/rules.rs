@@ -1,8 +1,8 @@
 //! Recovers a rule as it was when it decided a call.
 //!
-//! Events name a rule by position, and the policy may have changed since. The first later event that
-//! replaces or deletes its rules holds the old ones. That event is newer than the call, so it is
-//! never pruned before it.
+//! Events refer to a rule by position, and the policy may have changed since. The next event that
+//! updates or deletes the policy's rules records their old version. It is newer than the call, so
+//! it is never pruned first.
 
 use std::collections::BTreeMap;
 
@@ -41,8 +41,8 @@ pub struct RuleText {
 /// The rule that decided a call.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DecidingRule {
-    /// `None` if unknown: the rule changed between coalesced repeats, or the policy's
-    /// history is damaged or too long to search.
+    /// `None` if unknown: the rule changed between coalesced denials, or the policy's history is
+    /// damaged or too long to search.
     pub text: Option<RuleText>,
     /// Whether the policy still has this rule at the same position.
     pub is_current: bool,
@@ -88,7 +88,7 @@ pub(super) struct RuleHistory {
     /// The events read so far, by position. `None` if one did not change the rules.
     read: BTreeMap<u64, Option<Replaced>>,
     deleted_names: BTreeMap<PolicyId, Option<String>>,
-    /// Limits the records that are read, and so the memory of `read`.
+    /// The remaining record budget, which also bounds the size of `read`.
     budget: u64,
 }
 
@@ -139,7 +139,7 @@ impl RuleHistory {
         };
         let mut changes = self.events(policy, &["policy.updated", "policy.deleted"], after)?;
 
-        // Each version that was in force for some of the calls.
+        // Collect every version of the rule that may have applied to one of the calls.
         let mut versions = Vec::new();
         loop {
             let seq = match changes.next(&mut self.budget)? {

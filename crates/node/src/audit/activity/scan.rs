@@ -1,7 +1,8 @@
 //! Selects a page of calls and counts all of them, one summary at a time, oldest first.
 //!
-//! A held call has several events, but is listed once: where it was allowed, or else where it was
-//! held. So it stays unsettled until the scan meets its outcome, which may be after the period.
+//! A held call has several events but is listed only once: at the time it was allowed, or failing
+//! that, the time it was held. It stays unsettled until the scan reaches its outcome, which may lie
+//! beyond the requested period.
 
 use std::collections::BTreeMap;
 
@@ -51,7 +52,7 @@ pub struct CallFilter {
     pub to: Option<Millis>,
 }
 
-/// The number of calls with each decision, including repeats.
+/// The number of calls per decision, counting each coalesced denial.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Totals {
     pub allowed: u64,
@@ -66,10 +67,10 @@ pub struct Activity {
     /// Newest first.
     pub calls: Vec<RecordedCall>,
     pub has_more: bool,
-    /// The number of entries on all pages. Coalesced repeats are one entry.
+    /// The number of entries on all pages. Coalesced denials count as one entry.
     pub total: u64,
     pub totals: Totals,
-    /// Set if the period has earlier events, which were pruned or are too many to scan.
+    /// Where the results begin, if earlier events were pruned or exceed the scan limit.
     pub complete_from: Option<Millis>,
 }
 
@@ -106,7 +107,7 @@ struct Place {
 enum Source {
     /// The event at this position.
     Event(u64),
-    /// Repeats that are not in the chain yet, with their provisional id.
+    /// The provisional ID of coalesced denials that are not in the chain yet.
     Unwritten(EventId),
 }
 
@@ -119,10 +120,10 @@ struct Unsettled {
     until: Millis,
 }
 
-/// The calls that are settled.
+/// Accumulates the calls whose outcome is known.
 struct Listing {
     decision: Option<Decision>,
-    /// The page has only calls before this place.
+    /// Only calls before this position are included in the page.
     cursor: Option<Place>,
     /// The newest calls before the cursor, unsorted. Holds up to twice `limit` between sorts.
     newest: Vec<Place>,
@@ -254,7 +255,7 @@ impl Scan {
             let counts = counts[counts_of(row)];
             let approval = approvals[key_of(row, Column::Approval)];
             let Some(decision) = Decision::of(counts) else {
-                // Such a row records a reviewer's denial.
+                // A row without a decision records a reviewer's denial.
                 if let Some(call) = approval.and_then(|id| self.unsettled.remove(&id)) {
                     self.listing.add(call.place, Decision::Denied, 1);
                 }
@@ -266,9 +267,10 @@ impl Scan {
             }
 
             let at = summary.time(row);
-            if at >= self.to
-                || !conditions.iter().all(|(column, accepted)| accepted[key_of(row, *column)])
-            {
+            if at >= self.to {
+                continue;
+            }
+            if !conditions.iter().all(|(column, accepted)| accepted[key_of(row, *column)]) {
                 continue;
             }
 
@@ -345,7 +347,7 @@ impl Scan {
         })
     }
 
-    /// Lists the repeats that are not in the chain yet, and returns the previews of their events.
+    /// Adds the coalesced denials that are not in the chain yet, and returns their event previews.
     fn add_unwritten(&mut self) -> Result<BTreeMap<EventId, Entry>, AuditError> {
         let chain = self.chain().clone();
         let mut previews = BTreeMap::new();

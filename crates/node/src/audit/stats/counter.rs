@@ -180,9 +180,10 @@ impl Counter {
             if self.is_first_pass {
                 self.fill_series([tally].into_iter());
             }
-            for (dimension, groups) in
-                self.groups.iter_mut().filter(|(_, groups)| !groups.is_done())
-            {
+            for (dimension, groups) in &mut self.groups {
+                if groups.is_done() {
+                    continue;
+                }
                 for group in dimension.groups(event.key(*dimension)) {
                     groups.add(group, tally);
                 }

@@ -95,7 +95,7 @@ pub struct Groups {
     range: Option<(u64, u64)>,
     /// Randomly seeded, so attackers cannot craft colliding keys.
     hasher: RandomState,
-    /// Looked up for every key of every summary, which is much of a query's work.
+    /// This pass's groups. Uses a fast hasher, because lookups are a large part of a query's cost.
     open: HashMap<Box<[u8]>, Tally, foldhash::fast::RandomState>,
     open_bytes: usize,
     bytes_max: usize,

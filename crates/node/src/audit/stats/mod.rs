@@ -49,7 +49,7 @@ impl AuditLog {
             counter = match step.await? {
                 (Ok(Some(statistics)), _) => return Ok(statistics),
                 (Ok(None), rest) => rest,
-                // Pruning can overtake a query.
+                // Restart if the events were pruned during the query.
                 (Err(_), rest) if self.pruned_since(&rest.chain).is_some() => {
                     self.start_counter(tenant, query.clone()).await?
                 }

@@ -190,12 +190,15 @@ impl Summary {
         let counts = event.counts.to_array().map(u64::to_le_bytes);
         let keys = event.keys().into_iter().chain([counts.as_flattened()]);
         for ((key, numbers), column) in keys.zip(numbers).zip(&mut self.keys) {
-            let number = numbers.get(key).copied().unwrap_or_else(|| {
-                let next = numbers.len() as u16;
-                numbers.insert(key.to_vec(), next);
-                push_frame(column, key);
-                next
-            });
+            let number = match numbers.get(key) {
+                Some(&number) => number,
+                None => {
+                    let next = numbers.len() as u16;
+                    numbers.insert(key.to_vec(), next);
+                    push_frame(column, key);
+                    next
+                }
+            };
             self.rows.extend(number.to_le_bytes());
         }
 

@@ -1,4 +1,4 @@
-//! Summary files, which hold what statistics need from every 65,536 events of a chain.
+//! Summary files for statistics. Each covers up to 65,536 events of a chain.
 
 pub(super) mod counted;
 pub(super) mod file;

@@ -39,7 +39,7 @@ impl Summaries {
 
         let is_new = summary.bounds.is_complete != is_complete
             || summary.bounds.last - last >= SUMMARY_BEHIND_MAX_RECORDS;
-        // A peer may yet fill a gap, and the file would then miss its events.
+        // Don't store a summary with a gap: it would be incomplete once a peer repairs the gap.
         let is_intact = chain.check_intact(first - 1, summary.bounds.last).is_ok();
         // `remove_pruned` may delete the temporary file before it is renamed.
         if is_new
