@@ -31,7 +31,7 @@ impl<'a> Defaults<'a> {
         self.0.iter().map(|(path, value)| (path.as_str(), value))
     }
 
-    /// Returns the value that is assumed at `path`, which may be part of an assumed object.
+    /// Returns the default value at `path`, which may be nested inside a default object.
     pub(crate) fn at(&self, path: &str) -> Option<&Verbatim<'a>> {
         self.iter().find_map(|(prefix, value)| match path.strip_prefix(prefix)? {
             "" => Some(value),

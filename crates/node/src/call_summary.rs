@@ -1,7 +1,7 @@
 //! Builds the headline of a call that needs approval, for the approval page, the API and chats.
 //!
-//! The resource's owner writes the template, and the agent chooses the values. Parts keep the two
-//! apart, so that a value cannot pass for the template's text.
+//! The resource's owner writes the template, and the agent chooses the values. They are returned as
+//! separate parts, so that a value cannot be mistaken for template text.
 
 use authrai_core::{
     State,
@@ -18,7 +18,7 @@ use crate::{
     limits::CALL_SUMMARY_VALUE_MAX_CHARS,
 };
 
-/// What a part of a headline is.
+/// The role of a headline part.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SummaryPartKind {
     /// From the tool's `summary` or `title`, or from AuthRAI.
@@ -26,7 +26,7 @@ pub enum SummaryPartKind {
     Tool,
     /// Chosen by the agent.
     Value,
-    /// Stands for an argument that the call lacks, with its default if it has one.
+    /// A placeholder for an omitted argument, with its default if it has one.
     Missing,
     Resource,
     /// Counts the arguments that the headline does not show.
@@ -185,7 +185,7 @@ fn value(argument: &Verbatim<'_>) -> String {
     truncated(&line(&start(&json)))
 }
 
-/// Escaping is slow and never shortens a string, so this drops what would be cut anyway.
+/// Truncates `text` early, to avoid the cost of escaping characters that would be cut anyway.
 fn start(text: &str) -> String {
     text.chars().take(CALL_SUMMARY_VALUE_MAX_CHARS + 1).collect()
 }

@@ -38,8 +38,7 @@ capacities! {
     POLICY_THREADS { total: 4, per_key: 2 }
     /// Threads for call rules on very large arguments. The rest wait.
     HEAVY_POLICY_THREADS { total: 2, per_key: 1 }
-    /// Evaluations of calls that are queued for a policy thread or run on one, per person or agent.
-    /// The rest wait.
+    /// Queued or running call evaluations, keyed by person or agent. The rest wait.
     CALL_EVALUATIONS { total: 2 * EVALUATIONS.total, per_key: 2 }
     /// Replays, each of which holds two compiled policy sets.
     REPLAYS { total: 8, per_key: 2 }
@@ -118,7 +117,7 @@ pub const DOMAIN_CHECK_ATTEMPTS_MAX: usize = 3;
 pub const HOST_MEASURED_EVERY_S: u64 = 10;
 /// The memory that a node assumes if the system does not report it.
 pub const MEMORY_ASSUMED_BYTES: u64 = 4 * 1024 * 1024 * 1024;
-/// The disk space that is kept free for the log and for revocations, besides room for a snapshot.
+/// Disk space reserved for the log and for revocations, in addition to room for a snapshot.
 pub const DISK_RESERVE_BYTES: u64 = 1024 * 1024 * 1024;
 /// The pause between disk growth measurements, multiplied by the number of audit chains. About 100
 /// times as long as measuring one chain takes.
@@ -223,7 +222,7 @@ pub const REPLAY_GROUP_MAX_EXAMPLES: usize = 3;
 /// Memory for the groups that a statistics query counts in one pass. More groups require more
 /// passes over the period.
 pub const STATS_GROUPS_MAX_BYTES: usize = 8 * 1024 * 1024;
-/// Maximum events that a list of calls covers. A longer period is cut at its start.
+/// Maximum events scanned to list calls. If a period has more, the oldest are left out.
 pub const ACTIVITY_SCAN_MAX_EVENTS: u64 = 10_000_000;
 /// Maximum held calls that an activity scan tracks while it looks for their outcomes.
 pub const ACTIVITY_UNSETTLED_MAX: usize = 200_000;
@@ -247,7 +246,7 @@ pub const TOKEN_WAIT_MAX_MS: u64 = 250;
 /// The rate at which an overloaded node sends rejections of token requests, per worker thread. Each
 /// costs about as much CPU time as four verifications.
 pub const TOKEN_REJECTIONS_PER_THREAD_SECOND: u64 = 500;
-/// The longest that a rejection is delayed to keep to that rate. A gateway waits for 5 s.
+/// Maximum delay for a rejection. Must stay below the gateway's 5 s timeout.
 pub const TOKEN_REJECTION_DELAY_MAX_MS: u64 = 4_000;
 /// How long a token request may wait during a burst or a stall. A node whose backlog lasts longer is
 /// overloaded.
@@ -267,7 +266,7 @@ pub const TOKENS_IN_FLIGHT_MAX: usize = 512;
 pub const TOKENS_PER_THREAD_SECOND_MIN: u64 = 500;
 /// How often a node measures its load while token requests are queued.
 pub const LOAD_MEASURED_EVERY_MS: u64 = 20;
-/// How busy token requests may make the worker threads while the node serves verifications.
+/// The worker thread utilization above which token requests yield to verifications.
 pub const THREADS_BUSY_MAX_PERCENT: u64 = 80;
 
 /// Timeout for a delivery attempt, from DNS lookup to the end of the response.
@@ -317,15 +316,15 @@ pub const WEBHOOK_RETRY_STEP_MAX_S: u64 = 30 * 86_400;
 pub const CHAT_INTERVAL_MS: u64 = 1_000;
 /// Maximum events in one chat message.
 pub const CHAT_EVENTS_MAX: usize = 200;
-/// Maximum events that a chat message spells out. The rest are counted.
+/// Maximum events that a chat message describes individually. The rest are only counted.
 pub const CHAT_ENTRIES_MAX: usize = 10;
 /// Maximum lines in a chat message. Each event takes one, and approval details share the rest.
 pub const CHAT_LINES_MAX: usize = 36;
-/// Maximum length of a line in a chat message. Keeps a full message within the 28 kB of Teams.
+/// Maximum length of a line in a chat message. Keeps a full message within Teams' 28 kB limit.
 pub const CHAT_LINE_MAX_BYTES: usize = 500;
 /// Maximum arguments of a call in a chat message.
 pub const CHAT_ARGUMENTS_MAX: usize = 10;
-/// How many 429s in a row only pause a chat's webhook. Further ones count as failed attempts.
+/// Maximum consecutive 429s that merely pause a chat webhook. Any more count as failed attempts.
 pub const CHAT_THROTTLED_MAX: u32 = 9;
 /// The pause after a 429 whose `Retry-After` is missing or not a number of seconds.
 pub const CHAT_RETRY_AFTER_DEFAULT_S: u64 = 30;
@@ -335,7 +334,7 @@ pub const CHAT_RETRY_AFTER_MAX_S: u64 = 3_600;
 pub const CALL_SUMMARY_VALUE_MAX_CHARS: usize = 60;
 /// Maximum characters of a short argument's path or value, once escaped.
 pub const ARGUMENT_LINE_MAX_CHARS: usize = 80;
-/// Maximum length of a path whose members or items get rows of their own.
+/// Maximum path length at which an object or array is still expanded into separate rows.
 pub const ARGUMENT_PATH_MAX_BYTES: usize = 160;
 /// Maximum values in a short list. The items of longer lists are displayed after other arguments.
 pub const ARGUMENT_LIST_SHORT_MAX: usize = 10;
@@ -345,9 +344,9 @@ pub const ARGUMENT_ROWS_MAX: usize = 500;
 pub const ARGUMENT_EXCERPT_ROWS: usize = 50;
 /// Maximum size of such an excerpt.
 pub const ARGUMENT_EXCERPT_MAX_BYTES: usize = 64 * 1024;
-/// Maximum lines of arguments, or scopes, of a request that can be approved in a batch.
+/// A request can be approved in a batch only if its arguments or scopes fit in this many lines.
 pub const BATCHED_LINES_MAX: usize = 20;
-/// Maximum steps that each stage of rules may take to forecast an approval in a list.
+/// The step budget per rule stage when forecasting an approval for a list.
 pub const LISTED_FORECAST_STEPS_MAX: u64 = 20_000;
 
 // The core stores every URL that the outbound guard accepts.

@@ -120,7 +120,7 @@ impl<'a> Object<'a> {
         }
     }
 
-    /// Returns the current name. A webhook's defaults to its URL's host, and a person may have none.
+    /// Returns the current name, if any. An unnamed webhook uses its URL's host.
     pub fn name(self) -> Option<Cow<'a, str>> {
         let name: &str = match self {
             Self::Agent(agent) => &agent.name,
@@ -178,7 +178,7 @@ impl Reader {
         tenant == self.tenant && self.permissions.contains(permission)
     }
 
-    /// Whether the caller has `permission` in `org`, in whichever environment they act in.
+    /// Whether the caller has `permission` in `org`, regardless of environment.
     fn has_in_org(&self, permission: Permission, org: OrgId) -> bool {
         self.has(permission, Tenant { org, ..self.tenant })
     }
@@ -192,8 +192,9 @@ impl Reader {
                     || self.party == Some(Party::Person(person.id))
             }
             Object::ApiKey(key) => {
-                key.is_seen_from(self.tenant) && self.permissions.contains(Permission::ApiKeysRead)
-                    || self.party == Some(Party::ApiKey(key.id))
+                let can_list = key.is_seen_from(self.tenant)
+                    && self.permissions.contains(Permission::ApiKeysRead);
+                can_list || self.party == Some(Party::ApiKey(key.id))
             }
             Object::Policy(policy) => self.has(Permission::PoliciesRead, policy.tenant),
             Object::Resource(resource) => self.has(Permission::ResourcesRead, resource.tenant),

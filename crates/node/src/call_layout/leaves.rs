@@ -1,4 +1,4 @@
-//! Flattens a call's arguments, and notes how much attention each one deserves.
+//! Flattens a call's arguments and ranks them by importance.
 
 use std::{collections::BTreeSet, ops::Range};
 
@@ -10,7 +10,7 @@ use authrai_token::verbatim::Verbatim;
 use super::{argument::Argument, text};
 use crate::limits::{ARGUMENT_LIST_SHORT_MAX, ARGUMENT_PATH_MAX_BYTES};
 
-/// Names that say where an action goes or what it affects. They help most if a tool has no schema.
+/// Argument names that usually identify an action's target. Most useful for tools without a schema.
 const TELLING_NAMES: [&str; 16] = [
     "to",
     "cc",
@@ -30,14 +30,14 @@ const TELLING_NAMES: [&str; 16] = [
     "method",
 ];
 
-/// An object with at most this many characters of paths and values stays together, as written.
+/// An object whose paths and values fit in this many characters is never split up or reordered.
 const SMALL_OBJECT_MAX_CHARS: usize = 200;
 
 /// Why an argument matters, most important first. An agent cannot flood the first four tiers with
 /// extra arguments, except through lists.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Tier {
-    /// The tool's summary, units or audit arguments name it.
+    /// Referenced by the tool's summary, units or audit arguments.
     Featured,
     /// It has one of the [`TELLING_NAMES`], at the top level or in a declared object.
     Telling,
@@ -48,7 +48,7 @@ pub enum Tier {
     Undeclared,
 }
 
-/// Sorts the arguments that deserve the most attention first.
+/// An argument's sort key. The most important arguments sort first.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Rank {
     /// How many long lists the argument is in.
@@ -213,7 +213,7 @@ impl Place<'_> {
     }
 }
 
-/// Returns the paths that the tool's owner singled out.
+/// Returns the paths referenced by the tool's summary, units or audit arguments.
 fn featured_paths(tool: &Tool) -> BTreeSet<&str> {
     let mut paths: BTreeSet<_> =
         tool.units.keys().chain(&tool.audit_arguments).map(String::as_str).collect();
@@ -225,7 +225,7 @@ fn featured_paths(tool: &Tool) -> BTreeSet<&str> {
     paths
 }
 
-/// Counts the scalars and empty containers in `value`, or `value` itself if it is one.
+/// Counts the leaves of `value`: its scalars and empty containers. Always at least 1.
 pub fn count_values(value: &Verbatim<'_>) -> usize {
     let inside = match value {
         Verbatim::Array(items) => items.iter().map(count_values).sum(),

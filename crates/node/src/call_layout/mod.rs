@@ -1,5 +1,5 @@
 //! Lays out a call's arguments for its reviewers. The API, the approval page, the dashboard and the
-//! CLI all show this layout as it is.
+//! CLI all display this layout unchanged.
 //!
 //! The agent controls every name and value, and may pad them to hide one. So the arguments are
 //! flattened into rows, and sorted: short before long, and declared before undeclared. Nothing is
@@ -22,9 +22,9 @@ use crate::{
 
 pub use self::argument::{Argument, ArgumentKind};
 
-/// With more short rows than this, the later ones may be off the screen.
+/// The number of short rows that are assumed to fit on a screen.
 const SCREEN_ROWS: usize = 12;
-/// How many undeclared arguments then precede long lists.
+/// How many undeclared arguments are shown before long lists when the rows overflow the screen.
 const LEADING_UNDECLARED_ROWS: usize = 5;
 
 /// A call's arguments, as reviewers see them.
@@ -39,7 +39,7 @@ pub struct Layout {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Section {
     Leading,
-    /// Long values that matter more than a crowd of short ones, such as a padded recipient.
+    /// Important long values, such as a padded recipient, that many short rows must not bury.
     LongTelling,
     Crowd,
     Long,
@@ -78,7 +78,7 @@ impl Layout {
         Self { arguments, count }
     }
 
-    /// Whether the rows are few and short enough to show in full among other calls.
+    /// Whether the layout is small enough to show in full in a batch of approvals.
     pub fn fits_batch(&self) -> bool {
         self.arguments.iter().map(Argument::height).sum::<usize>() <= limits::BATCHED_LINES_MAX
     }
@@ -134,8 +134,8 @@ fn excerpt<'a>(rows: impl Iterator<Item = &'a Argument>) -> Vec<Argument> {
     picked
 }
 
-/// Lists the members of each nested object whose rows are not in the written order. That order can
-/// change what a call does, as in a sort specification. At the top level it cannot.
+/// Notes the original member order of each nested object whose rows were reordered. Order can be
+/// significant in a nested object, such as a sort specification, but not at the top level.
 fn order_notes(objects: &[Nested<'_>], order: &[usize]) -> Vec<Argument> {
     let mut positions = vec![0; order.len()];
     for (position, index) in order.iter().enumerate() {
@@ -163,7 +163,7 @@ fn order_notes(objects: &[Nested<'_>], order: &[usize]) -> Vec<Argument> {
     notes
 }
 
-/// Returns a row for each default that applies, and for each amount within one.
+/// Returns a row for each default that applies, and for each amount nested in such a default.
 fn assumed(call: &Call, tool: &Tool) -> Vec<Argument> {
     let defaults = Defaults::new(tool, call);
     let mut rows = Vec::new();

@@ -1,5 +1,5 @@
-//! Writes names and values so that different ones never look the same, and none looks like a blank
-//! screen.
+//! Escapes names and values so that distinct ones never look alike, and whitespace cannot push
+//! content off the screen.
 
 use std::fmt::Write;
 
@@ -13,7 +13,7 @@ const SPACE_RUN_MAX: usize = 32;
 /// Consecutive line breaks beyond this many are escaped.
 const LINE_BREAK_RUN_MAX: usize = 2;
 
-/// The notation that a text is escaped for.
+/// The context that a string is escaped for.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Notation {
     /// Quotes and backslashes stay as they are.
@@ -24,8 +24,8 @@ enum Notation {
     Block,
 }
 
-/// Returns the path of the member `name` of the object at `parent`. Any name but a plain ASCII one
-/// is quoted, so `a.b` differs from `["a.b"]`.
+/// Returns the path to member `name` of the object at `parent`. Names with special characters are
+/// quoted, so `a.b` differs from `["a.b"]`.
 pub fn member_path(parent: &str, name: &str) -> String {
     if !is_plain_name(name) {
         format!("{parent}[{}]", quoted(name))
@@ -36,7 +36,7 @@ pub fn member_path(parent: &str, name: &str) -> String {
     }
 }
 
-/// Writes a name for a list of names.
+/// Formats a member name, quoting it if necessary.
 pub fn name(name: &str) -> String {
     if is_plain_name(name) { name.to_owned() } else { quoted(name) }
 }
@@ -45,7 +45,7 @@ fn is_plain_name(name: &str) -> bool {
     !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || "_-$@".contains(c))
 }
 
-/// Writes a value. Only a long string can take several lines. Other types are compact JSON.
+/// Formats a value. Only long strings may span several lines. Other types are compact JSON.
 pub fn value(value: &Verbatim<'_>) -> String {
     let Verbatim::String(text) = value else { return escaped(&value.to_string(), Notation::Raw) };
 
@@ -104,7 +104,7 @@ fn push_escape(out: &mut String, c: char) {
     }
 }
 
-/// Marks the characters that pass for Latin letters in a word that also has real ones.
+/// Flags homoglyphs: characters that resemble Latin letters, in words that also have ASCII letters.
 fn disguised(chars: &[char]) -> Vec<bool> {
     let mut marks = Vec::with_capacity(chars.len());
     for word in chars.chunk_by(|&left, &right| is_word_char(left) && is_word_char(right)) {

@@ -1,4 +1,4 @@
-//! The nodes that form a cluster by themselves: a TOML array of tables.
+//! Parses `founding.members`, the list of nodes that bootstrap a cluster automatically.
 
 use std::{collections::BTreeSet, path::PathBuf};
 

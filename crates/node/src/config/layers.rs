@@ -321,7 +321,7 @@ impl Layers {
         self.given.get(name).map_or("", |given| &given.text)
     }
 
-    /// Sets a key's default.
+    /// Overrides a key's built-in default, unless the key has already been set.
     fn set_default(&mut self, name: &'static str, text: String, origin: Origin) {
         let untouched = self.given.get(name).is_none_or(|given| given.origin == Origin::Default);
         if untouched {
@@ -332,17 +332,21 @@ impl Layers {
     /// Checks that `founding.members` agrees with the `[peers]` section.
     fn check_founding(&mut self, config: &Config) {
         let Some(given) = self.given.get("founding.members") else { return };
-        let problem = match config.listed_self() {
-            _ if config.founding.members.0.is_empty() => return,
-            _ if config.peers.listen.is_none() => {
-                "needs `peers.listen` and this node's certificate; set them too".to_owned()
-            }
-            Some(ListedNode { id, voter, .. }) if *voter != config.peers.voter => format!(
-                "has `voter = {voter}` for node {id}, but `peers.voter` differs; make them equal"
-            ),
-            Some(_) | None => return,
-        };
+        if config.founding.members.0.is_empty() {
+            return;
+        }
 
+        let problem = if config.peers.listen.is_none() {
+            "needs `peers.listen` and this node's certificate; set them too".to_owned()
+        } else if let Some(ListedNode { id, voter, .. }) = config.listed_self()
+            && *voter != config.peers.voter
+        {
+            format!(
+                "has `voter = {voter}` for node {id}, but `peers.voter` differs; make them equal"
+            )
+        } else {
+            return;
+        };
         self.problems.push(format!("{}: `founding.members` {problem}", given.origin));
     }
 

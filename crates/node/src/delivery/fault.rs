@@ -1,4 +1,4 @@
-//! Converts between the causes that the HTTP client reports and those that deliveries store.
+//! Converts between HTTP client errors and their stored form in the delivery log.
 
 use authrai_core::webhook::DeliveryError;
 use authrai_net::outbound::{TransportError, fault};

@@ -59,7 +59,7 @@ pub struct DeliveryResult {
     pub latency_ms: u32,
     /// The beginning of the response body.
     pub body: String,
-    /// How long a 429 response asks to wait.
+    /// The delay requested by a 429 response.
     pub retry_after: Option<Duration>,
 }
 
@@ -70,7 +70,7 @@ pub struct Destination {
 }
 
 impl Destination {
-    /// Decrypts what is needed to send to `webhook` at `at`.
+    /// Decrypts `webhook`'s URL and the signing secrets that are valid at time `at`.
     ///
     /// # Errors
     ///
@@ -87,7 +87,7 @@ impl Destination {
         Ok(Self { url, secrets })
     }
 
-    /// Addresses the message with this `webhook-id`, sent at `at`.
+    /// Builds a message to this destination, with the given `webhook-id` and timestamp.
     pub fn message<'a>(&'a self, id: &'a str, at: Millis, body: Vec<u8>) -> OutgoingMessage<'a> {
         OutgoingMessage { url: &self.url, id, timestamp_s: at / 1000, secrets: &self.secrets, body }
     }
@@ -228,20 +228,20 @@ impl Deliverer {
         let sending = client.send(Method::POST, &url, |request| {
             let request =
                 request.header(header::CONTENT_TYPE, "application/json").body(message.body);
-            match message.secrets {
-                [] => request,
-                _ => request
-                    .header("webhook-id", message.id)
-                    .header("webhook-timestamp", message.timestamp_s)
-                    .header("webhook-signature", signature),
+            if message.secrets.is_empty() {
+                return request;
             }
+            request
+                .header("webhook-id", message.id)
+                .header("webhook-timestamp", message.timestamp_s)
+                .header("webhook-signature", signature)
         });
         let response = sending.await.map_err(fault::stored)?;
 
         let status = response.status().as_u16();
         let retry_after = retry_after(&response);
         let body_deadline = Instant::now() + Duration::from_millis(limits::WEBHOOK_BODY_WAIT_MS);
-        let mut body = beginning(response, deadline.min(body_deadline)).await;
+        let mut body = read_body_prefix(response, deadline.min(body_deadline)).await;
         if message.secrets.is_empty() {
             body = redacted(&String::from_utf8_lossy(&body), &url[Position::BeforePath..]).into();
         }
@@ -272,7 +272,7 @@ fn redacted(body: &str, secret: &str) -> String {
 }
 
 /// Reads a body until it ends, fails, reaches the size limit, or `deadline` passes.
-async fn beginning(mut response: Response, deadline: Instant) -> Vec<u8> {
+async fn read_body_prefix(mut response: Response, deadline: Instant) -> Vec<u8> {
     let mut body = Vec::new();
     let reading = async {
         while body.len() < authrai_core::limits::WEBHOOK_BODY_KEPT_BYTES

@@ -1,4 +1,4 @@
-//! Finds out which resource and which approvers an audit event is about, for a webhook's selector.
+//! Matches audit events against a webhook's selector, by resource and by approver.
 
 use std::collections::BTreeSet;
 
@@ -60,7 +60,7 @@ pub fn is_for(
 
     let selector = webhook.selector_at(seq);
     let mut topic = Topic { resources: None, deciders: event.deciders(state, webhook.tenant) };
-    // Most endpoints name no resources, so spare them the lookups.
+    // Most endpoints don't filter by resource, so skip the lookups for them.
     if selector.resources.is_some() {
         topic.resources = event.resources(state, webhook.tenant);
     }

@@ -52,7 +52,7 @@ pub struct Certificate {
     pub expires_at_s: u64,
 }
 
-/// Counts the writes that exceeded the cluster's capacity, or a share of it.
+/// Counts the writes rejected for exceeding the cluster's capacity or a share of it.
 pub const CAPACITY_REJECTIONS_METRIC: &str = "authrai_capacity_rejections_total";
 
 /// The certificates monitored for expiry.
@@ -121,23 +121,27 @@ fn monitor(
 }
 
 fn measure(data_dir: &Path, certificates: &[Option<PathBuf>; 2]) -> HostStatus {
-    let disk = statvfs(data_dir).ok();
+    let (disk_free_bytes, disk_total_bytes) = disk_space(data_dir).unwrap_or_default();
     let certificates = CERTIFICATES.into_iter().zip(certificates).filter_map(|(of, file)| {
         Some(Certificate { of, expires_at_s: expires_at_s(file.as_deref()?)? })
     });
 
     HostStatus {
-        disk_free_bytes: disk
-            .as_ref()
-            .map_or(0, |disk| disk.f_bavail.saturating_mul(disk.f_frsize)),
-        disk_total_bytes: disk
-            .as_ref()
-            .map_or(0, |disk| disk.f_blocks.saturating_mul(disk.f_frsize)),
+        disk_free_bytes,
+        disk_total_bytes,
         disk_forecast: None,
         memory_bytes: memory_bytes(),
         open_files_max: process::getrlimit(process::Resource::Nofile).current.unwrap_or(u64::MAX),
         certificates: certificates.collect(),
     }
+}
+
+/// Returns the free and total bytes of the disk that holds `path`.
+fn disk_space(path: &Path) -> Option<(u64, u64)> {
+    let disk = statvfs(path).ok()?;
+    let free = disk.f_bavail.saturating_mul(disk.f_frsize);
+    let total = disk.f_blocks.saturating_mul(disk.f_frsize);
+    Some((free, total))
 }
 
 fn memory_bytes() -> Option<u64> {

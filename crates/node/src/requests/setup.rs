@@ -1,8 +1,7 @@
 //! Sets up a new cluster's first keys and initial settings. Also replaces a lost operator key.
 //!
 //! No caller can authenticate before the first key exists, so the node proposes these commands
-//! itself. The core accepts such keys only while the cluster holds nothing that they could be used
-//! to take over.
+//! itself. The core accepts such keys only while the cluster has nothing to take over.
 
 use std::time::Duration;
 
@@ -135,7 +134,7 @@ pub async fn development(requests: &Requests, setup: DevSetup<'_>) -> Result<Org
     Ok(organization.id)
 }
 
-/// Adds the `configured` plans that a development node lacks, if `name` is one of them. A node
+/// Adds any missing `configured` plans if the plan `name` is not offered yet. A development node
 /// that first started without `--plan` has none of the sample plans.
 async fn offer_missing_plan(
     requests: &Requests,

@@ -41,7 +41,7 @@ pub(super) struct Link {
 }
 
 impl Entry {
-    /// Returns the entry of a webhook test.
+    /// Returns the entry for a test message.
     pub fn test() -> Self {
         Self {
             text: "This is a test message from AuthRAI. The webhook works.".into(),

@@ -47,7 +47,7 @@ pub fn message(webhook: &Webhook, public_url: &str, mut entries: Vec<Entry>) -> 
     payload.to_string().into_bytes()
 }
 
-/// Counts `rest` by event name, and links to where they can be seen.
+/// Summarizes `rest` as counts per event name, with a link to the dashboard.
 fn remainder(rest: &[Entry], public_url: &str, is_test: bool) -> Entry {
     let mut counts = BTreeMap::<&str, usize>::new();
     for entry in rest {

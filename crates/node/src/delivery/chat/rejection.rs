@@ -1,7 +1,7 @@
-//! Explains why a chat rejected a message, in the chat's own words.
+//! Explains why a chat service rejected a message, quoting the service's own error.
 //!
-//! The words come from the excerpt of the response that a test returns anyway, so this reveals no
-//! more about the server behind a URL.
+//! The quote comes from the response excerpt that a test delivery already returns, so it leaks
+//! nothing new about the server behind a URL.
 
 use authrai_core::webhook::WebhookFormat;
 use authrai_sys::untrusted::{quoted, shortened};
@@ -10,7 +10,7 @@ use serde_json::Value;
 /// Maximum characters of a chat's error that are shown.
 const ERROR_MAX_CHARS: usize = 200;
 
-/// Describes a chat's response with a failing `status`, and how to fix the cause if it is known.
+/// Describes a chat service's error response, and suggests a fix if one is known.
 pub fn explain_rejection(format: WebhookFormat, status: u16, body: &str) -> String {
     let chat = match format {
         WebhookFormat::Slack => "Slack",
@@ -44,7 +44,7 @@ fn parse_error(body: &str) -> Option<String> {
     Some(if parts.is_empty() { body.to_owned() } else { parts.join(": ") })
 }
 
-/// Returns the fix for an error of Slack's incoming webhooks.
+/// Returns the fix for a Slack incoming webhook error.
 fn slack_fix(error: &str) -> Option<&'static str> {
     match error {
         "no_service" | "no_service_id" | "no_team" | "no_active_hooks" | "invalid_token" => Some(
