@@ -65,7 +65,7 @@ impl fmt::Display for Text {
 /// Fills in a template's placeholders, replacing each `[a|b]` with its first complete alternative.
 /// `names` maps ids and resource URLs to display names.
 pub fn fill(template: &str, event: &Value, names: &Value) -> Text {
-    // Required text and bracketed alternatives alternate.
+    // Even parts are outside brackets, and odd parts are inside.
     let parts = template.split(['[', ']']).enumerate().filter_map(|(index, part)| {
         let is_required = index % 2 == 0;
         part.split('|').find_map(|alternative| {
@@ -173,7 +173,8 @@ fn shorten(text: &str) -> String {
     untrusted::shortened(text, VALUE_MAX_CHARS)
 }
 
-/// Returns `cents 4900`. A string is quoted, so that it cannot pose as a number or another pair.
+/// Formats a pair such as `cents 4900`. Strings are quoted, so that they cannot be mistaken for a
+/// number or another pair.
 fn pair((name, value): (&String, &Value)) -> Text {
     let value = if value.is_null() { "null".into() } else { render(value, "quote", &Value::Null) };
     Text::from(untrusted::word(name)) + " " + value

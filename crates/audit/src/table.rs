@@ -69,10 +69,10 @@ impl FormulaScanner {
     /// Returns whether `next` would start a formula. Spreadsheets may ignore leading quotes and
     /// spaces.
     fn starts_formula(&mut self, next: char) -> bool {
-        let begins = self.at_cell_start && Self::STARTS.contains(&next);
-        let is_dropped = next == '"' || next.is_whitespace();
-        self.at_cell_start = Self::SEPARATORS.contains(&next) || self.at_cell_start && is_dropped;
-        begins
+        let starts_formula = self.at_cell_start && Self::STARTS.contains(&next);
+        let is_ignored = next == '"' || next.is_whitespace();
+        self.at_cell_start = Self::SEPARATORS.contains(&next) || (self.at_cell_start && is_ignored);
+        starts_formula
     }
 }
 

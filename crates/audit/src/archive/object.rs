@@ -210,7 +210,6 @@ fn read_event(seq: u64, json: &[u8]) -> Result<Entry, String> {
 
     let json = std::str::from_utf8(json).map_err(|_| INVALID)?;
     let position: Position<'_> = serde_json::from_str(json).map_err(|_| INVALID)?;
-
     if position.seq != seq {
         return Err(format!("is missing: event {} is in its place", position.seq));
     }

@@ -233,8 +233,8 @@ impl Archive {
     }
 }
 
-/// Like [`AmazonS3Builder::from_env`], but skips empty variables, which templates produce for unset
-/// ones.
+/// Like [`AmazonS3Builder::from_env`], but ignores empty variables, because deployment templates
+/// render unset values as empty strings.
 fn s3_from_env() -> AmazonS3Builder {
     let mut s3 = AmazonS3Builder::new();
     for (name, value) in std::env::vars_os() {

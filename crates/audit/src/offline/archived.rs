@@ -197,8 +197,10 @@ impl ArchivedChain {
                     continue;
                 }
             };
-            if previous_head
-                .is_some_and(|previous| previous.seq == before.seq && previous != before)
+
+            if let Some(previous) = &previous_head
+                && previous.seq == before.seq
+                && *previous != before
             {
                 errors.push(ArchivedChainError::Forked(object.lines_file()));
             }
