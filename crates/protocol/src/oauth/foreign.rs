@@ -77,11 +77,11 @@ impl Expected<'_> {
         if let Err(problem) = check_subject("sub", jws.text("sub").unwrap_or_default()) {
             problems.push(problem);
         }
+
         let audiences = jws.audiences();
-        if !audiences
-            .iter()
-            .any(|audience| self.audiences.iter().any(|expected| expected == audience))
-        {
+        let has_expected_audience =
+            self.audiences.iter().any(|expected| audiences.contains(&expected.as_str()));
+        if !has_expected_audience {
             problems.push(format!("aud is {audiences:?}, expected one of {:?}", self.audiences));
         }
 
@@ -96,15 +96,16 @@ impl Expected<'_> {
 
         match jws.time("exp") {
             None => problems.push("exp is missing".into()),
-            Some(end) if end.saturating_add(FOREIGN_SKEW_S) <= now_s => {
-                problems.push(format!("exp is {} seconds ago", now_s - end));
+            Some(expires_at) if expires_at.saturating_add(FOREIGN_SKEW_S) <= now_s => {
+                problems.push(format!("exp is {} seconds ago", now_s - expires_at));
             }
-            Some(end)
-                if self.is_single_use && end > now_s + SINGLE_USE_TTL_MAX_S + FOREIGN_SKEW_S =>
+            Some(expires_at)
+                if self.is_single_use
+                    && expires_at > now_s + SINGLE_USE_TTL_MAX_S + FOREIGN_SKEW_S =>
             {
                 problems.push(format!(
                     "exp is in {} seconds, but at most {SINGLE_USE_TTL_MAX_S} are allowed",
-                    end - now_s
+                    expires_at - now_s
                 ));
             }
             Some(_) => {}

@@ -12,7 +12,7 @@ use serde_json::Value;
 /// The groups that a provider sent for a person.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupsClaim {
-    /// All groups. If they are `unknown`, only those that grant a role.
+    /// The group names. If `unknown` is set, only groups that grant a role are kept.
     pub names: BTreeSet<String>,
     /// Set if the person may be in other groups too.
     pub unknown: Option<UnknownGroups>,

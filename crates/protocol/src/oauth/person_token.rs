@@ -139,11 +139,7 @@ impl Profile {
         let groups = claim(claims, &settings.groups_claim)
             .filter(|value| !value.is_null())
             .map(|value| GroupsClaim::parse(value, settings));
-        let is_linked = claims
-            .get("_claim_names")
-            .is_some_and(|names| names.get(&settings.groups_claim).is_some())
-            || settings.groups_claim == "groups" && claims.contains_key("hasgroups");
-        let has_linked_groups = is_linked && groups.is_none();
+        let has_linked_groups = groups.is_none() && is_distributed(claims, &settings.groups_claim);
 
         Self {
             name,
@@ -160,13 +156,19 @@ impl Profile {
         let is_email_unverified = self.is_email_unverified || other.is_email_unverified;
         Self {
             has_linked_groups: self.has_linked_groups
-                || self.groups.is_none() && other.has_linked_groups,
+                || (self.groups.is_none() && other.has_linked_groups),
             name: self.name.or(other.name),
             email: if is_email_unverified { None } else { self.email.or(other.email) },
             is_email_unverified,
             groups: self.groups.or(other.groups),
         }
     }
+}
+
+/// Returns whether the provider left out the claim `name` and expects it to be fetched separately.
+fn is_distributed(claims: &Claims, name: &str) -> bool {
+    let has_link = claims.get("_claim_names").is_some_and(|names| names.get(name).is_some());
+    has_link || (name == "groups" && claims.contains_key("hasgroups"))
 }
 
 fn text_claim(claims: &Claims, name: &str, max_chars: usize) -> Option<String> {

@@ -67,6 +67,7 @@ pub fn check_provider_specificity(
     if is_among(&location, ENTRA) {
         return check_entra_tenant(location.split('/').nth(1).unwrap_or_default());
     }
+
     let Some((name, _, pin)) = PUBLIC.iter().find(|(_, patterns, _)| is_among(&location, patterns))
     else {
         return match SharedIssuer::at(issuer) {

@@ -37,11 +37,10 @@ impl Path {
         let parts = attribute.parts();
         match rest.strip_prefix('.') {
             None if rest.is_empty() => Ok(Some(Self { attribute, filter, part: None })),
-            Some(part) if !parts.is_empty() => Ok(schema::find(parts, part).map(|part| Self {
-                attribute,
-                filter,
-                part: Some(part),
-            })),
+            Some(name) if !parts.is_empty() => {
+                let Some(part) = schema::find(parts, name) else { return Ok(None) };
+                Ok(Some(Self { attribute, filter, part: Some(part) }))
+            }
             _ => Err(malformed()),
         }
     }

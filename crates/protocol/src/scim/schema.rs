@@ -73,12 +73,12 @@ pub(super) fn find(attributes: &'static [Attribute], name: &str) -> Option<&'sta
 
 /// Strips the User schema prefix from a name.
 pub(super) fn unqualified(name: &str) -> &str {
-    match name.split_at_checked(USER.len()) {
-        Some((start, rest)) if start.eq_ignore_ascii_case(USER) => {
-            rest.strip_prefix(':').unwrap_or(if rest.is_empty() { rest } else { name })
-        }
-        _ => name,
+    let Some((prefix, rest)) = name.split_at_checked(USER.len()) else { return name };
+    if !prefix.eq_ignore_ascii_case(USER) {
+        return name;
     }
+
+    if rest.is_empty() { rest } else { rest.strip_prefix(':').unwrap_or(name) }
 }
 
 /// Finds an object's field by name, ignoring case.

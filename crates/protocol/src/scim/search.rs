@@ -31,13 +31,17 @@ impl Search {
     ///
     /// Fails if the filter is unsupported or a numeric parameter is not a number.
     pub fn read(parameters: &Value) -> Result<Self, ScimError> {
-        Self {
-            filter: parameter(parameters, "filter").map(read_filter).transpose()?,
-            offset: whole_number(parameters, "startIndex")?.unwrap_or(1).saturating_sub(1),
-            count: whole_number(parameters, "count")?.unwrap_or(PAGE_USERS_MAX).min(PAGE_USERS_MAX),
+        let filter = parameter(parameters, "filter").map(read_filter).transpose()?;
+        let start_index = whole_number(parameters, "startIndex")?.unwrap_or(1);
+        let count = whole_number(parameters, "count")?.unwrap_or(PAGE_USERS_MAX);
+
+        let search = Self {
+            filter,
+            offset: start_index.saturating_sub(1),
+            count: count.min(PAGE_USERS_MAX),
             selection: Selection::read(parameters),
-        }
-        .checked()
+        };
+        search.checked()
     }
 
     /// Rejects a search by an attribute that is not stored, since an empty result would tell the

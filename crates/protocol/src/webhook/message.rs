@@ -73,10 +73,12 @@ impl Message {
 
     /// Creates the message for one of `tenant`'s checkpoints, with its signed `note`.
     pub fn of_checkpoint(tenant: Tenant, checkpoint: &QueuedCheckpoint, note: String) -> Self {
-        let data =
-            [("checkpoint".into(), note.into()), ("size".into(), checkpoint.head.seq.into())];
+        let mut data = Map::new();
+        data.insert("checkpoint".into(), note.into());
+        data.insert("size".into(), checkpoint.head.seq.into());
+
         let at = rfc3339::millis(checkpoint.at);
-        Self::new(tenant, checkpoint.id(), CHECKPOINT_NAME.into(), &at, Map::from_iter(data))
+        Self::new(tenant, checkpoint.id(), CHECKPOINT_NAME.into(), &at, data)
     }
 
     /// Creates a message for an event that happened at `at` (RFC 3339).

@@ -83,11 +83,11 @@ pub fn seal_url(url: &str, key: &Key, tenant: Tenant, id: WebhookId, version: u3
     }
 }
 
-/// Returns a webhook's full URL, which is encrypted for a chat.
+/// Returns a webhook's full URL, decrypting it if the webhook is for a chat.
 ///
 /// # Errors
 ///
-/// As [`SigningSecret::open`].
+/// See [`SigningSecret::open`].
 pub fn open_url(keys: &KeyFile, webhook: &Webhook) -> Result<Zeroizing<String>, OpenError> {
     let Webhook { tenant, id, secret, .. } = webhook;
     if !webhook.format.is_chat() {
