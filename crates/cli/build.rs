@@ -8,7 +8,7 @@ const DOCUMENT: &str = "../../docs/reference/openapi.json";
 
 /// The schemas that commands read. Those that they refer to are generated too.
 const ROOTS: &[&str] = &[
-    "AgentList",
+    "Agent",
     "AgentRevoked",
     "AgentWithSecret",
     "ApprovalList",
@@ -18,8 +18,9 @@ const ROOTS: &[&str] = &[
     "AuditVerified",
     "Billing",
     "BudgetList",
+    "Call",
     "CallDecision",
-    "CallList",
+    "CallTotals",
     "CheckedProvider",
     "CheckedToken",
     "Cluster",
@@ -30,11 +31,11 @@ const ROOTS: &[&str] = &[
     "Identity",
     "Offboarding",
     "PendingApproval",
-    "Policy",
+    "PolicyWarning",
     "Problem",
     "Readiness",
     "Replay",
-    "ResourceList",
+    "Resource",
     "RevokedToken",
     "SearchResults",
     "Simulation",
@@ -65,6 +66,23 @@ fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
+struct Field {
+    rust_type: String,
+    is_required: bool,
+}
+
+impl Field {
+    fn declaration(self, name: &str) -> String {
+        // Without `deserialize_with`, serde reads a missing `Option` as `None`.
+        let (attribute, rust_type) = if self.is_required {
+            (r#"deserialize_with = "Deserialize::deserialize""#, self.rust_type)
+        } else {
+            ("default", optional(self.rust_type))
+        };
+        format!("    #[serde({attribute})]\n    pub r#{name}: {rust_type},\n")
+    }
+}
+
 struct Generator<'a> {
     schemas: &'a Value,
     /// Rust code by type name.
@@ -83,11 +101,11 @@ impl<'a> Generator<'a> {
         // Reserve the name, in case the schema refers to itself.
         self.definitions.insert(name, String::new());
 
-        let mut code = format!(
-            "#[derive(Debug, Clone, Default, Deserialize)]\n#[serde(default)]\npub struct {name} {{\n"
-        );
-        for (field, rust_type) in self.fields(self.schema(name)) {
-            code += &format!("    pub r#{field}: {rust_type},\n");
+        let mut code = "#[derive(Debug, Clone, Deserialize)]\n".to_owned();
+        code += "#[cfg_attr(test, derive(Default))]\n";
+        code += &format!("pub struct {name} {{\n");
+        for (field_name, field) in self.fields(self.schema(name)) {
+            code += &field.declaration(field_name);
         }
         self.definitions.insert(name, code + "}\n");
     }
@@ -100,8 +118,8 @@ impl<'a> Generator<'a> {
         self.definitions.insert(name, code + "});\n");
     }
 
-    /// Returns each field's Rust type. A union has the fields of all its variants, as options.
-    fn fields(&mut self, schema: &'a Value) -> BTreeMap<&'a str, String> {
+    /// Returns a schema's fields by name. A union gets the fields of every variant, all optional.
+    fn fields(&mut self, schema: &'a Value) -> BTreeMap<&'a str, Field> {
         if let Some(name) = reference(schema) {
             return self.fields(self.schema(name));
         }
@@ -111,14 +129,14 @@ impl<'a> Generator<'a> {
             fields.extend(self.fields(part));
         }
         for variant in items(&schema["oneOf"]) {
-            for (field, rust_type) in self.fields(variant) {
-                fields.insert(field, optional(rust_type));
+            for (name, field) in self.fields(variant) {
+                fields.insert(name, Field { is_required: false, ..field });
             }
         }
         for (field, property) in schema["properties"].as_object().into_iter().flatten() {
             let rust_type = self.rust_type(property);
             let is_required = items(&schema["required"]).iter().any(|name| name == field);
-            fields.insert(field, if is_required { rust_type } else { optional(rust_type) });
+            fields.insert(field, Field { rust_type, is_required });
         }
         fields
     }

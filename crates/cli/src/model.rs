@@ -1,9 +1,9 @@
 //! The API's response types. `build.rs` generates them from the OpenAPI document, so renaming a
 //! field or an enum value breaks the build of each command that reads it.
 //!
-//! The node may be older or newer than the CLI. Unknown fields are therefore ignored, missing ones
-//! take their default, and unknown enum values are kept as strings. `--output json` prints the
-//! original response, never one of these types.
+//! A field that the document requires must be present, even if it may be null: a default could read
+//! as success, or hide something from a reviewer. To support newer nodes, unknown fields are ignored
+//! and unknown enum values are kept as strings. `--output json` prints the original response.
 
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::Value;
@@ -16,7 +16,7 @@ macro_rules! string_enum {
         #[serde(from = "String")]
         pub enum $name {
             $($variant,)+
-            /// A value from a newer node, or an empty string if the field is missing.
+            /// A value from a newer node.
             Unrecognized(String),
         }
 
@@ -39,6 +39,7 @@ macro_rules! string_enum {
             }
         }
 
+        #[cfg(test)]
         impl Default for $name {
             fn default() -> Self {
                 Self::Unrecognized(String::new())
@@ -49,29 +50,36 @@ macro_rules! string_enum {
 
 include!(concat!(env!("OUT_DIR"), "/model.rs"));
 
+/// The items of a list, from one page or from several merged pages.
+#[derive(Deserialize)]
+pub struct Items<T> {
+    pub data: Vec<T>,
+    /// Names by ID.
+    pub names: Value,
+}
+
 /// An audit event of any type, including one that this version does not know.
 pub struct AuditEvent<'a> {
     /// The event's type, such as `token.issued`.
-    pub name: &'a str,
+    pub name: String,
     pub base: AuditEventBase,
     pub json: &'a Value,
 }
 
 impl<'a> AuditEvent<'a> {
     /// Reads the fields that all events have.
-    pub fn new(json: &'a Value) -> Self {
-        Self {
-            name: json["event"].as_str().unwrap_or_default(),
-            base: parse_or_default(json),
-            json,
-        }
+    ///
+    /// # Errors
+    /// As [`parse`].
+    pub fn parse(json: &'a Value) -> Result<Self, Failure> {
+        Ok(Self { name: parse(&json["event"])?, base: parse(json)?, json })
     }
 }
 
 /// Reads a response, or a part of one.
 ///
 /// # Errors
-/// If a field has an unexpected type.
+/// If a required field is missing, or a field has an unexpected type.
 pub fn parse<T: DeserializeOwned>(response: &Value) -> Result<T, Failure> {
     T::deserialize(response).map_err(|error| {
         let message = format!(
@@ -82,16 +90,6 @@ pub fn parse<T: DeserializeOwned>(response: &Value) -> Result<T, Failure> {
     })
 }
 
-/// Like [`parse`], for output that must not fail the command, such as the text around a new secret.
-pub fn parse_or_default<T: DeserializeOwned + Default>(response: &Value) -> T {
-    parse(response).unwrap_or_default()
-}
-
-/// Applies [`parse_or_default`] to each item of an array.
-pub fn parse_items<T: DeserializeOwned + Default>(array: &Value) -> Vec<T> {
-    array.as_array().into_iter().flatten().map(parse_or_default).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::json;
@@ -99,19 +97,34 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_response_from_another_version_is_readable() {
-        let response = json!({"name": "a", "status": "dormant", "framework": null, "new": 1});
-        let agent: Agent = parse(&response).unwrap();
-        assert_eq!(agent.status.as_str(), "dormant");
-        assert_eq!(agent.framework, None);
-        assert_eq!(agent.owner, "");
+    fn a_response_from_a_newer_node_is_readable() {
+        let part: SummaryPart = parse(&json!({"kind": "link", "text": "a", "new": 1})).unwrap();
+        assert_eq!(part.kind.as_str(), "link");
+    }
 
-        assert!(parse::<Agent>(&json!({"name": 1})).is_err());
+    fn required_fields() -> Value {
+        json!({
+            "agent_id": "a", "scope": [], "target_service": "t", "single_use": false,
+            "ttl": null, "intent": null,
+        })
+    }
+
+    #[test]
+    fn a_required_field_must_be_present_even_if_it_may_be_null() {
+        let request = required_fields();
+        parse::<ApprovalRequest>(&request).unwrap();
+
+        for field in request.as_object().unwrap().keys() {
+            let mut partial = request.clone();
+            partial.as_object_mut().unwrap().remove(field);
+            assert!(parse::<ApprovalRequest>(&partial).is_err(), "{field}");
+        }
     }
 
     #[test]
     fn an_approval_may_hold_a_verbatim_call() {
-        let details = crate::verbatim::wrap("[{}]");
-        parse::<Approval>(&json!({"request": {"authorization_details": details}})).unwrap();
+        let mut request = required_fields();
+        request["authorization_details"] = crate::verbatim::wrap("[{}]");
+        parse::<ApprovalRequest>(&request).unwrap();
     }
 }

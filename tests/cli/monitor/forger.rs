@@ -106,7 +106,10 @@ impl Forgery {
             it.origin.replace_range(..32, &"0".repeat(32));
             let mut event = it.events[0].clone();
             event["event"] = "cluster.restored".into();
-            event["data"] = json!({"origin": origin, "size": size, "root": STANDARD.encode(root)});
+            event["data"] = json!({
+                "origin": origin, "size": size, "root": STANDARD.encode(root),
+                "backup_index": 1, "backup_made_at": event["at"],
+            });
             it.events.push(event);
         })
     }
@@ -185,8 +188,13 @@ impl Forgery {
             }
             (_, None) => {
                 let last = self.events.iter().rposition(|it| it["event"] == *query["event"]);
-                let data = Vec::from_iter(last.map(|at| json!({"seq": at + 1})));
-                json!({"data": data, "first_seq": 1, "retention": "forever"}).to_string()
+                let event = last.map(|at| self.linked()[at].1.parse::<Value>().expect("JSON"));
+                let page = json!({
+                    "data": event.as_slice(), "names": {}, "first_seq": 1, "retention": "forever",
+                    "total": null, "limit": 1, "offset": 0, "has_more": false,
+                    "next_starting_after": null, "next_after_seq": null,
+                });
+                page.to_string()
             }
         };
         text.into_response()

@@ -17,7 +17,7 @@ use sha2::{Digest, Sha256};
 use crate::output;
 
 /// The fields of an OAuth token response that the CLI reads (RFC 6749, section 5.1).
-#[derive(Default, Deserialize)]
+#[derive(Deserialize)]
 pub struct TokenResponse {
     pub access_token: String,
     pub expires_in: Option<u64>,
@@ -30,13 +30,6 @@ struct Entry {
     /// In seconds since the Unix epoch.
     expires_at: u64,
     fingerprint: String,
-}
-
-impl TokenResponse {
-    /// Reads a response that the SDK has already validated.
-    pub fn of(response: &Value) -> Self {
-        Self::deserialize(response).unwrap_or_default()
-    }
 }
 
 /// The cache file for one token request.
@@ -69,7 +62,7 @@ impl Cache {
             serde_json::from_slice(&bytes).ok()?;
 
         let left_s = expires_at.saturating_sub(clock::now_ms() / 1000);
-        let lifetime_s = TokenResponse::of(&response).expires_in?;
+        let lifetime_s = TokenResponse::deserialize(&response).ok()?.expires_in?;
         if fingerprint != self.fingerprint || left_s <= lifetime_s / 10 {
             return None;
         }
@@ -80,7 +73,8 @@ impl Cache {
 
     /// Caches a response. Failure is only a warning, since the token is still usable.
     pub fn write(&self, response: &Value) {
-        let lifetime_s = TokenResponse::of(response).expires_in.unwrap_or_default();
+        let Ok(token) = TokenResponse::deserialize(response) else { return };
+        let lifetime_s = token.expires_in.unwrap_or_default();
         let entry = Entry {
             response: response.clone(),
             expires_at: (clock::now_ms() / 1000).saturating_add(lifetime_s),

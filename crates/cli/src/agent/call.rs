@@ -82,7 +82,7 @@ pub async fn run(flags: &ArgMatches) -> Result<(), Failure> {
         .access_token(&token);
     let response = transport.call(request).await?;
 
-    let outcome = outcome(&model::parse_or_default(&response));
+    let outcome = model::parse(&response).and_then(|decision| outcome(&decision));
     match text(flags, "format") {
         Some("json") => print(&format!("{response:#}\n"))?,
         _ if outcome.is_ok() => print("The call is allowed.\n")?,

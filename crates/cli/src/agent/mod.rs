@@ -159,7 +159,7 @@ async fn helper(flags: &ArgMatches) -> Result<Option<String>, Failure> {
 
 /// Returns whether the cluster reports a cached token as invalid.
 async fn is_rejected(transport: &Transport, response: &Value) -> bool {
-    let token = TokenResponse::of(response).access_token;
+    let Ok(TokenResponse { access_token: token, .. }) = model::parse(response) else { return true };
     let request = Request::post("/v1/tokens/verify", &json!({"token": token}));
     let Ok(verdict) = transport.call(request.timeout(CHECK_TIMEOUT)).await else { return false };
     matches!(model::parse(&verdict), Ok(Verdict { valid: Some(false), .. }))
@@ -219,7 +219,7 @@ fn token_failure(error: authrai_client::Error) -> Failure {
 }
 
 fn show(response: &Value, flags: &ArgMatches) -> Result<(), Failure> {
-    let token = TokenResponse::of(response).access_token;
+    let token = model::parse::<TokenResponse>(response)?.access_token;
     print(&match text(flags, "format").unwrap_or_default() {
         "json" => format!("{response:#}\n"),
         "headers" => format!("{}\n", json!({"Authorization": format!("Bearer {token}")})),

@@ -75,16 +75,16 @@ impl Node {
 
     /// Returns the `seq` of the latest `cluster.restored` event, if the node lists one.
     pub async fn newest_restore(&self) -> Result<Option<u64>, Alarm> {
-        let page = self.page_with_newest("cluster.restored").await?;
+        let Some(page) = self.page_with_newest("cluster.restored").await? else { return Ok(None) };
         let event = page.data.first().and_then(|event| model::parse::<AuditEventBase>(event).ok());
         Ok(event.map(|event| event.seq))
     }
 
-    /// Fetches the newest event of one type. A malformed response yields an empty page.
-    async fn page_with_newest(&self, event: &str) -> Result<AuditPage, Alarm> {
+    /// Fetches the newest event of one type. Returns `None` if the response is malformed.
+    async fn page_with_newest(&self, event: &str) -> Result<Option<AuditPage>, Alarm> {
         let path = format!("/v1/audit?event={event}&order=desc&limit=1");
         let text = self.text(&path, NOTE_MAX_BYTES).await?;
-        Ok(serde_json::from_str(&text).unwrap_or_default())
+        Ok(serde_json::from_str(&text).ok())
     }
 
     /// Returns the node's retention report. If the log `has_events`, also returns the oldest
@@ -95,7 +95,9 @@ impl Node {
         // The node may prune between the two requests.
         for _ in 0..MONITOR_ATTEMPTS_MAX {
             let page = self.page_with_newest("audit.pruned").await?;
-            let report = Retained::from_page(&page)
+            let report = page
+                .as_ref()
+                .and_then(Retained::from_page)
                 .ok_or_else(|| self.invalid(what, &"it is incomplete"))?;
             if !has_events {
                 return Ok((report, None));
@@ -183,9 +185,11 @@ impl Node {
     async fn rejection(&self, path: &str, response: Response) -> Alarm {
         let status = response.status();
         let body = self.body(response, NOTE_MAX_BYTES).await.ok().flatten().unwrap_or_default();
-        let problem: Problem = serde_json::from_str(&body).unwrap_or_default();
+        let detail = match serde_json::from_str::<Problem>(&body) {
+            Ok(problem) => untrusted::shortened(&problem.detail, MONITOR_DETAIL_MAX_CHARS),
+            Err(_) => String::new(),
+        };
 
-        let detail = untrusted::shortened(&problem.detail, MONITOR_DETAIL_MAX_CHARS);
         let message = format!("{} responded to {path} with {status}. {detail}", self.url);
         match status {
             StatusCode::GONE => Alarm::Pruned(format!(

@@ -147,11 +147,12 @@ impl Client {
             Err(rejection) => rejection,
         };
 
-        let problem: Problem = model::parse_or_default(&body);
-        if problem.code != "confirmation_required" {
-            return Err(failure);
+        match model::parse::<Problem>(&body) {
+            Ok(problem) if problem.code == "confirmation_required" => {
+                Ok(Outcome::NeedsConfirmation(word(&problem.detail)))
+            }
+            _ => Err(failure),
         }
-        Ok(Outcome::NeedsConfirmation(word(&problem.detail)))
     }
 
     /// Like [`Client::send`], but returns a rejection's body along with its failure.
@@ -223,19 +224,26 @@ impl Client {
     }
 
     fn rejection(&self, status: StatusCode, path: &str, body: &Value) -> Failure {
-        let problem: Problem = model::parse_or_default(body);
+        let exit = if status.is_server_error() { Exit::Unavailable } else { Exit::Negative };
+        let Ok(problem) = model::parse::<Problem>(body) else {
+            let message = format!(
+                "{} returned {} and does not look like an AuthRAI node. Check the URL and port",
+                self.url,
+                status.as_u16()
+            );
+            return Failure::new(exit, message);
+        };
+
         let context = rejection::Context {
             url: &self.url,
             path,
             key_source: self.source(),
             terms: &self.terms,
         };
-        let mut message = rejection::message(&problem, status.as_u16(), &context);
+        let mut message = rejection::message(&problem, &context);
         if problem.code == "missing_permission" {
             message += self.permission_hint;
         }
-
-        let exit = if status.is_server_error() { Exit::Unavailable } else { Exit::Negative };
         Failure::new(exit, message)
     }
 

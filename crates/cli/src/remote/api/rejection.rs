@@ -53,16 +53,9 @@ pub struct Context<'a> {
     pub terms: &'a Terms,
 }
 
-/// Formats the `problem` in a response with this `status`.
-pub fn message(problem: &Problem, status: u16, context: &Context<'_>) -> String {
-    let Context { url, terms, .. } = context;
-    if problem.detail.is_empty() {
-        return format!(
-            "{url} returned {status} and does not look like an AuthRAI node. Check the URL and \
-             port"
-        );
-    }
-
+/// Formats a problem with its field errors and a remedy.
+pub fn message(problem: &Problem, context: &Context<'_>) -> String {
+    let terms = context.terms;
     let mut message = summary(problem, terms);
     let errors = problem.errors.as_deref().unwrap_or_default();
     for error in errors {

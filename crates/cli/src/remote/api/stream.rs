@@ -2,13 +2,17 @@
 
 use authrai_sys::untrusted::word;
 use reqwest::Response;
+use serde::Deserialize;
 use serde_json::Value;
 
 use super::{client::Client, request::Request};
-use crate::{
-    Exit, Failure, http,
-    model::{self, Problem},
-};
+use crate::{Exit, Failure, http, model};
+
+/// The last message of a stream that failed. It lacks most fields of a [`model::Problem`].
+#[derive(Deserialize)]
+struct StreamProblem {
+    detail: String,
+}
 
 /// An open audit stream.
 pub struct Stream<'a> {
@@ -48,7 +52,7 @@ impl<'a> Stream<'a> {
             match field(&message, "event:").map(str::trim) {
                 Some("names") => self.names = data,
                 Some("problem") => {
-                    let problem: Problem = model::parse(&data)?;
+                    let problem: StreamProblem = model::parse(&data)?;
                     return Err(Failure::new(Exit::Data, word(&problem.detail)));
                 }
                 _ => return Ok(data),

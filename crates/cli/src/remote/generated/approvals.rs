@@ -56,8 +56,8 @@ pub async fn of_agent(flags: &ArgMatches, given: &str, how: Match) -> Result<Str
 
     let mut message = "this agent has several pending requests. Use the ID of one:".to_owned();
     let rows = json!({"data": response["data"]});
-    for line in list::page(operations::with_id("listApprovals"), &request, &rows, styled::columns())
-    {
+    let operation = operations::with_id("listApprovals");
+    for line in list::page(operation, &request, &rows, styled::columns())? {
         message += &format!("\n{}", line.to_string().trim_end());
     }
     if page.has_more {

@@ -17,7 +17,7 @@ use super::arguments;
 use crate::{
     Exit, Failure,
     confirm::Confirm,
-    model::{self, AgentList, AgentStatus},
+    model::{self, Agent, AgentStatus, Items},
     output::counted,
     progress,
     remote::{
@@ -235,7 +235,7 @@ async fn matching(client: &Client, flags: &ArgMatches) -> Result<Vec<Selected>, 
     }
     arguments::check_filters(&request)?;
 
-    let page: AgentList = model::parse(&client.all(request).await?)?;
+    let page: Items<Agent> = model::parse(&client.all(request).await?)?;
     if page.data.is_empty() {
         return Err(Failure::new(Exit::Negative, "no agents match. Try `authrai agent list`"));
     }

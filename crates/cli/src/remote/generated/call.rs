@@ -9,8 +9,8 @@ use super::{approvals, arguments, bulk, irreversible, scopes};
 use crate::{
     Exit, Failure,
     model::{
-        self, AuditVerified, CheckedProvider, CheckedToken, PendingApproval, Policy, Problem,
-        Verdict,
+        self, AuditVerified, CheckedProvider, CheckedToken, PendingApproval, PolicyWarning,
+        Problem, Verdict,
     },
     output, pasted,
     remote::{
@@ -76,7 +76,7 @@ pub async fn run(operation: &Operation, flags: &ArgMatches) -> Result<(), Failur
         output::note(&format!("warning: {warning}"));
     }
     if WARNING_ABOUT_RULES.contains(&operation.id) {
-        warn_about_rules(&response);
+        warn_about_rules(&response)?;
         if format == Format::Table
             && let Some(fields) = response.as_object_mut()
         {
@@ -148,15 +148,16 @@ async fn issue_token(client: &Client, request: &Request) -> Result<Value, Failur
 }
 
 /// Prints a response's policy warnings to standard error.
-fn warn_about_rules(response: &Value) {
-    // An updated agent or resource has the same `warnings` as a policy.
-    let Policy { warnings, .. } = model::parse_or_default(response);
+fn warn_about_rules(response: &Value) -> Result<(), Failure> {
+    // Policies, updated agents and updated resources share this field.
+    let warnings: Option<Vec<PolicyWarning>> = model::parse(&response["warnings"])?;
     for warning in warnings.unwrap_or_default() {
         let policy = untrusted::quoted(&warning.policy_name.unwrap_or(warning.policy_id));
         let field = path_in_words(&warning.field);
         let message = untrusted::line(&warning.message);
         output::note(&format!("warning: policy {policy}, {field}: {message}"));
     }
+    Ok(())
 }
 
 /// Warns if the node no longer accepts the client's key.
@@ -253,23 +254,18 @@ fn empty_period(request: &Request) -> Option<String> {
 fn require_positive(operation: &Operation, response: &Value) -> Result<(), Failure> {
     let rejected = "the token was rejected for these reasons";
     let message = match operation.id {
-        "verifyToken" | "consumeToken" => {
-            let verdict: Verdict = model::parse(response)?;
-            if verdict.valid == Some(true) {
-                return Ok(());
-            }
-            rejection::of_token(&verdict.reason.unwrap_or_default())
-        }
+        "verifyToken" | "consumeToken" => match model::parse(response)? {
+            Verdict { valid: Some(true), .. } => return Ok(()),
+            Verdict { reason: Some(reason), .. } => rejection::of_token(&reason),
+            _ => "the token is not valid".into(),
+        },
         "checkIdentityProvider" if !model::parse::<CheckedProvider>(response)?.ok => {
             "the provider has these problems".into()
         }
         "checkTrustedIssuer" if !model::parse::<CheckedToken>(response)?.ok => rejected.into(),
         "verifyAuditLog" if !model::parse::<AuditVerified>(response)?.ok => rejected.into(),
-        "issueToken" => {
+        "issueToken" if response.get("token").is_none() => {
             let pending: PendingApproval = model::parse(response)?;
-            if pending.status != "pending_approval" {
-                return Ok(());
-            }
             format!(
                 "no token yet: the request needs approval at {}\n{}",
                 untrusted::word(&pending.approval_url),

@@ -20,7 +20,7 @@ use url::Url;
 use super::values;
 use crate::{
     Exit, Failure,
-    model::{self, Resource, ResourceList},
+    model::{self, Items, Resource},
     output, pasted,
     remote::api::{access::Access, client::Client, request::Request},
 };
@@ -99,7 +99,7 @@ pub async fn resolve(flags: &ArgMatches, given: &str, unknown: Unknown) -> Resul
     Ok(given.to_owned())
 }
 
-async fn resources(flags: &ArgMatches) -> Result<ResourceList, Failure> {
+async fn resources(flags: &ArgMatches) -> Result<Items<Resource>, Failure> {
     if Access::of(flags, false)?.key().is_err() {
         return Err(Failure::new(Exit::Usage, "that needs an API key"));
     }

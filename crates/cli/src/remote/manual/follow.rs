@@ -113,7 +113,7 @@ pub async fn tail(flags: &ArgMatches) -> Result<(), Failure> {
 
     let mut printed_seq = 0;
     for json in page.data.iter().take(earlier.into()).rev() {
-        let event = AuditEvent::new(json);
+        let event = AuditEvent::parse(json)?;
         printed_seq = event.base.seq;
         if !output::pass_on(&shown(&event, &page.names, format)?)? {
             return Ok(());
@@ -122,7 +122,7 @@ pub async fn tail(flags: &ArgMatches) -> Result<(), Failure> {
 
     loop {
         let json = stream.event().await?;
-        let event = AuditEvent::new(&json);
+        let event = AuditEvent::parse(&json)?;
         if event.base.seq <= printed_seq || !filter.passes(&event) {
             continue;
         }
@@ -190,9 +190,8 @@ pub async fn listen(flags: &ArgMatches) -> Result<(), Failure> {
             Ok(response) => Look::Bad.of(response.status().to_string()),
             Err(error) => Look::Bad.of(http::no_response(&to, &error).message),
         };
-        styled::show(&[Text::from(untrusted::word(AuditEvent::new(&event).name))
-            + ": "
-            + response])?;
+        let name = untrusted::word(&AuditEvent::parse(&event)?.name);
+        styled::show(&[Text::from(name) + ": " + response])?;
     }
 }
 

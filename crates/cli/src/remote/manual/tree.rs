@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 
 use crate::{
     Failure, flag,
-    model::{self, Token, TokenList},
+    model::{self, Items, Token, TokenList},
     remote::{
         api::{
             client::Client,
@@ -135,7 +135,7 @@ impl Forest {
 }
 
 /// Renders a page of tokens as a table, highlighting `marked`.
-fn drawn(page: &TokenList, marked: &str, notes: &[String], room: usize) -> Vec<Text> {
+fn drawn(page: &Items<Token>, marked: &str, notes: &[String], room: usize) -> Vec<Text> {
     let rows = branches(&page.data);
     if rows.is_empty() {
         return Text::from("The agent has no active tokens.").wrapped(room);
@@ -205,8 +205,11 @@ mod tests {
     #[test]
     fn every_token_is_drawn_under_its_parent_or_as_a_root() {
         let pairs = [("e", "gone"), ("d", "a"), ("c", "b"), ("b", "a"), ("a", "")];
-        let tokens = pairs.map(|(id, parent)| json!({"token_id": id, "parent_token_id": parent}));
-        let tokens = model::parse_items(&json!(tokens));
+        let tokens = pairs.map(|(id, parent)| Token {
+            token_id: id.into(),
+            parent_token_id: Some(parent.into()),
+            ..Token::default()
+        });
         let row = |(branch, token): (String, &Token)| branch + &token.token_id;
         let rows: Vec<_> = branches(&tokens).into_iter().map(row).collect();
         assert_eq!(rows, ["e", "a", "├─ b", "│  └─ c", "└─ d"]);

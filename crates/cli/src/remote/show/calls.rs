@@ -1,6 +1,8 @@
 //! Output of `authrai call list` and `authrai call get`: who called what, and what became of it.
 
 use authrai_sys::untrusted::word;
+use serde::Deserialize;
+use serde_json::Value;
 
 use super::{
     table::{Column, Fit, table},
@@ -8,9 +10,7 @@ use super::{
     value::Reader,
 };
 use crate::{
-    model::{
-        ActivityDecision as Decision, ApprovalStatus, AuditedArgument, Call, CallList, CallTotals,
-    },
+    model::{ActivityDecision as Decision, ApprovalStatus, AuditedArgument, Call, CallTotals},
     output::counted,
     remote::api::request::Request,
     styled::{Look, Text, UNLIMITED, footnote},
@@ -22,6 +22,19 @@ const ID_COLUMN_MIN_COLUMNS: usize = 120;
 const INDENT_COLUMNS: usize = 2;
 /// The width of the labels in `call get`.
 const LABEL_COLUMNS: usize = 13;
+
+/// A page of `GET /v1/activity`, or all pages merged.
+#[derive(Deserialize)]
+pub struct CallList {
+    data: Vec<Call>,
+    names: Value,
+    totals: CallTotals,
+    /// Absent with `--all`.
+    #[serde(default)]
+    total: u64,
+    next_starting_after: Option<String>,
+    complete_from: Option<String>,
+}
 
 impl Decision {
     fn styled(&self) -> Text {

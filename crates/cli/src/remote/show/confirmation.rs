@@ -48,7 +48,7 @@ pub fn of(operation: &Operation, response: &Value, reader: &Reader<'_>) -> Optio
 
     let parts = template.split("{}").map(Text::from);
     let subject = match operation.noun {
-        "approval" => requested_access(&model::parse_or_default(response), reader),
+        "approval" => requested_access(&model::parse(response).ok()?, reader),
         _ => subject(response, reader, is_complete),
     };
     let sentence = parts.reduce(|before, after| before + subject.clone() + after)?;

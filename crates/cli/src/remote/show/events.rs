@@ -9,6 +9,7 @@ use super::{
     value::Reader,
 };
 use crate::{
+    Failure,
     model::AuditEvent,
     styled::{Look, Text, UNLIMITED},
 };
@@ -17,21 +18,24 @@ use crate::{
 const LABEL_COLUMNS: usize = 9;
 
 /// Returns the columns for a page of events.
-pub fn columns(events: &[Value], reader: &Reader<'_>) -> Vec<Column> {
+///
+/// # Errors
+/// If an event is malformed.
+pub fn columns(events: &[Value], reader: &Reader<'_>) -> Result<Vec<Column>, Failure> {
     let (labels, sentences): (Vec<_>, Vec<_>) =
         events.iter().map(|event| sentence::of(event, reader)).unzip();
-    let events: Vec<_> = events.iter().map(AuditEvent::new).collect();
+    let events: Vec<_> = events.iter().map(AuditEvent::parse).collect::<Result<_, _>>()?;
 
-    vec![
+    Ok(vec![
         Column::of("seq", Fit::Number, &events, |event| Look::Faint.of(event.base.seq.to_string())),
         Column::of("when", Fit::Whole, &events, |event| reader.text("at", &event.base.at)),
         Column::new("what", Fit::Whole, labels),
         Column::new("", Fit::Wrap, sentences),
-        Column::of("event", Fit::Whole, &events, |event| Look::Faint.of(word(event.name)))
+        Column::of("event", Fit::Whole, &events, |event| Look::Faint.of(word(&event.name)))
             .optional(),
         Column::of("at", Fit::Whole, &events, |event| Look::Faint.of(word(&event.base.at)))
             .optional(),
-    ]
+    ])
 }
 
 /// Formats a streamed event. Times are absolute, because the lines stay on screen. On a terminal,

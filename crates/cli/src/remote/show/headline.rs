@@ -1,15 +1,24 @@
 //! The headline of a call that needs approval, such as "Refund 4900 cents of order 8 at Payments".
 
 use authrai_sys::untrusted;
+use serde_json::Value;
 
 use crate::{
-    model::{SummaryPart, SummaryPartKind},
+    model::{self, SummaryPart, SummaryPartKind},
     styled::{Look, Text},
 };
 
 /// Joins the parts of an approval's `summary`, which is empty if it has no call.
 pub fn of(summary: &[SummaryPart]) -> Text {
     Text::join(summary.iter().map(part), "")
+}
+
+/// Like [`of`], for an untyped `summary`. A malformed one is shown as it is.
+pub fn of_json(summary: &Value) -> Text {
+    match model::parse::<Vec<_>>(summary) {
+        Ok(parts) => of(&parts),
+        Err(_) => summary.to_string().into(),
+    }
 }
 
 fn part(SummaryPart { kind, text }: &SummaryPart) -> Text {
@@ -42,10 +51,8 @@ mod tests {
         ] {
             let parts =
                 json!([{"kind": "text", "text": "Refund "}, {"kind": "value", "text": value}]);
-            assert_eq!(
-                of(&crate::model::parse_items(&parts)).to_string(),
-                format!("Refund {shown}")
-            );
+            let parts: Vec<_> = model::parse(&parts).unwrap();
+            assert_eq!(of(&parts).to_string(), format!("Refund {shown}"));
         }
     }
 }

@@ -11,7 +11,7 @@ use super::{
     value::{self, Reader},
 };
 use crate::{
-    model,
+    Failure,
     remote::api::{
         operations::Operation,
         render::{items, text},
@@ -26,19 +26,27 @@ const OPTIONAL: &str = "|";
 const PAGING: [&str; 2] = ["limit", "order"];
 
 /// Renders the page returned for `request` in at most `room` columns.
-pub fn page(operation: &Operation, request: &Request, page: &Value, room: usize) -> Vec<Text> {
+///
+/// # Errors
+/// If an audit event is malformed.
+pub fn page(
+    operation: &Operation,
+    request: &Request,
+    page: &Value,
+    room: usize,
+) -> Result<Vec<Text>, Failure> {
     let rows = items(&page["data"]);
     let reader = Reader::new(&page["names"]);
     let mut lines = match operation.id {
         _ if rows.is_empty() => empty(operation, request, page, room),
-        "listAuditLog" => table(events::columns(rows, &reader), room),
+        "listAuditLog" => table(events::columns(rows, &reader)?, room),
         _ => table(columns(operation.columns, rows, &reader), room),
     };
 
     if let Some(more) = more(page) {
         lines.extend(footnote(&more, room));
     }
-    lines
+    Ok(lines)
 }
 
 /// Returns a hint on how to get the next page, if there is one.
@@ -122,9 +130,7 @@ fn cell(field: &str, row: &Value, reader: &Reader<'_>) -> Text {
     match (field, items(&row[field])) {
         ("agent_id", _) if row["client_name"].is_string() => text(&row["client_name"]).into(),
         ("agent_id", _) if row["agent_name"].is_string() => text(&row["agent_name"]).into(),
-        ("request", _) if row["summary"].is_array() => {
-            headline::of(&model::parse_items(&row["summary"]))
-        }
+        ("request", _) if row["summary"].is_array() => headline::of_json(&row["summary"]),
         ("request", _) => reader.value("scope", &row["scope"]),
         ("rule", _) => sentence::rule(&row[field], reader),
         ("rules", [only]) => sentence::rule(only, reader),

@@ -33,7 +33,9 @@ use self::value::Reader;
 use crate::{
     Failure,
     invocation::quoted,
-    model::{self, Agent, AgentWithSecret, Domain, DomainStatus, Verdict, Webhook},
+    model::{
+        self, Agent, AgentWithSecret, Approval, Domain, DomainStatus, Items, Verdict, Webhook,
+    },
     remote::api::{client::Client, operations::Operation, request::Request},
     styled::{self, Look, Text},
 };
@@ -41,13 +43,20 @@ use crate::{
 /// Prints the response to a request.
 ///
 /// # Errors
-/// If standard output cannot be written.
+/// If the response is malformed, or standard output cannot be written.
 pub async fn response(
     client: &Client,
     operation: &Operation,
     request: &Request,
     response: &Value,
 ) -> Result<(), Failure> {
+    // The generic layout skips missing fields, so a partial approval would look complete.
+    if operation.id == "listApprovals" {
+        model::parse::<Items<Approval>>(response)?;
+    } else if operation.noun == "approval" {
+        model::parse::<Approval>(response)?;
+    }
+
     let room = styled::columns();
     styled::show(&match operation.id {
         "getStats" => stats::lines(request, &model::parse(response)?, room),
@@ -62,7 +71,7 @@ pub async fn response(
         "getActivity" => calls::detail(&model::parse(response)?, room),
         "listBudgets" => budgets::lines(request, &model::parse(response)?, room),
         "simulatePolicies" => simulation::lines(request, &model::parse(response)?, room),
-        _ if !operation.columns.is_empty() => list::page(operation, request, response, room),
+        _ if !operation.columns.is_empty() => list::page(operation, request, response, room)?,
         // The command's error message says it all.
         "verifyToken" | "consumeToken"
             if model::parse::<Verdict>(response)?.valid != Some(true) =>
@@ -188,10 +197,10 @@ async fn next_step(
 /// Returns shell commands that set an agent's environment variables, except its secret key.
 async fn variables(client: &Client, agent: &str) -> Vec<String> {
     // The agent already exists, so an error here must not fail the command.
-    let identity = client.identity().await.unwrap_or_default();
+    let issuer = client.identity().await.ok().and_then(|identity| identity.issuer);
 
     let mut exports = vec![format!("export AUTHRAI_URL={}", quoted(&client.url))];
-    if let Some(issuer) = identity.issuer {
+    if let Some(issuer) = issuer {
         exports.push(format!("export AUTHRAI_ISSUER={}", quoted(issuer)));
     }
     exports.push(format!("export AUTHRAI_CLIENT_ID={}", quoted(agent)));

@@ -73,9 +73,11 @@ const LABEL_MAX_COLUMNS: usize = 26;
 /// is failing.
 pub fn flattened(object: &Value) -> Value {
     let Some(mut fields) = object.as_object().cloned() else { return object.clone() };
-    if let Some(Value::Object(request)) = fields.remove("request") {
+    if let Ok(approval) = model::parse(object)
+        && let Some(Value::Object(request)) = fields.remove("request")
+    {
         fields.extend(request);
-        flatten_approval(&model::parse_or_default(object), &mut fields);
+        flatten_approval(&approval, &mut fields);
     }
 
     if object["status"] == "enabled" && !object["failing_since"].is_null() {
@@ -236,7 +238,7 @@ fn lines(field: &str, value: &Value, reader: &Reader<'_>, room: usize) -> Vec<Te
 
     let shown = match value {
         Value::String(sentence) if field == "obstacle" => Look::Waiting.of(sentence),
-        Value::Array(_) if field == "summary" => headline::of(&model::parse_items(value)),
+        Value::Array(_) if field == "summary" => headline::of_json(value),
         // Only JSON shows each argument's type, and where it ends.
         Value::Array(_) | Value::Object(_) if field == verbatim::DETAILS => {
             untrusted::line(&verbatim::for_reviewer(value)).into()
@@ -251,16 +253,21 @@ fn lines(field: &str, value: &Value, reader: &Reader<'_>, room: usize) -> Vec<Te
     if shown.is_empty() { Vec::new() } else { shown.wrapped(room) }
 }
 
-/// Renders an array whose items each start a line. Returns `None` for any other value.
+/// Renders an array whose items each start a line. Returns `None` for any other value, and for
+/// malformed items, which the caller then prints in full.
 fn list_lines(field: &str, value: &Value, reader: &Reader<'_>, room: usize) -> Option<Vec<Text>> {
     let items = value.as_array().filter(|items| !items.is_empty())?;
     let bullets: Vec<Text> = match field {
         "summary" => return None,
         "rules" => return Some(rules(items, reader, room)),
-        "requirements" => return Some(requirements(&model::parse_items(value), reader, room)),
-        "arguments" => return Some(review::arguments(&model::parse_items(value), room)),
-        "budgets" => model::parse_items(value).iter().map(review::budget).collect(),
-        "tools" => model::parse_items(value).iter().map(|entry| tool(entry, reader)).collect(),
+        "requirements" => {
+            return Some(requirements(&model::parse::<Vec<_>>(value).ok()?, reader, room));
+        }
+        "arguments" => return Some(review::arguments(&model::parse::<Vec<_>>(value).ok()?, room)),
+        "budgets" => model::parse::<Vec<_>>(value).ok()?.iter().map(review::budget).collect(),
+        "tools" => {
+            model::parse::<Vec<_>>(value).ok()?.iter().map(|entry| tool(entry, reader)).collect()
+        }
         _ if !FREE_MEMBERS.contains(&field) && items.iter().any(Value::is_object) => {
             items.iter().map(|object| item(object, reader)).collect()
         }

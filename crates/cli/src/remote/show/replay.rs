@@ -95,7 +95,7 @@ async fn fetch(
     };
 
     // The route also needs policies:read, but so did the plan.
-    if model::parse_or_default::<Problem>(&problem).code == "missing_permission" {
+    if model::parse::<Problem>(&problem).is_ok_and(|problem| problem.code == "missing_permission") {
         let message =
             "this key lacks the permission audit:read. Use a key that has it, or pass --no-replay.";
         return Err(Failure::new(failure.exit, message));
@@ -326,15 +326,25 @@ mod tests {
 
     #[test]
     fn a_summary_blames_one_agent_only_if_the_groups_have_every_request() {
-        let group = json!({
-            "agent_id": "a", "agent_name": "mailer", "requests": 37,
-            "current": {"decision": "allow"}, "proposed": {"decision": "deny"},
-        });
+        let group = ReplayGroup {
+            agent_name: "mailer".into(),
+            requests: 37,
+            current: ReplayOutcome { decision: Effect::Allow, ..ReplayOutcome::default() },
+            proposed: ReplayOutcome { decision: Effect::Deny, ..ReplayOutcome::default() },
+            ..ReplayGroup::default()
+        };
         let said = |denied: u64| {
-            let to = json!({"deny": denied});
-            let replay =
-                json!({"examined": 12_480, "changed": denied, "changed_to": to, "groups": [group]});
-            summary(&model::parse(&replay).unwrap(), &period(7 * 86_400), false).concat()
+            let replay = Replay {
+                examined: 12_480,
+                changed: denied,
+                changed_to: model::ReplayChanges {
+                    deny: denied,
+                    ..model::ReplayChanges::default()
+                },
+                groups: vec![group.clone()],
+                ..Replay::default()
+            };
+            summary(&replay, &period(7 * 86_400), false).concat()
         };
         let all = "of 12,480 requests from the last 7 days would now be denied";
         assert_eq!(said(37), format!("37 {all}, all of them by mailer."));

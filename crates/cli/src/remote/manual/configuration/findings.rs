@@ -15,8 +15,10 @@ use crate::{
 
 /// Builds the failure for the `errors` of a 422 problem, each with a `field` and a `message`.
 pub fn invalid(files: &Files, errors: &[Value]) -> Failure {
-    let errors: Vec<_> = errors.iter().map(model::parse_or_default).collect();
-    invalid_fields(files, &errors)
+    match errors.iter().map(model::parse).collect::<Result<Vec<_>, _>>() {
+        Ok(errors) => invalid_fields(files, &errors),
+        Err(failure) => failure,
+    }
 }
 
 pub(super) fn invalid_fields(files: &Files, errors: &[FieldError]) -> Failure {
@@ -36,12 +38,12 @@ pub(super) fn invalid_fields(files: &Files, errors: &[FieldError]) -> Failure {
     Failure::new(Exit::Data, report)
 }
 
-/// Returns one line for each of a plan's `warnings`, which have a `level`, a `path` and a `message`.
-pub fn lines(files: &Files, warnings: &[Value]) -> Vec<Text> {
-    warnings.iter().map(|warning| line(files, &model::parse_or_default(warning))).collect()
+fn parse(warnings: &[Value]) -> Result<Vec<PlanWarning>, Failure> {
+    warnings.iter().map(model::parse).collect()
 }
 
-fn line(files: &Files, warning: &PlanWarning) -> Text {
+/// Formats a warning or note, with its file and line.
+pub(super) fn line(files: &Files, warning: &PlanWarning) -> Text {
     let level = if is_note(warning) { Look::Faint.of("note") } else { Look::Waiting.of("warning") };
     let (place, field) = files.locate(&warning.path);
     let message = &warning.message;
@@ -55,11 +57,11 @@ fn line(files: &Files, warning: &PlanWarning) -> Text {
 /// Prints a plan's `warnings` to standard output.
 ///
 /// # Errors
-/// If standard output cannot be written.
+/// If a warning is malformed, or standard output cannot be written.
 pub fn show(files: &Files, warnings: &[Value]) -> Result<(), Failure> {
     let room = styled::columns();
     let wrapped: Vec<_> =
-        lines(files, warnings).iter().flat_map(|line| line.wrapped(room)).collect();
+        parse(warnings)?.iter().flat_map(|warning| line(files, warning).wrapped(room)).collect();
     styled::show(&wrapped)
 }
 
@@ -68,8 +70,7 @@ pub fn show(files: &Files, warnings: &[Value]) -> Result<(), Failure> {
 /// # Errors
 /// With [`Exit::Data`] if the flag is set and there is a warning. Notes never fail.
 pub fn enforce_strict(warnings: &[Value], flags: &ArgMatches) -> Result<(), Failure> {
-    let count =
-        warnings.iter().map(model::parse_or_default).filter(|warning| !is_note(warning)).count();
+    let count = parse(warnings)?.iter().filter(|warning| !is_note(warning)).count();
     if count == 0 || !flags.get_flag("strict") {
         return Ok(());
     }

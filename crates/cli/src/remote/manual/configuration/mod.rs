@@ -153,7 +153,8 @@ fn show(plan: &Plan, files: &Files, format: Format) -> Result<(), Failure> {
         }
         findings::show(files, plan.warnings())?;
     } else {
-        for line in findings::lines(files, plan.warnings()) {
+        for warning in &plan.details.warnings {
+            let line = findings::line(files, warning);
             output::note(&line.to_string());
         }
     }

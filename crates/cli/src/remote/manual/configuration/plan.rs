@@ -176,7 +176,9 @@ async fn send(
         Err(rejected) => rejected,
     };
 
-    let problem: Problem = model::parse_or_default(&problem);
+    let Ok(problem) = model::parse::<Problem>(&problem) else {
+        return Err(Failure::new(Exit::Unavailable, failure.message));
+    };
     let errors = problem.errors.unwrap_or_default();
     let exit = match problem.status {
         422 if !errors.is_empty() => return Err(findings::invalid_fields(files, &errors)),
