@@ -74,6 +74,7 @@ pub fn message(problem: &Problem, context: &Context<'_>) -> String {
 
 /// Returns the problem's detail, unless that is only useful to API callers.
 fn summary(problem: &Problem, terms: &Terms) -> String {
+    let detail = untrusted::line(&problem.detail);
     match problem.code.as_str() {
         "validation_failed" if problem.errors.is_some() => "the request is not valid:".into(),
         "agent_paused" => format!(
@@ -88,7 +89,12 @@ fn summary(problem: &Problem, terms: &Terms) -> String {
              enable {}`.",
             terms.webhook_id.as_deref().unwrap_or("WEBHOOK")
         ),
-        _ => for_command(untrusted::line(&problem.detail), terms),
+        // Only the detail says which kind of key is needed.
+        "wrong_kind_of_key" => match detail.strip_prefix("This route ") {
+            Some(requirement) => format!("This command {requirement}"),
+            None => detail,
+        },
+        _ => for_command(detail, terms),
     }
 }
 
@@ -187,4 +193,19 @@ pub fn of_token(reason: &Reason) -> String {
         _ => "`authrai audit list --token-id TOKEN` shows its history",
     };
     format!("the token is not valid: {}. {remedy}", untrusted::word(reason.as_str()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_wrong_kind_of_key_is_reported_for_the_command() {
+        let problem = Problem {
+            code: "wrong_kind_of_key".into(),
+            detail: "This route requires an operator key.".into(),
+            ..Problem::default()
+        };
+        assert_eq!(summary(&problem, &Terms::default()), "This command requires an operator key.");
+    }
 }
