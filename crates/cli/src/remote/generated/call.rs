@@ -252,7 +252,6 @@ fn empty_period(request: &Request) -> Option<String> {
 
 /// Fails if a successful response reports a negative result, so scripts can test the exit code.
 fn require_positive(operation: &Operation, response: &Value) -> Result<(), Failure> {
-    let rejected = "the token was rejected for these reasons";
     let message = match operation.id {
         "verifyToken" | "consumeToken" => match model::parse(response)? {
             Verdict { valid: Some(true), .. } => return Ok(()),
@@ -262,8 +261,16 @@ fn require_positive(operation: &Operation, response: &Value) -> Result<(), Failu
         "checkIdentityProvider" if !model::parse::<CheckedProvider>(response)?.ok => {
             "the provider has these problems".into()
         }
-        "checkTrustedIssuer" if !model::parse::<CheckedToken>(response)?.ok => rejected.into(),
-        "verifyAuditLog" if !model::parse::<AuditVerified>(response)?.ok => rejected.into(),
+        "checkTrustedIssuer" if !model::parse::<CheckedToken>(response)?.ok => {
+            "the token was rejected for these reasons".into()
+        }
+        "verifyAuditLog" => match model::parse(response)? {
+            AuditVerified { ok: true, .. } => return Ok(()),
+            AuditVerified { first_bad_seq: Some(seq), .. } => {
+                format!("the audit log is not intact: event {seq} is corrupted or missing")
+            }
+            _ => "the audit log is not intact".into(),
+        },
         "issueToken" if response.get("token").is_none() => {
             let pending: PendingApproval = model::parse(response)?;
             format!(
@@ -275,4 +282,23 @@ fn require_positive(operation: &Operation, response: &Value) -> Result<(), Failu
         _ => return Ok(()),
     };
     Err(Failure::new(Exit::Negative, message))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::remote::api::operations;
+
+    #[test]
+    fn a_failed_audit_check_names_the_first_bad_event() {
+        let check = operations::with_id("verifyAuditLog");
+        let mut response = json!({"ok": true, "length": 9, "first_seq": 1, "head_hash": ""});
+        require_positive(check, &response).unwrap();
+
+        response["ok"] = false.into();
+        response["first_bad_seq"] = 7.into();
+        let failure = require_positive(check, &response).unwrap_err();
+        assert_eq!(failure.exit, Exit::Negative);
+        assert_eq!(failure.message, "the audit log is not intact: event 7 is corrupted or missing");
+    }
 }
