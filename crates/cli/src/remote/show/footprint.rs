@@ -86,7 +86,7 @@ fn section(heading: &Text, entries: &[Text], room: usize) -> Vec<Text> {
 
 fn audit_hint(request: &Request, key_id: &str, room: usize) -> Vec<Text> {
     let mut command = format!("authrai audit list --actor {}", word(key_id));
-    if let Some(org) = request.path.split('/').find(|part| part.starts_with("org_")) {
+    if let Some(org) = request.id_in_path("org") {
         command += &format!(" --organization-id {org}");
     }
 
@@ -184,4 +184,18 @@ fn recovery(seen: &SeenSecrets, room: usize) -> Vec<Text> {
         lines.extend(section(&remedy.into(), &objects, room));
     }
     lines
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_audit_hint_names_the_organization_in_an_encoded_path() {
+        let ulid = "01j1qz4zk8e6m2v7x9c3b5n0ah";
+        let request = Request::get(&format!("/v1/organizations/org%5F{ulid}/contain"));
+
+        let hint = Text::join(audit_hint(&request, "key_1", 80), "").to_string();
+        assert!(hint.ends_with(&format!("--actor key_1 --organization-id org_{ulid}")), "{hint}");
+    }
 }
