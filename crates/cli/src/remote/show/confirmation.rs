@@ -7,7 +7,9 @@ use serde_json::Value;
 use super::{headline, units, value::Reader};
 use crate::{
     model::{
-        self, AgentRevoked, Approval, ApprovalStatus, RevokedToken, TestResult, TokensRevoked,
+        self, Agent, AgentRevoked, AgentStatus, Approval, ApprovalStatus, AuditVerified,
+        CheckedProvider, CheckedToken, Domain, DomainStatus, Person, PersonStatus, RevokedToken,
+        TestResult, TokensRevoked,
     },
     output::counted,
     remote::api::{operations::Operation, render::or_dash},
@@ -237,46 +239,56 @@ fn change(operation: &Operation, response: &Value) -> Option<String> {
         noun => noun,
     };
 
-    let sentence = match (operation.id, response["status"].as_str().unwrap_or_default()) {
-        ("issueToken", "") => "Issued a token.",
-        ("verifyToken", _) => "The token is valid.",
-        ("consumeToken", _) => "The token was valid and has now been consumed.",
-        ("verifyAuditLog", _) if response["ok"] == true => {
+    let sentence = match operation.id {
+        "issueToken" if response.get("token").is_some() => "Issued a token.",
+        "verifyToken" => "The token is valid.",
+        "consumeToken" => "The token was valid and has now been consumed.",
+        "verifyAuditLog" if model::parse::<AuditVerified>(response).ok()?.ok => {
             "The audit log is complete and unchanged."
         }
-        ("checkTrustedIssuer", _) if response["ok"] == true => "The token is accepted.",
-        ("checkIdentityProvider", _) if response["ok"] == true => "The provider has no problems.",
-        ("verifyDomain", "verified") => "The domain {} is verified.",
-        ("addAgentIdentity", _) => "Added the identity {}.",
-        ("rotateAgentKey", _) => {
+        "checkTrustedIssuer" if model::parse::<CheckedToken>(response).ok()?.ok => {
+            "The token is accepted."
+        }
+        "checkIdentityProvider" if model::parse::<CheckedProvider>(response).ok()?.ok => {
+            "The provider has no problems."
+        }
+        "verifyDomain"
+            if model::parse::<Domain>(response).ok()?.status == DomainStatus::Verified =>
+        {
+            "The domain {} is verified."
+        }
+        "addAgentIdentity" => "Added the identity {}.",
+        "rotateAgentKey" => {
             "Replaced the secret key of the agent {}. The old key no longer works; its tokens stay valid."
         }
-        ("rotateApiKey", _) => "Replaced the secret of the API key {}.",
-        ("rotateWebhookSecret", _) => "Replaced the signing secret of the webhook {}.",
-        ("rotateSigningKey", _) => "Created the signing key {}. Tokens of the old key stay valid.",
-        ("rotateKeyFile", _) => {
+        "rotateApiKey" => "Replaced the secret of the API key {}.",
+        "rotateWebhookSecret" => "Replaced the signing secret of the webhook {}.",
+        "rotateSigningKey" => "Created the signing key {}. Tokens of the old key stay valid.",
+        "rotateKeyFile" => {
             "Rotated the key file. Save a copy of secrets.key_file from an updated node now: later \
              backups cannot be restored without it."
         }
-        ("rotateLogKey", _) => "Created a new log key. The old one keeps cosigning for 90 days.",
-        ("adoptApiKey", _) => {
+        "rotateLogKey" => "Created a new log key. The old one keeps cosigning for 90 days.",
+        "adoptApiKey" => {
             "Moved the API key {} to the organization. Rotate it when its creator leaves."
         }
-        ("createOrganizationApiKey", _) => "Created the API key {}.",
-        ("createOperatorKey", _) => "Created the operator key {}.",
-        ("createScimSecret", _) => "Created a SCIM secret for {}.",
-        ("createGatewaySecret", _) => "Created a gateway secret for {}.",
-        ("createSignInLink", _) => "Created a sign-in link for {}. It works once.",
-        ("retryDelivery", _) => "Retried the delivery {}.",
-        ("updateSettings" | "updateClusterSettings", _) => "Updated the settings.",
-        ("updateAgent", "paused") => {
+        "createOrganizationApiKey" => "Created the API key {}.",
+        "createOperatorKey" => "Created the operator key {}.",
+        "createScimSecret" => "Created a SCIM secret for {}.",
+        "createGatewaySecret" => "Created a gateway secret for {}.",
+        "createSignInLink" => "Created a sign-in link for {}. It works once.",
+        "retryDelivery" => "Retried the delivery {}.",
+        "updateSettings" | "updateClusterSettings" => "Updated the settings.",
+        "updateAgent" if model::parse::<Agent>(response).ok()?.status == AgentStatus::Paused => {
             "{} is paused. It gets no new tokens, and every node rejects its existing ones."
         }
-        ("updatePerson", "suspended") => {
+        "updatePerson"
+            if model::parse::<Person>(response).ok()?.status == PersonStatus::Suspended =>
+        {
             "{} is suspended. Every node now rejects their sessions, grants and tokens."
         }
-        (id, _) if id.starts_with("create") => &format!("Created the {noun} {{}}."),
-        (id, _) if id.starts_with("update") => &format!("Updated the {noun} {{}}."),
+        id if id.starts_with("create") => &format!("Created the {noun} {{}}."),
+        id if id.starts_with("update") => &format!("Updated the {noun} {{}}."),
         _ => return None,
     };
     Some(sentence.to_owned())

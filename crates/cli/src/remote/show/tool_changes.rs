@@ -7,23 +7,36 @@ use serde_json::Value;
 
 use super::flow::value;
 use crate::{
-    remote::api::render::{items, text},
+    model::{self, Tool},
+    remote::api::render::items,
     styled::{Look, Text},
 };
 
 /// Returns a line for each removed or added tool, and for each changed field of the others.
 pub fn lines(old: &[Value], new: &[Value], room: usize) -> Vec<Text> {
+    match (parse(old), parse(new)) {
+        (Some(old), Some(new)) => diff(&old, &new, room),
+        _ => arrow("tools:", &old.into(), &new.into()).behind(Text::blank(4), room),
+    }
+}
+
+/// Pairs each tool with its JSON, so that the diff includes fields that this version does not know.
+fn parse(tools: &[Value]) -> Option<Vec<(Tool, &Value)>> {
+    tools.iter().map(|json| Some((model::parse(json).ok()?, json))).collect()
+}
+
+fn diff(old: &[(Tool, &Value)], new: &[(Tool, &Value)], room: usize) -> Vec<Text> {
     let mut lines = Vec::new();
-    for tool in old.iter().filter(|tool| find(new, tool).is_none()) {
+    for (tool, _) in old.iter().filter(|(tool, _)| find(new, &tool.name).is_none()) {
         lines.extend(overview(tool).behind(head(Look::Bad, '-', tool), room));
     }
 
-    for tool in new {
-        let Some(before) = find(old, tool) else {
+    for (tool, after) in new {
+        let Some(before) = find(old, &tool.name) else {
             lines.extend(overview(tool).behind(head(Look::Good, '+', tool), room));
             continue;
         };
-        for difference in differences(before, tool) {
+        for difference in differences(before, after) {
             lines.extend(difference.behind(head(Look::Waiting, '~', tool), room));
         }
     }
@@ -34,28 +47,33 @@ pub fn lines(old: &[Value], new: &[Value], room: usize) -> Vec<Text> {
     lines
 }
 
-fn find<'a>(tools: &'a [Value], tool: &Value) -> Option<&'a Value> {
-    tools.iter().find(|other| other["name"] == tool["name"])
+fn find<'a>(tools: &[(Tool, &'a Value)], name: &str) -> Option<&'a Value> {
+    tools.iter().find(|(tool, _)| tool.name == name).map(|(_, json)| *json)
 }
 
-fn head(look: Look, sign: char, tool: &Value) -> Text {
-    look.of(format!("    {sign} tool {}: ", text(&tool["name"])))
+fn head(look: Look, sign: char, tool: &Tool) -> Text {
+    look.of(format!("    {sign} tool {}: ", untrusted::word(&tool.name)))
 }
 
-/// Describes a whole tool. Of its schema, only the arguments' names are shown.
-fn overview(tool: &Value) -> Text {
-    let mut parts = vec![Text::from("scope ") + value(&tool["scope"])];
-    if tool["hidden"] == true {
+/// Describes a whole tool. Its schema is reduced to the argument names.
+fn overview(tool: &Tool) -> Text {
+    let mut parts = vec![Text::from("scope ") + value(&tool.scope.as_str().into())];
+    if tool.hidden == Some(true) {
         parts.push("hidden".into());
     }
-    if let Some(properties) = tool["input_schema"]["properties"].as_object() {
+    if let Some(properties) = tool.input_schema["properties"].as_object() {
         let names = properties.keys().map(String::as_str).collect();
         parts.push(Text::from("arguments ") + value(&names));
     }
-    for field in ["summary", "units", "audit_arguments"] {
-        if !tool[field].is_null() {
-            parts.push(Text::from(field) + " " + value(&tool[field]));
-        }
+
+    if let Some(summary) = &tool.summary {
+        parts.push(Text::from("summary ") + value(&summary.as_str().into()));
+    }
+    if !tool.units.is_null() {
+        parts.push(Text::from("units ") + value(&tool.units));
+    }
+    if let Some(names) = &tool.audit_arguments {
+        parts.push(Text::from("audit_arguments ") + value(&names.as_slice().into()));
     }
     Text::join(parts, ", ")
 }
