@@ -22,7 +22,7 @@ use crate::limits::OUTPUT_PATIENCE_MS;
 
 const READ_AHEAD_BYTES: usize = 256 * 1024;
 
-/// Follows an approval's URL. It suggests no command, because the requester's own key cannot approve.
+/// Printed after an approval's URL. It suggests no command, since the requester cannot approve.
 pub(crate) const HOW_TO_GET_APPROVAL: &str = "A person who signs in there can approve it; the requester's key cannot. Then run this command again";
 
 /// Buffers a large sequential input.

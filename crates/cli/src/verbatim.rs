@@ -15,7 +15,7 @@ pub fn wrap(json: &str) -> Value {
     json!({PLACEHOLDER: json})
 }
 
-/// Returns the JSON that `value` stands for, if it is a placeholder.
+/// Returns the wrapped JSON if `value` is a placeholder.
 pub fn unwrapped(value: &Value) -> Option<Verbatim<'_>> {
     Verbatim::parse(value.get(PLACEHOLDER)?.as_str()?)
 }

@@ -121,7 +121,7 @@ impl Monitor {
                 }
                 Err(alarms) => {
                     let since = *failing_since.get_or_insert_with(Instant::now);
-                    self.endure(&alarms, since)?;
+                    self.report_alarms(&alarms, since)?;
 
                     sleep(Duration::from_secs(retry_s)).await;
                     retry_s = (retry_s * 2).min(MONITOR_RETRY_MAX_S);
@@ -132,7 +132,7 @@ impl Monitor {
 
     /// Fails unless all `alarms` are transient: lagging nodes may catch up, and with `--every` an
     /// unreachable node may return within `--patience`.
-    fn endure(&self, alarms: &[Alarm], since: Instant) -> Result<(), Failure> {
+    fn report_alarms(&self, alarms: &[Alarm], since: Instant) -> Result<(), Failure> {
         let lines: Vec<_> =
             alarms.iter().map(|alarm| untrusted::line(&alarm.to_string())).collect();
 

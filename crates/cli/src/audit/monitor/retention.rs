@@ -111,7 +111,7 @@ impl PinnedRetention {
         let Some(kept_ms) = self.kept_ms() else { return true };
         let Some((at, pruned_at)) = report.last_pruned else { return true };
 
-        // The last pruned event cannot predate a sample in which the log did not have it yet.
+        // The last pruned event occurred after any sample in which the log was still shorter.
         let sample = self.sizes.iter().rfind(|(size, _)| *size < report.first_seq - 1);
         let earliest = sample.map_or(0, |(_, seen)| seen.saturating_sub(MONITOR_LAG_MAX_MS));
         let local_age = now.saturating_sub(at.max(earliest)) + MONITOR_CLOCK_SKEW_MAX_MS;

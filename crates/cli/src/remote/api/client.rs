@@ -93,7 +93,7 @@ impl Client {
         Self { permission_hint: hint, ..self }
     }
 
-    /// Words error messages in terms of one command's flags and objects.
+    /// Makes error messages refer to a command's flags and objects.
     pub(crate) fn with_terms(self, terms: Terms) -> Self {
         Self { terms, ..self }
     }

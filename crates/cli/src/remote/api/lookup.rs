@@ -72,7 +72,7 @@ impl Candidate {
         self.noun.names_of(&self.item).iter().any(|alias| how.normalize(alias) == name)
     }
 
-    /// Orders the matches for `name`, best first. Exact matches beat case-insensitive ones, and
+    /// Returns a sort key, where lower is better. Exact matches beat case-insensitive ones, and
     /// live objects beat those in a terminal status.
     fn rank(&self, name: &str) -> (bool, bool) {
         (!self.is_named(name, Match::Exact), self.has_ended())

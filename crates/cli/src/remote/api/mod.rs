@@ -1,4 +1,4 @@
-//! What all remote commands share: the API's operations and nouns, credentials, the HTTP client,
+//! Shared by all remote commands: the API's operations and nouns, credentials, the HTTP client,
 //! name lookup and machine-readable output.
 
 pub mod access;

@@ -25,7 +25,7 @@ use crate::{
 /// How many of an agent's requests an error lists.
 const CANDIDATES_MAX: &str = "10";
 
-/// Returns whether `given` stands for an agent, rather than for an approval's whole or partial ID.
+/// Returns whether `given` names an agent, as opposed to a full or partial approval ID.
 pub fn is_agent(given: &str) -> bool {
     !given.trim().to_ascii_lowercase().starts_with("apr_")
 }

@@ -37,7 +37,7 @@ struct Input<'a> {
 /// Flags that every command has.
 const RESERVED: [&str; 6] = ["url", "context", "ca-file", "output", "quiet", "file"];
 
-/// The flag for a resource, and its hidden twin, which sets the API's field to any string.
+/// The flag that names a resource, and the hidden flag that accepts any target string.
 pub(super) const RESOURCE: &str = "resource";
 const TARGET_SERVICE: &str = "target-service";
 
@@ -63,7 +63,7 @@ impl Input<'_> {
         }
     }
 
-    /// Returns whether this is the approval that a command acts on, which an agent can stand for.
+    /// Returns whether this input is an approval ID. The user may name the agent instead.
     fn is_approval(&self) -> bool {
         self.is_positional && matches!(&self.kind, Kind::Id(nouns) if nouns[0].prefix == "apr")
     }
@@ -342,7 +342,7 @@ pub fn command(operation: &Operation) -> Command {
         command = command.arg(match (operation.id, input.name) {
             // A call can take its scope from the resource's tool.
             ("simulatePolicies", "scope") => arg.required_unless_present_any(["file", "call"]),
-            // They default to the caller's own.
+            // The organization and environment default to the caller's.
             ("consumeToken", "organization_id" | "environment") => arg,
             (_, "target_service") if input.is_required => {
                 arg.required_unless_present_any(["file", TARGET_SERVICE])

@@ -51,7 +51,7 @@ pub fn are_edited(flags: &ArgMatches) -> bool {
 /// Reads the object's scopes, and puts the edited list into the `update`.
 ///
 /// # Errors
-/// If the object cannot be read, or the edit would not have the effect that it suggests.
+/// If the object cannot be read, or the edit would not have the intended effect.
 pub async fn edit(
     client: &Client,
     operation: &Operation,

@@ -1,4 +1,4 @@
-//! Output of `authrai call list` and `authrai call get`: who called what, and what became of it.
+//! Output of `authrai call list` and `authrai call get`: who called what, and the outcome.
 
 use authrai_sys::untrusted::word;
 use serde::Deserialize;

@@ -43,9 +43,9 @@ pub fn secret(operation: &Operation) -> Option<(&'static str, &'static str)> {
 
 /// Returns the sentence for an operation's response, or `None` for read-only operations.
 pub fn of(operation: &Operation, response: &Value, reader: &Reader<'_>) -> Option<Confirmation> {
-    let (is_complete, template) = match ending(operation.id, response, reader) {
+    let (is_complete, template) = match complete_sentence(operation.id, response, reader) {
         Some(template) => (true, template),
-        None => (false, change(operation, response)?),
+        None => (false, opening_sentence(operation, response)?),
     };
 
     let parts = template.split("{}").map(Text::from);
@@ -101,7 +101,7 @@ fn requested_access(approval: &Approval, reader: &Reader<'_>) -> Text {
 
 /// Returns the sentence for an operation that revokes, deletes or decides something, with `{}` in
 /// place of its object.
-fn ending(operation: &str, response: &Value, reader: &Reader<'_>) -> Option<String> {
+fn complete_sentence(operation: &str, response: &Value, reader: &Reader<'_>) -> Option<String> {
     let sentence = match operation {
         "revokeAgent" => &agent_revoked(&model::parse(response).ok()?),
         "revokeAgentTokens" => &tokens_revoked(&model::parse(response).ok()?),
@@ -230,7 +230,7 @@ fn test_delivered(result: &TestResult) -> String {
 }
 
 /// Returns the sentence printed above a response's fields, with `{}` in place of its object.
-fn change(operation: &Operation, response: &Value) -> Option<String> {
+fn opening_sentence(operation: &Operation, response: &Value) -> Option<String> {
     let noun = match operation.noun {
         "key" => "API key",
         "org" => "organization",

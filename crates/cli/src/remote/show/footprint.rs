@@ -1,4 +1,4 @@
-//! What offboarding a person or containing a key revokes, suspends, and leaves to rotate.
+//! Reports the effects of offboarding a person or containing a key, and which secrets to rotate.
 
 use std::collections::BTreeMap;
 

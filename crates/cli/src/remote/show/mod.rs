@@ -104,7 +104,7 @@ async fn single(
     let secret = confirmation::secret(operation);
     let mut shown = object::flattened(response);
     if let Some(fields) = shown.as_object_mut() {
-        fields.retain(|field, _| is_news(operation, request, field));
+        fields.retain(|field, _| is_relevant(operation, request, field));
         if let Some((field, _)) = secret {
             fields.remove(field);
         }
@@ -128,7 +128,7 @@ async fn single(
 }
 
 /// Returns whether to show a response field. After a write, only the affected fields are shown.
-fn is_news(operation: &Operation, request: &Request, field: &str) -> bool {
+fn is_relevant(operation: &Operation, request: &Request, field: &str) -> bool {
     let is_given = request.body.as_ref().is_some_and(|body| body.get(field).is_some());
     let renews_secret = operation.verb.starts_with("rotate") || operation.verb == "sign-in-link";
 

@@ -104,7 +104,7 @@ async fn fetch(
 }
 
 /// Formats a replay in at most `room` columns. `period` is worded to follow "requests from".
-/// `changes_more` says whether the plan also changes other things on which decisions depend.
+/// `changes_more` says whether the plan also changes agents, resources or settings.
 fn formatted(replay: &Replay, period: &str, changes_more: bool, room: usize) -> Vec<Text> {
     let parts = [
         (headline(replay, changes_more), 2),

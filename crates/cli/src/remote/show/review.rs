@@ -9,9 +9,9 @@ use crate::{
 
 /// Maximum width of the column of paths. A longer path shifts only its own value.
 const PATH_MAX_COLUMNS: usize = 24;
-/// Starts a line of a long value, so that it cannot pass for another argument.
+/// Prefixes each line of a long value, so that it cannot be mistaken for another argument.
 const BLOCK: &str = "  > ";
-/// Starts the rest of a line that did not fit.
+/// Prefixes the continuation of a wrapped line.
 const CONTINUED: &str = "  + ";
 
 /// Formats `arguments` in order, in at most `room` columns.

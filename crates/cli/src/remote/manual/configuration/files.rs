@@ -202,7 +202,7 @@ impl Files {
         Ok(())
     }
 
-    /// Reads secrets from the variables that entries name, and rejects a chat's URL in a file.
+    /// Resolves the `*_env` fields. Rejects a literal chat webhook URL, because it is a secret.
     fn resolve_secrets(
         &mut self,
         variable: impl Fn(&str) -> Option<String>,

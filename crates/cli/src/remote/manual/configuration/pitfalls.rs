@@ -1,4 +1,4 @@
-//! Explains the ways in which YAML misreads a rule.
+//! Diagnoses common YAML quoting mistakes in rules.
 
 use serde_saphyr::granit_parser::Parser;
 

@@ -157,7 +157,7 @@ fn not_drift(failure: Failure) -> Failure {
     Failure::new(exit, failure.message)
 }
 
-/// Sends the files with the other fields in `body`. An error never has the exit code of drift.
+/// Sends the files with the other fields in `body`. Errors never exit with 1, which means drift.
 async fn send(
     client: &Client,
     files: &Files,
