@@ -111,7 +111,7 @@ pub const FAILURES_WAIT_MS: u64 = 2_000;
 /// The polling interval for a client awaiting approval.
 pub const APPROVAL_INTERVAL_S: u64 = 5;
 
-/// How often a write is checked while other writes keep changing the policies or resources.
+/// Maximum attempts to validate a write while the policies or resources change concurrently.
 pub const CHECK_ATTEMPTS_MAX: usize = 20;
 
 /// Maximum size of an upstream's access token, refresh token or API key.

@@ -25,7 +25,7 @@ impl Agents {
         Ok(Self { defined, described: BTreeMap::new(), unnamed })
     }
 
-    /// Returns the agent of tests that name none.
+    /// Returns the default agent, for tests that do not specify one.
     pub(super) const fn unnamed(&self) -> AgentId {
         self.unnamed
     }

@@ -26,7 +26,7 @@ pub(super) enum Cause {
     Rule(RuleRef),
     /// No rule decided.
     Default,
-    /// No policy could have granted the request, for the reason in this sentence.
+    /// No policy could have granted the request, for the given reason.
     Rejected(String),
 }
 
@@ -124,7 +124,7 @@ impl Observation {
         combined
     }
 
-    /// Counts a rejection as a denial if the files withhold the access that the request needs.
+    /// Treats a rejection as a denial if the configuration does not grant the required access.
     fn of_rejection(stage: Stage, rejection: Rejection) -> ApiResult<Self> {
         let is_denial = match &rejection {
             Rejection::Invalid((field, _)) => {

@@ -45,7 +45,7 @@ const fn provider_of(role: Role) -> ProviderId {
 pub(super) struct People(Vec<(TestPerson, PersonId)>);
 
 impl People {
-    /// Has `person` allow `agent` these scopes at `resource`. Returns the authorization code.
+    /// Records the person's consent to these scopes, and returns the authorization code.
     pub(super) fn consent(
         &mut self,
         sandbox: &mut Sandbox,

@@ -10,7 +10,7 @@ pub struct Report {
     pub warnings: Vec<PlanWarning>,
     /// One result per test, in order.
     pub tests: Vec<TestResult>,
-    /// The active rules that gave no test its outcome. Empty if there are no tests.
+    /// The active rules that no test triggered. Empty if there are no tests.
     pub untested_rules: Vec<NamedRule>,
 }
 
@@ -18,12 +18,12 @@ pub struct Report {
 #[derive(Debug, Serialize)]
 pub struct TestResult {
     pub name: String,
-    /// The test or, if an earlier request failed it, that entry of `before`.
+    /// The test's path, or the path of the `before` entry that failed.
     pub path: String,
     pub passed: bool,
     /// The outcome that the request at `path` should have.
     pub expected: Outcome,
-    /// The outcome that it has.
+    /// The actual outcome.
     pub actual: Outcome,
     /// Why the test failed, as complete sentences.
     pub problem: Option<String>,
@@ -31,7 +31,7 @@ pub struct TestResult {
     pub rule: Option<NamedRule>,
     /// The reason for the outcome, if no rule decided it.
     pub reason: Option<String>,
-    /// Why `rule` could not be evaluated, if the outcome rests on that.
+    /// Why `rule` could not be evaluated, if that error caused the outcome.
     pub evaluation_error: Option<String>,
 }
 

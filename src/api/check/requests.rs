@@ -62,7 +62,7 @@ impl Requests {
             let parent = token.map(|token| token.id);
             let decided = self.request_token(step, hop, parent)?;
 
-            // No allow rule can name an agent that has no name.
+            // Allow rules cannot refer to an unnamed agent.
             let is_unnamed = step.holders.len() == 1 && !step.names_agent;
             let issued = match decided.outcome {
                 Outcome::Allowed => decided.clone(),
@@ -165,7 +165,7 @@ impl Requests {
         Observation::of(stage, self.sandbox.state(), decided)
     }
 
-    /// Builds the request of the holder at `hop`, who got `parent` from the previous one.
+    /// Builds the token request for the holder at `hop`. `parent` is the previous holder's token.
     fn token_request(
         &mut self,
         step: &Step,

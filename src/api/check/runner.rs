@@ -32,7 +32,7 @@ pub(super) struct Runner<'a> {
     sandbox: Sandbox,
     agents: Agents,
     rules: &'a BTreeMap<RuleRef, NamedRule>,
-    /// The rules that have given some request its outcome.
+    /// The rules that at least one request has triggered.
     pub(super) triggered: BTreeSet<RuleRef>,
 }
 
@@ -52,7 +52,7 @@ impl<'a> Runner<'a> {
     ///
     /// # Errors
     ///
-    /// The mistakes in the tests themselves.
+    /// If a test is malformed.
     pub(super) fn run_all(
         &mut self,
         tests: Vec<(TestRequest, Test)>,

@@ -133,8 +133,8 @@ impl Request<'_> {
 
         let signed = client.as_ref().and_then(|client| client.signed);
         let credential = client.and_then(|client| client.credential);
-        let client = AgentClient::of_workload(workload.map_err(as_grant)?);
-        self.admit(AgentClient { signed, credential, ..client }).await
+        let workload = workload.map_err(as_grant)?;
+        self.admit(AgentClient { signed, credential, ..AgentClient::of_workload(workload) }).await
     }
 
     /// Rejects an authenticated client that may not make this request.

@@ -163,7 +163,7 @@ fn check_metadata(
     }
 }
 
-/// Returns whether there is a list, and it omits `item`.
+/// Returns whether `list` is present but does not contain `item`.
 fn lacks(list: Option<&[String]>, item: &str) -> bool {
     list.is_some_and(|list| !list.iter().any(|entry| entry == item))
 }

@@ -158,7 +158,7 @@ impl Refresh {
 }
 
 fn unavailable(host: &str, error: &UpstreamError) -> Problem {
-    // The request that would report this may be gone.
+    // Log this here, because the client may have disconnected.
     log_limited!(warn, format!("{host}: {error}"), "cannot refresh an upstream token", host, %error);
 
     let problem = Code::UPSTREAM_UNAVAILABLE.problem(format!(

@@ -22,7 +22,7 @@ const GRANT_ERRORS: [&str; 5] = [
     "invalid_refresh_token",
 ];
 
-/// The other errors that are safe to repeat. Any other string could be an echoed secret.
+/// The other errors that are safe to display. Any other string could be an echoed secret.
 const KNOWN_ERRORS: [&str; 7] = [
     "access_denied",
     "invalid_request",

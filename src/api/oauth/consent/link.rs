@@ -103,7 +103,7 @@ impl Attempt {
     }
 }
 
-/// Generates the `state` with which the callback finds `grant`.
+/// Generates the `state` parameter that identifies `grant` in the callback.
 pub fn new_state(grant: GrantId) -> String {
     format!("{grant}.{}", random_string())
 }

@@ -111,7 +111,7 @@ impl LinkError {
     }
 }
 
-/// Renders the page for a callback that matches no pending grant. It reveals nothing about any.
+/// Renders the page for a callback that matches no pending grant. It reveals no grant details.
 pub fn not_pending() -> Page {
     let body = html! {
         p.notice.danger role="alert" {

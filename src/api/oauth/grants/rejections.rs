@@ -40,7 +40,7 @@ pub(super) async fn read_or_record(
     result
 }
 
-/// Tells a request for access from a mistake, such as a missing scope or a malformed value.
+/// Distinguishes an access attempt from a mistake, such as a missing scope or a malformed value.
 fn is_access_attempt(
     request: &Request<'_>,
     client: &AgentClient,

@@ -5,7 +5,7 @@
 //! approval does not exist. The core decides who can approve.
 //!
 //! After a decision, the person is sent to the next request that they can approve. That page reports
-//! on the previous request from the current state, so a forged `after` can claim nothing untrue.
+//! on the previous request from the current state, so a forged `after` cannot fake an outcome.
 
 mod arguments;
 mod earlier;

@@ -36,7 +36,7 @@ pub struct AvailableActions {
     pub can_deny: bool,
     /// Whether the person can read other approvals, and so may see how they were decided.
     pub can_read: bool,
-    /// `None` if the node was too busy to look.
+    /// `None` if the node was too busy to scan the pending approvals.
     pub queue: Option<Queue>,
 }
 
@@ -114,7 +114,7 @@ fn key(label: &str) -> Markup {
     html! { kbd aria-hidden="true" data-key=(label) {} }
 }
 
-/// Renders who asks, such as "Claude, for Dana".
+/// Renders the requester, such as "Claude, for Dana".
 fn requester(state: &State, approval: &Approval) -> Markup {
     let grant = grant_of(state, approval);
     let source =
@@ -223,10 +223,11 @@ fn service(state: &State, approval: &Approval) -> Markup {
 
 /// Explains why the person cannot approve a pending request, unless the notice above already does.
 fn cannot_approve(viewed: &Viewed, choices: &AvailableActions) -> Markup {
-    let is_news = choices.approve.is_none() && !viewed.has_reviewed && !viewed.shown.stale;
+    let needs_explanation =
+        choices.approve.is_none() && !viewed.has_reviewed && !viewed.shown.stale;
 
     html! {
-        @if is_news && let Some(reason) = &viewed.shown.cannot_approve {
+        @if needs_explanation && let Some(reason) = &viewed.shown.cannot_approve {
             p.notice.warn {
                 strong { "You cannot approve this. " } (line(reason))
                 " Send this page's link to someone who can approve it."

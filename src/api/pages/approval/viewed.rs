@@ -13,7 +13,7 @@ pub struct Viewed {
     /// What the API would return to that person.
     pub shown: authrai_wire::approval::Approval,
     pub status: ApprovalStatus,
-    /// Whether a review of theirs counts.
+    /// Whether the person has already approved, and their approval still counts.
     pub has_reviewed: bool,
 }
 

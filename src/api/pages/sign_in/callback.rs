@@ -126,9 +126,9 @@ impl Callback<'_> {
         codes: &CodeExchangeLimiter,
     ) -> Result<Response, Failure> {
         let Self { app, provider, attempt, .. } = *self;
-        let works = app.views.without_lease().state.working_provider(provider.id).is_some();
+        let is_working = app.views.without_lease().state.working_provider(provider.id).is_some();
         let client_id = match provider.settings.client_id.as_deref() {
-            Some(client_id) if works => client_id,
+            Some(client_id) if is_working => client_id,
             _ => return Err(Failure::Rejected(PersonRejection::ProviderChanged)),
         };
         let metadata = app.trusted_keys.metadata(provider).await?;
