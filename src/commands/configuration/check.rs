@@ -1,4 +1,4 @@
-//! `authrai check`, and the test run with which `plan` and `apply` start.
+//! `authrai check`, and the test run that precedes `plan` and `apply`.
 
 use authrai_cli::{
     Exit, Failure,

@@ -1,4 +1,4 @@
-//! Tells gateway files from other configuration, and adds the resources that they define.
+//! Detects gateway files among the configuration, and adds the resources that they define.
 
 use std::{path::Path, rc::Rc};
 
@@ -27,7 +27,7 @@ pub enum FileKind {
 }
 
 impl FileKind {
-    /// Classifies a file by keys that no configuration has.
+    /// Classifies a file by keys that are unique to gateway and tools files.
     pub fn of(path: &Path, documents: &[Value]) -> Self {
         if has_any_key(documents, &["public_url", "upstreams"]) {
             return Self::Gateway;

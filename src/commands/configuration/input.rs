@@ -25,7 +25,7 @@ pub struct Input {
 }
 
 impl Input {
-    /// Reads the files, without a secret or the network.
+    /// Reads the files. Needs neither secrets nor network access.
     pub fn read(flags: &ArgMatches) -> Result<Self, Failure> {
         let mut files = Files::default();
         let mut gateway_files = Vec::new();

@@ -1,5 +1,5 @@
-//! `authrai check`, `plan`, `apply` and `schema`. They start here, because the CLI crate can neither
-//! read every file nor run tests.
+//! `authrai check`, `plan`, `apply` and `schema`. They live here because the CLI crate can neither
+//! read gateway files nor run tests.
 
 pub mod check;
 mod gateways;

@@ -73,7 +73,7 @@ impl Draft {
     }
 }
 
-/// Writes that are undone on drop, as after an error or Ctrl-C, unless `is_kept`.
+/// File writes that are rolled back on drop, unless [`Writes::keep`] was called.
 #[derive(Default)]
 pub struct Writes {
     drafts: Vec<Draft>,

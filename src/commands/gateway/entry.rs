@@ -42,7 +42,7 @@ impl Entry {
         }
     }
 
-    /// Adds a path, converting it from relative to the working directory to relative to the file.
+    /// Adds a path. It is stored relative to the gateway's folder if it is inside that folder.
     pub fn set_path(&mut self, key: &'static str, path: &Path) {
         let path = absolute(path);
         let path = path.strip_prefix(absolute(&self.folder)).unwrap_or(&path);

@@ -7,7 +7,7 @@ use authrai_gateway::url_keys::has_key_prefix;
 use clap::Args;
 use reqwest::header::{HeaderName, HeaderValue};
 
-/// How the names of headers with credentials end.
+/// Name suffixes of headers that carry credentials.
 const CREDENTIAL_SUFFIXES: [&str; 11] = [
     "auth",
     "authentication",

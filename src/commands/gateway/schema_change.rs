@@ -1,4 +1,4 @@
-//! Finds the changes to a tool's arguments that its rules were not written for.
+//! Detects changes to a tool's arguments that could let a call bypass its rules.
 
 use std::collections::HashSet;
 

@@ -1,12 +1,14 @@
-//! Tells secrets from settings. A secret must stay out of `gateway.yaml`, but it is also masked in
-//! results, which would garble a path or a host name.
+//! Classifies values as secrets or ordinary settings.
+//!
+//! A secret must stay out of `gateway.yaml`, but it is also masked in results, which would garble a
+//! path or a host name.
 
 use std::path::Path;
 
 use authrai_gateway::url_keys::{has_key_prefix, is_key, keys_in_path};
 use url::Url;
 
-/// How the names of variables, flags and parameters with secrets end.
+/// Name suffixes that mark a variable, flag or parameter as secret.
 const SECRET_ENDINGS: &str = "auth authorization bearer cookie credential credentials dsn jwt key \
                               pass passphrase passwd pat pin pwd sig token";
 /// The last word in the names of variables and headers with ordinary settings.

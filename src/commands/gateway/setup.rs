@@ -235,7 +235,7 @@ impl<'a> Setup<'a> {
 
         let mut plan = Plan::fetch(&self.client, files, false, Vec::new()).await?;
         if !items(&plan.response["conflicts"]).is_empty() {
-            // A resource with this name was deleted, and the command asks for it again.
+            // A resource with this name was deleted earlier. Recreate it.
             plan = Plan::fetch(&self.client, files, false, vec![name.to_owned()]).await?;
         }
 

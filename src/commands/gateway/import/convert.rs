@@ -1,4 +1,4 @@
-//! Converts a host's server to an upstream, moving its secrets out of the way.
+//! Converts a host's server to an upstream, replacing its secrets with references.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -27,9 +27,9 @@ const COMMAND_KEYS: [&str; 5] = ["command", "args", "cwd", "env", "envFile"];
 const DESCRIPTIVE_KEYS: [&str; 7] =
     ["type", "name", "description", "disabled", "enabled", "gallery", "version"];
 
-/// Keys that list the tools that a host does not use.
+/// Keys that hold a host's tool denylist.
 const EXCLUDING_KEYS: [&str; 2] = ["disabledTools", "excludeTools"];
-/// Keys that list the only tools that it uses.
+/// Keys that hold a host's tool allowlist.
 const INCLUDING_KEYS: [&str; 2] = ["includeTools", "tools"];
 
 /// Returns whether the host's `definition` of a server turns this tool off.

@@ -24,7 +24,7 @@ pub struct Server {
     pub label: String,
     /// The upstream's name.
     pub name: String,
-    /// The members that lead to its list.
+    /// The path to its server list in the JSON document.
     pub place: Vec<String>,
     pub definition: Value,
     /// The directory in which the host starts it.

@@ -77,7 +77,9 @@ impl Cast {
             }
             path => {
                 let mut request = self.as_party(by, self.request(&call.method, path)).await?;
-                if let Some(step) = step.filter(|_| call.method == "POST") {
+                if call.method == "POST"
+                    && let Some(step) = step
+                {
                     request = request.header("idempotency-key", format!("demo-step-{step}"));
                 }
                 if let Some(body) = body {
