@@ -3,10 +3,16 @@
 
 use std::time::{Duration, Instant};
 
-use authrai_cli::{Exit, Failure, http, output::print, pasted, times};
+use authrai_cli::{
+    Exit, Failure, http,
+    model::{self, Problem},
+    output::print,
+    pasted, times,
+};
+use authrai_sys::untrusted::word;
 use clap::Args;
 
-use super::{cluster::operator::Target, responses::Problem};
+use super::cluster::operator::Target;
 
 const TIMEOUT: Duration = Duration::from_secs(3);
 const PAUSE: Duration = Duration::from_millis(200);
@@ -68,16 +74,23 @@ async fn check(client: &reqwest::Client, url: &str) -> Result<(), Failure> {
         return Ok(());
     }
 
-    let problem: Problem = serde_json::from_value(body).unwrap_or_default();
     let mut message = format!("{url} returned {status}: the node is not ready.");
-    for check in &problem.failed_checks {
-        message += &format!("\n  {}: {}", check.code, check.detail);
+    // A proxy's error response is not a problem document.
+    if let Ok(problem) = model::parse(&body) {
+        message += &reasons(problem);
     }
-    if problem.failed_checks.is_empty()
-        && let Some(detail) = problem.detail
-    {
-        message += &format!(" {detail}");
+    Err(Failure::new(Exit::Negative, message))
+}
+
+/// Lists the failed checks, falling back to the problem's detail.
+fn reasons(problem: Problem) -> String {
+    let checks = problem.failed_checks.unwrap_or_default();
+    if checks.is_empty() {
+        return format!(" {}", problem.detail);
     }
 
-    Err(Failure::new(Exit::Negative, message))
+    checks
+        .iter()
+        .map(|check| format!("\n  {}: {}", word(check.code.as_str()), word(&check.detail)))
+        .collect()
 }

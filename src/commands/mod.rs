@@ -13,7 +13,6 @@ mod gateway;
 mod health;
 mod help;
 mod overrides;
-mod responses;
 mod run;
 mod stopped;
 mod stopped_export;

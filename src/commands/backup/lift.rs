@@ -2,16 +2,18 @@
 
 use authrai_cli::{
     Failure,
+    model::{self, Items, Suspended, SuspendedKind, SuspensionsLifted},
     output::print,
     remote::{Client, Request, among, prefix_of},
 };
 use authrai_core::cluster::CredentialKind;
+use authrai_sys::untrusted::word;
 use clap::Args;
-use serde_json::json;
+use serde_json::{Value, json};
 
-use crate::commands::{
-    cluster::operator::{Target, connect},
-    responses::{Suspended, SuspensionsLifted, fetch, fetch_all},
+use crate::commands::cluster::{
+    operator::{Target, connect},
+    status::credential_counts,
 };
 
 const SUSPENSIONS: &str = "/v1/cluster/suspensions";
@@ -43,9 +45,9 @@ enum Kind {
 
 impl Kind {
     fn of(item: &Suspended) -> Self {
-        match item.kind.as_str() {
-            "api_key" => Self::ApiKey,
-            "agent" => Self::Agent,
+        match item.kind {
+            SuspendedKind::ApiKey => Self::ApiKey,
+            SuspendedKind::Agent => Self::Agent,
             _ => Self::TrustAnchor,
         }
     }
@@ -73,11 +75,19 @@ pub fn effects() -> String {
 /// If the node is unreachable or rejects the request.
 pub async fn suspended(target: Target) -> Result<(), Failure> {
     let node = connect(&target)?;
-    let items: Vec<Suspended> = fetch_all(&node, SUSPENSIONS).await?;
+    let response = node.all(Request::get(SUSPENSIONS)).await?;
+    let items = model::parse::<Items<Suspended>>(&response)?.data;
 
     let mut out = format!("After a restore:\n{}\nStill suspended:\n", effects());
-    for Suspended { kind, id, organization_id: organization, environment, name } in &items {
-        out.push_str(&format!("{kind:<17} {id}  {organization}  {environment:<4}  {name}\n"));
+    for item in &items {
+        out += &format!(
+            "{:<17} {}  {}  {:<4}  {}\n",
+            word(item.kind.as_str()),
+            word(&item.id),
+            word(&item.organization_id),
+            word(item.environment.as_str()),
+            word(&item.name)
+        );
     }
     print(&format!("{out}{} suspended\n", items.len()))
 }
@@ -99,7 +109,14 @@ pub async fn run(selection: Selection, target: Target) -> Result<(), Failure> {
     };
 
     let request = Request::post("/v1/cluster/suspensions/lift", body);
-    let SuspensionsLifted { lifted, remaining } = fetch(&node, &request).await?;
+    let counts: SuspensionsLifted = node.fetch(&request).await?;
+
+    let lifted = credential_counts(counts.api_keys, counts.agents, counts.trust_anchors);
+    let remaining = credential_counts(
+        counts.suspended_api_keys,
+        counts.suspended_agents,
+        counts.suspended_trust_anchors,
+    );
     print(&format!("Lifted: {lifted}. Still suspended: {remaining}.\n"))
 }
 
@@ -110,8 +127,14 @@ async fn resolve(node: &Client, kind: Kind, name_or_id: &str) -> Result<String, 
         return Ok(name_or_id.to_owned());
     }
 
-    let items: Vec<Suspended> = fetch_all(node, SUSPENSIONS).await?;
-    let candidates: Vec<_> =
-        items.iter().filter(|item| Kind::of(item) == kind).map(|item| json!(item)).collect();
+    let response = node.all(Request::get(SUSPENSIONS)).await?;
+    let mut candidates = Vec::new();
+    for item in model::parse::<Items<Value>>(&response)?.data {
+        let suspended: Suspended = model::parse(&item)?;
+        if Kind::of(&suspended) == kind {
+            candidates.push(item);
+        }
+    }
+
     among(&format!("suspended {}", kind.noun()), &candidates, name_or_id)
 }

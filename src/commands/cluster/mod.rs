@@ -3,7 +3,7 @@
 pub(super) mod operator;
 mod operator_key;
 mod replace;
-mod status;
+pub(super) mod status;
 
 use std::net::{Ipv4Addr, SocketAddr};
 

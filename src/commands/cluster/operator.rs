@@ -7,19 +7,18 @@ use authrai_cli::{
     Exit, Failure,
     confirm::Confirm,
     flag::CA_FILE,
+    model::{Cluster, ClusterVersion, ConfirmedClock},
     output::print,
     remote::{Access, Client, Contexts, Request},
 };
 use authrai_node::config::Profile;
+use authrai_sys::untrusted::word;
 use clap::{Args, Subcommand};
 use reqwest::Method;
 use serde_json::json;
 
 use super::status;
-use crate::commands::{
-    Overrides,
-    responses::{Cluster, ClusterVersion, ConfirmedClock, fetch},
-};
+use crate::commands::Overrides;
 
 /// The node to call.
 #[derive(Debug, Args)]
@@ -175,7 +174,7 @@ pub async fn run(command: Command) -> Result<(), Failure> {
         Command::RaiseVersion { target, confirm } => {
             confirm.ask("This activates the new version. Older releases will no longer start.")?;
             let request = Request::new(Method::POST, "/v1/cluster/version");
-            let ClusterVersion { version } = fetch(&connect(&target)?, &request).await?;
+            let ClusterVersion { version } = connect(&target)?.fetch(&request).await?;
             print(&format!("The cluster is at version {version}.\n"))
         }
         Command::ConfirmClock { target, confirm } => confirm_clock(target, confirm).await,
@@ -189,7 +188,7 @@ async fn show_status(target: Target, as_json: bool) -> Result<(), Failure> {
         return print(&format!("{:#}\n", client.send(&request).await?));
     }
 
-    let cluster = fetch(&client, &request).await?;
+    let cluster = client.fetch(&request).await?;
     print(&status::render(&cluster))
 }
 
@@ -206,11 +205,11 @@ async fn confirm_clock(target: Target, confirm: Confirm) -> Result<(), Failure> 
     )?;
 
     let request = Request::new(Method::POST, "/v1/cluster/clock");
-    let ConfirmedClock { now } = fetch(&node, &request).await?;
-    let mut report = format!("Confirmed the node's clock: {now}.\n");
+    let ConfirmedClock { now } = node.fetch(&request).await?;
+    let mut report = format!("Confirmed the node's clock: {}.\n", word(&now));
 
     // A clock that ran ahead has a lasting effect, which the status explains.
-    let cluster: Cluster = fetch(&node, &Request::get("/v1/cluster")).await?;
+    let cluster: Cluster = node.fetch(&Request::get("/v1/cluster")).await?;
     if let Some(effect) = cluster.node.not_ready_detail {
         report += &format!("\n{effect}\n");
     }

@@ -5,15 +5,16 @@ use std::time::Duration;
 use authrai_cli::{
     Exit, Failure,
     confirm::Confirm,
+    model::{Cluster, ClusterMember, ClusterWaiting},
     output::{note, print},
     remote::{Client, Request},
 };
+use authrai_sys::untrusted::word;
 use clap::Args;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use super::operator::{Target, connect};
-use crate::commands::responses::{Cluster, Member, WaitingNode, fetch};
 
 /// How long to wait for the node to start and request admission.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
@@ -43,8 +44,9 @@ pub(super) async fn run(replace: Replace) -> Result<(), Failure> {
         "This gives the ID {id} to an empty node. The old data directory can never be used again."
     ))?;
 
-    let WaitingNode { fingerprint, directory, role, .. } =
+    let ClusterWaiting { fingerprint, directory, role, .. } =
         waiting_node(&client, id, replace.fingerprint.as_deref()).await?;
+    let role = word(role.as_str());
     let body = json!({
         "node_id": id, "fingerprint": fingerprint, "directory": directory, "role": role,
         "replace": true,
@@ -62,12 +64,12 @@ async fn waiting_node(
     client: &Client,
     id: u64,
     fingerprint: Option<&str>,
-) -> Result<WaitingNode, Failure> {
+) -> Result<ClusterWaiting, Failure> {
     let started = Instant::now();
     let mut has_noted = false;
 
     loop {
-        let cluster: Cluster = match fetch(client, &Request::get("/v1/cluster")).await {
+        let cluster: Cluster = match client.fetch(&Request::get("/v1/cluster")).await {
             // If the lost node was the leader, the others are holding an election.
             Err(Failure { exit: Exit::TryAgain | Exit::Unavailable, .. })
                 if started.elapsed() < ELECTION_WITHIN =>
@@ -101,7 +103,7 @@ fn find_replacement(
     cluster: Cluster,
     id: u64,
     fingerprint: Option<&str>,
-) -> Result<Option<WaitingNode>, Failure> {
+) -> Result<Option<ClusterWaiting>, Failure> {
     // The same list has requests for a promotion, which only `cluster admit` may grant.
     let mut candidates = cluster.waiting;
     candidates.retain(|node| node.id == id && node.replaces);
@@ -113,7 +115,7 @@ fn find_replacement(
 
     for node in candidates {
         let is_match = match fingerprint {
-            Some(fingerprint) => node.fingerprint.as_str() == fingerprint.to_ascii_lowercase(),
+            Some(fingerprint) => node.fingerprint == fingerprint.to_ascii_lowercase(),
             None => node.listed,
         };
         if is_match {
@@ -127,7 +129,7 @@ fn find_replacement(
     )))
 }
 
-fn check_member_is_down(members: &[Member], id: u64) -> Result<(), Failure> {
+fn check_member_is_down(members: &[ClusterMember], id: u64) -> Result<(), Failure> {
     let Some(member) = members.iter().find(|member| member.id == id) else {
         return Err(not_replaced(&format!(
             "node {id} is not a member. Check `authrai cluster status`"

@@ -1,13 +1,20 @@
 //! Formats the output of `authrai cluster status`.
 
-use crate::commands::responses::{
-    AuditGap, Capacity, Cluster, Member, Node, Restored, WaitingNode, or_dash,
+use authrai_cli::{
+    model::{
+        AuditGap, Cluster, ClusterCapacity, ClusterMember, ClusterNode, ClusterWaiting, NodeRole,
+        Restored,
+    },
+    output::counted,
+    remote::or_dash,
 };
+use authrai_sys::untrusted::word;
 
 /// Returns a table of the members, followed by anything that needs the operator's attention.
 pub fn render(cluster: &Cluster) -> String {
-    let Cluster { cluster_id, term, version, node, .. } = cluster;
-    let leader = or_dash(cluster.leader);
+    let Cluster { term, version, node, .. } = cluster;
+    let cluster_id = word(&cluster.cluster_id);
+    let leader = number_or_dash(cluster.leader);
     let mut out =
         format!("cluster {cluster_id}, term {term}, leader {leader}, version {version}\n\n");
     if !node.may_serve {
@@ -17,7 +24,7 @@ pub fn render(cluster: &Cluster) -> String {
     }
 
     out += &members_table(&cluster.members);
-    out.extend(cluster.capacity.as_ref().and_then(capacity_line));
+    out.extend(capacity_line(&cluster.capacity));
 
     if let Some(version) = cluster.version_available {
         out += &format!(
@@ -29,33 +36,58 @@ pub fn render(cluster: &Cluster) -> String {
     for waiting in &cluster.waiting {
         out += &admission_hint(waiting, &cluster.members);
     }
-    if let Some(Restored { restored_at, backup_made_at, suspended }) = &cluster.restored {
-        out += &format!(
-            "\nrestored {restored_at} from a backup of {backup_made_at}; suspended: {suspended}\n"
-        );
+    if let Some(restored) = &cluster.restored {
+        out += &restore_line(restored);
     }
 
     out
 }
 
-fn members_table(members: &[Member]) -> String {
+/// Formats counts as in `1 API key, 2 agents, 0 trust anchors`.
+pub fn credential_counts(api_keys: u64, agents: u64, trust_anchors: u64) -> String {
+    let api_keys = counted(api_keys, "API key");
+    let agents = counted(agents, "agent");
+    let trust_anchors = counted(trust_anchors, "trust anchor");
+    format!("{api_keys}, {agents}, {trust_anchors}")
+}
+
+fn restore_line(restored: &Restored) -> String {
+    let restored_at = word(&restored.restored_at);
+    let backup_made_at = word(&restored.backup_made_at);
+    let suspended = credential_counts(
+        restored.suspended_api_keys,
+        restored.suspended_agents,
+        restored.suspended_trust_anchors,
+    );
+
+    format!("\nrestored {restored_at} from a backup of {backup_made_at}; suspended: {suspended}\n")
+}
+
+fn number_or_dash(number: Option<u64>) -> String {
+    match number {
+        Some(number) => number.to_string(),
+        None => "-".to_owned(),
+    }
+}
+
+fn members_table(members: &[ClusterMember]) -> String {
     let mut table = row(["node", "role", "vote", "applied", "lag", "lease ms", "address"]);
     for member in members {
         table += &row([
             &member.id.to_string(),
-            &or_dash(member.role.as_ref()),
+            &or_dash(member.role.as_ref().map(NodeRole::as_str)),
             if member.voter { "yes" } else { "no" },
-            &or_dash(member.applied_index),
-            &or_dash(member.lag),
-            &or_dash(member.lease_left_ms),
-            &member.address.to_string(),
+            &number_or_dash(member.applied_index),
+            &number_or_dash(member.lag),
+            &number_or_dash(member.lease_left_ms),
+            &word(&member.address),
         ]);
 
         if let Some(reason) = &member.not_ready {
-            table += &format!("{:>5}  not ready: {reason}\n", "");
+            table += &format!("{:>5}  not ready: {}\n", "", reason.as_str());
         }
         if let Some(reason) = &member.lease_rejected {
-            table += &format!("{:>5}  no lease: {reason}\n", "");
+            table += &format!("{:>5}  no lease: {}\n", "", reason.as_str());
         }
     }
     table
@@ -65,7 +97,7 @@ fn row([id, role, vote, applied, lag, lease, address]: [&str; 7]) -> String {
     format!("{id:>5}  {role:<10} {vote:<6} {applied:>10} {lag:>8} {lease:>9}  {address}\n")
 }
 
-fn capacity_line(capacity: &Capacity) -> Option<String> {
+fn capacity_line(capacity: &ClusterCapacity) -> Option<String> {
     const MIB: u64 = 1 << 20;
 
     let warning = if capacity.disks_full { "; the disks are almost full" } else { "" };
@@ -78,7 +110,7 @@ fn capacity_line(capacity: &Capacity) -> Option<String> {
     ))
 }
 
-fn node_warnings(node: &Node) -> String {
+fn node_warnings(node: &ClusterNode) -> String {
     let id = node.id;
     let mut out = String::new();
     if let Some(detail) = &node.not_ready_detail {
@@ -91,6 +123,8 @@ fn node_warnings(node: &Node) -> String {
         );
     }
     for AuditGap { organization_id, environment, first_seq, last_seq } in &node.audit_gaps {
+        let organization_id = word(organization_id);
+        let environment = word(environment.as_str());
         out +=
             &format!("  events {first_seq} to {last_seq} of {organization_id} ({environment})\n");
     }
@@ -106,8 +140,13 @@ fn node_warnings(node: &Node) -> String {
 }
 
 /// Describes a waiting node, and gives the command that lets it in.
-fn admission_hint(node: &WaitingNode, members: &[Member]) -> String {
-    let WaitingNode { id, address, fingerprint, directory, role, .. } = node;
+fn admission_hint(node: &ClusterWaiting, members: &[ClusterMember]) -> String {
+    let id = node.id;
+    let address = word(&node.address);
+    let fingerprint = word(&node.fingerprint);
+    let directory = word(&node.directory);
+    let role = word(node.role.as_str());
+
     if node.replaces {
         let (check, flag) = if node.listed {
             ("", String::new())

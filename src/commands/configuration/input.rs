@@ -3,7 +3,7 @@
 use authrai_cli::{
     Exit, Failure,
     remote::{
-        Client, Request,
+        Client,
         configuration::{Files, Source},
     },
 };
@@ -12,7 +12,7 @@ use clap::ArgMatches;
 use serde_json::Value;
 
 use super::gateways::{self, FileKind};
-use crate::commands::{gateway::resource, responses::fetch};
+use crate::commands::gateway::resource;
 
 /// Everything that `--file` names.
 pub struct Input {
@@ -65,7 +65,7 @@ impl Input {
         }
 
         // A rejected key must not have the exit code of drift.
-        let session = fetch(client, &Request::get("/v1/session")).await.map_err(|failure| {
+        let session = client.identity().await.map_err(|failure| {
             let exit = if failure.exit == Exit::Negative { Exit::Denied } else { failure.exit };
             Failure::new(exit, failure.message)
         })?;

@@ -5,7 +5,12 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use authrai_cli::{Exit, Failure, invocation, output, remote::Access};
+use authrai_cli::{
+    Exit, Failure, invocation,
+    model::{Environment, Identity},
+    output,
+    remote::{Access, or_dash},
+};
 use authrai_gateway::{
     config::{Config, ConfigError, LISTEN, is_loopback},
     mcp::{escape_invisible, scalar},
@@ -15,7 +20,6 @@ use serde_json::{Value, json};
 use url::Url;
 
 use super::{draft::read_if_present, entry::Entry};
-use crate::commands::responses::{Session, or_dash};
 
 const FILE_NAME: &str = "gateway.yaml";
 
@@ -85,7 +89,7 @@ pub fn new_file(
     path: &Path,
     public_url: Option<&Url>,
     access: &Access,
-    session: &Session,
+    session: &Identity,
 ) -> String {
     let listen = public_url
         .filter(|url| url.scheme() == "http" && is_loopback(url))
@@ -112,8 +116,8 @@ pub fn new_file(
         scalar(public_url.trim_end_matches('/')),
         access.url.split(',').collect::<Value>(),
         json!(session.issuer),
-        or_dash(session.organization_id.as_ref()),
-        or_dash(session.environment.as_ref()),
+        or_dash(session.organization_id.as_deref()),
+        or_dash(session.environment.as_ref().map(Environment::as_str)),
         ca_file.unwrap_or_default(),
     )
 }

@@ -4,7 +4,11 @@ use std::{collections::BTreeSet, rc::Rc};
 
 use authrai_cli::{
     Exit, Failure,
-    remote::configuration::{Files, Origin, Source},
+    model::{Environment, Identity},
+    remote::{
+        configuration::{Files, Origin, Source},
+        or_dash,
+    },
 };
 use authrai_core::{limits::NAME_MAX_CHARS, protected_resource::Signature};
 use authrai_gateway::{
@@ -15,17 +19,16 @@ use authrai_gateway::{
 use authrai_sys::untrusted;
 use serde_json::{Value, json};
 
-use crate::commands::responses::{Session, or_dash};
-
 /// Checks that the key of `session` belongs to the gateway's tenant.
-pub fn check_tenant(config: &Config, session: &Session) -> Result<(), Failure> {
+pub fn check_tenant(config: &Config, session: &Identity) -> Result<(), Failure> {
     let organization = &config.authrai.organization;
     let environment = json!(config.authrai.environment);
     let environment = environment.as_str().unwrap_or_default();
-    let is_same_tenant =
-        session.organization_id.as_ref().is_some_and(|id| id.as_str() == organization)
-            && session.environment.as_ref().is_some_and(|name| name.as_str() == environment);
-    if is_same_tenant {
+
+    let key_organization = session.organization_id.as_deref();
+    let key_environment = session.environment.as_ref().map(Environment::as_str);
+    if key_organization.is_some_and(|id| id == organization) && key_environment == Some(environment)
+    {
         return Ok(());
     }
 
@@ -34,8 +37,8 @@ pub fn check_tenant(config: &Config, session: &Session) -> Result<(), Failure> {
          {}. Use a key from there, or change the file's `authrai` section",
         config.path.display(),
         environment,
-        or_dash(session.environment.as_ref()),
-        or_dash(session.organization_id.as_ref()),
+        or_dash(key_environment),
+        or_dash(key_organization),
     );
     Err(Failure::new(Exit::Config, message))
 }

@@ -3,11 +3,12 @@
 use std::path::Path;
 
 use authrai_cli::{
-    Exit, Failure, output,
+    Exit, Failure,
+    model::{self, ConfigurationPlan, Identity, Items, PlannedAction, Resource},
+    output,
     remote::{
         Access, Client, Request,
         configuration::{Files, Plan, Source, findings},
-        items,
     },
 };
 use authrai_gateway::{
@@ -15,6 +16,7 @@ use authrai_gateway::{
     http::Operations,
     mcp::Pins,
 };
+use authrai_sys::untrusted::word;
 use authrai_token::target;
 use clap::{ArgMatches, Args};
 use serde_json::{Value, json};
@@ -26,10 +28,7 @@ use super::{
     entry::Entry,
     resource::{self, Upstream},
 };
-use crate::commands::{
-    responses::{Resource, Session, fetch, fetch_all},
-    run::dev,
-};
+use crate::commands::run::dev;
 
 #[derive(Debug, Args)]
 pub struct SetupFlags {
@@ -64,7 +63,7 @@ impl SetupFlags {
 pub struct Setup<'a> {
     pub client: Client,
     flags: &'a SetupFlags,
-    session: Session,
+    session: Identity,
     /// The text to start from if there is no file.
     blank: String,
 }
@@ -73,7 +72,7 @@ impl<'a> Setup<'a> {
     pub async fn connect(flags: &'a SetupFlags, matches: &ArgMatches) -> Result<Self, Failure> {
         let access = Access::of(matches, false)?;
         let client = Client::new(matches, false)?;
-        let session = fetch(&client, &Request::get("/v1/session")).await?;
+        let session = client.identity().await?;
 
         let blank =
             config_text::new_file(flags.path(), flags.public_url.as_ref(), &access, &session);
@@ -208,11 +207,11 @@ impl<'a> Setup<'a> {
         name: &str,
     ) -> Result<Option<Resource>, Failure> {
         let url = config.resource_url(name);
-        let resources: Vec<Resource> = fetch_all(&self.client, "/v1/resources").await?;
+        let response = self.client.all(Request::get("/v1/resources")).await?;
+        let resources: Items<Resource> = model::parse(&response)?;
 
-        Ok(resources.into_iter().find(|resource| {
-            resource.name.as_str().to_lowercase() == name
-                || target::is_same(resource.identifier.as_str(), &url)
+        Ok(resources.data.into_iter().find(|resource| {
+            resource.name.to_lowercase() == name || target::is_same(&resource.identifier, &url)
         }))
     }
 
@@ -228,18 +227,20 @@ impl<'a> Setup<'a> {
                 "the resource {} already exists, at {}, and `gateway add` never takes one over. \
                  Choose another name for the upstream, or first run `authrai resource delete {}`. \
                  Nothing was changed",
-                taken.name, taken.identifier, taken.id,
+                word(&taken.name),
+                word(&taken.identifier),
+                word(&taken.id),
             );
             return Err(Failure::new(Exit::Config, message));
         }
 
         let mut plan = Plan::fetch(&self.client, files, false, Vec::new()).await?;
-        if !items(&plan.response["conflicts"]).is_empty() {
+        if !plan.details.conflicts.is_empty() {
             // A resource with this name was deleted earlier. Recreate it.
             plan = Plan::fetch(&self.client, files, false, vec![name.to_owned()]).await?;
         }
 
-        if !matches!(plan.changes(), [only] if only["action"] == "create") {
+        if !matches!(&plan.details.changes[..], [only] if only.action == PlannedAction::Create) {
             let message = "someone else has just registered this resource. Nothing was changed";
             return Err(Failure::new(Exit::TryAgain, message));
         }
@@ -256,7 +257,7 @@ impl<'a> Setup<'a> {
     ) -> Result<(), Failure> {
         // From here on, the resource may exist, and would have no definition without the files.
         writes.keep();
-        if plan.changes().is_empty() {
+        if plan.details.changes.is_empty() {
             return Ok(());
         }
 
@@ -321,10 +322,10 @@ impl<'a> Setup<'a> {
 
 /// Returns whether a plan only updates the `expected` fields. Anything else needs `apply`'s review.
 fn changes_only(plan: &Plan, expected: &[&str]) -> bool {
-    let fields = plan.changes().iter().flat_map(|change| items(&change["fields"]));
-    let mut names = fields.map(|field| field["field"].as_str().unwrap_or_default());
+    let ConfigurationPlan { changes, conflicts, .. } = &plan.details;
+    let mut fields = changes.iter().flat_map(|change| &change.fields);
 
-    items(&plan.response["conflicts"]).is_empty()
-        && plan.changes().iter().all(|change| change["action"] == "update")
-        && names.all(|name| expected.iter().any(|start| name.starts_with(start)))
+    conflicts.is_empty()
+        && changes.iter().all(|change| change.action == PlannedAction::Update)
+        && fields.all(|change| expected.iter().any(|prefix| change.field.starts_with(prefix)))
 }

@@ -8,9 +8,10 @@ use std::{
 
 use authrai_cli::{
     Exit, Failure,
+    model::PlannedAction,
     output::{counted, print},
     remote::{
-        Access, Client, Request,
+        Access, Client,
         configuration::{Plan, Source},
     },
 };
@@ -23,6 +24,7 @@ use authrai_net::outbound::fault;
 use clap::{ArgMatches, Args};
 use futures_util::{StreamExt, stream};
 use reqwest::{Response, StatusCode};
+use serde::Deserialize;
 use url::Url;
 
 use super::{
@@ -32,7 +34,6 @@ use super::{
     resource::{self, Upstream},
     update::Update,
 };
-use crate::commands::responses::{ResourceMetadata, fetch};
 
 const GATEWAY_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -41,6 +42,13 @@ const GATEWAY_TIMEOUT: Duration = Duration::from_secs(5);
 pub struct Status {
     #[command(flatten)]
     file: ConfigFlag,
+}
+
+/// A gateway's protected resource metadata (RFC 9728).
+#[derive(Default, Deserialize)]
+struct ResourceMetadata {
+    resource: String,
+    authorization_servers: Vec<String>,
 }
 
 /// The result of a check that found nothing wrong.
@@ -145,9 +153,9 @@ impl Checker {
             plan => plan?,
         };
 
-        let why = match plan.changes().first() {
+        let why = match plan.details.changes.first() {
             None => return Ok(Passed::Yes),
-            Some(change) if change["action"] == "create" => "is not registered",
+            Some(change) if change.action == PlannedAction::Create => "is not registered",
             Some(_) => "differs from the files",
         };
         Err(problem(format!("its resource {why}. Run `{}`", apply_command(&self.config))))
@@ -259,7 +267,7 @@ fn reloaded_files(config: &Config) -> Vec<PathBuf> {
 
 async fn connect(config: &Config, flags: &ArgMatches) -> Result<Client, Failure> {
     let client = Client::new(flags, false)?;
-    let session = fetch(&client, &Request::get("/v1/session")).await?;
+    let session = client.identity().await?;
     resource::check_tenant(config, &session)?;
     Ok(client)
 }

@@ -19,7 +19,7 @@ pub use self::api::{
     lookup::{among, chain_query, id_of_agent},
     nouns::prefix_of,
     rejection::translated,
-    render::{Format, items, print_response, text},
+    render::{Format, items, or_dash, print_response, text},
     request::Request,
 };
 pub use self::{api::tenant, generated::targets, manual::configuration};

@@ -2,21 +2,20 @@
 
 use authrai_cli::{
     Failure, invocation,
+    model::{self, GatewaySecret, Problem, Resource},
     output::{self, print},
     remote::{Client, Key, Request},
 };
 use authrai_gateway::config::{Config, is_loopback};
 use authrai_http::problem::Code;
+use authrai_sys::untrusted::word;
 use reqwest::Method;
 use secrecy::ExposeSecret;
 use serde_json::json;
 use url::Url;
 
 use super::remote::failed;
-use crate::commands::{
-    gateway::{config_text::apply_command, draft::Writes, setup::Setup},
-    responses::{GatewaySecret, Problem, Resource, fetch},
-};
+use crate::commands::gateway::{config_text::apply_command, draft::Writes, setup::Setup};
 
 /// Creates a new upstream's gateway secret, and says what remains to be done.
 pub async fn finish(setup: &Setup<'_>, config: &Config, name: &str) -> Result<(), Failure> {
@@ -28,7 +27,7 @@ pub async fn finish(setup: &Setup<'_>, config: &Config, name: &str) -> Result<()
     })?;
 
     if resource.upstream.is_some_and(|upstream| upstream.client_id.is_some()) {
-        let uri = resource.upstream_redirect_uri;
+        let uri = word(&resource.upstream_redirect_uri);
         print(&format!(
             "\nBefore people connect, add this redirect URI to the OAuth client:\n\n  {uri}\n"
         ))?;
@@ -42,16 +41,15 @@ async fn create(setup: &Setup<'_>, config: &Config, name: &str) -> Result<Resour
         return Err(failed("its resource was not found".to_owned()));
     };
     let route = format!("/v1/resources/{}/gateway-secret", resource.id);
-    let created: GatewaySecret = fetch(&setup.client, &Request::new(Method::POST, &route)).await?;
+    let created: GatewaySecret = setup.client.fetch(&Request::new(Method::POST, &route)).await?;
 
-    let file = config.upstreams[name].gateway_secret_file.as_ref();
-    let Some((file, secret)) = file.zip(created.secret.as_deref()) else {
-        return Err(failed("the node returned no secret".to_owned()));
+    let Some(file) = &config.upstreams[name].gateway_secret_file else {
+        return Err(failed("it has no gateway_secret_file".to_owned()));
     };
     let path = config.folder().join(file);
     let mut writes = Writes::default();
     writes.keep();
-    writes.write_secret(path.clone(), secret)?;
+    writes.write_secret(path.clone(), &created.secret)?;
 
     print(&format!(
         "\nEach person connects their own account when they consent. The gateway fetches their \
@@ -84,7 +82,7 @@ pub async fn check_gateway_secret(config: &Config, name: &str) -> Result<(), Fai
     let response = client.send_or_problem(&Request::post("/v1/upstream-tokens", body)).await?;
     let Err((problem, failure)) = response else { return Ok(()) };
 
-    let problem: Problem = serde_json::from_value(problem).unwrap_or_default();
+    let Ok(problem) = model::parse::<Problem>(&problem) else { return Err(failure) };
     if problem.code == Code::ACCOUNT_DISCONNECTED.name {
         Ok(())
     } else if problem.code == Code::UPSTREAM_MISMATCH.name {
@@ -93,7 +91,7 @@ pub async fn check_gateway_secret(config: &Config, name: &str) -> Result<(), Fai
              upstream's",
             apply_command(config)
         )))
-    } else if problem.status == Some(401) {
+    } else if problem.status == 401 {
         Err(failed(format!("the node rejects it. {fix}")))
     } else {
         Err(failure)

@@ -5,7 +5,10 @@
 
 use std::{f64::consts::TAU, iter, time::Duration};
 
-use authrai_cli::Failure;
+use authrai_cli::{
+    Failure,
+    model::{self, Billing},
+};
 use authrai_core::rfc3339;
 use authrai_sys::{clock::now_ms, secrets};
 use futures_util::{StreamExt, stream};
@@ -16,7 +19,6 @@ use super::{
     memory::{Round, Waiting},
     script::{Call, RecurringJob, Routine, Script},
 };
-use crate::commands::responses::Billing;
 
 /// Maximum routines in the initial burst that populates the lists.
 const BURST_MAX: u64 = 120;
@@ -52,7 +54,7 @@ impl Allowance {
     async fn read(cast: &Cast) -> Self {
         let call = Call::new(DEMO, "GET", "/v1/billing".into());
         let Ok(response) = cast.call(&call, 0, None).await else { return Self::CAUTIOUS };
-        let Ok(Billing { limits, usage }) = serde_json::from_value(response) else {
+        let Ok(Billing { limits, usage, .. }) = model::parse(&response) else {
             return Self::CAUTIOUS;
         };
 

@@ -62,11 +62,6 @@ impl Plan {
         Ok(Self { response, details, prune: self.prune, overwrite: self.overwrite.clone() })
     }
 
-    /// Returns the changes, each with an `action`, a `kind`, a `name` and `fields`.
-    pub fn changes(&self) -> &[Value] {
-        items(&self.response["changes"])
-    }
-
     /// Returns the warnings and notes, as [`findings::show`] takes them.
     pub fn warnings(&self) -> &[Value] {
         items(&self.response["warnings"])
