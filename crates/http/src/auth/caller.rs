@@ -478,7 +478,7 @@ const fn kind_of(principal: &Principal) -> &'static str {
 
 fn wrong_kind(expected: &str, actual: &str) -> Problem {
     Code::WRONG_KIND_OF_KEY
-        .problem(format!("This route requires {expected}, but you used {actual}."))
+        .problem(format!("This operation requires {expected}, but you used {actual}."))
 }
 
 fn lacks(principal: &Principal, permission: Permission, requires_all: bool) -> Problem {

@@ -89,11 +89,6 @@ fn summary(problem: &Problem, terms: &Terms) -> String {
              enable {}`.",
             terms.webhook_id.as_deref().unwrap_or("WEBHOOK")
         ),
-        // Only the detail says which kind of key is needed.
-        "wrong_kind_of_key" => match detail.strip_prefix("This route ") {
-            Some(requirement) => format!("This command {requirement}"),
-            None => detail,
-        },
         _ => for_command(detail, terms),
     }
 }
@@ -193,19 +188,4 @@ pub fn of_token(reason: &Reason) -> String {
         _ => "`authrai audit list --token-id TOKEN` shows its history",
     };
     format!("the token is not valid: {}. {remedy}", untrusted::word(reason.as_str()))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_wrong_kind_of_key_is_reported_for_the_command() {
-        let problem = Problem {
-            code: "wrong_kind_of_key".into(),
-            detail: "This route requires an operator key.".into(),
-            ..Problem::default()
-        };
-        assert_eq!(summary(&problem, &Terms::default()), "This command requires an operator key.");
-    }
 }
