@@ -56,7 +56,7 @@ export interface components {
         };
         /** @description An object that a person's departure or a leaked key affects. */
         AffectedObject: {
-            /** @description Its environment; `live` if both share it. */
+            /** @description The object's environment, or `live` if it belongs to both. */
             environment: components["schemas"]["Environment"];
             /** @description The object's ID. */
             id: string;
@@ -70,7 +70,7 @@ export interface components {
              *     unless a rule allows it, but an API key can request any scope for it.
              */
             allowed_scope: string[] | null;
-            /** @description The URL of the metadata document of the MCP host that this agent represents, or null. */
+            /** @description The metadata document URL of the MCP host that this agent represents, or null. */
             client_metadata_url: string | null;
             /**
              * Format: date-time
@@ -88,8 +88,8 @@ export interface components {
             /** @description The agent's unique identifier. */
             id: string;
             /**
-             * @description Whether the agent was created by a consent, for one MCP host or for all dynamically
-             *     registered clients. Nobody has its key, and it gets tokens only through grants.
+             * @description Whether the agent was created automatically during consent, to represent one MCP host or all
+             *     dynamically registered clients. Nobody has its key, and it gets tokens only through grants.
              */
             is_host: boolean;
             /** @description Additional public keys that verify the agent's assertions, or null. */
@@ -389,10 +389,9 @@ export interface components {
             /** @description Always `revoked`. */
             status: components["schemas"]["AgentStatus"];
             /**
-             * @description The number of active tokens revoked with the agent. If its tokens derive from more than
-             *     1,000 parent tokens and grants, this may include some that were already invalidated through
-             *     those.
-             *     The same applies if more than 64 predate the creation, move or deletion of a resource.
+             * @description The number of active tokens revoked. May include tokens that were already invalid if the
+             *     agent's tokens derive from more than 1,000 parent tokens and grants, or if more than 64 were
+             *     issued before a resource was created, moved or deleted.
              */
             tokens_invalidated: number;
         };
@@ -533,9 +532,9 @@ export interface components {
         };
         Algorithms: ("RS256" | "ES256" | "PS256" | "EdDSA" | "RS384" | "RS512" | "PS384" | "PS512" | "ES384")[];
         /**
-         * @description A policy rule. With `tools` it applies to calls, and without to token requests. It matches
-         *     if all of its fields match; an omitted field matches everything. In lists, `*` matches any
-         *     sequence of characters.
+         * @description A policy rule. It applies to calls if it has `tools`, and to token requests otherwise. It
+         *     matches if all of its fields match; an omitted field matches everything. In lists, `*`
+         *     matches any sequence of characters.
          */
         AllowRule: {
             /** @description The agent IDs or names to match. */
@@ -777,8 +776,8 @@ export interface components {
             /** @description The `digest` of the plan that you reviewed. The request fails if the changes would now differ. */
             digest?: string | null;
             /**
-             * @description The names or IDs of objects whose `conflicts` to accept. This restores access that was
-             *     withdrawn by hand.
+             * @description The names or IDs of objects to overwrite despite `conflicts`. This restores access that
+             *     was manually revoked.
              */
             overwrite?: string[] | null;
             /**
@@ -791,21 +790,15 @@ export interface components {
         Approval: {
             /** @description The agent's current details, or null if it no longer exists. */
             agent: components["schemas"]["ApprovalAgent"] | null;
-            /** @description When the request was approved or denied. */
-            decided_at: string | null;
-            /** @description The ID of the API key or person that denied the request or gave the final approval. */
-            decided_by: string | null;
             /** @description The URL of the page where a reviewer approves or denies the request. */
             approval_url: string;
             /** @description How many values the call has, at any depth. */
             argument_count: number;
             /**
-             * @description The call's values, in the order in which to show them: short before long, and declared before
+             * @description The call's argument values in display order: short before long, and declared before
              *     undeclared. Empty if the request has no call.
              */
             arguments: components["schemas"]["Argument"][];
-            /** @description The IDs of the API keys and people behind the request. None of them can be a reviewer. */
-            requested_by: string[];
             /**
              * @description The budgets that the request would be charged to if it ran now. Empty unless the approval is
              *     `pending` or `approved`, and its rules are unchanged.
@@ -820,6 +813,10 @@ export interface components {
              * @description When the request was made.
              */
             created_at: string;
+            /** @description When the request was approved or denied. */
+            decided_at: string | null;
+            /** @description The ID of the API key or person that denied the request or gave the final approval. */
+            decided_by: string | null;
             /** @description Present if a rule requires the approval only because it could not be evaluated. */
             evaluation_error?: components["schemas"]["EvaluationError"];
             /**
@@ -827,14 +824,14 @@ export interface components {
              * @description The deadline for approving the request and using the approval.
              */
             expires_at: string;
-            /** @description Whether the request is short enough to show in full among others. If not, open it alone. */
+            /** @description Whether the request is short enough to review in a batch. If false, review it individually. */
             fits_batch: boolean;
             /** @description The approval's unique identifier. */
             id: string;
             /**
-             * @description Why the request would not succeed now even with all its reviews, or that this is unknown.
-             *     Null if nothing stands in the way, or the approval is neither `pending` nor `approved`. A list
-             *     spends less time on this check than a request for one approval.
+             * @description Why the request would fail now even if fully approved, or a note that it could not be
+             *     checked. Null if nothing blocks it, or if the approval is neither `pending` nor `approved`.
+             *     This check has a lower time limit in list responses.
              */
             obstacle: string | null;
             /** @description The ID of the first policy that requires the approval. `requirements` lists all. */
@@ -843,6 +840,8 @@ export interface components {
             reason: string | null;
             /** @description The token request or call. */
             request: components["schemas"]["ApprovalRequest"];
+            /** @description The IDs of the API keys and people behind the request. None of them can be a reviewer. */
+            requested_by: string[];
             /** @description Who must approve, according to the matching rules. All requirements must be met. */
             requirements: components["schemas"]["ApprovalRequirement"][];
             /** @description The reviews that count, oldest first. */
@@ -850,10 +849,9 @@ export interface components {
             /** @description The zero-based index of the rule in that policy. */
             rule: number;
             /**
-             * @description Whether the agent has changed since the token was requested, in these or any other fields
-             *     that policies can use, or the called tool has another `input_schema` or other `units`, or the
-             *     access behind an open request has ended, or an approved one has lost a review that it needs. A
-             *     stale approval is void: make the request again.
+             * @description Whether the approval is void, so the request must be made again. This happens if an agent
+             *     field that policies can use changes, the tool's `input_schema` or `units` change, an open
+             *     request loses the access it relies on, or an approved request loses a required review.
              */
             stale: boolean;
             /** @description The approval's status. `consumed` means that the token was issued or the call was admitted. */
@@ -869,10 +867,10 @@ export interface components {
             tool: string | null;
             /** @description The tool's `title`, or null if it has none. */
             tool_title: string | null;
-            /** @description The open requirements in words, or null if all are met. */
+            /** @description A human-readable summary of the unmet requirements, or null if all are met. */
             waiting_for: string | null;
         };
-        /** @description The current details of the agent that asks. */
+        /** @description The requesting agent's current details. */
         ApprovalAgent: {
             /** @description The model name, such as `gpt-4` or `claude-3`. */
             model_name: string | null;
@@ -898,20 +896,23 @@ export interface components {
             cost: number;
             /** @description Whether the request would be throttled. */
             exceeded: boolean;
-            /** @description The limit. Null if `spent` is. */
+            /** @description The budget's limit. Null if `spent` is null. */
             limit: number | null;
             /** @description The budget's name, or null. */
             name: string | null;
             /** @description The ID of the budget's policy. */
             policy_id: string;
-            /** @description When the budget resets. Null if nothing is spent, or `spent` is null and there is room. */
+            /**
+             * @description When the budget resets. Null if nothing has been spent, or if `spent` is null and the
+             *     request is within budget.
+             */
             resets_at: string | null;
             /**
-             * @description What is spent, without this request. Null if the budget is shared with other people, and you
-             *     see the approval only because the agent acts for you.
+             * @description The amount already spent, excluding this request. Null if the budget is shared with other
+             *     people and you can see the approval only because the agent acts for you.
              */
             spent: number | null;
-            /** @description The amounts in words, with their unit. */
+            /** @description A human-readable summary of the amounts, with their unit. */
             text: string;
             /** @description The unit of the amounts, as the tools declare it, or null. */
             unit: string | null;
@@ -1126,7 +1127,7 @@ export interface components {
         };
         /** @description The token request or call that needs approval. */
         ApprovalRequest: {
-            /** @description The ID of the agent that asks. */
+            /** @description The ID of the requesting agent. */
             agent_id: string;
             /** @description The call to approve, with all its arguments. Omitted if the request has none. */
             authorization_details?: components["schemas"]["AuthorizationDetails"];
@@ -1243,15 +1244,15 @@ export interface components {
             ttl: number;
             waiting_for: string | null;
         };
-        /** @description One requirement of an approval. Rules with equal `approvers` share one. */
+        /** @description A requirement that an approval must meet. Rules with the same `approvers` share a requirement. */
         ApprovalRequirement: {
-            /** @description The IDs of the API keys and people whose approval counts for it, oldest first. */
+            /** @description The IDs of the API keys and people whose reviews count toward it, oldest first. */
             approved_by: string[];
             /** @description Who must approve. */
             approvers: components["schemas"]["Approvers"];
             /** @description How many more approvals it needs. 0 means that it is met. */
             missing: number;
-            /** @description The rules that ask for it. */
+            /** @description The rules that impose this requirement. */
             rules: components["schemas"]["ApprovalRule"][];
         };
         /** @description An approval after a review, with the reviewer's `comment` if there is one. */
@@ -1362,8 +1363,8 @@ export interface components {
          */
         Approvers: {
             /**
-             * @description Whether a local person counts as independent of whoever issued their sign-in link, who
-             *     could have used it. Defaults to false.
+             * @description Whether a local person counts as independent of whoever issued their sign-in link.
+             *     Defaults to false, because the issuer could have used the link to sign in as them.
              */
             allow_local?: boolean;
             /** @description The number of reviewers required. Defaults to 1. */
@@ -1381,8 +1382,8 @@ export interface components {
             subject?: true;
         };
         /**
-         * @description One value of a call, ready to show. Display `path` and `text` as they are, left to right and with
-         *     their whitespace.
+         * @description One argument value, formatted for display. Show `path` and `text` verbatim and left to right,
+         *     preserving whitespace.
          */
         Argument: {
             /** @description The number with the unit that its tool declares, or null. */
@@ -1399,12 +1400,12 @@ export interface components {
             /** @description Whether to show the value as a block, with its size. Only then can `text` have line breaks. */
             long: boolean;
             /**
-             * @description Whether `path` is a label rather than an argument. `order in PATH` lists the members of a
-             *     nested object as written, if its rows are in another order. `the whole call` is the JSON of
-             *     a call with more than 500 values, of which only the first few have rows.
+             * @description Whether `path` is a label rather than an argument. The label `order in PATH` shows a nested
+             *     object's original member order, if its rows were reordered. The label `the whole call` shows
+             *     the full JSON of a call with more than 500 values, since only the first few get rows.
              */
             note: boolean;
-            /** @description Where the value is. A name that is not plain ASCII is quoted, as in `headers["a.b"]`. */
+            /** @description The value's path. A name that is not plain ASCII is quoted, as in `headers["a.b"]`. */
             path: string;
             /**
              * @description The whole value. A string is quoted if it could be mistaken for another value. Invisible
@@ -1415,21 +1416,6 @@ export interface components {
         ArgumentNames: string[];
         Arguments: {
             [key: string]: unknown;
-        };
-        /** @description Additional request attributes seen by policies. An omitted field is false, zero, empty, or the same as in the event. */
-        RequestAttributesData: {
-            approval_id?: string;
-            changes_target?: boolean;
-            depth?: number;
-            has_asserted_scope?: boolean;
-            is_target_shortened?: boolean;
-            on_approval?: string[];
-            parent_agent_id?: string;
-            scope?: string[];
-            signed?: boolean;
-            single_use?: boolean;
-            trusted_issuer?: string;
-            ttl?: number;
         };
         Audiences: string[];
         /** @description The actor that caused an event. */
@@ -1690,8 +1676,8 @@ export interface components {
             event: "billing.plan_upgraded";
         };
         /**
-         * @description What one agent, person, owner or organization has spent of a budget, which is a rule with the
-         *     effect `throttle`.
+         * @description One agent's, person's, owner's or organization's spending against a budget. A budget is a rule
+         *     with the effect `throttle`.
          */
         Budget: {
             /**
@@ -1705,13 +1691,13 @@ export interface components {
             name: string | null;
             /** @description Who shares this counter. With `per: person`, a caller without a person counts as an `agent`. */
             per: components["schemas"]["Per"];
-            /** @description The unit of the calendar that the budget follows, or null. */
+            /** @description The calendar period after which the budget resets, or null. */
             period: components["schemas"]["Period"] | null;
             /** @description The ID of the policy that contains the rule. */
             policy_id: string;
             /** @description When the window ends and `spent` returns to 0. Null if no window is open. */
             resets_at: string | null;
-            /** @description The resources that the rule names. Empty if it names none, and so covers all. */
+            /** @description The resources that the rule is limited to. Empty if it covers all resources. */
             resource_ids: string[];
             /** @description The zero-based index of the rule in that policy. */
             rule: number;
@@ -1730,8 +1716,8 @@ export interface components {
             window_seconds: number | null;
         };
         /**
-         * @description Budgets, with one entry per counter. A counter exists from its first charge until it resets, and
-         *     a budget without one is listed once, with nothing spent.
+         * @description A list of budgets, with one entry per counter. A counter exists from its first charge until it
+         *     resets. A budget with no counters is listed once, with `spent` set to 0.
          */
         BudgetList: {
             /** @description The counters, those closest to their limit first. */
@@ -1741,11 +1727,11 @@ export interface components {
             /** @description The number of counters, including those beyond `limit` or 1 MiB. */
             total: number;
         };
-        /** @description A tool call and what became of it, or several identical denied calls. */
+        /** @description A tool call and its outcome, or a group of identical denied calls. */
         Call: {
             /** @description The ID of the agent that made the call. */
             agent_id: string;
-            /** @description The ID of the approval that the call opened, used or repeated, or null. */
+            /** @description The ID of the approval associated with the call, or null. */
             approval_id: string | null;
             /** @description That approval's status, or null. */
             approval_status: components["schemas"]["ApprovalStatus"] | null;
@@ -1760,30 +1746,33 @@ export interface components {
             client_name: string | null;
             /** @description That rule's condition at the time, or null. */
             condition: string | null;
-            /** @description The number of identical calls. Only the repeats of a denied or throttled call are coalesced. */
+            /**
+             * @description The number of identical calls in this entry. Only retries of a denied or throttled call are
+             *     grouped.
+             */
             count: number;
             /**
-             * @description What became of the call. A held call is `pending` until it is repeated and `allowed`, or is
-             *     `denied` because a reviewer denied it or its approval expired or was canceled.
+             * @description The call's outcome. A held call is `pending` until it is retried and `allowed`. It becomes
+             *     `denied` if its approval is denied, expires or is canceled.
              */
             decision: components["schemas"]["ActivityDecision"];
-            /** @description When the first of the coalesced repeats was made. Null for other calls. */
+            /** @description When the first retry in the group was made. Null if the entry is not a group. */
             first_at: string | null;
             /**
-             * @description The ID of the call's audit event. Recent repeats have a provisional ID until their event is
-             *     written, and a held call gets a new one when it is allowed. The old ID still finds the call.
+             * @description The ID of the call's audit event. Recent retries have a provisional ID until their event is
+             *     written, and a held call gets a new ID when it is allowed. Lookups by the old ID still work.
              */
             id: string;
             /** @description Whether that client registered itself, and so could choose any name. */
             is_client_unverified: boolean;
-            /** @description When the last of the coalesced repeats was made. Null for other calls. */
+            /** @description When the last retry in the group was made. Null if the entry is not a group. */
             last_at: string | null;
-            /** @description Display names of the objects referenced in the call. Only present outside a list. */
+            /** @description Display names of the objects referenced in the call. Omitted in list responses. */
             names?: components["schemas"]["Names"];
             /** @description The ID of the person for whom the agent acted, or null. */
             person_id: string | null;
             /**
-             * @description The ID of the policy with the rule that decided or held the call, or null. Always null in your
+             * @description The ID of the policy that decided or held the call, or null. Always null when you list your
              *     own calls.
              */
             policy_id: string | null;
@@ -1795,22 +1784,25 @@ export interface components {
             /** @description The ID of the resource that has this identifier now, or null. */
             resource_id: string | null;
             /**
-             * @description The IDs of the people or API keys that approved an allowed call, or denied a denied one. Empty
-             *     in your own calls.
+             * @description The IDs of the people or API keys that approved or denied the call. Empty when you list your
+             *     own calls.
              */
             reviewed_by: string[];
-            /** @description The zero-based index of that rule at the time, or null. */
+            /** @description The deciding rule's zero-based index at the time of the call, or null. */
             rule: number | null;
-            /** @description Whether the rule has since been edited, moved or deleted, so that `rule` no longer refers to it. */
+            /**
+             * @description Whether the rule has been edited, moved or deleted since the call. If so, `rule` is
+             *     outdated.
+             */
             rule_changed: boolean;
             /**
-             * @description The `seq` of that event or, for recent repeats, of the first denial. Null in your own calls,
-             *     and if there is no such event yet.
+             * @description The audit event's `seq`. Recent retries use the first denial's. Null if the event does not
+             *     exist yet, or when you list your own calls.
              */
             seq: number | null;
-            /** @description The identifier of the resource that runs the tool. Empty if `tool` is. */
+            /** @description The identifier of the resource that runs the tool. Empty if `tool` is empty. */
             target_service: string;
-            /** @description The name of the tool. Empty if the agent was denied so often that the calls were only counted. */
+            /** @description The name of the tool. Empty if the agent had too many denials to record their details. */
             tool: string;
             /** @description The tool's current title, or null. */
             tool_title: string | null;
@@ -1975,12 +1967,12 @@ export interface components {
             next_starting_after: string | null;
             /** @description The `offset` that was applied. */
             offset: number;
-            /** @description The number of entries across all pages. Coalesced repeats are one entry. */
+            /** @description The number of entries across all pages. A group of retries counts as one entry. */
             total: number;
-            /** @description The calls on all pages, regardless of the `decision` filter. */
+            /** @description Call counts across all pages, ignoring the `decision` filter. */
             totals: components["schemas"]["CallTotals"];
         };
-        /** @description The number of calls with each decision, including coalesced repeats. */
+        /** @description The number of calls with each decision, including grouped retries. */
         CallTotals: {
             /** @description The number of allowed calls, with or without an approval. */
             allowed: number;
@@ -2494,7 +2486,10 @@ export interface components {
          *     field gets its default, except that `status` and `enabled` keep their values.
          */
         Configuration: {
-            /** @description The agents, matched by `id` or else by name. Revoked agents and those of MCP hosts are ignored. */
+            /**
+             * @description The agents, matched by `id`, then by name. Revoked agents and MCP hosts' agents are
+             *     ignored.
+             */
             agents?: components["schemas"]["ConfiguredAgent"][] | null;
             /** @description The policies, matched by `id` or else by name. If there is a `resources` section, rules can name only its resources. */
             policies?: components["schemas"]["ConfiguredPolicy"][] | null;
@@ -2512,21 +2507,24 @@ export interface components {
             /** @description The changes. Empty if the environment matches. */
             changes: components["schemas"]["PlannedChange"][];
             /**
-             * @description Up to 1,000 changes that would restore access that was withdrawn by hand. An apply fails
+             * @description Up to 1,000 changes that would restore manually revoked access. The plan cannot be applied
              *     unless this is empty.
              */
             conflicts: components["schemas"]["PlanConflict"][];
             /** @description Identifies the changes. Send it with the apply request. */
             digest: string;
-            /** @description The permissions that applying the changes requires and the caller lacks. */
+            /** @description The additional permissions that the caller needs to apply the changes. */
             missing_permissions: components["schemas"]["Permission"][];
-            /** @description The changes to policies, as `POST /v1/policies/replay` takes them. */
+            /** @description The policy changes, in the format that `POST /v1/policies/replay` accepts. */
             policy_changes: components["schemas"]["PolicyChange"][];
-            /** @description The number of secret URLs and client secrets that the configuration does not supply, and that may differ. */
+            /**
+             * @description The number of secret URLs and client secrets that could not be compared, because the
+             *     configuration omits them.
+             */
             uncompared: number;
-            /** @description The number of objects that `prune` would delete. 0 if it is set. */
+            /** @description The number of objects that `prune` would delete, or 0 if `prune` is set. */
             unlisted: number;
-            /** @description Up to 100 things that are valid, but probably not intended. */
+            /** @description Up to 100 warnings about entries that are valid, but probably unintended. */
             warnings: components["schemas"]["PlanWarning"][];
         };
         /** @description An agent in a configuration. */
@@ -2537,9 +2535,9 @@ export interface components {
              */
             allowed_scope?: components["schemas"]["Scopes"] | null;
             /**
-             * @description The URL of the metadata document of the MCP host that this agent represents. If
-             *     `redirect_uris` is also set, the host is pinned and the document is never fetched.
-             *     Cannot be changed later.
+             * @description The metadata document URL of the MCP host that this agent represents. If `redirect_uris`
+             *     is also set, the host is pinned and the document is never fetched. Cannot be changed
+             *     later.
              */
             client_metadata_url?: string | null;
             /** @description The scopes to use when the agent's OAuth request specifies none. */
@@ -2606,9 +2604,9 @@ export interface components {
             /** @description The accepted `aud` values. Defaults to the issuer of your own tokens. */
             audiences?: components["schemas"]["Audiences"] | null;
             /**
-             * @description Whether only your own workloads can get tokens from the issuer. Defaults to false, in
-             *     which case each identity needs a `sub` with no `*` except at the end or, for an issuer
-             *     known to be shared, a claim that identifies the owner.
+             * @description Whether only your own workloads can get tokens from the issuer. Defaults to false. If
+             *     false, each identity needs a `sub`, with `*` allowed only at the end. Known shared
+             *     issuers need a claim that identifies the owner instead.
              */
             dedicated?: boolean | null;
             /** @description Whether the issuer's tokens are accepted. Defaults to true. */
@@ -2711,14 +2709,17 @@ export interface components {
             token_format?: components["schemas"]["TokenFormat"] | null;
             /** @description The lifetime of tokens issued with a person's consent, in seconds. Defaults to 900. */
             token_ttl?: number | null;
-            /** @description The tools that can be called. Other tools are then denied. By default, any tool can be. */
+            /**
+             * @description The tools that can be called. Calls to other tools are denied. If omitted, any tool can
+             *     be called.
+             */
             tools?: components["schemas"]["Tool"][] | null;
-            /** @description The API behind the resource, at which each person uses their own account. */
+            /** @description The API behind the resource, which each person accesses with their own account. */
             upstream?: components["schemas"]["Upstream"] | null;
         };
         /** @description A webhook in a configuration. */
         ConfiguredWebhook: {
-            /** @description Of approvals, sends only those that need a reviewer in one of these groups. */
+            /** @description Only send an approval's events if it needs a reviewer from one of these groups. */
             approver_groups?: components["schemas"]["WebhookGroups"] | null;
             /** @description What the webhook is for. */
             description?: string | null;
@@ -2726,22 +2727,22 @@ export interface components {
             enabled?: boolean | null;
             /** @description The names of the events to send, or `*` for all. For Slack and Teams, defaults to `approval.requested`. */
             events?: components["schemas"]["WebhookEvents"] | null;
-            /** @description What the webhook receives. Cannot be changed later. */
+            /** @description The message format. Cannot be changed later. */
             format?: components["schemas"]["WebhookFormat"] | null;
             /** @description The webhook's ID. Needed only to rename it, or if it has no name of its own. */
             id?: string | null;
             /** @description Whether Slack and Teams messages show the arguments of calls. Defaults to false. */
             include_arguments?: boolean | null;
             /**
-             * @description Whether to send the events of approvals that only the person the agent acts for must
-             *     confirm. Defaults to false.
+             * @description Whether to send events for self-confirmations, where the only approver is the person the
+             *     agent acts for. Defaults to false.
              */
             include_self_confirmations?: boolean | null;
             /** @description The webhook's name. Required without `id`. */
             name?: string | null;
             /**
-             * @description Sends only the events about these resources, given by name or ID, and those that are about
-             *     no particular resource. The filter follows a resource that is renamed or moved.
+             * @description Only send events about these resources, given by name or ID. Events unrelated to any
+             *     resource are still sent. Renaming or moving a resource does not affect the filter.
              */
             resources?: components["schemas"]["WebhookResources"] | null;
             /** @description The URL that receives the events. If omitted, an existing webhook keeps its URL. */
@@ -2802,13 +2803,17 @@ export interface components {
         ContainActorParams: {
             /** @description The ID of the API key or person, as in the organization's audit log. */
             actor: string;
-            /** @description The earliest time at which it may have been compromised. By default, nothing is spared. */
+            /**
+             * @description The earliest time the actor may have been compromised. By default, none of its actions
+             *     are trusted.
+             */
             since?: string | null;
         };
         ContainApiKeyParams: {
             /**
-             * @description The earliest time at which the key may have leaked. Spares what it did before then, except
-             *     secrets that it could still replay with an `Idempotency-Key`. By default, nothing is spared.
+             * @description The earliest time the key may have leaked. Its earlier actions are trusted, except for
+             *     secrets that it could still retrieve by replaying an `Idempotency-Key`. By default, none
+             *     are trusted.
              */
             since?: string | null;
         };
@@ -2845,7 +2850,7 @@ export interface components {
             id: string;
             /** @description Its name. */
             name: string;
-            /** @description What ends with the key. */
+            /** @description The access that is revoked along with the key. */
             revokes: components["schemas"]["RevokedAccess"];
             /** @description What to rotate or review afterward. */
             secrets_seen: components["schemas"]["SeenSecrets"];
@@ -2885,9 +2890,9 @@ export interface components {
              */
             allowed_scope?: components["schemas"]["Scopes"] | null;
             /**
-             * @description The URL of the metadata document of the MCP host that this agent represents. If
-             *     `redirect_uris` is also set, the host is pinned and the document is never fetched.
-             *     Cannot be changed later.
+             * @description The metadata document URL of the MCP host that this agent represents. If `redirect_uris`
+             *     is also set, the host is pinned and the document is never fetched. Cannot be changed
+             *     later.
              */
             client_metadata_url?: string | null;
             /** @description The scopes to use when the agent's OAuth request specifies none. */
@@ -2940,8 +2945,9 @@ export interface components {
             /** @description The environment that the key gives access to. */
             environment: components["schemas"]["Environment"];
             /**
-             * @description When the key expires. Defaults to the expiry of the key that creates it, or that your sign-in
-             *     link, role or identity provider came from. It cannot be later than that.
+             * @description When the key expires. Defaults to the creating key's expiry, and cannot be later. For a
+             *     person, the limit comes from the key behind their sign-in link, role or identity
+             *     provider.
              */
             expires_at?: string | null;
             /** @description A name that describes the key's purpose. */
@@ -2987,9 +2993,9 @@ export interface components {
             /** @description Groups that rules can refer to without a warning before any member has signed in. */
             groups?: components["schemas"]["ProviderGroups"] | null;
             /**
-             * @description Whether a member of a group that an approval requires can see and decide it without the
-             *     `approver` role. All providers share group names, so this defaults to true only if the
-             *     organization has no other provider.
+             * @description Whether members of an approver group can view and review its approvals without the
+             *     `approver` role. Group names are shared across providers, so this defaults to true only
+             *     if the organization has no other provider.
              */
             groups_can_approve?: boolean | null;
             /** @description The claim that holds a person's groups, as a name or JSON pointer. Defaults to `groups`. */
@@ -3023,8 +3029,9 @@ export interface components {
             /** @description The environment that the key gives access to. */
             environment: components["schemas"]["Environment"];
             /**
-             * @description When the key expires. Defaults to the expiry of the key that creates it, or that your sign-in
-             *     link, role or identity provider came from. It cannot be later than that.
+             * @description When the key expires. Defaults to the creating key's expiry, and cannot be later. For a
+             *     person, the limit comes from the key behind their sign-in link, role or identity
+             *     provider.
              */
             expires_at?: string | null;
             /** @description A name that describes the key's purpose. */
@@ -3116,9 +3123,12 @@ export interface components {
             token_format?: components["schemas"]["TokenFormat"] | null;
             /** @description The lifetime of tokens issued with a person's consent, in seconds. Defaults to 900. */
             token_ttl?: number | null;
-            /** @description The tools that can be called. Other tools are then denied. By default, any tool can be. */
+            /**
+             * @description The tools that can be called. Calls to other tools are denied. If omitted, any tool can
+             *     be called.
+             */
             tools?: components["schemas"]["Tool"][] | null;
-            /** @description The API behind the resource, at which each person uses their own account. */
+            /** @description The API behind the resource, which each person accesses with their own account. */
             upstream?: components["schemas"]["Upstream"] | null;
         };
         CreateTrustedIssuerParams: {
@@ -3127,9 +3137,9 @@ export interface components {
             /** @description The accepted `aud` values. Defaults to the issuer of your own tokens. */
             audiences?: components["schemas"]["Audiences"] | null;
             /**
-             * @description Whether only your own workloads can get tokens from the issuer. Defaults to false, in
-             *     which case each identity needs a `sub` with no `*` except at the end or, for an issuer
-             *     known to be shared, a claim that identifies the owner.
+             * @description Whether only your own workloads can get tokens from the issuer. Defaults to false. If
+             *     false, each identity needs a `sub`, with `*` allowed only at the end. Known shared
+             *     issuers need a claim that identifies the owner instead.
              */
             dedicated?: boolean | null;
             /** @description Whether the issuer's tokens are accepted. Defaults to true. */
@@ -3162,7 +3172,7 @@ export interface components {
             single_use?: boolean | null;
         };
         CreateWebhookParams: {
-            /** @description Of approvals, sends only those that need a reviewer in one of these groups. */
+            /** @description Only send an approval's events if it needs a reviewer from one of these groups. */
             approver_groups?: components["schemas"]["WebhookGroups"] | null;
             /** @description What the webhook is for. */
             description?: string | null;
@@ -3183,15 +3193,15 @@ export interface components {
              */
             include_arguments?: boolean | null;
             /**
-             * @description Whether to send the events of approvals that only the person the agent acts for must
-             *     confirm. Defaults to false.
+             * @description Whether to send events for self-confirmations, where the only approver is the person the
+             *     agent acts for. Defaults to false.
              */
             include_self_confirmations?: boolean | null;
-            /** @description The webhook's name. Lists show its URL's host if it has none. */
+            /** @description The webhook's name. If omitted, lists show the URL's host. */
             name?: string | null;
             /**
-             * @description Sends only the events about these resources, given by name or ID, and those that are about
-             *     no particular resource. The filter follows a resource that is renamed or moved.
+             * @description Only send events about these resources, given by name or ID. Events unrelated to any
+             *     resource are still sent. Renaming or moving a resource does not affect the filter.
              */
             resources?: components["schemas"]["WebhookResources"] | null;
             /** @description The public HTTPS URL that receives the events. */
@@ -3282,9 +3292,9 @@ export interface components {
             reason?: string | null;
         };
         /**
-         * @description A policy rule. With `tools` it applies to calls, and without to token requests. It matches
-         *     if all of its fields match; an omitted field matches everything. In lists, `*` matches any
-         *     sequence of characters.
+         * @description A policy rule. It applies to calls if it has `tools`, and to token requests otherwise. It
+         *     matches if all of its fields match; an omitted field matches everything. In lists, `*`
+         *     matches any sequence of characters.
          */
         DenyRule: {
             /** @description The agent IDs or names to match. */
@@ -3297,11 +3307,11 @@ export interface components {
             /** @enum {string} */
             effect: "deny";
             /**
-             * @description Only for call rules: skips the tools that their resource lists under these scopes. With
-             *     `tools: ["*"]`, the rule then also covers every new or reclassified tool.
+             * @description Only for call rules: exempts tools whose `scope` matches one of these. With
+             *     `tools: ["*"]`, the rule also covers new or reclassified tools in any other scope.
              */
             except_scopes?: components["schemas"]["ScopePatterns"];
-            /** @description Only for call rules: the tools to which the rule does not apply, in their exact case. */
+            /** @description Only for call rules: the tools to exempt. Case-sensitive. */
             except_tools?: components["schemas"]["ToolPatterns"];
             /** @description The agent frameworks to match. */
             frameworks?: components["schemas"]["Patterns"];
@@ -3673,7 +3683,7 @@ export interface components {
              */
             max_staleness?: number;
         };
-        /** @description The secret with which a resource's gateway gets people's upstream tokens. */
+        /** @description The secret that a resource's gateway uses to fetch people's upstream tokens. */
         GatewaySecret: {
             /** @description The resource that the secret is for. */
             resource_id: string;
@@ -3986,7 +3996,7 @@ export interface components {
             /** @description Groups that rules can refer to without a warning before any member has signed in. */
             groups: string[];
             /**
-             * @description Whether a member of a group that an approval requires can see and decide it without the
+             * @description Whether members of an approver group can view and review its approvals without the
              *     `approver` role.
              */
             groups_can_approve: boolean;
@@ -4260,7 +4270,7 @@ export interface components {
             resource?: string;
             /** @description Only return calls to this tool. Case-sensitive. */
             tool?: string;
-            /** @description Only return calls with this decision. The totals still count all four. */
+            /** @description Only return calls with this decision. Does not affect `totals`. */
             decision?: components["schemas"]["ActivityDecision"];
             /**
              * Format: date-time
@@ -4275,8 +4285,8 @@ export interface components {
             /** @description Only return calls made for this person. */
             person_id?: string;
             /**
-             * @description Only return calls that a rule of this policy decided or held. An allowed call does not name
-             *     the budgets that it was charged to.
+             * @description Only return calls that this policy decided or held. Does not match allowed calls that were
+             *     only charged to its budgets.
              */
             policy_id?: string;
             /** @description The maximum number of results to return. */
@@ -4321,13 +4331,13 @@ export interface components {
             offset?: number;
             /** @description Only return agents with this status. */
             status?: components["schemas"]["AgentStatus"];
-            /** @description Only return agents with this owner, in any case. */
+            /** @description Only return agents with this owner. Case-insensitive. */
             owner?: string;
-            /** @description Only return agents whose name starts with this string, in any case. */
+            /** @description Only return agents whose name starts with this string. Case-insensitive. */
             name?: string;
             /**
-             * @description Only return agents with all of these words, in any case, in their name or owner, or with this
-             *     ID.
+             * @description Only return agents whose name or owner contains all of these words (case-insensitive), or
+             *     the agent with this ID.
              */
             q?: string;
             /** @description Only return agents with this metadata: `metadata.<key>=<value>` for each entry. */
@@ -4380,8 +4390,8 @@ export interface components {
             /** @description Only return calls to this tool. */
             tool?: string;
             /**
-             * @description Only return requests with all of these words, in any case, in the agent's name or owner, the tool,
-             *     the scopes, or the resource's name or URL.
+             * @description Only return requests that match all of these words. Searches the agent's name and owner, the
+             *     tool, the scopes, and the resource's name and URL. Case-insensitive.
              */
             q?: string;
             /** @description `asc` for oldest first. Defaults to `desc`, newest first. */
@@ -4473,8 +4483,8 @@ export interface components {
              */
             person_id?: string;
             /**
-             * @description Only return budgets that cover this resource, except those for all token requests. Accepts its
-             *     ID or its identifier.
+             * @description Only return budgets that cover this resource, given by ID or identifier. Excludes budgets
+             *     that apply to all token requests.
              */
             resource?: string;
             /** @description Only return budgets that cover this tool. */
@@ -4553,7 +4563,7 @@ export interface components {
             resource?: string;
             /** @description Only return calls to this tool. Case-sensitive. */
             tool?: string;
-            /** @description Only return calls with this decision. The totals still count all four. */
+            /** @description Only return calls with this decision. Does not affect `totals`. */
             decision?: components["schemas"]["ActivityDecision"];
             /**
              * Format: date-time
@@ -4654,8 +4664,8 @@ export interface components {
             /** @description Only return people with this role, whether assigned or from the identity provider. */
             role?: components["schemas"]["Role"];
             /**
-             * @description Only return people with all of these words, in any case, in their name or email address, or
-             *     with this subject.
+             * @description Only return people whose name or email address contains all of these words
+             *     (case-insensitive), or who have this subject.
              */
             q?: string;
             /** @description The maximum number of results to return. */
@@ -5638,8 +5648,8 @@ export interface components {
             /** @description The objects that the environment should have. */
             configuration: components["schemas"]["Configuration"];
             /**
-             * @description The names or IDs of objects whose `conflicts` to accept. This restores access that was
-             *     withdrawn by hand.
+             * @description The names or IDs of objects to overwrite despite `conflicts`. This restores access that
+             *     was manually revoked.
              */
             overwrite?: string[] | null;
             /**
@@ -5648,7 +5658,7 @@ export interface components {
              */
             prune?: boolean | null;
         };
-        /** @description A change that would restore access that was withdrawn by hand. */
+        /** @description A change that would restore manually revoked access. */
         PlanConflict: {
             /** @description The object, and what the change would undo. */
             message: string;
@@ -5705,11 +5715,11 @@ export interface components {
         };
         /** @description A part of a configuration that is probably not intended. */
         PlanWarning: {
-            /** @description How serious it is. */
+            /** @description The severity. */
             level: components["schemas"]["PlanWarningLevel"];
             /** @description What is wrong, as a complete sentence. */
             message: string;
-            /** @description The place in the configuration. */
+            /** @description The path within the configuration. */
             path: string;
         };
         /**
@@ -5981,8 +5991,9 @@ export interface components {
         PreviewContainmentParams: {
             /**
              * Format: date-time
-             * @description The earliest time at which the key may have leaked. Spares what it did before then, except secrets
-             *     that it could still replay with an `Idempotency-Key`. By default, nothing is spared.
+             * @description The earliest time the key may have leaked. Its earlier actions are trusted, except for
+             *     secrets that it could still retrieve by replaying an `Idempotency-Key`. By default, none are
+             *     trusted.
              */
             since?: string;
         };
@@ -6048,10 +6059,7 @@ export interface components {
              *     null.
              */
             pruned: components["schemas"]["ReplayPruned"] | null;
-            /**
-             * @description The rules that the changes affect and that the replay could not evaluate, proposed ones first.
-             *     At most 200.
-             */
+            /** @description Up to 200 affected rules that the replay could not evaluate, proposed ones first. */
             skipped_rules: components["schemas"]["SkippedRule"][];
             /** @description The limit that stopped the replay, or null if it reached the start of the period. */
             stopped: components["schemas"]["ReplayStop"] | null;
@@ -6068,12 +6076,12 @@ export interface components {
             /** @description The number of changed requests whose groups did not fit in the response. */
             ungrouped: number;
             /**
-             * @description The number of calls whose outcome depends on an argument that their event does not record in
-             *     full. They count as neither examined nor changed. List the argument in the tool's
-             *     `audit_arguments` to judge future calls.
+             * @description The number of calls whose outcome depends on an argument that was not fully recorded. They
+             *     count as neither examined nor changed. To make future calls replayable, add the argument to
+             *     the tool's `audit_arguments`.
              */
             unjudged: number;
-            /** @description What the replay concludes. Do not infer this from `changed`. */
+            /** @description The overall result. Do not infer this from `changed`. */
             verdict: components["schemas"]["ReplayVerdict"];
         };
         /** @description Counts of requests whose outcome changes. */
@@ -6131,8 +6139,8 @@ export interface components {
             /** @description The decision. Never `throttle`. */
             decision: components["schemas"]["Effect"];
             /**
-             * @description The ID of the deciding policy, or null if the default applies. The ID shown for a new policy
-             *     is never used.
+             * @description The ID of the deciding policy, or null if the default applies. A proposed new policy has a
+             *     placeholder ID.
              */
             policy_id: string | null;
             /** @description That policy's name. */
@@ -6186,16 +6194,31 @@ export interface components {
         /** @enum {string} */
         ReplayStopReason: "limit" | "time";
         /**
-         * @description What a replay concludes about the requests that it covers.
+         * @description The overall result of a replay.
          * @enum {string}
          */
         ReplayVerdict: "unchanged" | "changed" | "incomplete";
+        /** @description Additional request attributes seen by policies. An omitted field is false, zero, empty, or the same as in the event. */
+        RequestAttributesData: {
+            approval_id?: string;
+            changes_target?: boolean;
+            depth?: number;
+            has_asserted_scope?: boolean;
+            is_target_shortened?: boolean;
+            on_approval?: string[];
+            parent_agent_id?: string;
+            scope?: string[];
+            signed?: boolean;
+            single_use?: boolean;
+            trusted_issuer?: string;
+            ttl?: number;
+        };
         /** @enum {string} */
         RequestSource: "api_key" | "agent" | "consent" | "assertion" | "exchange" | "exchange_to_new_target";
         /**
-         * @description A policy rule. With `tools` it applies to calls, and without to token requests. It matches
-         *     if all of its fields match; an omitted field matches everything. In lists, `*` matches any
-         *     sequence of characters.
+         * @description A policy rule. It applies to calls if it has `tools`, and to token requests otherwise. It
+         *     matches if all of its fields match; an omitted field matches everything. In lists, `*`
+         *     matches any sequence of characters.
          */
         RequireApprovalRule: {
             /** @description The agent IDs or names to match. */
@@ -6215,11 +6238,11 @@ export interface components {
             /** @enum {string} */
             effect: "require_approval";
             /**
-             * @description Only for call rules: skips the tools that their resource lists under these scopes. With
-             *     `tools: ["*"]`, the rule then also covers every new or reclassified tool.
+             * @description Only for call rules: exempts tools whose `scope` matches one of these. With
+             *     `tools: ["*"]`, the rule also covers new or reclassified tools in any other scope.
              */
             except_scopes?: components["schemas"]["ScopePatterns"];
-            /** @description Only for call rules: the tools to which the rule does not apply, in their exact case. */
+            /** @description Only for call rules: the tools to exempt. Case-sensitive. */
             except_tools?: components["schemas"]["ToolPatterns"];
             /** @description The agent frameworks to match. */
             frameworks?: components["schemas"]["Patterns"];
@@ -6320,14 +6343,14 @@ export interface components {
             token_format: components["schemas"]["TokenFormat"];
             /** @description The lifetime of tokens issued with a person's consent, in seconds. */
             token_ttl: number;
-            /** @description The tools that can be called, or null if any tool can be. */
+            /** @description The tools that can be called, or null if all tools are allowed. */
             tools: components["schemas"]["Tool"][] | null;
             /**
              * Format: date-time
              * @description When the resource was last updated.
              */
             updated_at: string;
-            /** @description The API at which each person uses their own account, or null. */
+            /** @description The API that each person accesses with their own account, or null. */
             upstream: components["schemas"]["Upstream"] | null;
             /** @description The redirect URI for a client that you register at the upstream. */
             upstream_redirect_uri: string;
@@ -6481,8 +6504,8 @@ export interface components {
              */
             suspended_api_keys: number;
             /**
-             * @description The number of trusted issuers, identities, resources with an agent or upstream, domains, webhooks, identity
-             *     providers and local people that are still suspended.
+             * @description The number of trust anchors that are still suspended: trusted issuers, identities, resources
+             *     with an agent or upstream, domains, webhooks, identity providers and local people.
              */
             suspended_trust_anchors: number;
         };
@@ -6521,11 +6544,11 @@ export interface components {
             /** @description The number of grants. */
             grants: number;
             /**
-             * @description False if the environment has more than 100,000 tokens or grants, and only so many were
+             * @description False if the counts are partial, because only 100,000 tokens and 100,000 grants are
              *     examined.
              */
             is_complete: boolean;
-            /** @description The number of live tokens. Tokens that were exchanged for them are revoked too. */
+            /** @description The number of live tokens. Tokens derived from them are revoked too. */
             tokens: number;
         };
         RevokeTokenParams: {
@@ -6534,9 +6557,12 @@ export interface components {
             /** @description The ID of the token to revoke. */
             token_id?: string;
         };
-        /** @description The access that ends with a person or a key, along with every token issued on such a person's behalf. */
+        /**
+         * @description The access that is revoked along with a person or key. Tokens issued on the person's behalf are
+         *     revoked too.
+         */
         RevokedAccess: {
-            /** @description The keys that depend on it. Adopt a person's key first to keep it. */
+            /** @description The API keys that depend on the person or key. To keep a person's key, adopt it first. */
             api_keys: components["schemas"]["AffectedObject"][];
             /** @description The number of the person's active grants. 0 for a key. */
             grants: number;
@@ -6544,7 +6570,10 @@ export interface components {
             has_more: boolean;
             /** @description The number of the person's active sessions. 0 for a key. */
             sessions: number;
-            /** @description People who lose a session, grant or unused link because it issued their sign-in link. */
+            /**
+             * @description People who lose a session, grant or unused link because this person or key issued their
+             *     sign-in link.
+             */
             signs_out: components["schemas"]["AffectedObject"][];
         };
         /** @description The result of revoking a token. */
@@ -6593,9 +6622,9 @@ export interface components {
             to: number;
         };
         /**
-         * @description A policy rule. With `tools` it applies to calls, and without to token requests. It matches
-         *     if all of its fields match; an omitted field matches everything. In lists, `*` matches any
-         *     sequence of characters.
+         * @description A policy rule. It applies to calls if it has `tools`, and to token requests otherwise. It
+         *     matches if all of its fields match; an omitted field matches everything. In lists, `*`
+         *     matches any sequence of characters.
          */
         Rule: components["schemas"]["AllowRule"] | components["schemas"]["DenyRule"] | components["schemas"]["ThrottleRule"] | components["schemas"]["RequireApprovalRule"];
         /** @description The two settings that an identity provider needs for SCIM. */
@@ -6701,7 +6730,7 @@ export interface components {
              *     address, URL or scopes, or a tool's title and resource. May be null.
              */
             detail: string | null;
-            /** @description The object's ID. For a tool, this is its resource's. */
+            /** @description The object's ID. For a tool, this is its resource's ID. */
             id: string;
             /** @description The object's kind. */
             kind: components["schemas"]["SearchKind"];
@@ -6745,25 +6774,31 @@ export interface components {
             /** @description How to fix it. */
             remedy: string;
         };
-        /** @description What to rotate or review when a person leaves or a key leaks. Includes what was done with any credential or role that came from it. */
+        /**
+         * @description What to rotate or review when a person leaves or a key leaks. "The actor" is that person or key,
+         *     or anyone using a credential or role derived from them.
+         */
         SeenSecrets: {
-            /** @description Agents whose secret key, public key, `jwks` or workload identity it set. */
+            /** @description Agents whose secret key, public key, `jwks` or workload identity was set by the actor. */
             agents: components["schemas"]["SeenSecret"][];
             /** @description Keys that keep working on their own, such as adopted ones. */
             api_keys: components["schemas"]["SeenSecret"][];
             /** @description Whether any list was truncated to 100 items. Rotate those, then request the list again. */
             has_more: boolean;
-            /** @description Identity providers whose issuer, keys, sign-in rules, client secret or SCIM secret it set. */
+            /**
+             * @description Identity providers whose issuer, keys, sign-in rules, client secret or SCIM secret was set
+             *     by the actor.
+             */
             identity_providers: components["schemas"]["SeenSecret"][];
-            /** @description People whom it assigned a role, reactivated or may have unblocked. */
+            /** @description People that the actor assigned a role to, reactivated, or may have unblocked. */
             people: components["schemas"]["SeenSecret"][];
-            /** @description Resources whose `upstream` or gateway secret it set. */
+            /** @description Resources whose `upstream` or gateway secret was set by the actor. */
             resources: components["schemas"]["SeenSecret"][];
-            /** @description People whose sign-in link it has seen, or who have a session or grant from such a link. */
+            /** @description People whose sign-in link the actor has seen, or who have a session or grant from that link. */
             sessions: components["schemas"]["SeenSecret"][];
-            /** @description Trusted issuers that it added, set keys for, or broadened. */
+            /** @description Trusted issuers that the actor added, set keys for, or broadened. */
             trusted_issuers: components["schemas"]["SeenSecret"][];
-            /** @description Webhooks whose URL or signing secret it set. */
+            /** @description Webhooks whose URL or signing secret was set by the actor. */
             webhooks: components["schemas"]["SeenSecret"][];
         };
         /** @description A person's browser session. */
@@ -6995,8 +7030,8 @@ export interface components {
              */
             call?: components["schemas"]["SimulatedCall"] | null;
             /**
-             * @description Policy changes, at most one per policy. The simulation runs as if they had
-             *     been applied. The ID shown for a new policy is never used.
+             * @description Policy changes, at most one per policy. The simulation runs as if they had been applied.
+             *     A new policy gets a placeholder ID.
              */
             changes?: components["schemas"]["PolicyChange"][] | null;
             /**
@@ -7098,7 +7133,7 @@ export interface components {
              *     - `shortened_target`: a request's outcome depends on a part of its URL that its event lacks.
              *     - `resource`: the rule covers a resource that does not exist yet, is in `changed_resources`,
              *       or may have been at another URL.
-             *     - `approvers`: a request needs approval either way, but on other terms.
+             *     - `approvers`: a request still needs approval, but the requirements differ.
              */
             reason: components["schemas"]["SkipReason"];
             /** @description The zero-based index of the rule in the policy. */
@@ -7178,7 +7213,7 @@ export interface components {
         };
         /** @description A part of a call's headline. */
         SummaryPart: {
-            /** @description What the part is. */
+            /** @description The kind of part. */
             kind: components["schemas"]["SummaryPartKind"];
             /**
              * @description The text to show, on one line and with invisible characters escaped. A value longer than 60
@@ -7290,9 +7325,9 @@ export interface components {
             response_status: number;
         };
         /**
-         * @description A policy rule. With `tools` it applies to calls, and without to token requests. It matches
-         *     if all of its fields match; an omitted field matches everything. In lists, `*` matches any
-         *     sequence of characters.
+         * @description A policy rule. It applies to calls if it has `tools`, and to token requests otherwise. It
+         *     matches if all of its fields match; an omitted field matches everything. In lists, `*`
+         *     matches any sequence of characters.
          */
         ThrottleRule: {
             /** @description The agent IDs or names to match. */
@@ -7310,11 +7345,11 @@ export interface components {
             /** @enum {string} */
             effect: "throttle";
             /**
-             * @description Only for call rules: skips the tools that their resource lists under these scopes. With
-             *     `tools: ["*"]`, the rule then also covers every new or reclassified tool.
+             * @description Only for call rules: exempts tools whose `scope` matches one of these. With
+             *     `tools: ["*"]`, the rule also covers new or reclassified tools in any other scope.
              */
             except_scopes?: components["schemas"]["ScopePatterns"];
-            /** @description Only for call rules: the tools to which the rule does not apply, in their exact case. */
+            /** @description Only for call rules: the tools to exempt. Case-sensitive. */
             except_tools?: components["schemas"]["ToolPatterns"];
             /** @description The agent frameworks to match. */
             frameworks?: components["schemas"]["Patterns"];
@@ -7333,8 +7368,8 @@ export interface components {
             /** @description The model providers to match. */
             model_providers?: components["schemas"]["Patterns"];
             /**
-             * @description Only for `throttle`: names the budget, so that edits keep what was spent. Required
-             *     in a call rule.
+             * @description Only for `throttle`: the budget's name, which preserves its spending across edits.
+             *     Required in a call rule.
              */
             name?: string;
             /** @description The agent owners to match. */
@@ -7426,7 +7461,7 @@ export interface components {
             target_service: string;
             /** @description The token's unique identifier, which is also its `jti` claim. */
             token_id: string;
-            /** @description The tool of the one call that the token authorizes. Omitted if it is not bound to a call. */
+            /** @description The tool that the token authorizes a call to. Omitted if the token is not bound to a call. */
             tool?: string;
         };
         /** @description A single-use token that a resource consumed. */
@@ -7699,9 +7734,9 @@ export interface components {
              */
             revoked_at: string;
             /**
-             * @description The number of active tokens revoked. If they derive from more than 1,000 parent tokens and
-             *     grants, this may include some that were already invalidated through those.
-             *     The same applies if more than 64 predate the creation, move or deletion of a resource.
+             * @description The number of active tokens revoked. May include tokens that were already invalid if the
+             *     agent's tokens derive from more than 1,000 parent tokens and grants, or if more than 64 were
+             *     issued before a resource was created, moved or deleted.
              */
             tokens_invalidated: number;
         };
@@ -8029,8 +8064,8 @@ export interface components {
             /** @description Groups that rules can refer to without a warning before any member has signed in. */
             groups?: components["schemas"]["ProviderGroups"] | null;
             /**
-             * @description Whether a member of a group that an approval requires can see and decide it without the
-             *     `approver` role. While it is false, the unused reviews that relied on it do not count.
+             * @description Whether members of an approver group can view and review its approvals without the
+             *     `approver` role. While false, such reviews do not count toward unused approvals.
              */
             groups_can_approve?: boolean;
             /** @description The claim that holds a person's groups. */
@@ -8098,7 +8133,7 @@ export interface components {
              *     approvals for the old and the new URL are revoked.
              */
             identifier?: string;
-            /** @description The resource's name. Its rules follow it. */
+            /** @description The resource's name. Rules that refer to it keep applying after a rename. */
             name?: string;
             /**
              * @description The claims about a person that tokens, introspection and forward auth reveal to the
@@ -8114,8 +8149,9 @@ export interface components {
             /** @description The tools that can be called. Replaces the existing tools. Null allows any tool. */
             tools?: components["schemas"]["Tool"][] | null;
             /**
-             * @description The API at which each person uses their own account. Replaces the existing one, and
-             *     revokes the resource's tokens, grants and approvals unless only `client_secret` changes.
+             * @description The API that each person accesses with their own account. Replaces the existing
+             *     upstream, and revokes the resource's tokens, grants and approvals unless only
+             *     `client_secret` changes.
              */
             upstream?: components["schemas"]["Upstream"] | null;
         };
@@ -8164,7 +8200,7 @@ export interface components {
             single_use?: boolean;
         };
         UpdateWebhookParams: {
-            /** @description Of approvals, sends only those that need a reviewer in one of these groups. */
+            /** @description Only send an approval's events if it needs a reviewer from one of these groups. */
             approver_groups?: components["schemas"]["WebhookGroups"] | null;
             /** @description What the webhook is for. */
             description?: string | null;
@@ -8181,15 +8217,15 @@ export interface components {
              */
             include_arguments?: boolean;
             /**
-             * @description Whether to send the events of approvals that only the person the agent acts for must
-             *     confirm.
+             * @description Whether to send events for self-confirmations, where the only approver is the person the
+             *     agent acts for.
              */
             include_self_confirmations?: boolean;
             /** @description The webhook's name. */
             name?: string | null;
             /**
-             * @description Sends only the events about these resources, given by name or ID, and those that are about
-             *     no particular resource. The filter follows a resource that is renamed or moved.
+             * @description Only send events about these resources, given by name or ID. Events unrelated to any
+             *     resource are still sent. Renaming or moving a resource does not affect the filter.
              */
             resources?: components["schemas"]["WebhookResources"] | null;
             /** @description The public HTTPS URL that receives the events. */
@@ -8205,7 +8241,7 @@ export interface components {
         };
         /** @description A person after an update. */
         UpdatedPerson: components["schemas"]["Person"] & {
-            /** @description Secrets that the person has seen and that stay valid without them. */
+            /** @description Secrets that the person has seen, and that stay valid after they leave. */
             secrets_seen: components["schemas"]["SeenSecrets"];
         };
         /** @description A resource after an update. */
@@ -8217,9 +8253,9 @@ export interface components {
             warnings?: components["schemas"]["PolicyWarning"][];
         };
         /**
-         * @description The API behind a resource, at which each person uses their own account. The type `api_key`
-         *     takes only `url`. The type `oauth` also needs `issuer`, `authorization_endpoint`, `token_endpoint`,
-         *     and either `client_id` or `registration_endpoint`.
+         * @description The API behind a resource, which each person accesses with their own account. The type `api_key`
+         *     takes only `url`. The type `oauth` also needs `issuer`, `authorization_endpoint`,
+         *     `token_endpoint`, and either `client_id` or `registration_endpoint`.
          */
         Upstream: {
             /** @description Where people sign in. */
@@ -8254,7 +8290,7 @@ export interface components {
             /** @description The upstream's URL, exactly as in the gateway's file. */
             url: string;
         };
-        /** @description The outside account that a grant is connected to. */
+        /** @description The external account that a grant is connected to. */
         UpstreamAccount: {
             /** @description The upstream's host. */
             host: string;
@@ -8336,7 +8372,7 @@ export interface components {
              */
             issued_at: string;
             /**
-             * @description Further scopes that the token's calls can use with `POST /v1/calls`, each time with an
+             * @description Additional scopes that the token can use with `POST /v1/calls`. Each such call needs
              *     approval. Omitted if there are none.
              */
             on_approval?: string[];
@@ -8512,13 +8548,16 @@ export interface components {
              *     there was none. After five days of failures, the webhook is disabled.
              */
             failing_since: string | null;
-            /** @description What the webhook receives. */
+            /** @description The message format. */
             format: components["schemas"]["WebhookFormat"];
             /** @description The webhook's unique identifier. */
             id: string;
             /** @description Whether Slack and Teams messages show the arguments of calls. */
             include_arguments: boolean;
-            /** @description Whether the events of approvals that only the person the agent acts for must confirm are sent. */
+            /**
+             * @description Whether to send events for self-confirmations, where the only approver is the person the
+             *     agent acts for.
+             */
             include_self_confirmations: boolean;
             /**
              * @description A short explanation of why the last attempt failed, or null if the webhook is not failing.
@@ -8535,8 +8574,8 @@ export interface components {
             /** @description When messages stop being signed with the previous secret, or null if there is none. */
             previous_secret_expires_at: string | null;
             /**
-             * @description The names of the only resources whose events are sent, or null for all. Events that are about
-             *     no particular resource are sent either way.
+             * @description The names of the resources that events are limited to, or null for all. Events unrelated to
+             *     any resource are still sent.
              */
             resources: string[] | null;
             /**
@@ -8554,7 +8593,7 @@ export interface components {
             updated_at: string;
             /**
              * @description The URL that receives the events. Its path may contain a secret, so callers without
-             *     `webhooks:write` see only its origin. For Slack and Teams, nobody sees more.
+             *     `webhooks:write` see only its origin. Slack and Teams URLs always show only the origin.
              */
             url: string;
         };
@@ -8843,7 +8882,6 @@ export type Approvers = components['schemas']['Approvers'];
 export type Argument = components['schemas']['Argument'];
 export type ArgumentNames = components['schemas']['ArgumentNames'];
 export type Arguments = components['schemas']['Arguments'];
-export type RequestAttributesData = components['schemas']['RequestAttributesData'];
 export type Audiences = components['schemas']['Audiences'];
 export type AuditActor = components['schemas']['AuditActor'];
 export type AuditEvent = components['schemas']['AuditEvent'];
@@ -9197,6 +9235,7 @@ export type ReplayPruned = components['schemas']['ReplayPruned'];
 export type ReplayStop = components['schemas']['ReplayStop'];
 export type ReplayStopReason = components['schemas']['ReplayStopReason'];
 export type ReplayVerdict = components['schemas']['ReplayVerdict'];
+export type RequestAttributesData = components['schemas']['RequestAttributesData'];
 export type RequestSource = components['schemas']['RequestSource'];
 export type RequireApprovalRule = components['schemas']['RequireApprovalRule'];
 export type RequiredClaims = components['schemas']['RequiredClaims'];

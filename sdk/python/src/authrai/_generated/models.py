@@ -190,7 +190,7 @@ ApiKeyStatus = TypeAliasType(
 
 
 class ApprovalAgent(Model):
-    """The current details of the agent that asks."""
+    """The requesting agent's current details."""
 
     model_name: str | None
     """The model name, such as `gpt-4` or `claude-3`."""
@@ -210,20 +210,23 @@ class ApprovalBudget(Model):
     exceeded: bool
     """Whether the request would be throttled."""
     limit: int | None
-    """The limit. Null if `spent` is."""
+    """The budget's limit. Null if `spent` is null."""
     name: str | None
     """The budget's name, or null."""
     policy_id: str
     """The ID of the budget's policy."""
     resets_at: datetime | None
-    """When the budget resets. Null if nothing is spent, or `spent` is null and there is room."""
+    """
+    When the budget resets. Null if nothing has been spent, or if `spent` is null and the
+    request is within budget.
+    """
     spent: int | None
     """
-    What is spent, without this request. Null if the budget is shared with other people, and you
-    see the approval only because the agent acts for you.
+    The amount already spent, excluding this request. Null if the budget is shared with other
+    people and you can see the approval only because the agent acts for you.
     """
     text: str
-    """The amounts in words, with their unit."""
+    """A human-readable summary of the amounts, with their unit."""
     unit: str | None
     """The unit of the amounts, as the tools declare it, or null."""
 
@@ -290,8 +293,8 @@ ApprovalStatus = TypeAliasType(
 
 class Argument(Model):
     """
-    One value of a call, ready to show. Display `path` and `text` as they are, left to right and with
-    their whitespace.
+    One argument value, formatted for display. Show `path` and `text` verbatim and left to right,
+    preserving whitespace.
     """
 
     amount: str | None
@@ -309,12 +312,12 @@ class Argument(Model):
     """Whether to show the value as a block, with its size. Only then can `text` have line breaks."""
     note: bool
     """
-    Whether `path` is a label rather than an argument. `order in PATH` lists the members of a
-    nested object as written, if its rows are in another order. `the whole call` is the JSON of
-    a call with more than 500 values, of which only the first few have rows.
+    Whether `path` is a label rather than an argument. The label `order in PATH` shows a nested
+    object's original member order, if its rows were reordered. The label `the whole call` shows
+    the full JSON of a call with more than 500 values, since only the first few get rows.
     """
     path: str
-    """Where the value is. A name that is not plain ASCII is quoted, as in `headers["a.b"]`."""
+    """The value's path. A name that is not plain ASCII is quoted, as in `headers["a.b"]`."""
     text: str
     """
     The whole value. A string is quoted if it could be mistaken for another value. Invisible
@@ -323,23 +326,6 @@ class Argument(Model):
 
 
 ArgumentNames = TypeAliasType("ArgumentNames", list[str])
-
-
-class RequestAttributesData(Model):
-    """Additional request attributes seen by policies. An omitted field is false, zero, empty, or the same as in the event."""
-
-    approval_id: str | None = None
-    changes_target: bool | None = None
-    depth: int | None = None
-    has_asserted_scope: bool | None = None
-    is_target_shortened: bool | None = None
-    on_approval: list[str] | None = None
-    parent_agent_id: str | None = None
-    scope: list[str] | None = None
-    signed: bool | None = None
-    single_use: bool | None = None
-    trusted_issuer: str | None = None
-    ttl: int | None = None
 
 
 Audiences = TypeAliasType("Audiences", list[str])
@@ -453,63 +439,8 @@ class BillingPeriod(Model):
     """The start of the month."""
 
 
-class CallAllowedData(Model):
-    """An admitted call. `rule` is the index of the rule that required its approval."""
-
-    act: Act | None = None
-    approval_id: str | None = None
-    approved_by: list[str] | None = None
-    arguments: dict[str, Any] | None = None
-    call_hash: str | None = None
-    client_name: str | None = None
-    cost: int | None = None
-    encoded_arguments: list[str] | None = None
-    grant_id: str | None = None
-    is_client_unverified: bool | None = None
-    request: RequestAttributesData | None = None
-    rule: int | None
-    scope: list[str]
-    subject: str
-    target_service: str
-    tool: str
-    truncated_arguments: list[str] | None = None
-
-
-class CallAllowedEvent(AuditEventBase):
-    """An audit log event."""
-
-    data: CallAllowedData
-    event: Literal["call.allowed"]
-    """The name of the event."""
-
-
-class CallAllowedMessageData(Model):
-    """An admitted call. `rule` is the index of the rule that required its approval."""
-
-    act: Act | None = None
-    agent_id: str
-    approval_id: str | None = None
-    approved_by: list[str] | None = None
-    arguments: dict[str, Any] | None = None
-    call_hash: str | None = None
-    client_name: str | None = None
-    cost: int | None = None
-    encoded_arguments: list[str] | None = None
-    grant_id: str | None = None
-    is_client_unverified: bool | None = None
-    policy_id: str | None = None
-    request: RequestAttributesData | None = None
-    rule: int | None
-    scope: list[str]
-    subject: str
-    target_service: str
-    token_id: str
-    tool: str
-    truncated_arguments: list[str] | None = None
-
-
 class CallTotals(Model):
-    """The number of calls with each decision, including coalesced repeats."""
+    """The number of calls with each decision, including grouped retries."""
 
     allowed: int
     """The number of allowed calls, with or without an approval."""
@@ -949,7 +880,7 @@ class Finding(Model):
 
 
 class GatewaySecret(Model):
-    """The secret with which a resource's gateway gets people's upstream tokens."""
+    """The secret that a resource's gateway uses to fetch people's upstream tokens."""
 
     resource_id: str
     """The resource that the secret is for."""
@@ -1660,7 +1591,7 @@ class PlanChangedData(Model):
 
 
 class PlanConflict(Model):
-    """A change that would restore access that was withdrawn by hand."""
+    """A change that would restore manually revoked access."""
 
     message: str
     """The object, and what the change would undo."""
@@ -1858,8 +1789,8 @@ class ReplayOutcome(Model):
     """The decision. Never `throttle`."""
     policy_id: str | None
     """
-    The ID of the deciding policy, or null if the default applies. The ID shown for a new policy
-    is never used.
+    The ID of the deciding policy, or null if the default applies. A proposed new policy has a
+    placeholder ID.
     """
     policy_name: str | None
     """That policy's name."""
@@ -1890,7 +1821,24 @@ ReplayStopReason = TypeAliasType("ReplayStopReason", Literal["limit", "time"] | 
 ReplayVerdict = TypeAliasType(
     "ReplayVerdict", Literal["unchanged", "changed", "incomplete"] | str
 )
-"""What a replay concludes about the requests that it covers."""
+"""The overall result of a replay."""
+
+
+class RequestAttributesData(Model):
+    """Additional request attributes seen by policies. An omitted field is false, zero, empty, or the same as in the event."""
+
+    approval_id: str | None = None
+    changes_target: bool | None = None
+    depth: int | None = None
+    has_asserted_scope: bool | None = None
+    is_target_shortened: bool | None = None
+    on_approval: list[str] | None = None
+    parent_agent_id: str | None = None
+    scope: list[str] | None = None
+    signed: bool | None = None
+    single_use: bool | None = None
+    trusted_issuer: str | None = None
+    ttl: int | None = None
 
 
 RequiredClaims = TypeAliasType("RequiredClaims", dict[str, str | int | bool])
@@ -1970,8 +1918,8 @@ class Restored(Model):
     """
     suspended_trust_anchors: int
     """
-    The number of trusted issuers, identities, resources with an agent or upstream, domains, webhooks, identity
-    providers and local people that are still suspended.
+    The number of trust anchors that are still suspended: trusted issuers, identities, resources
+    with an agent or upstream, domains, webhooks, identity providers and local people.
     """
 
 
@@ -2010,11 +1958,11 @@ class Revocations(Model):
     """The number of grants."""
     is_complete: bool
     """
-    False if the environment has more than 100,000 tokens or grants, and only so many were
+    False if the counts are partial, because only 100,000 tokens and 100,000 grants are
     examined.
     """
     tokens: int
-    """The number of live tokens. Tokens that were exchanged for them are revoked too."""
+    """The number of live tokens. Tokens derived from them are revoked too."""
 
 
 class RevokedToken(Model):
@@ -2142,7 +2090,7 @@ class SearchResult(Model):
     address, URL or scopes, or a tool's title and resource. May be null.
     """
     id: str
-    """The object's ID. For a tool, this is its resource's."""
+    """The object's ID. For a tool, this is its resource's ID."""
     kind: SearchKind
     """The object's kind."""
     name: str
@@ -2370,7 +2318,7 @@ class SkippedRule(Model):
     - `shortened_target`: a request's outcome depends on a part of its URL that its event lacks.
     - `resource`: the rule covers a resource that does not exist yet, is in `changed_resources`,
       or may have been at another URL.
-    - `approvers`: a request needs approval either way, but on other terms.
+    - `approvers`: a request still needs approval, but the requirements differ.
     """
     rule: int
     """The zero-based index of the rule in the policy."""
@@ -2499,7 +2447,7 @@ class Token(Model):
     token_id: str
     """The token's unique identifier, which is also its `jti` claim."""
     tool: str | None = None
-    """The tool of the one call that the token authorizes. Omitted if it is not bound to a call."""
+    """The tool that the token authorizes a call to. Omitted if the token is not bound to a call."""
 
 
 class TokenConsumedData(Model):
@@ -2668,9 +2616,9 @@ class TokensRevoked(Model):
     """When the tokens were revoked."""
     tokens_invalidated: int
     """
-    The number of active tokens revoked. If they derive from more than 1,000 parent tokens and
-    grants, this may include some that were already invalidated through those.
-    The same applies if more than 64 predate the creation, move or deletion of a resource.
+    The number of active tokens revoked. May include tokens that were already invalid if the
+    agent's tokens derive from more than 1,000 parent tokens and grants, or if more than 64 were
+    issued before a resource was created, moved or deleted.
     """
 
 
@@ -2845,7 +2793,7 @@ class ValidToken(Model):
     """When the token was issued."""
     on_approval: list[str] | None = None
     """
-    Further scopes that the token's calls can use with `POST /v1/calls`, each time with an
+    Additional scopes that the token can use with `POST /v1/calls`. Each such call needs
     approval. Omitted if there are none.
     """
     organization_id: str
@@ -3133,7 +3081,7 @@ class AffectedObject(Model):
     """An object that a person's departure or a leaked key affects."""
 
     environment: Environment
-    """Its environment; `live` if both share it."""
+    """The object's environment, or `live` if it belongs to both."""
     id: str
     """The object's ID."""
     name: str
@@ -3149,7 +3097,7 @@ class Agent(Model):
     unless a rule allows it, but an API key can request any scope for it.
     """
     client_metadata_url: str | None
-    """The URL of the metadata document of the MCP host that this agent represents, or null."""
+    """The metadata document URL of the MCP host that this agent represents, or null."""
     created_at: datetime
     """When the agent was created."""
     default_scope: list[str] | None
@@ -3164,8 +3112,8 @@ class Agent(Model):
     """The agent's unique identifier."""
     is_host: bool
     """
-    Whether the agent was created by a consent, for one MCP host or for all dynamically
-    registered clients. Nobody has its key, and it gets tokens only through grants.
+    Whether the agent was created automatically during consent, to represent one MCP host or all
+    dynamically registered clients. Nobody has its key, and it gets tokens only through grants.
     """
     jwks: AgentJwks | None
     """Additional public keys that verify the agent's assertions, or null."""
@@ -3408,10 +3356,9 @@ class AgentRevoked(Model):
     """Always `revoked`."""
     tokens_invalidated: int
     """
-    The number of active tokens revoked with the agent. If its tokens derive from more than
-    1,000 parent tokens and grants, this may include some that were already invalidated through
-    those.
-    The same applies if more than 64 predate the creation, move or deletion of a resource.
+    The number of active tokens revoked. May include tokens that were already invalid if the
+    agent's tokens derive from more than 1,000 parent tokens and grants, or if more than 64 were
+    issued before a resource was created, moved or deleted.
     """
 
 
@@ -3492,9 +3439,9 @@ class AgentWithSecret(Agent):
 
 class AllowRule(Model):
     """
-    A policy rule. With `tools` it applies to calls, and without to token requests. It matches
-    if all of its fields match; an omitted field matches everything. In lists, `*` matches any
-    sequence of characters.
+    A policy rule. It applies to calls if it has `tools`, and to token requests otherwise. It
+    matches if all of its fields match; an omitted field matches everything. In lists, `*`
+    matches any sequence of characters.
     """
 
     agents: Patterns | None = None
@@ -3725,7 +3672,7 @@ class ApprovalRequest(Model):
     """The token request or call that needs approval."""
 
     agent_id: str
-    """The ID of the agent that asks."""
+    """The ID of the requesting agent."""
     authorization_details: AuthorizationDetails | None = None
     """The call to approve, with all its arguments. Omitted if the request has none."""
     intent: str | None
@@ -3766,8 +3713,8 @@ class Approvers(Model):
 
     allow_local: bool | None = None
     """
-    Whether a local person counts as independent of whoever issued their sign-in link, who
-    could have used it. Defaults to false.
+    Whether a local person counts as independent of whoever issued their sign-in link.
+    Defaults to false, because the issuer could have used the link to sign in as them.
     """
     count: int | None = None
     """The number of reviewers required. Defaults to 1."""
@@ -3880,8 +3827,8 @@ class BillingPlanUpgradedEvent(AuditEventBase):
 
 class Budget(Model):
     """
-    What one agent, person, owner or organization has spent of a budget, which is a rule with the
-    effect `throttle`.
+    One agent's, person's, owner's or organization's spending against a budget. A budget is a rule
+    with the effect `throttle`.
     """
 
     holder: str | None
@@ -3896,13 +3843,13 @@ class Budget(Model):
     per: Per
     """Who shares this counter. With `per: person`, a caller without a person counts as an `agent`."""
     period: Period | None
-    """The unit of the calendar that the budget follows, or null."""
+    """The calendar period after which the budget resets, or null."""
     policy_id: str
     """The ID of the policy that contains the rule."""
     resets_at: datetime | None
     """When the window ends and `spent` returns to 0. Null if no window is open."""
     resource_ids: list[str]
-    """The resources that the rule names. Empty if it names none, and so covers all."""
+    """The resources that the rule is limited to. Empty if it covers all resources."""
     rule: int
     """The zero-based index of the rule in that policy."""
     spent: int
@@ -3922,8 +3869,8 @@ class Budget(Model):
 
 class BudgetList(Model):
     """
-    Budgets, with one entry per counter. A counter exists from its first charge until it resets, and
-    a budget without one is listed once, with nothing spent.
+    A list of budgets, with one entry per counter. A counter exists from its first charge until it
+    resets. A budget with no counters is listed once, with `spent` set to 0.
     """
 
     data: list[Budget]
@@ -3935,12 +3882,12 @@ class BudgetList(Model):
 
 
 class Call(Model):
-    """A tool call and what became of it, or several identical denied calls."""
+    """A tool call and its outcome, or a group of identical denied calls."""
 
     agent_id: str
     """The ID of the agent that made the call."""
     approval_id: str | None
-    """The ID of the approval that the call opened, used or repeated, or null."""
+    """The ID of the approval associated with the call, or null."""
     approval_status: ApprovalStatus | None
     """That approval's status, or null."""
     arguments: list[AuditedArgument]
@@ -3952,30 +3899,33 @@ class Call(Model):
     condition: str | None
     """That rule's condition at the time, or null."""
     count: int
-    """The number of identical calls. Only the repeats of a denied or throttled call are coalesced."""
+    """
+    The number of identical calls in this entry. Only retries of a denied or throttled call are
+    grouped.
+    """
     decision: ActivityDecision
     """
-    What became of the call. A held call is `pending` until it is repeated and `allowed`, or is
-    `denied` because a reviewer denied it or its approval expired or was canceled.
+    The call's outcome. A held call is `pending` until it is retried and `allowed`. It becomes
+    `denied` if its approval is denied, expires or is canceled.
     """
     first_at: datetime | None
-    """When the first of the coalesced repeats was made. Null for other calls."""
+    """When the first retry in the group was made. Null if the entry is not a group."""
     id: str
     """
-    The ID of the call's audit event. Recent repeats have a provisional ID until their event is
-    written, and a held call gets a new one when it is allowed. The old ID still finds the call.
+    The ID of the call's audit event. Recent retries have a provisional ID until their event is
+    written, and a held call gets a new ID when it is allowed. Lookups by the old ID still work.
     """
     is_client_unverified: bool
     """Whether that client registered itself, and so could choose any name."""
     last_at: datetime | None
-    """When the last of the coalesced repeats was made. Null for other calls."""
+    """When the last retry in the group was made. Null if the entry is not a group."""
     names: Names | None = None
-    """Display names of the objects referenced in the call. Only present outside a list."""
+    """Display names of the objects referenced in the call. Omitted in list responses."""
     person_id: str | None
     """The ID of the person for whom the agent acted, or null."""
     policy_id: str | None
     """
-    The ID of the policy with the rule that decided or held the call, or null. Always null in your
+    The ID of the policy that decided or held the call, or null. Always null when you list your
     own calls.
     """
     reason: str | None
@@ -3987,32 +3937,82 @@ class Call(Model):
     """The ID of the resource that has this identifier now, or null."""
     reviewed_by: list[str]
     """
-    The IDs of the people or API keys that approved an allowed call, or denied a denied one. Empty
-    in your own calls.
+    The IDs of the people or API keys that approved or denied the call. Empty when you list your
+    own calls.
     """
     rule: int | None
-    """The zero-based index of that rule at the time, or null."""
+    """The deciding rule's zero-based index at the time of the call, or null."""
     rule_changed: bool
-    """Whether the rule has since been edited, moved or deleted, so that `rule` no longer refers to it."""
+    """
+    Whether the rule has been edited, moved or deleted since the call. If so, `rule` is
+    outdated.
+    """
     seq: int | None
     """
-    The `seq` of that event or, for recent repeats, of the first denial. Null in your own calls,
-    and if there is no such event yet.
+    The audit event's `seq`. Recent retries use the first denial's. Null if the event does not
+    exist yet, or when you list your own calls.
     """
     target_service: str
-    """The identifier of the resource that runs the tool. Empty if `tool` is."""
+    """The identifier of the resource that runs the tool. Empty if `tool` is empty."""
     tool: str
-    """The name of the tool. Empty if the agent was denied so often that the calls were only counted."""
+    """The name of the tool. Empty if the agent had too many denials to record their details."""
     tool_title: str | None
     """The tool's current title, or null."""
 
 
-class CallAllowedMessage(WebhookMessageBase):
-    """The body of a webhook request."""
+class CallAllowedData(Model):
+    """An admitted call. `rule` is the index of the rule that required its approval."""
 
-    data: CallAllowedMessageData
-    type: Literal["call.allowed"]
+    act: Act | None = None
+    approval_id: str | None = None
+    approved_by: list[str] | None = None
+    arguments: dict[str, Any] | None = None
+    call_hash: str | None = None
+    client_name: str | None = None
+    cost: int | None = None
+    encoded_arguments: list[str] | None = None
+    grant_id: str | None = None
+    is_client_unverified: bool | None = None
+    request: RequestAttributesData | None = None
+    rule: int | None
+    scope: list[str]
+    subject: str
+    target_service: str
+    tool: str
+    truncated_arguments: list[str] | None = None
+
+
+class CallAllowedEvent(AuditEventBase):
+    """An audit log event."""
+
+    data: CallAllowedData
+    event: Literal["call.allowed"]
     """The name of the event."""
+
+
+class CallAllowedMessageData(Model):
+    """An admitted call. `rule` is the index of the rule that required its approval."""
+
+    act: Act | None = None
+    agent_id: str
+    approval_id: str | None = None
+    approved_by: list[str] | None = None
+    arguments: dict[str, Any] | None = None
+    call_hash: str | None = None
+    client_name: str | None = None
+    cost: int | None = None
+    encoded_arguments: list[str] | None = None
+    grant_id: str | None = None
+    is_client_unverified: bool | None = None
+    policy_id: str | None = None
+    request: RequestAttributesData | None = None
+    rule: int | None
+    scope: list[str]
+    subject: str
+    target_service: str
+    token_id: str
+    tool: str
+    truncated_arguments: list[str] | None = None
 
 
 class CallDeniedData(Model):
@@ -4106,9 +4106,9 @@ class CallList(Model):
     offset: int
     """The `offset` that was applied."""
     total: int
-    """The number of entries across all pages. Coalesced repeats are one entry."""
+    """The number of entries across all pages. A group of retries counts as one entry."""
     totals: CallTotals
-    """The calls on all pages, regardless of the `decision` filter."""
+    """Call counts across all pages, ignoring the `decision` filter."""
 
 
 class CapacityChangedMessage(WebhookMessageBase):
@@ -4462,9 +4462,9 @@ class ConfiguredAgent(Model):
     """
     client_metadata_url: str | None = None
     """
-    The URL of the metadata document of the MCP host that this agent represents. If
-    `redirect_uris` is also set, the host is pinned and the document is never fetched.
-    Cannot be changed later.
+    The metadata document URL of the MCP host that this agent represents. If `redirect_uris`
+    is also set, the host is pinned and the document is never fetched. Cannot be changed
+    later.
     """
     default_scope: Scopes | None = None
     """The scopes to use when the agent's OAuth request specifies none."""
@@ -4535,9 +4535,9 @@ class ConfiguredIssuer(Model):
     """The accepted `aud` values. Defaults to the issuer of your own tokens."""
     dedicated: bool | None = None
     """
-    Whether only your own workloads can get tokens from the issuer. Defaults to false, in
-    which case each identity needs a `sub` with no `*` except at the end or, for an issuer
-    known to be shared, a claim that identifies the owner.
+    Whether only your own workloads can get tokens from the issuer. Defaults to false. If
+    false, each identity needs a `sub`, with `*` allowed only at the end. Known shared
+    issuers need a claim that identifies the owner instead.
     """
     enabled: bool | None = None
     """Whether the issuer's tokens are accepted. Defaults to true."""
@@ -4580,7 +4580,7 @@ class ConfiguredWebhook(Model):
     """A webhook in a configuration."""
 
     approver_groups: WebhookGroups | None = None
-    """Of approvals, sends only those that need a reviewer in one of these groups."""
+    """Only send an approval's events if it needs a reviewer from one of these groups."""
     description: str | None = None
     """What the webhook is for."""
     enabled: bool | None = None
@@ -4588,22 +4588,22 @@ class ConfiguredWebhook(Model):
     events: WebhookEvents | None = None
     """The names of the events to send, or `*` for all. For Slack and Teams, defaults to `approval.requested`."""
     format: WebhookFormat | None = None
-    """What the webhook receives. Cannot be changed later."""
+    """The message format. Cannot be changed later."""
     id: str | None = None
     """The webhook's ID. Needed only to rename it, or if it has no name of its own."""
     include_arguments: bool | None = None
     """Whether Slack and Teams messages show the arguments of calls. Defaults to false."""
     include_self_confirmations: bool | None = None
     """
-    Whether to send the events of approvals that only the person the agent acts for must
-    confirm. Defaults to false.
+    Whether to send events for self-confirmations, where the only approver is the person the
+    agent acts for. Defaults to false.
     """
     name: str | None = None
     """The webhook's name. Required without `id`."""
     resources: WebhookResources | None = None
     """
-    Sends only the events about these resources, given by name or ID, and those that are about
-    no particular resource. The filter follows a resource that is renamed or moved.
+    Only send events about these resources, given by name or ID. Events unrelated to any
+    resource are still sent. Renaming or moving a resource does not affect the filter.
     """
     url: str | None = None
     """The URL that receives the events. If omitted, an existing webhook keeps its URL."""
@@ -4672,9 +4672,9 @@ class DeliveryList(Model):
 
 class DenyRule(Model):
     """
-    A policy rule. With `tools` it applies to calls, and without to token requests. It matches
-    if all of its fields match; an omitted field matches everything. In lists, `*` matches any
-    sequence of characters.
+    A policy rule. It applies to calls if it has `tools`, and to token requests otherwise. It
+    matches if all of its fields match; an omitted field matches everything. In lists, `*`
+    matches any sequence of characters.
     """
 
     agents: Patterns | None = None
@@ -4687,11 +4687,11 @@ class DenyRule(Model):
     effect: Literal["deny"]
     except_scopes: ScopePatterns | None = None
     """
-    Only for call rules: skips the tools that their resource lists under these scopes. With
-    `tools: ["*"]`, the rule then also covers every new or reclassified tool.
+    Only for call rules: exempts tools whose `scope` matches one of these. With
+    `tools: ["*"]`, the rule also covers new or reclassified tools in any other scope.
     """
     except_tools: ToolPatterns | None = None
-    """Only for call rules: the tools to which the rule does not apply, in their exact case."""
+    """Only for call rules: the tools to exempt. Case-sensitive."""
     frameworks: Patterns | None = None
     """The agent frameworks to match."""
     groups: Patterns | None = None
@@ -4902,7 +4902,7 @@ class IdentityProvider(Model):
     """Groups that rules can refer to without a warning before any member has signed in."""
     groups_can_approve: bool
     """
-    Whether a member of a group that an approval requires can see and decide it without the
+    Whether members of an approver group can view and review its approvals without the
     `approver` role.
     """
     groups_claim: str
@@ -5434,11 +5434,11 @@ class PlanWarning(Model):
     """A part of a configuration that is probably not intended."""
 
     level: PlanWarningLevel
-    """How serious it is."""
+    """The severity."""
     message: str
     """What is wrong, as a complete sentence."""
     path: str
-    """The place in the configuration."""
+    """The path within the configuration."""
 
 
 class PlannedChange(Model):
@@ -5550,9 +5550,9 @@ class ReplayStop(Model):
 
 class RequireApprovalRule(Model):
     """
-    A policy rule. With `tools` it applies to calls, and without to token requests. It matches
-    if all of its fields match; an omitted field matches everything. In lists, `*` matches any
-    sequence of characters.
+    A policy rule. It applies to calls if it has `tools`, and to token requests otherwise. It
+    matches if all of its fields match; an omitted field matches everything. In lists, `*`
+    matches any sequence of characters.
     """
 
     agents: Patterns | None = None
@@ -5572,11 +5572,11 @@ class RequireApprovalRule(Model):
     effect: Literal["require_approval"]
     except_scopes: ScopePatterns | None = None
     """
-    Only for call rules: skips the tools that their resource lists under these scopes. With
-    `tools: ["*"]`, the rule then also covers every new or reclassified tool.
+    Only for call rules: exempts tools whose `scope` matches one of these. With
+    `tools: ["*"]`, the rule also covers new or reclassified tools in any other scope.
     """
     except_tools: ToolPatterns | None = None
-    """Only for call rules: the tools to which the rule does not apply, in their exact case."""
+    """Only for call rules: the tools to exempt. Case-sensitive."""
     frameworks: Patterns | None = None
     """The agent frameworks to match."""
     groups: Patterns | None = None
@@ -5680,10 +5680,13 @@ class ResourceUpdatedMessage(WebhookMessageBase):
 
 
 class RevokedAccess(Model):
-    """The access that ends with a person or a key, along with every token issued on such a person's behalf."""
+    """
+    The access that is revoked along with a person or key. Tokens issued on the person's behalf are
+    revoked too.
+    """
 
     api_keys: list[AffectedObject]
-    """The keys that depend on it. Adopt a person's key first to keep it."""
+    """The API keys that depend on the person or key. To keep a person's key, adopt it first."""
     grants: int
     """The number of the person's active grants. 0 for a key."""
     has_more: bool
@@ -5691,7 +5694,10 @@ class RevokedAccess(Model):
     sessions: int
     """The number of the person's active sessions. 0 for a key."""
     signs_out: list[AffectedObject]
-    """People who lose a session, grant or unused link because it issued their sign-in link."""
+    """
+    People who lose a session, grant or unused link because this person or key issued their
+    sign-in link.
+    """
 
 
 class ScimUserCreatedEvent(AuditEventBase):
@@ -5728,26 +5734,32 @@ class SeenSecret(AffectedObject):
 
 
 class SeenSecrets(Model):
-    """What to rotate or review when a person leaves or a key leaks. Includes what was done with any credential or role that came from it."""
+    """
+    What to rotate or review when a person leaves or a key leaks. "The actor" is that person or key,
+    or anyone using a credential or role derived from them.
+    """
 
     agents: list[SeenSecret]
-    """Agents whose secret key, public key, `jwks` or workload identity it set."""
+    """Agents whose secret key, public key, `jwks` or workload identity was set by the actor."""
     api_keys: list[SeenSecret]
     """Keys that keep working on their own, such as adopted ones."""
     has_more: bool
     """Whether any list was truncated to 100 items. Rotate those, then request the list again."""
     identity_providers: list[SeenSecret]
-    """Identity providers whose issuer, keys, sign-in rules, client secret or SCIM secret it set."""
+    """
+    Identity providers whose issuer, keys, sign-in rules, client secret or SCIM secret was set
+    by the actor.
+    """
     people: list[SeenSecret]
-    """People whom it assigned a role, reactivated or may have unblocked."""
+    """People that the actor assigned a role to, reactivated, or may have unblocked."""
     resources: list[SeenSecret]
-    """Resources whose `upstream` or gateway secret it set."""
+    """Resources whose `upstream` or gateway secret was set by the actor."""
     sessions: list[SeenSecret]
-    """People whose sign-in link it has seen, or who have a session or grant from such a link."""
+    """People whose sign-in link the actor has seen, or who have a session or grant from that link."""
     trusted_issuers: list[SeenSecret]
-    """Trusted issuers that it added, set keys for, or broadened."""
+    """Trusted issuers that the actor added, set keys for, or broadened."""
     webhooks: list[SeenSecret]
-    """Webhooks whose URL or signing secret it set."""
+    """Webhooks whose URL or signing secret was set by the actor."""
 
 
 class SessionMessage(WebhookMessageBase):
@@ -5864,7 +5876,7 @@ class SummaryPart(Model):
     """A part of a call's headline."""
 
     kind: SummaryPartKind
-    """What the part is."""
+    """The kind of part."""
     text: str
     """
     The text to show, on one line and with invisible characters escaped. A value longer than 60
@@ -5935,9 +5947,9 @@ class TestMessage(WebhookMessageBase):
 
 class ThrottleRule(Model):
     """
-    A policy rule. With `tools` it applies to calls, and without to token requests. It matches
-    if all of its fields match; an omitted field matches everything. In lists, `*` matches any
-    sequence of characters.
+    A policy rule. It applies to calls if it has `tools`, and to token requests otherwise. It
+    matches if all of its fields match; an omitted field matches everything. In lists, `*`
+    matches any sequence of characters.
     """
 
     agents: Patterns | None = None
@@ -5955,11 +5967,11 @@ class ThrottleRule(Model):
     effect: Literal["throttle"]
     except_scopes: ScopePatterns | None = None
     """
-    Only for call rules: skips the tools that their resource lists under these scopes. With
-    `tools: ["*"]`, the rule then also covers every new or reclassified tool.
+    Only for call rules: exempts tools whose `scope` matches one of these. With
+    `tools: ["*"]`, the rule also covers new or reclassified tools in any other scope.
     """
     except_tools: ToolPatterns | None = None
-    """Only for call rules: the tools to which the rule does not apply, in their exact case."""
+    """Only for call rules: the tools to exempt. Case-sensitive."""
     frameworks: Patterns | None = None
     """The agent frameworks to match."""
     groups: Patterns | None = None
@@ -5978,8 +5990,8 @@ class ThrottleRule(Model):
     """The model providers to match."""
     name: str | None = None
     """
-    Only for `throttle`: names the budget, so that edits keep what was spent. Required
-    in a call rule.
+    Only for `throttle`: the budget's name, which preserves its spending across edits.
+    Required in a call rule.
     """
     owners: Patterns | None = None
     """The agent owners to match."""
@@ -6273,14 +6285,14 @@ class UpdatedPerson(Person):
     """A person after an update."""
 
     secrets_seen: SeenSecrets
-    """Secrets that the person has seen and that stay valid without them."""
+    """Secrets that the person has seen, and that stay valid after they leave."""
 
 
 class Upstream(Model):
     """
-    The API behind a resource, at which each person uses their own account. The type `api_key`
-    takes only `url`. The type `oauth` also needs `issuer`, `authorization_endpoint`, `token_endpoint`,
-    and either `client_id` or `registration_endpoint`.
+    The API behind a resource, which each person accesses with their own account. The type `api_key`
+    takes only `url`. The type `oauth` also needs `issuer`, `authorization_endpoint`,
+    `token_endpoint`, and either `client_id` or `registration_endpoint`.
     """
 
     authorization_endpoint: str | None = None
@@ -6317,7 +6329,7 @@ class Upstream(Model):
 
 
 class UpstreamAccount(Model):
-    """The outside account that a grant is connected to."""
+    """The external account that a grant is connected to."""
 
     host: str
     """The upstream's host."""
@@ -6379,13 +6391,16 @@ class Webhook(Model):
     there was none. After five days of failures, the webhook is disabled.
     """
     format: WebhookFormat
-    """What the webhook receives."""
+    """The message format."""
     id: str
     """The webhook's unique identifier."""
     include_arguments: bool
     """Whether Slack and Teams messages show the arguments of calls."""
     include_self_confirmations: bool
-    """Whether the events of approvals that only the person the agent acts for must confirm are sent."""
+    """
+    Whether to send events for self-confirmations, where the only approver is the person the
+    agent acts for.
+    """
     last_error: str | None
     """
     A short explanation of why the last attempt failed, or null if the webhook is not failing.
@@ -6402,8 +6417,8 @@ class Webhook(Model):
     """When messages stop being signed with the previous secret, or null if there is none."""
     resources: list[str] | None
     """
-    The names of the only resources whose events are sent, or null for all. Events that are about
-    no particular resource are sent either way.
+    The names of the resources that events are limited to, or null for all. Events unrelated to
+    any resource are still sent.
     """
     secret: str | None = Field(None, repr=False)
     """
@@ -6417,7 +6432,7 @@ class Webhook(Model):
     url: str
     """
     The URL that receives the events. Its path may contain a secret, so callers without
-    `webhooks:write` see only its origin. For Slack and Teams, nobody sees more.
+    `webhooks:write` see only its origin. Slack and Teams URLs always show only the origin.
     """
 
 
@@ -6701,16 +6716,16 @@ class ApprovalRequestedMessageData(Model):
 
 
 class ApprovalRequirement(Model):
-    """One requirement of an approval. Rules with equal `approvers` share one."""
+    """A requirement that an approval must meet. Rules with the same `approvers` share a requirement."""
 
     approved_by: list[str]
-    """The IDs of the API keys and people whose approval counts for it, oldest first."""
+    """The IDs of the API keys and people whose reviews count toward it, oldest first."""
     approvers: Approvers
     """Who must approve."""
     missing: int
     """How many more approvals it needs. 0 means that it is met."""
     rules: list[ApprovalRule]
-    """The rules that ask for it."""
+    """The rules that impose this requirement."""
 
 
 class ApprovalReviewedData(Model):
@@ -6789,6 +6804,14 @@ class BatchVerdicts(Model):
 
     results: list[Verdict]
     """One result per token, in request order."""
+
+
+class CallAllowedMessage(WebhookMessageBase):
+    """The body of a webhook request."""
+
+    data: CallAllowedMessageData
+    type: Literal["call.allowed"]
+    """The name of the event."""
 
 
 class CallDeniedMessage(WebhookMessageBase):
@@ -6879,9 +6902,12 @@ class ConfiguredResource(Model):
     token_ttl: int | None = None
     """The lifetime of tokens issued with a person's consent, in seconds. Defaults to 900."""
     tools: list[Tool] | None = None
-    """The tools that can be called. Other tools are then denied. By default, any tool can be."""
+    """
+    The tools that can be called. Calls to other tools are denied. If omitted, any tool can
+    be called.
+    """
     upstream: Upstream | None = None
-    """The API behind the resource, at which each person uses their own account."""
+    """The API behind the resource, which each person accesses with their own account."""
 
 
 class Containment(Model):
@@ -6894,7 +6920,7 @@ class Containment(Model):
     name: str
     """Its name."""
     revokes: RevokedAccess
-    """What ends with the key."""
+    """The access that is revoked along with the key."""
     secrets_seen: SeenSecrets
     """What to rotate or review afterward."""
 
@@ -7042,10 +7068,7 @@ class Replay(Model):
     null.
     """
     skipped_rules: list[SkippedRule]
-    """
-    The rules that the changes affect and that the replay could not evaluate, proposed ones first.
-    At most 200.
-    """
+    """Up to 200 affected rules that the replay could not evaluate, proposed ones first."""
     stopped: ReplayStop | None
     """The limit that stopped the replay, or null if it reached the start of the period."""
     to: datetime
@@ -7059,12 +7082,12 @@ class Replay(Model):
     """The number of changed requests whose groups did not fit in the response."""
     unjudged: int
     """
-    The number of calls whose outcome depends on an argument that their event does not record in
-    full. They count as neither examined nor changed. List the argument in the tool's
-    `audit_arguments` to judge future calls.
+    The number of calls whose outcome depends on an argument that was not fully recorded. They
+    count as neither examined nor changed. To make future calls replayable, add the argument to
+    the tool's `audit_arguments`.
     """
     verdict: ReplayVerdict
-    """What the replay concludes. Do not infer this from `changed`."""
+    """The overall result. Do not infer this from `changed`."""
 
 
 class Resource(Model):
@@ -7100,11 +7123,11 @@ class Resource(Model):
     token_ttl: int
     """The lifetime of tokens issued with a person's consent, in seconds."""
     tools: list[Tool] | None
-    """The tools that can be called, or null if any tool can be."""
+    """The tools that can be called, or null if all tools are allowed."""
     updated_at: datetime
     """When the resource was last updated."""
     upstream: Upstream | None
-    """The API at which each person uses their own account, or null."""
+    """The API that each person accesses with their own account, or null."""
     upstream_redirect_uri: str
     """The redirect URI for a client that you register at the upstream."""
 
@@ -7155,9 +7178,9 @@ Rule = TypeAliasType(
     ],
 )
 """
-A policy rule. With `tools` it applies to calls, and without to token requests. It matches
-if all of its fields match; an omitted field matches everything. In lists, `*` matches any
-sequence of characters.
+A policy rule. It applies to calls if it has `tools`, and to token requests otherwise. It
+matches if all of its fields match; an omitted field matches everything. In lists, `*`
+matches any sequence of characters.
 """
 
 
@@ -7206,21 +7229,15 @@ class Approval(Model):
 
     agent: ApprovalAgent | None
     """The agent's current details, or null if it no longer exists."""
-    decided_at: datetime | None
-    """When the request was approved or denied."""
-    decided_by: str | None
-    """The ID of the API key or person that denied the request or gave the final approval."""
     approval_url: str
     """The URL of the page where a reviewer approves or denies the request."""
     argument_count: int
     """How many values the call has, at any depth."""
     arguments: list[Argument]
     """
-    The call's values, in the order in which to show them: short before long, and declared before
+    The call's argument values in display order: short before long, and declared before
     undeclared. Empty if the request has no call.
     """
-    requested_by: list[str]
-    """The IDs of the API keys and people behind the request. None of them can be a reviewer."""
     budgets: list[ApprovalBudget]
     """
     The budgets that the request would be charged to if it ran now. Empty unless the approval is
@@ -7232,19 +7249,23 @@ class Approval(Model):
     """The client that the person connected. Null if the request has no grant, or it was revoked."""
     created_at: datetime
     """When the request was made."""
+    decided_at: datetime | None
+    """When the request was approved or denied."""
+    decided_by: str | None
+    """The ID of the API key or person that denied the request or gave the final approval."""
     evaluation_error: EvaluationError | None = None
     """Present if a rule requires the approval only because it could not be evaluated."""
     expires_at: datetime
     """The deadline for approving the request and using the approval."""
     fits_batch: bool
-    """Whether the request is short enough to show in full among others. If not, open it alone."""
+    """Whether the request is short enough to review in a batch. If false, review it individually."""
     id: str
     """The approval's unique identifier."""
     obstacle: str | None
     """
-    Why the request would not succeed now even with all its reviews, or that this is unknown.
-    Null if nothing stands in the way, or the approval is neither `pending` nor `approved`. A list
-    spends less time on this check than a request for one approval.
+    Why the request would fail now even if fully approved, or a note that it could not be
+    checked. Null if nothing blocks it, or if the approval is neither `pending` nor `approved`.
+    This check has a lower time limit in list responses.
     """
     policy_id: str
     """The ID of the first policy that requires the approval. `requirements` lists all."""
@@ -7252,6 +7273,8 @@ class Approval(Model):
     """The reason given for the denial."""
     request: ApprovalRequest
     """The token request or call."""
+    requested_by: list[str]
+    """The IDs of the API keys and people behind the request. None of them can be a reviewer."""
     requirements: list[ApprovalRequirement]
     """Who must approve, according to the matching rules. All requirements must be met."""
     reviews: list[Review]
@@ -7260,10 +7283,9 @@ class Approval(Model):
     """The zero-based index of the rule in that policy."""
     stale: bool
     """
-    Whether the agent has changed since the token was requested, in these or any other fields
-    that policies can use, or the called tool has another `input_schema` or other `units`, or the
-    access behind an open request has ended, or an approved one has lost a review that it needs. A
-    stale approval is void: make the request again.
+    Whether the approval is void, so the request must be made again. This happens if an agent
+    field that policies can use changes, the tool's `input_schema` or `units` change, an open
+    request loses the access it relies on, or an approved request loses a required review.
     """
     status: ApprovalStatus
     """The approval's status. `consumed` means that the token was issued or the call was admitted."""
@@ -7279,7 +7301,7 @@ class Approval(Model):
     tool_title: str | None
     """The tool's `title`, or null if it has none."""
     waiting_for: str | None
-    """The open requirements in words, or null if all are met."""
+    """A human-readable summary of the unmet requirements, or null if all are met."""
 
 
 class ApprovalApprovedEvent(AuditEventBase):
@@ -7541,7 +7563,10 @@ class Configuration(Model):
     """
 
     agents: list[ConfiguredAgent] | None = None
-    """The agents, matched by `id` or else by name. Revoked agents and those of MCP hosts are ignored."""
+    """
+    The agents, matched by `id`, then by name. Revoked agents and MCP hosts' agents are
+    ignored.
+    """
     policies: list[ConfiguredPolicy] | None = None
     """The policies, matched by `id` or else by name. If there is a `resources` section, rules can name only its resources."""
     resources: list[ConfiguredResource] | None = None
@@ -7561,21 +7586,24 @@ class ConfigurationPlan(Model):
     """The changes. Empty if the environment matches."""
     conflicts: list[PlanConflict]
     """
-    Up to 1,000 changes that would restore access that was withdrawn by hand. An apply fails
+    Up to 1,000 changes that would restore manually revoked access. The plan cannot be applied
     unless this is empty.
     """
     digest: str
     """Identifies the changes. Send it with the apply request."""
     missing_permissions: list[Permission]
-    """The permissions that applying the changes requires and the caller lacks."""
+    """The additional permissions that the caller needs to apply the changes."""
     policy_changes: list[PolicyChange]
-    """The changes to policies, as `POST /v1/policies/replay` takes them."""
+    """The policy changes, in the format that `POST /v1/policies/replay` accepts."""
     uncompared: int
-    """The number of secret URLs and client secrets that the configuration does not supply, and that may differ."""
+    """
+    The number of secret URLs and client secrets that could not be compared, because the
+    configuration omits them.
+    """
     unlisted: int
-    """The number of objects that `prune` would delete. 0 if it is set."""
+    """The number of objects that `prune` would delete, or 0 if `prune` is set."""
     warnings: list[PlanWarning]
-    """Up to 100 things that are valid, but probably not intended."""
+    """Up to 100 warnings about entries that are valid, but probably unintended."""
 
 
 class PolicyCreatedEvent(AuditEventBase):

@@ -71,14 +71,18 @@ class ContainActorParams(TypedDict):
     actor: str
     """The ID of the API key or person, as in the organization's audit log."""
     since: NotRequired[datetime | str | None]
-    """The earliest time at which it may have been compromised. By default, nothing is spared."""
+    """
+    The earliest time the actor may have been compromised. By default, none of its actions
+    are trusted.
+    """
 
 
 class ContainApiKeyParams(TypedDict):
     since: NotRequired[datetime | str | None]
     """
-    The earliest time at which the key may have leaked. Spares what it did before then, except
-    secrets that it could still replay with an `Idempotency-Key`. By default, nothing is spared.
+    The earliest time the key may have leaked. Its earlier actions are trusted, except for
+    secrets that it could still retrieve by replaying an `Idempotency-Key`. By default, none
+    are trusted.
     """
 
 
@@ -232,7 +236,7 @@ class ListActivityParams(TypedDict):
     tool: NotRequired[str]
     """Only return calls to this tool. Case-sensitive."""
     decision: NotRequired[ActivityDecision]
-    """Only return calls with this decision. The totals still count all four."""
+    """Only return calls with this decision. Does not affect `totals`."""
     from_: NotRequired[datetime | str]
     """Only return calls at or after this time."""
     to: NotRequired[datetime | str]
@@ -241,8 +245,8 @@ class ListActivityParams(TypedDict):
     """Only return calls made for this person."""
     policy_id: NotRequired[str]
     """
-    Only return calls that a rule of this policy decided or held. An allowed call does not name
-    the budgets that it was charged to.
+    Only return calls that this policy decided or held. Does not match allowed calls that were
+    only charged to its budgets.
     """
     limit: NotRequired[int]
     """The maximum number of results to return."""
@@ -301,8 +305,8 @@ class ListBudgetsParams(TypedDict):
     """
     resource: NotRequired[str]
     """
-    Only return budgets that cover this resource, except those for all token requests. Accepts its
-    ID or its identifier.
+    Only return budgets that cover this resource, given by ID or identifier. Excludes budgets
+    that apply to all token requests.
     """
     tool: NotRequired[str]
     """Only return budgets that cover this tool."""
@@ -386,7 +390,7 @@ class ListMyActivityParams(TypedDict):
     tool: NotRequired[str]
     """Only return calls to this tool. Case-sensitive."""
     decision: NotRequired[ActivityDecision]
-    """Only return calls with this decision. The totals still count all four."""
+    """Only return calls with this decision. Does not affect `totals`."""
     from_: NotRequired[datetime | str]
     """Only return calls at or after this time."""
     to: NotRequired[datetime | str]
@@ -748,8 +752,9 @@ class PolicyChangeDelete(TypedDict):
 class PreviewContainmentParams(TypedDict):
     since: NotRequired[datetime | str]
     """
-    The earliest time at which the key may have leaked. Spares what it did before then, except secrets
-    that it could still replay with an `Idempotency-Key`. By default, nothing is spared.
+    The earliest time the key may have leaked. Its earlier actions are trusted, except for
+    secrets that it could still retrieve by replaying an `Idempotency-Key`. By default, none are
+    trusted.
     """
 
 
@@ -1039,8 +1044,8 @@ class UpdateIdentityProviderParams(TypedDict):
     """Groups that rules can refer to without a warning before any member has signed in."""
     groups_can_approve: NotRequired[bool]
     """
-    Whether a member of a group that an approval requires can see and decide it without the
-    `approver` role. While it is false, the unused reviews that relied on it do not count.
+    Whether members of an approver group can view and review its approvals without the
+    `approver` role. While false, such reviews do not count toward unused approvals.
     """
     groups_claim: NotRequired[str]
     """The claim that holds a person's groups."""
@@ -1372,9 +1377,9 @@ class AdmitNodeParams(TypedDict):
 
 class AllowRule(TypedDict):
     """
-    A policy rule. With `tools` it applies to calls, and without to token requests. It matches
-    if all of its fields match; an omitted field matches everything. In lists, `*` matches any
-    sequence of characters.
+    A policy rule. It applies to calls if it has `tools`, and to token requests otherwise. It
+    matches if all of its fields match; an omitted field matches everything. In lists, `*`
+    matches any sequence of characters.
     """
 
     agents: NotRequired[Patterns]
@@ -1450,8 +1455,8 @@ class Approvers(TypedDict):
 
     allow_local: NotRequired[bool]
     """
-    Whether a local person counts as independent of whoever issued their sign-in link, who
-    could have used it. Defaults to false.
+    Whether a local person counts as independent of whoever issued their sign-in link.
+    Defaults to false, because the issuer could have used the link to sign in as them.
     """
     count: NotRequired[int]
     """The number of reviewers required. Defaults to 1."""
@@ -1481,9 +1486,9 @@ class ConfiguredAgent(TypedDict):
     """
     client_metadata_url: NotRequired[str | None]
     """
-    The URL of the metadata document of the MCP host that this agent represents. If
-    `redirect_uris` is also set, the host is pinned and the document is never fetched.
-    Cannot be changed later.
+    The metadata document URL of the MCP host that this agent represents. If `redirect_uris`
+    is also set, the host is pinned and the document is never fetched. Cannot be changed
+    later.
     """
     default_scope: NotRequired[Scopes | None]
     """The scopes to use when the agent's OAuth request specifies none."""
@@ -1554,9 +1559,9 @@ class ConfiguredIssuer(TypedDict):
     """The accepted `aud` values. Defaults to the issuer of your own tokens."""
     dedicated: NotRequired[bool | None]
     """
-    Whether only your own workloads can get tokens from the issuer. Defaults to false, in
-    which case each identity needs a `sub` with no `*` except at the end or, for an issuer
-    known to be shared, a claim that identifies the owner.
+    Whether only your own workloads can get tokens from the issuer. Defaults to false. If
+    false, each identity needs a `sub`, with `*` allowed only at the end. Known shared
+    issuers need a claim that identifies the owner instead.
     """
     enabled: NotRequired[bool | None]
     """Whether the issuer's tokens are accepted. Defaults to true."""
@@ -1599,7 +1604,7 @@ class ConfiguredWebhook(TypedDict):
     """A webhook in a configuration."""
 
     approver_groups: NotRequired[WebhookGroups | None]
-    """Of approvals, sends only those that need a reviewer in one of these groups."""
+    """Only send an approval's events if it needs a reviewer from one of these groups."""
     description: NotRequired[str | None]
     """What the webhook is for."""
     enabled: NotRequired[bool | None]
@@ -1607,22 +1612,22 @@ class ConfiguredWebhook(TypedDict):
     events: NotRequired[WebhookEvents | None]
     """The names of the events to send, or `*` for all. For Slack and Teams, defaults to `approval.requested`."""
     format: NotRequired[WebhookFormat | None]
-    """What the webhook receives. Cannot be changed later."""
+    """The message format. Cannot be changed later."""
     id: NotRequired[str | None]
     """The webhook's ID. Needed only to rename it, or if it has no name of its own."""
     include_arguments: NotRequired[bool | None]
     """Whether Slack and Teams messages show the arguments of calls. Defaults to false."""
     include_self_confirmations: NotRequired[bool | None]
     """
-    Whether to send the events of approvals that only the person the agent acts for must
-    confirm. Defaults to false.
+    Whether to send events for self-confirmations, where the only approver is the person the
+    agent acts for. Defaults to false.
     """
     name: NotRequired[str | None]
     """The webhook's name. Required without `id`."""
     resources: NotRequired[WebhookResources | None]
     """
-    Sends only the events about these resources, given by name or ID, and those that are about
-    no particular resource. The filter follows a resource that is renamed or moved.
+    Only send events about these resources, given by name or ID. Events unrelated to any
+    resource are still sent. Renaming or moving a resource does not affect the filter.
     """
     url: NotRequired[str | None]
     """The URL that receives the events. If omitted, an existing webhook keeps its URL."""
@@ -1669,9 +1674,9 @@ class CreateAgentParams(TypedDict):
     """
     client_metadata_url: NotRequired[str | None]
     """
-    The URL of the metadata document of the MCP host that this agent represents. If
-    `redirect_uris` is also set, the host is pinned and the document is never fetched.
-    Cannot be changed later.
+    The metadata document URL of the MCP host that this agent represents. If `redirect_uris`
+    is also set, the host is pinned and the document is never fetched. Cannot be changed
+    later.
     """
     default_scope: NotRequired[Scopes | None]
     """The scopes to use when the agent's OAuth request specifies none."""
@@ -1725,8 +1730,9 @@ class CreateApiKeyParams(TypedDict):
     """The environment that the key gives access to."""
     expires_at: NotRequired[datetime | str | None]
     """
-    When the key expires. Defaults to the expiry of the key that creates it, or that your sign-in
-    link, role or identity provider came from. It cannot be later than that.
+    When the key expires. Defaults to the creating key's expiry, and cannot be later. For a
+    person, the limit comes from the key behind their sign-in link, role or identity
+    provider.
     """
     name: str
     """A name that describes the key's purpose."""
@@ -1766,9 +1772,9 @@ class CreateIdentityProviderParams(TypedDict):
     """Groups that rules can refer to without a warning before any member has signed in."""
     groups_can_approve: NotRequired[bool | None]
     """
-    Whether a member of a group that an approval requires can see and decide it without the
-    `approver` role. All providers share group names, so this defaults to true only if the
-    organization has no other provider.
+    Whether members of an approver group can view and review its approvals without the
+    `approver` role. Group names are shared across providers, so this defaults to true only
+    if the organization has no other provider.
     """
     groups_claim: NotRequired[str | None]
     """The claim that holds a person's groups, as a name or JSON pointer. Defaults to `groups`."""
@@ -1799,8 +1805,9 @@ class CreateOrganizationApiKeyParams(TypedDict):
     """The environment that the key gives access to."""
     expires_at: NotRequired[datetime | str | None]
     """
-    When the key expires. Defaults to the expiry of the key that creates it, or that your sign-in
-    link, role or identity provider came from. It cannot be later than that.
+    When the key expires. Defaults to the creating key's expiry, and cannot be later. For a
+    person, the limit comes from the key behind their sign-in link, role or identity
+    provider.
     """
     name: str
     """A name that describes the key's purpose."""
@@ -1827,9 +1834,9 @@ class CreateTrustedIssuerParams(TypedDict):
     """The accepted `aud` values. Defaults to the issuer of your own tokens."""
     dedicated: NotRequired[bool | None]
     """
-    Whether only your own workloads can get tokens from the issuer. Defaults to false, in
-    which case each identity needs a `sub` with no `*` except at the end or, for an issuer
-    known to be shared, a claim that identifies the owner.
+    Whether only your own workloads can get tokens from the issuer. Defaults to false. If
+    false, each identity needs a `sub`, with `*` allowed only at the end. Known shared
+    issuers need a claim that identifies the owner instead.
     """
     enabled: NotRequired[bool | None]
     """Whether the issuer's tokens are accepted. Defaults to true."""
@@ -1863,7 +1870,7 @@ class CreateTrustedIssuerParams(TypedDict):
 
 class CreateWebhookParams(TypedDict):
     approver_groups: NotRequired[WebhookGroups | None]
-    """Of approvals, sends only those that need a reviewer in one of these groups."""
+    """Only send an approval's events if it needs a reviewer from one of these groups."""
     description: NotRequired[str | None]
     """What the webhook is for."""
     events: NotRequired[WebhookEvents | None]
@@ -1884,15 +1891,15 @@ class CreateWebhookParams(TypedDict):
     """
     include_self_confirmations: NotRequired[bool | None]
     """
-    Whether to send the events of approvals that only the person the agent acts for must
-    confirm. Defaults to false.
+    Whether to send events for self-confirmations, where the only approver is the person the
+    agent acts for. Defaults to false.
     """
     name: NotRequired[str | None]
-    """The webhook's name. Lists show its URL's host if it has none."""
+    """The webhook's name. If omitted, lists show the URL's host."""
     resources: NotRequired[WebhookResources | None]
     """
-    Sends only the events about these resources, given by name or ID, and those that are about
-    no particular resource. The filter follows a resource that is renamed or moved.
+    Only send events about these resources, given by name or ID. Events unrelated to any
+    resource are still sent. Renaming or moving a resource does not affect the filter.
     """
     url: str
     """The public HTTPS URL that receives the events."""
@@ -1900,9 +1907,9 @@ class CreateWebhookParams(TypedDict):
 
 class DenyRule(TypedDict):
     """
-    A policy rule. With `tools` it applies to calls, and without to token requests. It matches
-    if all of its fields match; an omitted field matches everything. In lists, `*` matches any
-    sequence of characters.
+    A policy rule. It applies to calls if it has `tools`, and to token requests otherwise. It
+    matches if all of its fields match; an omitted field matches everything. In lists, `*`
+    matches any sequence of characters.
     """
 
     agents: NotRequired[Patterns]
@@ -1915,11 +1922,11 @@ class DenyRule(TypedDict):
     effect: Literal["deny"]
     except_scopes: NotRequired[ScopePatterns]
     """
-    Only for call rules: skips the tools that their resource lists under these scopes. With
-    `tools: ["*"]`, the rule then also covers every new or reclassified tool.
+    Only for call rules: exempts tools whose `scope` matches one of these. With
+    `tools: ["*"]`, the rule also covers new or reclassified tools in any other scope.
     """
     except_tools: NotRequired[ToolPatterns]
-    """Only for call rules: the tools to which the rule does not apply, in their exact case."""
+    """Only for call rules: the tools to exempt. Case-sensitive."""
     frameworks: NotRequired[Patterns]
     """The agent frameworks to match."""
     groups: NotRequired[Patterns]
@@ -2105,13 +2112,13 @@ class ListAgentsParams(TypedDict):
     status: NotRequired[AgentStatus]
     """Only return agents with this status."""
     owner: NotRequired[str]
-    """Only return agents with this owner, in any case."""
+    """Only return agents with this owner. Case-insensitive."""
     name: NotRequired[str]
-    """Only return agents whose name starts with this string, in any case."""
+    """Only return agents whose name starts with this string. Case-insensitive."""
     q: NotRequired[str]
     """
-    Only return agents with all of these words, in any case, in their name or owner, or with this
-    ID.
+    Only return agents whose name or owner contains all of these words (case-insensitive), or
+    the agent with this ID.
     """
     metadata: NotRequired[MetadataFilter]
     """Only return agents with this metadata: `metadata.<key>=<value>` for each entry."""
@@ -2151,8 +2158,8 @@ class ListApprovalsParams(TypedDict):
     """Only return calls to this tool."""
     q: NotRequired[str]
     """
-    Only return requests with all of these words, in any case, in the agent's name or owner, the tool,
-    the scopes, or the resource's name or URL.
+    Only return requests that match all of these words. Searches the agent's name and owner, the
+    tool, the scopes, and the resource's name and URL. Case-insensitive.
     """
     order: NotRequired[OrderName]
     """`asc` for oldest first. Defaults to `desc`, newest first."""
@@ -2234,8 +2241,8 @@ class ListPeopleParams(TypedDict):
     """Only return people with this role, whether assigned or from the identity provider."""
     q: NotRequired[str]
     """
-    Only return people with all of these words, in any case, in their name or email address, or
-    with this subject.
+    Only return people whose name or email address contains all of these words
+    (case-insensitive), or who have this subject.
     """
     limit: NotRequired[int]
     """The maximum number of results to return."""
@@ -2253,9 +2260,9 @@ class ListPeopleParams(TypedDict):
 
 class RequireApprovalRule(TypedDict):
     """
-    A policy rule. With `tools` it applies to calls, and without to token requests. It matches
-    if all of its fields match; an omitted field matches everything. In lists, `*` matches any
-    sequence of characters.
+    A policy rule. It applies to calls if it has `tools`, and to token requests otherwise. It
+    matches if all of its fields match; an omitted field matches everything. In lists, `*`
+    matches any sequence of characters.
     """
 
     agents: NotRequired[Patterns]
@@ -2275,11 +2282,11 @@ class RequireApprovalRule(TypedDict):
     effect: Literal["require_approval"]
     except_scopes: NotRequired[ScopePatterns]
     """
-    Only for call rules: skips the tools that their resource lists under these scopes. With
-    `tools: ["*"]`, the rule then also covers every new or reclassified tool.
+    Only for call rules: exempts tools whose `scope` matches one of these. With
+    `tools: ["*"]`, the rule also covers new or reclassified tools in any other scope.
     """
     except_tools: NotRequired[ToolPatterns]
-    """Only for call rules: the tools to which the rule does not apply, in their exact case."""
+    """Only for call rules: the tools to exempt. Case-sensitive."""
     frameworks: NotRequired[Patterns]
     """The agent frameworks to match."""
     groups: NotRequired[Patterns]
@@ -2332,9 +2339,9 @@ class RequireApprovalRule(TypedDict):
 
 class ThrottleRule(TypedDict):
     """
-    A policy rule. With `tools` it applies to calls, and without to token requests. It matches
-    if all of its fields match; an omitted field matches everything. In lists, `*` matches any
-    sequence of characters.
+    A policy rule. It applies to calls if it has `tools`, and to token requests otherwise. It
+    matches if all of its fields match; an omitted field matches everything. In lists, `*`
+    matches any sequence of characters.
     """
 
     agents: NotRequired[Patterns]
@@ -2352,11 +2359,11 @@ class ThrottleRule(TypedDict):
     effect: Literal["throttle"]
     except_scopes: NotRequired[ScopePatterns]
     """
-    Only for call rules: skips the tools that their resource lists under these scopes. With
-    `tools: ["*"]`, the rule then also covers every new or reclassified tool.
+    Only for call rules: exempts tools whose `scope` matches one of these. With
+    `tools: ["*"]`, the rule also covers new or reclassified tools in any other scope.
     """
     except_tools: NotRequired[ToolPatterns]
-    """Only for call rules: the tools to which the rule does not apply, in their exact case."""
+    """Only for call rules: the tools to exempt. Case-sensitive."""
     frameworks: NotRequired[Patterns]
     """The agent frameworks to match."""
     groups: NotRequired[Patterns]
@@ -2375,8 +2382,8 @@ class ThrottleRule(TypedDict):
     """The model providers to match."""
     name: NotRequired[str]
     """
-    Only for `throttle`: names the budget, so that edits keep what was spent. Required
-    in a call rule.
+    Only for `throttle`: the budget's name, which preserves its spending across edits.
+    Required in a call rule.
     """
     owners: NotRequired[Patterns]
     """The agent owners to match."""
@@ -2463,7 +2470,7 @@ class Tool(TypedDict):
 
 class UpdateWebhookParams(TypedDict):
     approver_groups: NotRequired[WebhookGroups | None]
-    """Of approvals, sends only those that need a reviewer in one of these groups."""
+    """Only send an approval's events if it needs a reviewer from one of these groups."""
     description: NotRequired[str | None]
     """What the webhook is for."""
     enabled: NotRequired[bool]
@@ -2480,15 +2487,15 @@ class UpdateWebhookParams(TypedDict):
     """
     include_self_confirmations: NotRequired[bool]
     """
-    Whether to send the events of approvals that only the person the agent acts for must
-    confirm.
+    Whether to send events for self-confirmations, where the only approver is the person the
+    agent acts for.
     """
     name: NotRequired[str | None]
     """The webhook's name."""
     resources: NotRequired[WebhookResources | None]
     """
-    Sends only the events about these resources, given by name or ID, and those that are about
-    no particular resource. The filter follows a resource that is renamed or moved.
+    Only send events about these resources, given by name or ID. Events unrelated to any
+    resource are still sent. Renaming or moving a resource does not affect the filter.
     """
     url: NotRequired[str]
     """The public HTTPS URL that receives the events."""
@@ -2496,9 +2503,9 @@ class UpdateWebhookParams(TypedDict):
 
 class Upstream(TypedDict):
     """
-    The API behind a resource, at which each person uses their own account. The type `api_key`
-    takes only `url`. The type `oauth` also needs `issuer`, `authorization_endpoint`, `token_endpoint`,
-    and either `client_id` or `registration_endpoint`.
+    The API behind a resource, which each person accesses with their own account. The type `api_key`
+    takes only `url`. The type `oauth` also needs `issuer`, `authorization_endpoint`,
+    `token_endpoint`, and either `client_id` or `registration_endpoint`.
     """
 
     authorization_endpoint: NotRequired[str | None]
@@ -2586,9 +2593,12 @@ class ConfiguredResource(TypedDict):
     token_ttl: NotRequired[int | None]
     """The lifetime of tokens issued with a person's consent, in seconds. Defaults to 900."""
     tools: NotRequired[Sequence[Tool] | None]
-    """The tools that can be called. Other tools are then denied. By default, any tool can be."""
+    """
+    The tools that can be called. Calls to other tools are denied. If omitted, any tool can
+    be called.
+    """
     upstream: NotRequired[Upstream | None]
-    """The API behind the resource, at which each person uses their own account."""
+    """The API behind the resource, which each person accesses with their own account."""
 
 
 class CreateResourceParams(TypedDict):
@@ -2628,16 +2638,19 @@ class CreateResourceParams(TypedDict):
     token_ttl: NotRequired[int | None]
     """The lifetime of tokens issued with a person's consent, in seconds. Defaults to 900."""
     tools: NotRequired[Sequence[Tool] | None]
-    """The tools that can be called. Other tools are then denied. By default, any tool can be."""
+    """
+    The tools that can be called. Calls to other tools are denied. If omitted, any tool can
+    be called.
+    """
     upstream: NotRequired[Upstream | None]
-    """The API behind the resource, at which each person uses their own account."""
+    """The API behind the resource, which each person accesses with their own account."""
 
 
 Rule: TypeAlias = AllowRule | DenyRule | ThrottleRule | RequireApprovalRule
 """
-A policy rule. With `tools` it applies to calls, and without to token requests. It matches
-if all of its fields match; an omitted field matches everything. In lists, `*` matches any
-sequence of characters.
+A policy rule. It applies to calls if it has `tools`, and to token requests otherwise. It
+matches if all of its fields match; an omitted field matches everything. In lists, `*`
+matches any sequence of characters.
 """
 
 
@@ -2671,7 +2684,7 @@ class UpdateResourceParams(TypedDict):
     approvals for the old and the new URL are revoked.
     """
     name: NotRequired[str]
-    """The resource's name. Its rules follow it."""
+    """The resource's name. Rules that refer to it keep applying after a rename."""
     person_claims: NotRequired[PersonClaims]
     """
     The claims about a person that tokens, introspection and forward auth reveal to the
@@ -2687,8 +2700,9 @@ class UpdateResourceParams(TypedDict):
     """The tools that can be called. Replaces the existing tools. Null allows any tool."""
     upstream: NotRequired[Upstream | None]
     """
-    The API at which each person uses their own account. Replaces the existing one, and
-    revokes the resource's tokens, grants and approvals unless only `client_secret` changes.
+    The API that each person accesses with their own account. Replaces the existing
+    upstream, and revokes the resource's tokens, grants and approvals unless only
+    `client_secret` changes.
     """
 
 
@@ -2817,8 +2831,8 @@ class SimulatePoliciesParams(TypedDict):
     """
     changes: NotRequired[Sequence[PolicyChange] | None]
     """
-    Policy changes, at most one per policy. The simulation runs as if they had
-    been applied. The ID shown for a new policy is never used.
+    Policy changes, at most one per policy. The simulation runs as if they had been applied.
+    A new policy gets a placeholder ID.
     """
     delegated_by: NotRequired[Sequence[str] | None]
     """
@@ -2859,7 +2873,10 @@ class Configuration(TypedDict):
     """
 
     agents: NotRequired[Sequence[ConfiguredAgent] | None]
-    """The agents, matched by `id` or else by name. Revoked agents and those of MCP hosts are ignored."""
+    """
+    The agents, matched by `id`, then by name. Revoked agents and MCP hosts' agents are
+    ignored.
+    """
     policies: NotRequired[Sequence[ConfiguredPolicy] | None]
     """The policies, matched by `id` or else by name. If there is a `resources` section, rules can name only its resources."""
     resources: NotRequired[Sequence[ConfiguredResource] | None]
@@ -2877,8 +2894,8 @@ class PlanConfigurationParams(TypedDict):
     """The objects that the environment should have."""
     overwrite: NotRequired[Sequence[str] | None]
     """
-    The names or IDs of objects whose `conflicts` to accept. This restores access that was
-    withdrawn by hand.
+    The names or IDs of objects to overwrite despite `conflicts`. This restores access that
+    was manually revoked.
     """
     prune: NotRequired[bool | None]
     """
@@ -2894,8 +2911,8 @@ class ApplyConfigurationParams(TypedDict):
     """The `digest` of the plan that you reviewed. The request fails if the changes would now differ."""
     overwrite: NotRequired[Sequence[str] | None]
     """
-    The names or IDs of objects whose `conflicts` to accept. This restores access that was
-    withdrawn by hand.
+    The names or IDs of objects to overwrite despite `conflicts`. This restores access that
+    was manually revoked.
     """
     prune: NotRequired[bool | None]
     """

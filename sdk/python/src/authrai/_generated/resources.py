@@ -44,12 +44,12 @@ class Activity(_Resource):
             agent_id: Only return this agent's calls.
             resource: Only return calls to this resource. Accepts its ID or its identifier.
             tool: Only return calls to this tool. Case-sensitive.
-            decision: Only return calls with this decision. The totals still count all four.
+            decision: Only return calls with this decision. Does not affect `totals`.
             from_: Only return calls at or after this time.
             to: Only return calls before this time.
             person_id: Only return calls made for this person.
-            policy_id: Only return calls that a rule of this policy decided or held. An allowed call does not name the
-                budgets that it was charged to.
+            policy_id: Only return calls that this policy decided or held. Does not match allowed calls that were only
+                charged to its budgets.
             limit: The maximum number of results to return.
             starting_after: A cursor: returns results after the item with this ID (or this `seq`, in the audit log),
                 even if that item has been deleted. To read a whole list, pass each page's `next_starting_after` until
@@ -92,7 +92,7 @@ class Agents(_Resource):
         Args:
             allowed_scope: The scopes that the agent's tokens may have. If omitted, the agent cannot get any scope
                 itself unless a rule allows it, but an API key can request any scope for it.
-            client_metadata_url: The URL of the metadata document of the MCP host that this agent represents. If
+            client_metadata_url: The metadata document URL of the MCP host that this agent represents. If
                 `redirect_uris` is also set, the host is pinned and the document is never fetched. Cannot be changed
                 later.
             default_scope: The scopes to use when the agent's OAuth request specifies none.
@@ -146,9 +146,10 @@ class Agents(_Resource):
                 it is null. Unlike `offset`, this never skips items when the list changes.
             offset: The number of results to skip.
             status: Only return agents with this status.
-            owner: Only return agents with this owner, in any case.
-            name: Only return agents whose name starts with this string, in any case.
-            q: Only return agents with all of these words, in any case, in their name or owner, or with this ID.
+            owner: Only return agents with this owner. Case-insensitive.
+            name: Only return agents whose name starts with this string. Case-insensitive.
+            q: Only return agents whose name or owner contains all of these words (case-insensitive), or the agent with
+                this ID.
             metadata: Only return agents with this metadata: `metadata.<key>=<value>` for each entry.
             sort: The field to sort by. Defaults to `created_at`.
             order: `asc` or `desc`. Defaults to `desc` for times, and to `asc` otherwise.
@@ -325,8 +326,8 @@ class ApiKeys(_Resource):
 
         Args:
             id: The key's ID.
-            since: The earliest time at which the key may have leaked. Spares what it did before then, except secrets
-                that it could still replay with an `Idempotency-Key`. By default, nothing is spared.
+            since: The earliest time the key may have leaked. Its earlier actions are trusted, except for secrets that
+                it could still retrieve by replaying an `Idempotency-Key`. By default, none are trusted.
             timeout: Replaces the client's deadline, in seconds.
         """
         return self._api.call(Operation("POST", "/v1/api-keys/{id}/contain", "always", timeout, ids=[id], params=params), m.Containment)
@@ -344,8 +345,8 @@ class ApiKeys(_Resource):
 
         Args:
             environment: The environment that the key gives access to.
-            expires_at: When the key expires. Defaults to the expiry of the key that creates it, or that your sign-in
-                link, role or identity provider came from. It cannot be later than that.
+            expires_at: When the key expires. Defaults to the creating key's expiry, and cannot be later. For a person,
+                the limit comes from the key behind their sign-in link, role or identity provider.
             name: A name that describes the key's purpose.
             permissions: The key's permissions. Defaults to all of the caller's permissions, and cannot exceed them. A
                 key created by an operator defaults to all except `billing:write`.
@@ -404,8 +405,8 @@ class ApiKeys(_Resource):
 
         Args:
             id: The key's ID.
-            since: The earliest time at which the key may have leaked. Spares what it did before then, except secrets
-                that it could still replay with an `Idempotency-Key`. By default, nothing is spared.
+            since: The earliest time the key may have leaked. Its earlier actions are trusted, except for secrets that
+                it could still retrieve by replaying an `Idempotency-Key`. By default, none are trusted.
             timeout: Replaces the client's deadline, in seconds.
         """
         return self._api.call(Operation("GET", "/v1/api-keys/{id}/contain", "always", timeout, ids=[id], params=params), m.Containment)
@@ -526,8 +527,8 @@ class Approvals(_Resource):
             person_id: Only return requests that an agent made for this person.
             resource: Only return requests for this resource: its ID, its URL, or any other `target_service`.
             tool: Only return calls to this tool.
-            q: Only return requests with all of these words, in any case, in the agent's name or owner, the tool, the
-                scopes, or the resource's name or URL.
+            q: Only return requests that match all of these words. Searches the agent's name and owner, the tool, the
+                scopes, and the resource's name and URL. Case-insensitive.
             order: `asc` for oldest first. Defaults to `desc`, newest first.
             timeout: Replaces the client's deadline, in seconds.
         """
@@ -795,8 +796,8 @@ class Budgets(_Resource):
                 who have connected it.
             person_id: Only return the counters that calls for this person may be charged to, including those of the
                 agents that they have connected.
-            resource: Only return budgets that cover this resource, except those for all token requests. Accepts its ID
-                or its identifier.
+            resource: Only return budgets that cover this resource, given by ID or identifier. Excludes budgets that
+                apply to all token requests.
             tool: Only return budgets that cover this tool.
             policy_id: Only return this policy's budgets, even if it is inactive.
             limit: The maximum number of results to return.
@@ -1125,8 +1126,8 @@ class Configuration(_Resource):
         Args:
             configuration: The objects that the environment should have.
             digest: The `digest` of the plan that you reviewed. The request fails if the changes would now differ.
-            overwrite: The names or IDs of objects whose `conflicts` to accept. This restores access that was withdrawn
-                by hand.
+            overwrite: The names or IDs of objects to overwrite despite `conflicts`. This restores access that was
+                manually revoked.
             prune: Whether to delete the objects that a section of `configuration` does not list. Agents are revoked.
                 Defaults to false.
             timeout: Replaces the client's deadline, in seconds.
@@ -1159,8 +1160,8 @@ class Configuration(_Resource):
 
         Args:
             configuration: The objects that the environment should have.
-            overwrite: The names or IDs of objects whose `conflicts` to accept. This restores access that was withdrawn
-                by hand.
+            overwrite: The names or IDs of objects to overwrite despite `conflicts`. This restores access that was
+                manually revoked.
             prune: Whether to delete the objects that a section of `configuration` does not list. Agents are revoked.
                 Defaults to false.
             timeout: Replaces the client's deadline, in seconds.
@@ -1356,9 +1357,9 @@ class IdentityProviders(_Resource):
             default_role: The role that everyone from this provider gets.
             enabled: Whether the provider is enabled. People from a disabled provider have no access. Defaults to true.
             groups: Groups that rules can refer to without a warning before any member has signed in.
-            groups_can_approve: Whether a member of a group that an approval requires can see and decide it without the
-                `approver` role. All providers share group names, so this defaults to true only if the organization has
-                no other provider.
+            groups_can_approve: Whether members of an approver group can view and review its approvals without the
+                `approver` role. Group names are shared across providers, so this defaults to true only if the
+                organization has no other provider.
             groups_claim: The claim that holds a person's groups, as a name or JSON pointer. Defaults to `groups`.
             issuer: The `iss` of the provider's tokens, and the base URL for discovery. Cannot be changed later.
             jwks: The provider's public keys (RFC 7517). By default, each node fetches them.
@@ -1463,8 +1464,8 @@ class IdentityProviders(_Resource):
             enabled: Whether the provider is enabled. Disabling it permanently revokes its people's sessions, grants and
                 tokens.
             groups: Groups that rules can refer to without a warning before any member has signed in.
-            groups_can_approve: Whether a member of a group that an approval requires can see and decide it without the
-                `approver` role. While it is false, the unused reviews that relied on it do not count.
+            groups_can_approve: Whether members of an approver group can view and review its approvals without the
+                `approver` role. While false, such reviews do not count toward unused approvals.
             groups_claim: The claim that holds a person's groups.
             jwks: The provider's public keys. If null, each node fetches them.
             name: The name shown on the sign-in page.
@@ -1531,7 +1532,7 @@ class Me(_Resource):
             agent_id: Only return this agent's calls.
             resource: Only return calls to this resource. Accepts its ID or its identifier.
             tool: Only return calls to this tool. Case-sensitive.
-            decision: Only return calls with this decision. The totals still count all four.
+            decision: Only return calls with this decision. Does not affect `totals`.
             from_: Only return calls at or after this time.
             to: Only return calls before this time.
             limit: The maximum number of results to return.
@@ -1602,7 +1603,7 @@ class Organizations(_Resource):
         Args:
             id: The organization's ID.
             actor: The ID of the API key or person, as in the organization's audit log.
-            since: The earliest time at which it may have been compromised. By default, nothing is spared.
+            since: The earliest time the actor may have been compromised. By default, none of its actions are trusted.
             timeout: Replaces the client's deadline, in seconds.
         """
         return self._api.call(Operation("POST", "/v1/organizations/{id}/contain", "always", timeout, ids=[id], params=params), m.Containment)
@@ -1632,8 +1633,8 @@ class Organizations(_Resource):
         Args:
             id: The organization's ID.
             environment: The environment that the key gives access to.
-            expires_at: When the key expires. Defaults to the expiry of the key that creates it, or that your sign-in
-                link, role or identity provider came from. It cannot be later than that.
+            expires_at: When the key expires. Defaults to the creating key's expiry, and cannot be later. For a person,
+                the limit comes from the key behind their sign-in link, role or identity provider.
             name: A name that describes the key's purpose.
             permissions: The key's permissions. Defaults to all of the caller's permissions, and cannot exceed them. A
                 key created by an operator defaults to all except `billing:write`.
@@ -1786,8 +1787,8 @@ class People(_Resource):
         Args:
             status: Only return people with this status.
             role: Only return people with this role, whether assigned or from the identity provider.
-            q: Only return people with all of these words, in any case, in their name or email address, or with this
-                subject.
+            q: Only return people whose name or email address contains all of these words (case-insensitive), or who
+                have this subject.
             limit: The maximum number of results to return.
             starting_after: A cursor: returns results after the item with this ID (or this `seq`, in the audit log),
                 even if that item has been deleted. To read a whole list, pass each page's `next_starting_after` until
@@ -1986,8 +1987,8 @@ class Policies(_Resource):
             authorization_details: The one call that the token would authorize. Token rules and call rules both apply.
             call: A call as sent to `POST /v1/calls`, with a token that has its scopes. Only call rules apply. Excludes
                 `ttl`, `intent`, `signed`, `authorization_details`, `single_use` and `source`.
-            changes: Policy changes, at most one per policy. The simulation runs as if they had been applied. The ID
-                shown for a new policy is never used.
+            changes: Policy changes, at most one per policy. The simulation runs as if they had been applied. A new
+                policy gets a placeholder ID.
             delegated_by: With `call`: the IDs of the agents that delegated the token, earliest first. Call rules apply
                 to each of them too.
             intent: A human-readable purpose for the token.
@@ -2058,8 +2059,8 @@ class Resources(_Resource):
             token_format: The format of its tokens: `jwt` (the default), or `prefixed` to add `rai_live_` or
                 `rai_test_`.
             token_ttl: The lifetime of tokens issued with a person's consent, in seconds. Defaults to 900.
-            tools: The tools that can be called. Other tools are then denied. By default, any tool can be.
-            upstream: The API behind the resource, at which each person uses their own account.
+            tools: The tools that can be called. Calls to other tools are denied. If omitted, any tool can be called.
+            upstream: The API behind the resource, which each person accesses with their own account.
             idempotency_key: Makes the call safe to retry for 24 hours. Defaults to a random key.
             timeout: Replaces the client's deadline, in seconds.
         """
@@ -2167,14 +2168,14 @@ class Resources(_Resource):
             documentation: The URL of the resource's developer documentation.
             identifier: The resource's new URL. It keeps its rules and budgets, but all earlier tokens, grants and
                 approvals for the old and the new URL are revoked.
-            name: The resource's name. Its rules follow it.
+            name: The resource's name. Rules that refer to it keep applying after a rename.
             person_claims: The claims about a person that tokens, introspection and forward auth reveal to the resource.
             scopes: The scopes that the resource defines. Replaces the existing scopes.
             token_format: The format of its tokens.
             token_ttl: The lifetime of tokens issued with a person's consent, in seconds.
             tools: The tools that can be called. Replaces the existing tools. Null allows any tool.
-            upstream: The API at which each person uses their own account. Replaces the existing one, and revokes the
-                resource's tokens, grants and approvals unless only `client_secret` changes.
+            upstream: The API that each person accesses with their own account. Replaces the existing upstream, and
+                revokes the resource's tokens, grants and approvals unless only `client_secret` changes.
             timeout: Replaces the client's deadline, in seconds.
         """
         return self._api.call(Operation("PATCH", "/v1/resources/{id}", "always", timeout, ids=[id], params=params), m.UpdatedResource)
@@ -2566,9 +2567,9 @@ class TrustedIssuers(_Resource):
         Args:
             algorithms: The accepted algorithms. Defaults to all.
             audiences: The accepted `aud` values. Defaults to the issuer of your own tokens.
-            dedicated: Whether only your own workloads can get tokens from the issuer. Defaults to false, in which case
-                each identity needs a `sub` with no `*` except at the end or, for an issuer known to be shared, a claim
-                that identifies the owner.
+            dedicated: Whether only your own workloads can get tokens from the issuer. Defaults to false. If false, each
+                identity needs a `sub`, with `*` allowed only at the end. Known shared issuers need a claim that
+                identifies the owner instead.
             enabled: Whether the issuer's tokens are accepted. Defaults to true.
             issuer: The `iss` of its tokens, as an HTTPS URL. For `spiffe`, use `spiffe://` followed by the trust
                 domain.
@@ -2664,7 +2665,7 @@ class Webhooks(_Resource):
         Fails with 402 `plan_limit_reached` if the plan allows no more webhooks.
 
         Args:
-            approver_groups: Of approvals, sends only those that need a reviewer in one of these groups.
+            approver_groups: Only send an approval's events if it needs a reviewer from one of these groups.
             description: What the webhook is for.
             events: The names of the events to send, or `*` for all. Add `audit.checkpoint` for checkpoints. Required,
                 except for Slack and Teams: there it defaults to `approval.requested`, which includes each approval's
@@ -2673,11 +2674,11 @@ class Webhooks(_Resource):
                 never shown again. Recognized from the URL by default. Cannot be changed later.
             include_arguments: Whether Slack and Teams messages show the arguments of calls, to everyone in the channel.
                 Requires the `approvals:read` permission. Defaults to false.
-            include_self_confirmations: Whether to send the events of approvals that only the person the agent acts for
-                must confirm. Defaults to false.
-            name: The webhook's name. Lists show its URL's host if it has none.
-            resources: Sends only the events about these resources, given by name or ID, and those that are about no
-                particular resource. The filter follows a resource that is renamed or moved.
+            include_self_confirmations: Whether to send events for self-confirmations, where the only approver is the
+                person the agent acts for. Defaults to false.
+            name: The webhook's name. If omitted, lists show the URL's host.
+            resources: Only send events about these resources, given by name or ID. Events unrelated to any resource are
+                still sent. Renaming or moving a resource does not affect the filter.
             url: The public HTTPS URL that receives the events.
             idempotency_key: Makes the call safe to retry for 24 hours. Defaults to a random key.
             timeout: Replaces the client's deadline, in seconds.
@@ -2794,17 +2795,17 @@ class Webhooks(_Resource):
 
         Args:
             id: The webhook's ID.
-            approver_groups: Of approvals, sends only those that need a reviewer in one of these groups.
+            approver_groups: Only send an approval's events if it needs a reviewer from one of these groups.
             description: What the webhook is for.
             enabled: Whether the webhook receives events. Events that occur while it is disabled are never sent.
             events: The names of the events to send, or `*` for all. Add `audit.checkpoint` for checkpoints.
             include_arguments: Whether Slack and Teams messages show the arguments of calls, to everyone in the channel.
                 Requires the `approvals:read` permission.
-            include_self_confirmations: Whether to send the events of approvals that only the person the agent acts for
-                must confirm.
+            include_self_confirmations: Whether to send events for self-confirmations, where the only approver is the
+                person the agent acts for.
             name: The webhook's name.
-            resources: Sends only the events about these resources, given by name or ID, and those that are about no
-                particular resource. The filter follows a resource that is renamed or moved.
+            resources: Only send events about these resources, given by name or ID. Events unrelated to any resource are
+                still sent. Renaming or moving a resource does not affect the filter.
             url: The public HTTPS URL that receives the events.
             timeout: Replaces the client's deadline, in seconds.
         """
