@@ -83,6 +83,8 @@ impl Decide for CreateAgent {
         };
 
         if let Some(existing) = existing {
+            // The id exists, so this may be a retry. If the agent has been updated since, its
+            // fields can no longer be compared with the command's.
             let changed_since = existing.updated_at != created_at;
             let is_same = existing.tenant == tenant && (changed_since || **existing == agent);
             return Decision::repeated(existing, is_same, KIND);
@@ -238,7 +240,8 @@ impl UpdateAgent {
         self.client.is_empty() && self.only_sets_limits()
     }
 
-    /// Whether the command only changes the agent's keys and limits, or restricts it.
+    /// Whether the command does nothing but change the OAuth client settings, pause the agent or
+    /// require signatures.
     pub(crate) fn only_sets_limits(&self) -> bool {
         let paused = self.paused.filter(|paused| *paused);
         let require_signature = self.require_signature.filter(|required| *required);
@@ -326,6 +329,7 @@ fn keys_set_by(
     author: SecretHolders,
 ) -> Result<SecretHolders, Rejection> {
     let old_keys = &old.client.keys;
+    // If an old key is kept, whoever set the old keys may still be able to sign with it.
     let keeps_a_key = new.keys.iter().any(|new| old_keys.iter().any(|old| old.key == new.key));
     let holders = if keeps_a_key { author.and(&old.keys_set_by) } else { author };
     holders.bounded()
@@ -401,9 +405,10 @@ fn merge_metadata(
     merged
 }
 
-/// Requires `api_keys:write` to remove an agent's signature requirement or replace its signing key.
-/// The requirement exists to protect the agent from API keys that can only update agents and issue
-/// tokens.
+/// Checks that the caller has `api_keys:write` if the agent must sign its token requests.
+///
+/// Call this before removing the signature requirement or replacing a signing key. Otherwise an API
+/// key that can only update agents and issue tokens could bypass the requirement.
 fn check_credentials(caller: Caller<'_>, agent: &Agent) -> Result<(), Rejection> {
     if caller.has(Permission::ApiKeysWrite) || !agent.require_signature {
         return Ok(());

@@ -23,21 +23,21 @@ events! {
         Updated(agent: Arc<Agent>, old: Arc<Agent>, changed: Vec<&'static str>) =
             "agent.updated" about agent.id, change(data(old), data(agent), changed, &["name"]);
         /// The agent was paused.
-        Paused(agent: Arc<Agent>) = "agent.paused" about agent.id, status(agent);
+        Paused(agent: Arc<Agent>) = "agent.paused" about agent.id, status_data(agent);
         /// The agent was activated.
-        Activated(agent: Arc<Agent>) = "agent.activated" about agent.id, status(agent);
+        Activated(agent: Arc<Agent>) = "agent.activated" about agent.id, status_data(agent);
         /// The agent's key was replaced; the event holds the old public key.
         KeyRotated(agent: Arc<Agent>, old_key: [u8; 32]) = "agent.key_rotated" about agent.id,
-            rotation(agent);
+            rotation_data(agent);
         /// The agent's live tokens were revoked. Carries their count.
         TokensRevoked(agent: Arc<Agent>, tokens: u64) =
-            "agent.tokens_revoked" about agent.id, revocation(agent, *tokens);
+            "agent.tokens_revoked" about agent.id, revocation_data(agent, *tokens);
         /// The agent was revoked along with its live tokens. Carries their count.
         Revoked(agent: Arc<Agent>, tokens: u64) =
-            "agent.revoked" about agent.id, revocation(agent, *tokens);
+            "agent.revoked" about agent.id, revocation_data(agent, *tokens);
         /// An operator lifted the agent's suspension.
         SuspensionLifted(agent: Arc<Agent>) =
-            "agent.suspension_lifted" about agent.id, status(agent);
+            "agent.suspension_lifted" about agent.id, status_data(agent);
     }
     bookkeeping {
         /// The agent was removed because its post-revocation retention ended or its organization
@@ -73,18 +73,18 @@ fn data(agent: &Agent) -> Data {
     }))
 }
 
-fn rotation(agent: &Agent) -> Data {
+fn rotation_data(agent: &Agent) -> Data {
     let mut data = only(data(agent), &["name", "key_thumbprint"]);
     data.insert("key_epoch".into(), agent.key_epoch.into());
     data
 }
 
-fn status(agent: &Agent) -> Data {
+fn status_data(agent: &Agent) -> Data {
     object(json!({ "name": agent.name, "status": agent.status.as_str() }))
 }
 
-fn revocation(agent: &Agent, tokens: u64) -> Data {
-    let mut data = status(agent);
+fn revocation_data(agent: &Agent, tokens: u64) -> Data {
+    let mut data = status_data(agent);
     data.insert("tokens_invalidated".into(), tokens.into());
     data
 }
@@ -115,11 +115,12 @@ impl AgentEvent {
                 state.agents.insert(Arc::clone(agent));
             }
             Self::Updated(agent, _, changed) => {
-                // A pending evaluation may have allowed a token only because the agent had an
-                // `allowed_scope`.
+                // Advancing the policy epoch invalidates evaluations that are still in flight. One
+                // of them may have allowed a token only because the agent had an `allowed_scope`.
                 let is_unrestricted =
                     changed.contains(&"allowed_scope") && agent.client.allowed_scope.is_none();
-                // A pending rename was checked against the rules that matched the old name.
+                // Likewise, another rename that is still in flight was checked against the rules
+                // that matched the old name.
                 if is_unrestricted || changed.contains(&"name") {
                     state.policies.advance_epoch(agent.tenant);
                 }

@@ -52,7 +52,7 @@ pub struct Agent {
     pub require_signature: bool,
     /// The lifecycle status.
     pub status: AgentStatus,
-    /// Tokens issued under any other epoch are revoked.
+    /// The current token epoch. A token that was issued under a different epoch counts as revoked.
     pub token_epoch: u32,
     /// Advances whenever the key is replaced.
     pub key_epoch: u32,
@@ -82,8 +82,8 @@ pub struct Agent {
 }
 
 impl Agent {
-    /// Builds the agent created on first consent to a host. Without a `metadata_url`, it is the
-    /// agent shared by all registered clients.
+    /// Builds the agent that is created when a person first consents to an MCP host. If
+    /// `metadata_url` is `None`, builds the agent that all registered clients share.
     pub fn host(
         id: AgentId,
         tenant: Tenant,
@@ -132,8 +132,8 @@ impl Agent {
         }
     }
 
-    /// Identifies the host this agent represents: its metadata URL, or the empty string for all
-    /// registered clients.
+    /// Identifies the MCP host that this agent represents. The key is the host's metadata URL, or
+    /// the empty string for the agent that all registered clients share.
     pub(crate) fn host_key(&self) -> Option<&str> {
         self.client.metadata_url.as_deref().or(self.is_host.then_some(""))
     }
@@ -169,7 +169,7 @@ impl Record for Agent {
         ((self.tenant, self.status), self.id)
     }
 
-    /// A revoked host agent is kept because it blocks that host.
+    /// A revoked host agent is never removed, because its record is what keeps the host blocked.
     fn due_at(&self) -> Option<Millis> {
         if self.host_key().is_some() {
             return None;
@@ -227,14 +227,14 @@ pub(crate) struct RevokedBytes {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Agents {
     table: Table<Agent>,
-    /// Each agent's [`Agent::policy_digest`], which every token request needs twice.
+    /// Caches each agent's [`Agent::policy_digest`], because every token request needs it twice.
     digests: OrdMap<AgentId, Hash>,
     /// Agents suspended by a restore, until an operator lifts the suspension.
     pub suspended: OrdSet<AgentId>,
     /// State bytes used by revoked agents.
     pub(crate) revoked: RevokedBytes,
-    /// When each agent last got a token, in seconds. Kept out of the agent record so that issuing a
-    /// token does not copy it.
+    /// When each agent last got a token, in seconds. This is stored separately so that issuing a
+    /// token does not have to copy the agent record.
     pub(crate) last_token: Tree<AgentId, Seconds>,
     hosts: OrdSet<HostEntry>,
 }
@@ -291,8 +291,8 @@ impl Agents {
         self.digests.get(&agent.id).copied().unwrap_or_else(|| agent.policy_digest())
     }
 
-    /// Returns the host agent for this metadata URL, or the one shared by all registered clients. A
-    /// revoked agent is returned until another replaces it.
+    /// Returns the host agent for `metadata_url`. If the URL is `None`, returns the agent that all
+    /// registered clients share. A revoked agent is returned only if no unrevoked one exists.
     pub fn of_host(&self, tenant: Tenant, metadata_url: Option<&str>) -> Option<&Arc<Agent>> {
         let key = metadata_url.unwrap_or_default();
         [false, true].into_iter().find_map(|is_revoked| {

@@ -9,7 +9,8 @@ use crate::{
     limits,
 };
 
-// A snapshot fails to load if a token or approval refers to a removed agent.
+// A revoked agent must be retained for longer than its tokens and approvals, because a snapshot
+// fails to load if one of them refers to a removed agent.
 const _: () = assert!(
     limits::REVOKED_AGENT_RETENTION_S > limits::APPROVAL_TTL_MAX_S + limits::APPROVAL_RETENTION_S
         && limits::REVOKED_AGENT_RETENTION_S > 2 * limits::TTL_MAX_S + limits::EXPIRY_MARGIN_S

@@ -18,7 +18,7 @@ pub struct AgentConditions {
     pub owner: Option<String>,
     /// A name prefix.
     pub name: Option<String>,
-    /// Words in the name or owner, or the id.
+    /// Search text. Matches words in the agent's name or owner, or the agent's exact id.
     pub text: Option<String>,
     /// Required metadata entries.
     pub metadata: BTreeMap<String, String>,
@@ -63,8 +63,8 @@ stored_tags! {
 /// A position in a sorted list of agents, written as `ID` or `ID.RANK`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct AgentCursor {
-    /// The agent's status or last token time when it was listed. Both often change between two
-    /// pages.
+    /// The agent's status or last token time when it was listed. The cursor stores this value
+    /// because it may change before the next page is requested.
     rank: Option<u64>,
     id: AgentId,
 }
@@ -101,7 +101,7 @@ impl FromStr for AgentCursor {
 
 impl Agents {
     /// Returns a page of the tenant's matching agents, newest first.
-    fn newest(
+    fn list_newest_first(
         &self,
         tenant: Tenant,
         conditions: &AgentConditions,
@@ -136,15 +136,16 @@ impl Agents {
                 offset: span.offset,
                 limit: span.limit,
             };
-            let Found { page, next, total, searched } = self.newest(tenant, conditions, span);
+            let Found { page, next, total, searched } =
+                self.list_newest_first(tenant, conditions, span);
             let page = page.into_iter().map(|(id, agent)| (id.into(), agent)).collect();
             return Found { page, next: next.map(Into::into), total, searched };
         }
 
         let max = limits::SEARCHED_MAX_ITEMS;
-        let all = self.newest(tenant, conditions, Span::new(0, max));
+        let all = self.list_newest_first(tenant, conditions, Span::new(0, max));
         let mut agents: Vec<_> =
-            all.page.into_iter().map(|(_, agent)| (self.key(sort, &agent), agent)).collect();
+            all.page.into_iter().map(|(_, agent)| (self.sort_key(sort, &agent), agent)).collect();
         let order = |a: &SortKey, b: &SortKey| if is_descending { b.cmp(a) } else { a.cmp(b) };
         agents.sort_unstable_by(|(a, _), (b, _)| order(a, b));
 
@@ -152,7 +153,7 @@ impl Agents {
             let Some(agent) = self.get(&after.id).filter(|agent| agent.tenant == tenant) else {
                 return agents.len();
             };
-            let (text, current) = self.key(sort, agent);
+            let (text, current) = self.sort_key(sort, agent);
             let cursor = (text, AgentCursor { rank: after.rank.or(current.rank), ..current });
             agents.partition_point(|(key, _)| order(key, &cursor).is_le())
         });
@@ -162,7 +163,7 @@ impl Agents {
         Found { searched: all.next.map(|_| max as u64), ..span.cut(rest, total) }
     }
 
-    fn key(&self, sort: AgentSort, agent: &Agent) -> SortKey {
+    fn sort_key(&self, sort: AgentSort, agent: &Agent) -> SortKey {
         let (text, rank) = match sort {
             AgentSort::CreatedAt => ("", None),
             AgentSort::Name => (agent.name.as_str(), None),

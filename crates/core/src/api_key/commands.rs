@@ -29,7 +29,7 @@ pub struct CreateApiKey {
     pub environment: Environment,
     /// 1 to 100 characters.
     pub name: String,
-    /// The key's permissions. If an API key creates it, that key must hold all of them.
+    /// The new key's permissions. If the caller is an API key, the caller must hold all of them.
     pub permissions: Permissions,
     /// SHA-256 of the secret.
     pub secret_hash: Hash,
@@ -54,7 +54,7 @@ impl Decide for CreateApiKey {
         let inherited = holders.expires_at;
         let expires_at = self.expires_at.or(inherited);
         if let Some(key) = state.api_keys.get(&self.id) {
-            return Decision::repeated(key, self.created(key, expires_at), KIND);
+            return Decision::repeated(key, self.has_created(key, expires_at), KIND);
         }
 
         self.check_creator(state, caller)?;
@@ -100,7 +100,7 @@ impl Decide for CreateApiKey {
 
 impl CreateApiKey {
     /// Whether this command created `key`, judging by the secret and all immutable fields.
-    fn created(&self, key: &ApiKey, expires_at: Option<Millis>) -> bool {
+    fn has_created(&self, key: &ApiKey, expires_at: Option<Millis>) -> bool {
         key.tenant == (Tenant { org: self.org, environment: self.environment })
             && key.permissions == self.permissions
             && key.expires_at == expires_at
@@ -300,8 +300,10 @@ impl Decide for RotateApiKey {
     }
 }
 
-/// An API key may rotate only itself and its descendants. Rotation returns the new secret, so the
-/// caller could otherwise keep access after its own key is revoked.
+/// Checks that the caller may rotate `key`.
+///
+/// An API key may rotate only itself and its descendants. Rotation returns the new secret, so a
+/// caller that rotated an unrelated key would keep access after its own key was revoked.
 ///
 /// A person may rotate the keys that depend on them. An administrator key may also rotate adopted
 /// keys, which depend on no one. A human administrator may rotate any key.
@@ -339,8 +341,9 @@ impl Decide for DeleteApiKey {
     }
 }
 
-/// Transfers a key from the person it depends on to the organization, so that it keeps working
-/// after they leave. An expiry that the key inherited is extended to the adopter's own.
+/// Transfers a key from a person to the organization, so that the key keeps working after the
+/// person leaves. If the key inherited its expiry, that expiry is extended to when the caller's own
+/// access ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AdoptApiKey(pub ApiKeyId);
 
@@ -353,7 +356,8 @@ impl Decide for AdoptApiKey {
         let owner = state.api_keys.owner(old.id);
         let works = state.key_works(old, at);
 
-        // If the adopter inherited its expiry from the same key, there is nothing to extend.
+        // Only an inherited expiry is extended, and only if the adopter's access lasts longer than
+        // the key does.
         let extends = old.expires_at == old.creators.expires_at
             && outlives(adopter.expires_at, old.expires_at);
         if old.is_adopted && !extends {
@@ -369,7 +373,8 @@ impl Decide for AdoptApiKey {
                  expiry that you could extend, so there is nothing to adopt",
             ));
         }
-        // Otherwise a stolen key could create keys that survive its deletion.
+        // If a key could adopt its descendants, a thief could use a stolen key to create keys that
+        // keep working after the stolen one is deleted.
         if let Some(caller_key) = caller.api_key()
             && (caller_key.id == old.id || state.api_keys.descends_from(old.id, caller_key.id))
         {
@@ -393,8 +398,8 @@ impl Decide for AdoptApiKey {
             ));
         }
 
-        // Adoption detaches the key from its sponsors, so keep any provenance that they got from
-        // the adopter.
+        // Adoption detaches the key from its sponsors and ancestors. Copy the provenance that they
+        // share with the adopter, so that adopting a key cannot hide it from containment.
         let sponsors = state.provenance_of_sponsors(old).with_only_sources_of(&adopter);
         let mut holders = old.secret_set_by.clone().and_provenance_of(&sponsors);
         let revivers = state.provenance_of_ancestors(old).with_only_sources_of(&adopter);
@@ -435,8 +440,8 @@ impl Decide for TouchApiKeys {
     }
 }
 
-/// Rejects a new secret while `org` has too many retired secrets, since the new one will eventually
-/// have to be tracked too.
+/// Rejects a new secret while `org` has too many tombstones for retired secrets, because the new
+/// secret will eventually need a tombstone too.
 pub(crate) fn check_retired_secrets(state: &State, org: OrgId) -> Result<(), Rejection> {
     let retired = &state.retired_secrets;
     let org_bound = Bound {

@@ -4,7 +4,7 @@ use imbl::OrdSet;
 
 use crate::{Millis, Party, collections::Expiring, id::ApiKeyId, limits};
 
-/// (party, the party's epoch when the key was created, key).
+/// An index entry: a party, its epoch when the dependent key was created, and that key's id.
 pub(super) type Dependency = (Party, u64, ApiKeyId);
 
 /// The keys that depend directly on each party.
@@ -36,7 +36,8 @@ impl Dependents {
         }
     }
 
-    /// Schedules removal of the keys orphaned by `party` at `at`.
+    /// Records that the keys that depend on `party` were revoked at `at`, and schedules their
+    /// removal for the end of the retention period.
     pub(crate) fn orphan(&mut self, party: Party, at: Millis) {
         self.schedule(party, at.saturating_add(limits::REVOKED_API_KEY_RETENTION_S * 1000));
     }

@@ -1,4 +1,5 @@
-//! An API key's effective status, which depends on its ancestor keys and their creator.
+//! An API key's effective status, which also depends on its ancestor keys and on the person who
+//! created the first of them.
 
 use std::sync::Arc;
 
@@ -26,14 +27,16 @@ stored_tags! {
 }
 
 impl State {
-    /// Returns the key that the secret with this hash authenticates at `at`.
+    /// Looks up a key by the hash of its secret. Returns `None` unless both the secret and the key
+    /// are valid at `at`.
     pub fn authenticate_key(&self, hash: &Hash, at: Millis) -> Option<&Arc<ApiKey>> {
         self.api_keys
             .by_secret(hash)
             .filter(|key| key.has_secret(hash, at) && self.key_works(key, at))
     }
 
-    /// Returns the key's effective status at `at`. Permanent causes take precedence.
+    /// Returns the key's effective status at `at`. If several statuses apply, the permanent ones
+    /// (revoked and expired) take precedence.
     pub fn key_status(&self, key: &ApiKey, at: Millis) -> ApiKeyStatus {
         if self.is_key_revoked(key) {
             ApiKeyStatus::Revoked

@@ -23,7 +23,8 @@ events! {
         Updated(key: Arc<ApiKey>, old: Arc<ApiKey>, changed: Vec<&'static str>) =
             "api_key.updated", change(data(old), data(key), changed, &["api_key_id", "name"]);
         /// The secret with this hash was replaced at this time.
-        Rotated(key: Arc<ApiKey>, old_hash: Hash, at: Millis) = "api_key.rotated", rotation(key);
+        Rotated(key: Arc<ApiKey>, old_hash: Hash, at: Millis) =
+            "api_key.rotated", rotation_data(key);
         /// The key was deleted at this time.
         Deleted(key: Arc<ApiKey>, at: Millis) = "api_key.deleted", data(key);
         /// An operator lifted the key's suspension.
@@ -57,7 +58,7 @@ fn data(key: &ApiKey) -> Data {
     }))
 }
 
-fn rotation(key: &ApiKey) -> Data {
+fn rotation_data(key: &ApiKey) -> Data {
     object(json!({
         "api_key_id": key.id.to_string(),
         "name": key.name,

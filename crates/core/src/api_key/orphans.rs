@@ -1,15 +1,16 @@
 //! Removes API keys that can never work again: keys of an offboarded or erased person, and
 //! descendants of a deleted key.
 //!
-//! They stay listed for [`crate::limits::REVOKED_API_KEY_RETENTION_S`] so that an administrator can
-//! see why a service stopped working. Revocation records only the party, however many keys depend
-//! on it.
+//! These keys stay listed for [`crate::limits::REVOKED_API_KEY_RETENTION_S`] so that an
+//! administrator can see why a service stopped working. Removal is scheduled once for the person or
+//! deleted key, rather than once for each dependent key.
 
 use super::ApiKeyEvent;
 use crate::{Millis, Party, State, person::PersonStatus};
 
 impl State {
-    /// Returns the events that remove the orphaned keys due at `at`: at least one per party.
+    /// Returns the events that remove the orphaned keys whose retention has ended by `at`. Each
+    /// party that is due yields at least one event, which takes it off the schedule.
     pub(crate) fn orphaned_key_removals(&self, at: Millis) -> impl Iterator<Item = ApiKeyEvent> {
         let dependents = &self.api_keys.dependents;
         dependents.due.expired(at).flat_map(move |&party| {

@@ -56,7 +56,8 @@ pub struct ApiKey {
     pub created_by: Option<Party>,
     /// Whether the key was transferred to the organization and no longer depends on its creator.
     pub is_adopted: bool,
-    /// The creator's secret holders. If their expiry equals the key's, the key inherited it.
+    /// The creator's secret holders. If `creators.expires_at` equals the key's `expires_at`, the
+    /// key is considered to have inherited its expiry.
     pub creators: SecretHolders,
     /// The parties who have seen the current secret, or an earlier one that was given a grace
     /// period.

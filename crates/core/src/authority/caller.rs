@@ -215,8 +215,8 @@ impl<'a> Caller<'a> {
         self.tenant().is_ok_and(|tenant| tenant.environment == Environment::Test)
     }
 
-    /// Requires `agents:write` to set `field` to a value that lets another party act as an agent or
-    /// use its tokens. A trust anchor is effectively a credential.
+    /// Requires `agents:write`. Call this when the new value of `field` lets another party act as
+    /// an agent or use its tokens, since that amounts to giving the agent a new credential.
     pub(crate) fn check_can_vouch_for_agents(self, field: &str) -> Result<(), Rejection> {
         if self.has(Permission::AgentsWrite) {
             return Ok(());
@@ -303,9 +303,11 @@ pub(crate) fn admit<'a>(
 ) -> Result<Caller<'a>, Rejection> {
     let unknown = Rejection::CallerUnknown(());
     let (kind, caller, name) = match (actor, credential) {
-        (Actor::ApiKey(id), _) => return permit(api_key(state, at, id)?, callers, "an API key"),
+        (Actor::ApiKey(id), _) => {
+            return permit(admit_api_key(state, at, id)?, callers, "an API key");
+        }
         (Actor::Person(id), Some(Credential::Session((session, environment)))) => {
-            let caller = person(state, at, id, *session, *environment)?;
+            let caller = admit_person(state, at, id, *session, *environment)?;
             let is_for_all = callers.contains(&Allowed::Person);
             return if is_for_all { Ok(caller) } else { permit(caller, callers, "a person") };
         }
@@ -313,7 +315,7 @@ pub(crate) fn admit<'a>(
             (Allowed::SigningIn, Caller::SigningIn(id), "a person without a session")
         }
         (Actor::Provider(id), _) => {
-            (Allowed::Provider, provider(state, id, credential)?, "a provider")
+            (Allowed::Provider, admit_provider(state, id, credential)?, "a provider")
         }
         (Actor::Agent(id), _) => {
             let agent = state
@@ -330,10 +332,10 @@ pub(crate) fn admit<'a>(
         (Actor::Setup(()), _) => (Allowed::Setup, Caller::Setup, "setup"),
     };
 
-    if callers.contains(&kind) { Ok(caller) } else { Err(cannot(name)) }
+    if callers.contains(&kind) { Ok(caller) } else { Err(reject_caller(name)) }
 }
 
-fn cannot(caller: &str) -> Rejection {
+fn reject_caller(caller: &str) -> Rejection {
     Rejection::forbidden(format!("{caller} cannot do this"))
 }
 
@@ -346,7 +348,7 @@ pub(crate) fn check_organization(state: &State, org: OrgId) -> Result<(), Reject
     }
 }
 
-fn api_key(state: &State, at: Millis, id: ApiKeyId) -> Result<Caller<'_>, Rejection> {
+fn admit_api_key(state: &State, at: Millis, id: ApiKeyId) -> Result<Caller<'_>, Rejection> {
     let key = state
         .api_keys
         .get(&id)
@@ -360,7 +362,7 @@ fn api_key(state: &State, at: Millis, id: ApiKeyId) -> Result<Caller<'_>, Reject
     Ok(Caller::ApiKey(key, Response::ShownOnce))
 }
 
-fn person(
+fn admit_person(
     state: &State,
     at: Millis,
     id: PersonId,
@@ -377,7 +379,7 @@ fn person(
 
 /// Admits a provider even if it or its organization is suspended, so that it can still deprovision
 /// users.
-fn provider<'a>(
+fn admit_provider<'a>(
     state: &'a State,
     id: ProviderId,
     credential: Option<&Credential>,
@@ -401,7 +403,7 @@ pub(crate) fn permit<'a>(
     name: &str,
 ) -> Result<Caller<'a>, Rejection> {
     let needs = callers.iter().find_map(|allowed| allowed.needs());
-    let (needed, requires_live_key) = needs.ok_or_else(|| cannot(name))?;
+    let (needed, requires_live_key) = needs.ok_or_else(|| reject_caller(name))?;
 
     if !caller.holds(needed) {
         needed.iter().try_for_each(|permission| caller.check_has(permission))?;

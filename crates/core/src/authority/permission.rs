@@ -114,8 +114,8 @@ impl Permissions {
         Permission::ALL.into_iter().collect()
     }
 
-    /// Returns the permissions that make a caller an administrator: all but `billing:*`, which
-    /// gives access to nothing but the plan.
+    /// Returns the permissions that make a caller an administrator. The `billing:*` permissions are
+    /// the only ones not required, because they only give access to the plan.
     pub fn administrative() -> Self {
         Self(Self::all().0 & !Permission::BillingRead.bit() & !Permission::BillingWrite.bit())
     }

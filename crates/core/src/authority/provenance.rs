@@ -24,8 +24,11 @@ impl State {
             .and_provenance_of(&self.provenance_of_issuing_key(&session.sponsors))
     }
 
-    /// Returns the current provenance of the key that sponsors a link, session or grant.
-    /// Re-enabling that key revives them, whereas reactivating a sponsoring person does not.
+    /// Returns the current provenance of the API key that sponsors a sign-in link, session or
+    /// grant.
+    ///
+    /// Only a key matters here, because re-enabling it makes those credentials work again.
+    /// Reactivating a person who sponsors them does not.
     pub fn provenance_of_issuing_key(&self, sponsors: &[Sponsor]) -> SecretHolders {
         let key = sponsors.iter().find_map(|sponsor| match sponsor.party {
             Party::ApiKey(id) => self.api_keys.get(&id),
@@ -88,8 +91,8 @@ impl State {
 }
 
 impl Caller<'_> {
-    /// Returns the caller and its secret holders. They do not depend on the current time, so a
-    /// caller's tokens can share one copy.
+    /// Returns the caller and its secret holders. The result does not depend on the current time,
+    /// so all of a caller's tokens can share one copy.
     pub(crate) fn secret_holders(self, state: &State) -> SecretHolders {
         match self {
             Self::ApiKey(key, _) => state.holders_of_key(key),
@@ -101,8 +104,11 @@ impl Caller<'_> {
         }
     }
 
-    /// Returns the holders of a key, URL or permission that the caller supplies at `at`.
+    /// Returns the secret holders to record for a key, URL or permission that the caller sets at
+    /// `at`.
     pub(crate) fn holders_of_change(self, state: &State, at: Millis) -> SecretHolders {
+        // A root key is recorded only in the provenance. If it also counted as a party, no two
+        // callers that it set up would be independent.
         let holders = match self.api_key().filter(|key| key.created_by.is_none()) {
             Some(root) => state.holders_behind_key(root).with_source(Party::ApiKey(root.id)),
             None => self.secret_holders(state),
@@ -119,8 +125,9 @@ impl Caller<'_> {
 
     /// Returns a credential's holders after the caller re-enables it at `at`.
     ///
-    /// The credential may have been disabled because it leaked, so containing the caller must
-    /// disable it again. Its expiry is unchanged.
+    /// The credential may have been disabled because it leaked. The caller is therefore added to
+    /// its provenance, so that a containment of the caller disables the credential again. The
+    /// credential does not inherit the caller's expiry.
     pub(crate) fn holders_of_revived(
         self,
         state: &State,
@@ -132,8 +139,9 @@ impl Caller<'_> {
         holders.and_provenance_of(&reviver).bounded()
     }
 
-    /// Rejects a key or person that a running containment is about to cut off. Otherwise a thief
-    /// could replace credentials as fast as they are found.
+    /// Rejects a key or person whose access is about to be revoked by a containment in progress.
+    /// Otherwise a thief could create new credentials as fast as the containment finds the old
+    /// ones.
     pub(crate) fn check_quarantine(self, state: &State, at: Millis) -> Result<(), Rejection> {
         if self.party().is_none() {
             return Ok(());

@@ -1,13 +1,14 @@
 //! Secret holders: everyone who may know the secret of a caller or credential.
 //!
-//! Each credential copies its creator's holders, so they are transitive, and deleting a key, person
-//! or provider erases no history. They determine three things:
+//! Each credential copies its creator's holders. The relation is therefore transitive, and survives
+//! the deletion of a key, person or provider. Secret holders answer three questions:
 //!
-//! - **Who may review a request?** Only a caller who shares none of its [`SecretHolders::parties`].
-//!   These leave out root keys and whoever set up a provider or assigned a role, or no two callers in
-//!   an organization would be independent.
-//! - **What does a [`Leak`] reach?** Every credential with the leaked party in its provenance.
-//!   Unlike the parties, the provenance is complete.
+//! - **Who may review a request?** Only a caller who has no [`SecretHolders::parties`] in common
+//!   with the requesters. Root keys do not count as parties, nor does whoever set up a provider or
+//!   assigned a role. If they did, no two callers in an organization would be independent.
+//! - **What does a [`Leak`] reach?** Every credential that has the leaked party in its
+//!   *provenance*, which is the complete list of keys and people that the credential's access came
+//!   from.
 //! - **When must a new API key expire?** No later than any key that its creator's access came from.
 
 use std::{
@@ -50,7 +51,7 @@ impl FromStr for Party {
     }
 }
 
-/// Compares two expiry times, where `None` means never.
+/// Whether `expiry` is later than `other`. `None` means that something never expires.
 pub(crate) fn outlives(expiry: Option<Millis>, other: Option<Millis>) -> bool {
     expiry.unwrap_or(Millis::MAX) > other.unwrap_or(Millis::MAX)
 }
@@ -177,7 +178,8 @@ impl SecretHolders {
         })
     }
 
-    /// Returns the size of the largest of the overlapping sets.
+    /// Returns the size of the largest of the three sets: direct holders, link issuers and
+    /// provenance.
     pub(crate) fn count(&self) -> usize {
         self.provenance.len().max(self.direct.len()).max(self.link_issuers.len())
     }
