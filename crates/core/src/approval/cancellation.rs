@@ -27,7 +27,7 @@ pub(crate) fn canceled_by(
     agent: Option<AgentId>,
     events: &[Event],
 ) -> Vec<Event> {
-    let mut affected = orphaned_by(state, at, events);
+    let mut affected = find_invalidated(state, at, events);
     if let Some(id) = agent {
         affected.extend(state.approvals.open_of(Requester::Agent(id)));
         affected.extend(state.approvals.open_of(Requester::Delegate(id)));
@@ -42,16 +42,20 @@ pub(crate) fn canceled_by(
         .collect()
 }
 
-/// Finds the open approvals that `events` invalidate. Diffing the state before and after catches
-/// every way of revoking a person, grant, token or target. Approvals beyond the recheck limit stay
-/// listed but cannot be approved or collected.
-fn orphaned_by<'a>(state: &'a State, at: Millis, events: &[Event]) -> Vec<&'a Arc<Approval>> {
+/// Finds the open approvals that `events` invalidate.
+///
+/// Each approval is checked against the state before and after the events, which catches every way
+/// of revoking a person, grant, token or target. At most [`limits::APPROVALS_RECHECKED_MAX`]
+/// approvals are checked per tenant. Invalid approvals beyond that limit stay listed, but cannot be
+/// approved or collected.
+fn find_invalidated<'a>(state: &'a State, at: Millis, events: &[Event]) -> Vec<&'a Arc<Approval>> {
     let orgs: BTreeSet<_> = events.iter().map(|event| event.chain.org).collect();
     let revokes_target = events.iter().any(
         |event| matches!(&event.fact, Fact::Resource(event) if !event.revoked_targets().is_empty()),
     );
     let candidates = orgs.into_iter().flat_map(OrgId::tenants).flat_map(|tenant| {
         let open = state.approvals.open_of(Requester::Tenant(tenant));
+        // Approvals with a source come first. The rest are affected only if a target is revoked.
         open.take_while(move |approval| revokes_target || approval.source.is_some())
             .take(limits::APPROVALS_RECHECKED_MAX)
     });
@@ -66,7 +70,7 @@ fn orphaned_by<'a>(state: &'a State, at: Millis, events: &[Event]) -> Vec<&'a Ar
     }
 
     approvals.retain(|approval| {
-        // `events` may already cancel some.
+        // Skip approvals that `events` already cancel.
         let is_open = after.approvals.get(&approval.id).is_some_and(|new| new.status.is_open());
         is_open && !after.source_holds(approval, at) && state.source_holds(approval, at)
     });
@@ -74,8 +78,8 @@ fn orphaned_by<'a>(state: &'a State, at: Millis, events: &[Event]) -> Vec<&'a Ar
 }
 
 impl State {
-    /// Whether the approval's target is unchanged: no resource has been created, moved or deleted
-    /// there since the request.
+    /// Whether the approval's target is unchanged, meaning that no resource with that identifier
+    /// has been created, moved or deleted since the request.
     pub(super) fn target_holds(&self, approval: &Approval) -> bool {
         let Approval { tenant, target_service, policy_epoch, .. } = approval;
         !self.revoked_targets.revokes(*tenant, target_service, *policy_epoch)
@@ -115,8 +119,10 @@ impl State {
         self.tokens.get(&id).filter(|token| !self.has_ended(token, at / 1000))
     }
 
-    /// Returns the record to revoke for `token`. If the token was replaced by collecting its
-    /// approval again, this is the newest replacement, even after `token` has expired.
+    /// Returns the record to revoke when a caller revokes `token`.
+    ///
+    /// Collecting an approval again replaces its token. If `token` was replaced in this way,
+    /// returns the newest replacement, even if `token` itself has expired.
     pub fn revocation_target(&self, token: &TokenFingerprint) -> Option<&TokenRecord> {
         self.approvals
             .of_token(token.id)

@@ -14,7 +14,7 @@ use crate::{
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Approve {
     pub id: ApprovalId,
-    /// Up to 1,000 characters. A review that changes nothing keeps the original comment.
+    /// Up to 1,000 characters. Ignored if the review changes nothing, as when it is a duplicate.
     pub comment: Option<String>,
 }
 
@@ -49,7 +49,8 @@ impl Decide for Approve {
     }
 }
 
-/// Returns the approval's reviews with the caller's added, or `None` if that would change nothing.
+/// Adds the caller's review to the approval's reviews and returns the new list. Returns `None` if
+/// the review would change nothing.
 pub(super) fn review(
     state: &State,
     at: Millis,
@@ -77,8 +78,10 @@ pub(super) fn review(
     Ok(reviews)
 }
 
-/// Denies a request, or withdraws an approval that has not been used or whose single-use token has
-/// not been consumed. A single denial is final.
+/// Denies a request. A single denial is final.
+///
+/// An approved request can still be denied until the approval is used. If it is for a single-use
+/// token, it can be denied until that token is consumed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DenyApproval {
     pub id: ApprovalId,
@@ -114,7 +117,8 @@ impl Decide for DenyApproval {
         };
         let mut decision = Decision::storing(old.tenant, approval, ApprovalEvent::Denied);
 
-        // Only a later log entry could consume the token, so no node can accept it after this one.
+        // Revoke the single-use token too. Consuming a token also goes through the log, so no node
+        // can accept it once this denial is committed.
         if let Some(token) = unconsumed {
             let revoked = TokenEvent::Revoked(token.live.id, old.agent, at);
             decision.events.push(Event::new(old.tenant, revoked));

@@ -18,22 +18,22 @@ events! {
     pub enum ApprovalEvent {
         /// A token request or a call needs an approval.
         Requested(approval: Arc<Approval>, from: Arc<Provenance>) =
-            "approval.requested" about resource(approval), request(approval, from);
+            "approval.requested" about audit_subject(approval), request_data(approval, from);
         /// A review was added, but a requirement is still open.
         Reviewed(approval: Arc<Approval>) =
-            "approval.reviewed" about resource(approval), review(approval);
+            "approval.reviewed" about audit_subject(approval), review_data(approval);
         /// The request was approved.
         Approved(approval: Arc<Approval>) =
-            "approval.approved" about resource(approval), review(approval);
+            "approval.approved" about audit_subject(approval), review_data(approval);
         /// The request was denied.
         Denied(approval: Arc<Approval>) =
-            "approval.denied" about resource(approval), denial(approval);
+            "approval.denied" about audit_subject(approval), denial_data(approval);
         /// A revocation canceled the approval.
-        Canceled(approval: Arc<Approval>) = "approval.canceled" about resource(approval),
+        Canceled(approval: Arc<Approval>) = "approval.canceled" about audit_subject(approval),
             object(json!({ "approval_id": approval.id.to_string(), "status": approval.status.as_str() }));
         /// The token was issued, or the call was admitted.
         Consumed(approval: Arc<Approval>) =
-            "approval.consumed" about resource(approval), data(approval);
+            "approval.consumed" about audit_subject(approval), data(approval);
     }
     bookkeeping {
         /// Another caller made the same request.
@@ -45,7 +45,7 @@ events! {
     }
 }
 
-fn resource(approval: &Approval) -> Subject {
+fn audit_subject(approval: &Approval) -> Subject {
     Subject {
         agent: Some(approval.agent),
         token: approval.token,
@@ -92,7 +92,7 @@ fn requirement(progress: &Progress<'_>) -> Value {
     })
 }
 
-fn review(approval: &Approval) -> Data {
+fn review_data(approval: &Approval) -> Data {
     let mut data = data(approval);
     if let Some(comment) = approval.reviews.last().and_then(|newest| newest.comment.as_deref()) {
         data.insert("comment".into(), comment.into());
@@ -100,13 +100,13 @@ fn review(approval: &Approval) -> Data {
     data
 }
 
-fn denial(approval: &Approval) -> Data {
+fn denial_data(approval: &Approval) -> Data {
     let mut data = data(approval);
     data.insert("reason".into(), json!(approval.reason));
     data
 }
 
-fn request(approval: &Approval, from: &Provenance) -> Data {
+fn request_data(approval: &Approval, from: &Provenance) -> Data {
     let mut data = data(approval);
     data.extend(from.data(approval.ttl_s));
     data.extend(from.call.iter().flat_map(|call| call.shared_data()));

@@ -1,9 +1,10 @@
 //! Approvals: token requests and calls that someone else must approve.
 //!
-//! An approval is bound to exactly one request, the rules that required it, and the agent as the
-//! approver saw it. The rules' requirements add up. It stays pending until all of them are met, or
-//! it is denied, canceled by a revocation, or expired. An approved request's token is collected
-//! once.
+//! An approval is bound to exactly one request, to the rules that required it, and to the agent as
+//! the approver saw it. The approval stays pending until the requirements of all those rules are
+//! met, or until it is denied, is canceled by a revocation, or expires. Once the request is
+//! approved, the client *collects* its token by sending the request again, which consumes the
+//! approval.
 
 mod cancellation;
 mod commands;

@@ -25,7 +25,8 @@ use crate::{
 pub struct Requirement {
     /// Who must approve.
     pub approvers: Approvers,
-    /// The rules that impose this requirement, by their positions at request time. Never empty.
+    /// The rules that impose this requirement, identified by their positions in their policies when
+    /// the request was made. Never empty.
     pub rules: Vec<RuleRef>,
 }
 
@@ -73,11 +74,13 @@ pub struct Approval {
     pub ttl_s: Option<Seconds>,
     /// The requested target.
     pub target_service: String,
-    /// The tenant's policy epoch at the request. See [`crate::protected_resource::RevokedTargets`].
+    /// The tenant's policy epoch when the request was made. See
+    /// [`crate::protected_resource::RevokedTargets`].
     pub policy_epoch: u64,
     /// The stated purpose.
     pub intent: Option<String>,
-    /// The first rule that requires the approval. Events are filed under its policy.
+    /// The first rule that requires the approval. The approval's audit events refer to this rule's
+    /// policy.
     pub rule: RuleRef,
     /// A digest of all rules that require the approval. It must be unchanged when the approval is
     /// used.
@@ -110,8 +113,8 @@ pub struct Approval {
     pub token: Option<TokenId>,
     /// The reason for the denial.
     pub reason: Option<String>,
-    /// A digest of the agent and the called tool as shown to the approver, and the agent's
-    /// credentials.
+    /// A digest that covers the agent's credentials, and the agent and tool details that the
+    /// approver saw.
     pub context_digest: Hash,
     /// Who the agent is acting for. `None` if it acts for itself, without delegation.
     pub source: Option<ApprovalSource>,
@@ -120,8 +123,8 @@ pub struct Approval {
 }
 
 impl Approval {
-    /// Returns the effective status at `at`, which may be expired before a tick has recorded the
-    /// expiry.
+    /// Returns the effective status at `at`. An open approval counts as expired as soon as its
+    /// deadline passes, even if no tick has recorded the expiry yet.
     pub fn status_at(&self, at: Millis) -> ApprovalStatus {
         if self.status.is_open() && at >= self.expires_at {
             ApprovalStatus::Expired
@@ -130,7 +133,7 @@ impl Approval {
         }
     }
 
-    /// Whether the request is for a token, rather than a call made with one.
+    /// Whether the request is for a token, rather than for a call made with an existing token.
     pub const fn is_for_token(&self) -> bool {
         self.ttl_s.is_some()
     }
@@ -223,8 +226,8 @@ impl Record for Approval {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Approvals {
     pub(crate) table: Table<Approval>,
-    /// Index by open status and [`Approval::digest`]. Excludes consumed approvals that cannot be
-    /// used again.
+    /// Indexes approvals by whether they are open, then by tenant and [`Approval::digest`].
+    /// Excludes consumed approvals that cannot be used again.
     by_digest: OrdSet<(bool, Tenant, Hash, ApprovalId)>,
     /// Closed approvals in removal order, indexed per requester and globally under `None`.
     pub(crate) ended: OrdSet<(Option<Requester>, Millis, ApprovalId)>,
@@ -265,7 +268,8 @@ impl Approvals {
         self.ended.range(first..=last).filter_map(|(.., id)| self.get(id))
     }
 
-    /// Returns a requester's open approvals, those with a source first, then newest first.
+    /// Returns a requester's open approvals. Approvals with an [`ApprovalSource`] come before the
+    /// rest, and each group is sorted newest first.
     pub(super) fn open_of(&self, requester: Requester) -> impl Iterator<Item = &Arc<Approval>> {
         let first = (requester, false, ApprovalId([0; 16]));
         let last = (requester, true, ApprovalId([u8::MAX; 16]));
@@ -273,20 +277,22 @@ impl Approvals {
     }
 
     /// Returns the open approvals with the same digest as `new`, oldest first. There is at most one
-    /// per status, unless an expired one is awaiting a tick.
+    /// per status, not counting approvals whose expiry no tick has recorded yet.
     pub(super) fn open_like(
         &self,
         new: &Approval,
     ) -> impl Iterator<Item = &Arc<Approval>> + use<'_> {
-        self.like(new, true)
+        let are_open = true;
+        self.find_by_digest(new, are_open)
     }
 
     /// Returns the newest closed approval with the same digest as `new`.
     pub(super) fn ended_like(&self, new: &Approval) -> Option<&Arc<Approval>> {
-        self.like(new, false).next_back()
+        let are_open = false;
+        self.find_by_digest(new, are_open).next_back()
     }
 
-    fn like(
+    fn find_by_digest(
         &self,
         new: &Approval,
         are_open: bool,
@@ -301,7 +307,7 @@ impl Approvals {
         self.remove(approval.id);
 
         if approval.status != ApprovalStatus::Consumed || approval.single_use {
-            self.by_digest.insert(entry(&approval));
+            self.by_digest.insert(digest_index_entry(&approval));
         }
         if !approval.status.is_open() {
             self.ended.insert((None, approval.due(), approval.id));
@@ -324,7 +330,7 @@ impl Approvals {
 
     pub(super) fn remove(&mut self, id: ApprovalId) {
         let Some(old) = self.table.remove(&id) else { return };
-        self.by_digest.remove(&entry(&old));
+        self.by_digest.remove(&digest_index_entry(&old));
         self.ended.remove(&(None, old.due(), id));
 
         let (_, bytes) = old.quota();
@@ -344,6 +350,6 @@ impl Approvals {
     }
 }
 
-fn entry(approval: &Approval) -> (bool, Tenant, Hash, ApprovalId) {
+fn digest_index_entry(approval: &Approval) -> (bool, Tenant, Hash, ApprovalId) {
     (approval.status.is_open(), approval.tenant, approval.digest(), approval.id)
 }

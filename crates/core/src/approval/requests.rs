@@ -21,7 +21,8 @@ const KIND: ResourceKind = ResourceKind::Approval(());
 /// A consumed approval, and the audited events that consume it.
 pub(crate) type Collected = (Arc<Approval>, Vec<Fact>);
 
-/// Creates the pending approval `new`, or joins an identical one.
+/// Creates the pending approval `new`. If an identical approval is already pending, adds the
+/// requesters to that one instead.
 ///
 /// # Errors
 ///
@@ -33,18 +34,19 @@ pub(crate) fn request(
     from: &Arc<Provenance>,
 ) -> Decided<TokenReply> {
     if let Some(existing) = state.approvals.get(&new.id) {
-        return Decision::repeated(&pending(existing), existing.has_request_of(&new), KIND);
+        return Decision::repeated(&pending_reply(existing), existing.has_request_of(&new), KIND);
     }
 
-    // The node had not seen this decision when it proposed the request. Its next request will
-    // collect the token.
+    // An identical request was decided, but the node did not know that when it proposed this one.
+    // If it was approved, reply that it is pending, and the client's next attempt collects the
+    // token.
     if let Some(existing) = find_settled(state, at, &new).and_then(|id| state.approvals.get(&id)) {
         return match existing.status_at(at) {
             ApprovalStatus::Denied | ApprovalStatus::Expired | ApprovalStatus::Canceled => {
                 Err(existing.rejection(at))
             }
             ApprovalStatus::Pending | ApprovalStatus::Approved | ApprovalStatus::Consumed => {
-                Ok(Decision::unchanged(pending(existing)))
+                Ok(Decision::unchanged(pending_reply(existing)))
             }
         };
     }
@@ -54,12 +56,12 @@ pub(crate) fn request(
     if let Some(existing) = identical {
         let requesters = new.requesters.and(&existing.requesters);
         if requesters == existing.requesters {
-            return Ok(Decision::unchanged(pending(existing)));
+            return Ok(Decision::unchanged(pending_reply(existing)));
         }
 
         let joined =
             Arc::new(Approval { requesters: requesters.bounded()?, ..Approval::clone(existing) });
-        let reply = pending(&joined);
+        let reply = pending_reply(&joined);
         return Ok(Decision::one(existing.tenant, ApprovalEvent::Joined(joined), reply));
     }
 
@@ -67,16 +69,21 @@ pub(crate) fn request(
     let new = Arc::new(new);
     let requested = ApprovalEvent::Requested(Arc::clone(&new), Arc::clone(from));
     events.push(Event::new(new.tenant, requested));
-    Ok(Decision::of(events, pending(&new)))
+    Ok(Decision::of(events, pending_reply(&new)))
 }
 
-fn pending(approval: &Arc<Approval>) -> TokenReply {
+fn pending_reply(approval: &Arc<Approval>) -> TokenReply {
     TokenReply::Pending(Arc::clone(approval))
 }
 
-/// Returns a single-use approval's token if it is valid and unconsumed. The response that carried
-/// it may have been lost, so collecting again replaces it.
-fn replaceable(state: &State, at: Millis, approval: &Approval) -> Option<TokenFingerprint> {
+/// Returns the token of a single-use approval if that token can still be replaced. The response
+/// that carried the token may have been lost, so a client that collects the approval again gets a
+/// new token in place of the unconsumed one.
+fn find_replaceable_token(
+    state: &State,
+    at: Millis,
+    approval: &Approval,
+) -> Option<TokenFingerprint> {
     let token = state.unconsumed_token(approval, at)?;
     let is_replaceable = at < approval.expires_at
         && approval.replaced.len() < limits::APPROVAL_REPLACEMENTS_MAX
@@ -85,9 +92,9 @@ fn replaceable(state: &State, at: Millis, approval: &Approval) -> Option<TokenFi
     is_replaceable.then_some(TokenFingerprint { id: token.live.id, hash: token.hash })
 }
 
-/// Finds an earlier, identical request that settles `new`: one that is approved but uncollected, or
-/// was recently denied or expired. This way a retrying client learns of the denial, and reviewers
-/// are not immediately asked again.
+/// Finds an earlier, identical request whose outcome also applies to `new`. That request was either
+/// approved and can still be collected, or was recently denied or expired. Reusing the outcome
+/// tells a retrying client about a denial, and spares reviewers an immediate second request.
 pub(crate) fn find_settled(state: &State, at: Millis, new: &Approval) -> Option<ApprovalId> {
     let open_with =
         |status| state.approvals.open_like(new).filter(move |open| open.status_at(at) == status);
@@ -103,7 +110,7 @@ pub(crate) fn find_settled(state: &State, at: Millis, new: &Approval) -> Option<
 
     let ended = state.approvals.ended_like(new);
     if let Some(collected) = ended
-        && replaceable(state, at, collected).is_some()
+        && find_replaceable_token(state, at, collected).is_some()
     {
         return Some(collected.id);
     }
@@ -123,8 +130,8 @@ fn cooldown_end(approval: &Approval) -> Millis {
     }
 }
 
-/// Marks approval `id` as consumed, by `token` if the request gets one, and returns it with the
-/// resulting events. It must match the request and rules of `requested`.
+/// Marks approval `id` as consumed, and returns it with the resulting events. `token` is the token
+/// being issued, if any. The approval must have the same request and rules as `requested`.
 pub(crate) fn collect(
     state: &State,
     at: Millis,
@@ -137,13 +144,16 @@ pub(crate) fn collect(
         return Err(Rejection::ApprovalMismatch(()));
     }
 
-    let replaced = replaceable(state, at, approval);
+    let replaced = find_replaceable_token(state, at, approval);
     if approval.status_at(at) != ApprovalStatus::Approved && replaced.is_none() {
         return Err(approval.rejection(at));
     }
 
-    // Otherwise a reviewer could have someone else request a token, approve it and keep it.
-    if let Some(party) = approval.reviewer_among(&approval.reviews, &requested.requesters, true) {
+    // Reviewers cannot collect an approval that they gave. Otherwise a reviewer could have someone
+    // else request a token, approve the request, and take the token.
+    let allow_local = true;
+    let reviewer = approval.reviewer_among(&approval.reviews, &requested.requesters, allow_local);
+    if let Some(party) = reviewer {
         return Err(Rejection::forbidden(format!(
             "a reviewer cannot use their own approval, and {party} is linked to both you and a \
              reviewer; use it with another caller"
@@ -175,9 +185,10 @@ pub(crate) fn collect(
 }
 
 impl State {
-    /// Hashes everything an approver sees of an agent, plus all its credentials, so that the holder
-    /// of a new credential cannot collect a token approved for someone else. It also covers the
-    /// called tool's signature and units, which say what the arguments mean.
+    /// Hashes the agent details that an approver sees, together with all the agent's credentials.
+    /// Including the credentials stops the holder of a new credential from collecting a token that
+    /// was approved for someone else. The hash also covers the called tool's signature and units,
+    /// which define what the arguments mean.
     pub(crate) fn approval_digest(&self, agent: &Agent, target: &str, call: Option<&Call>) -> Hash {
         let credentials = (agent.public_key, agent.require_signature, &agent.client.keys);
         let digest: Hash =

@@ -16,12 +16,13 @@ pub(crate) struct Terms {
     pub(crate) requirements: Vec<Requirement>,
     /// The shortest `approval_ttl`.
     pub(crate) ttl_s: Seconds,
-    /// Identifies the set of rules by policy and content, so that reordering does not change it.
+    /// Identifies the set of rules by policy and content. Reordering the rules does not change the
+    /// digest.
     pub(crate) digest: Hash,
 }
 
 impl Terms {
-    /// Adds up the terms of `rules`.
+    /// Combines the terms of `rules`.
     ///
     /// # Errors
     ///
@@ -74,7 +75,7 @@ impl State {
     }
 }
 
-/// A requirement, and the reviewers who count for it.
+/// A requirement, and the reviewers whose approvals count toward it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Progress<'a> {
     pub requirement: &'a Requirement,
@@ -135,8 +136,8 @@ impl Approval {
         self.progress_with(reviews).iter().all(Progress::is_met)
     }
 
-    /// Whether any requirement lets a local person count as independent of the issuer of their
-    /// sign-in link.
+    /// Whether any requirement sets `allow_local`. With that setting, a person who signed in with a
+    /// link counts as independent of whoever issued the link.
     pub fn allows_local(&self) -> bool {
         self.requirements.iter().any(|requirement| {
             matches!(&requirement.approvers, Approvers::Reviewers(rule) if rule.allow_local)

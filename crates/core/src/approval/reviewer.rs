@@ -45,7 +45,8 @@ impl<'a> Reviewer<'a> {
         Ok(review(self.state, self.at, approval, caller, by, None)?.is_some())
     }
 
-    /// Whether the caller is one of `approvers`, regardless of independence.
+    /// Whether the caller is one of `approvers`. This does not check that the caller is independent
+    /// of the requesters and the other reviewers.
     pub fn is_among(&self, approval: &Approval, approvers: &Approvers) -> bool {
         let Ok(caller) = self.caller else { return false };
 

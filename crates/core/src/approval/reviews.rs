@@ -1,7 +1,8 @@
 //! Decides which requirements a review counts for, both when it is given and later.
 //!
-//! A review counts for each requirement that its author satisfies when giving it. It can stop
-//! counting for one, but never starts counting for another unless its author approves again.
+//! A review counts for each requirement that the reviewer qualifies for at the time. If the
+//! reviewer later stops qualifying for a requirement, the review stops counting for it. If they
+//! later qualify for an additional requirement, they must approve again.
 
 use std::collections::BTreeSet;
 
@@ -19,8 +20,8 @@ use crate::{
 pub(super) enum Ineligible {
     LacksPermission,
     NotInGroups,
-    /// The person is in one of the groups and lacks the permission, but their provider does not
-    /// have `groups_can_approve`.
+    /// The person is in a required group but lacks `approvals:write`. Membership alone is not
+    /// enough, because their identity provider does not have `groups_can_approve`.
     GroupsCannotApprove,
 }
 
@@ -28,8 +29,8 @@ impl Approval {
     /// Returns a secret holder that `holders` shares with the author of one of `reviews`, ignoring
     /// confirmations by the subject.
     ///
-    /// Sign-in link issuers are exempt only if `allow_local` is set both here and on every
-    /// requirement that the other review counts for.
+    /// The issuers of sign-in links are ignored only if the `allow_local` argument is true and
+    /// every requirement that the review counts for also sets `allow_local`.
     pub(super) fn reviewer_among(
         &self,
         reviews: &[Review],
@@ -38,6 +39,7 @@ impl Approval {
     ) -> Option<Party> {
         reviews.iter().find_map(|review| {
             let mut rules = self.reviewer_rules(review).peekable();
+            // Skip a review that only counts as the subject's confirmation.
             rules.peek()?;
             let allow_local = allow_local && rules.all(|rule| rule.allow_local);
             holders.shared_with(&review.secret_holders, allow_local)
@@ -54,8 +56,8 @@ impl Approval {
     }
 }
 
-/// Returns the approval's valid reviews with the caller's added, or `None` if the caller has
-/// approved already and would add nothing.
+/// Returns the approval's valid reviews plus a new review by the caller. Returns `None` if the
+/// caller has already approved and another review would add nothing.
 ///
 /// # Errors
 ///
@@ -93,7 +95,7 @@ pub(super) fn with_review_by(
         if has_approved {
             return Ok(None);
         }
-        return Err(rejection(&progress, &reasons));
+        return Err(reject_review(&progress, &reasons));
     }
 
     Rejection::check_room(reviews.len(), limits::REVIEWS_MAX, "reviews of one request")?;
@@ -111,7 +113,7 @@ pub(super) fn with_review_by(
 }
 
 /// Explains why a review would count for no open requirement.
-fn rejection(progress: &[Progress<'_>], reasons: &[String]) -> Rejection {
+fn reject_review(progress: &[Progress<'_>], reasons: &[String]) -> Rejection {
     let reasons = reasons.join("; and ");
     match waiting_for(progress) {
         Some(missing) if progress.len() > 1 => Rejection::forbidden(format!(
@@ -157,10 +159,15 @@ fn check_approver(
     let person = caller.session().and_then(|session| state.people.get(&session.person));
     let person = person.map(AsRef::as_ref);
     let eligibility = state.eligibility(rule, person, caller.has(Permission::ApprovalsWrite));
-    eligibility.map_err(|why| explain(state, rule, person, &why))
+    eligibility.map_err(|why| explain_ineligibility(state, rule, person, &why))
 }
 
-fn explain(state: &State, rule: &Reviewers, person: Option<&Person>, why: &Ineligible) -> String {
+fn explain_ineligibility(
+    state: &State,
+    rule: &Reviewers,
+    person: Option<&Person>,
+    why: &Ineligible,
+) -> String {
     let groups = rule.group_names().unwrap_or_default();
     match why {
         Ineligible::LacksPermission => {
@@ -181,8 +188,8 @@ fn explain(state: &State, rule: &Reviewers, person: Option<&Person>, why: &Ineli
 }
 
 impl State {
-    /// Whether `person` qualifies as one of `rule`'s reviewers in `environment` today. This ignores
-    /// independence, which depends on the request.
+    /// Whether `person` currently qualifies as one of `rule`'s reviewers in `environment`. This
+    /// does not check that they are independent of the requesters, which varies by request.
     pub fn is_reviewer(&self, person: &Person, environment: Environment, rule: &Reviewers) -> bool {
         let permissions = self.permissions_of(person, environment);
         let has_permission = permissions.contains(Permission::ApprovalsWrite);
@@ -190,8 +197,9 @@ impl State {
         has_access && self.eligibility(rule, Some(person), has_permission).is_ok()
     }
 
-    /// Whether `party` can see and decide `approval` without a permission: as the person the agent
-    /// acts for, or as a member of a required group, if their provider has `groups_can_approve`.
+    /// Whether `party` can see and decide `approval` without holding any permission. The person
+    /// that the agent acts for always can. A member of a required group can if their identity
+    /// provider has `groups_can_approve`.
     pub fn is_named_in(&self, approval: &Approval, party: Party) -> bool {
         if approval.is_on_behalf_of(party) {
             return true;
@@ -199,8 +207,11 @@ impl State {
         let Party::Person(id) = party else { return false };
         let Some(person) = self.people.of(approval.tenant.org, id) else { return false };
 
+        let has_permission = false;
         approval.requirements.iter().any(|requirement| match &requirement.approvers {
-            Approvers::Reviewers(rule) => self.eligibility(rule, Some(person), false).is_ok(),
+            Approvers::Reviewers(rule) => {
+                self.eligibility(rule, Some(person), has_permission).is_ok()
+            }
             Approvers::Subject(()) => false,
         })
     }
@@ -232,8 +243,8 @@ impl State {
         }
     }
 
-    /// Returns each requirement's progress. An open approval counts only the reviews that are still
-    /// valid. A closed one shows how it ended.
+    /// Returns each requirement's progress. For an open approval, only reviews that are still valid
+    /// count. For a closed approval, all the recorded reviews count.
     pub fn approval_progress<'a>(&self, approval: &'a Approval, at: Millis) -> Vec<Progress<'a>> {
         if approval.status_at(at).is_open() {
             approval.progress_with(&self.valid_reviews(approval, at))
@@ -258,8 +269,11 @@ impl State {
         reviews
     }
 
-    /// An API key must still work. A person must still be eligible, and must not have been
-    /// suspended or had all their tokens revoked since the review.
+    /// Returns the indexes of the requirements that `review` still counts for.
+    ///
+    /// If the reviewer is an API key, it must still work. If the reviewer is a person, they must
+    /// still be eligible, and must not have been suspended or had all their tokens revoked since
+    /// the review.
     fn still_counts_for(&self, approval: &Approval, review: &Review, at: Millis) -> BTreeSet<u8> {
         let has_access = match review.by {
             Party::Person(id) => self.person_at(id, review.epoch).is_some(),

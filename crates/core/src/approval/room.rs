@@ -39,7 +39,7 @@ pub(super) fn make_room(
 
 /// Returns the oldest closed approvals, skipping those with an unconsumed token. Otherwise a flood
 /// of requests could detach a token from its approval and let it escape revocation.
-fn evictable(
+fn eviction_candidates(
     state: &State,
     at: Millis,
     requester: Option<Requester>,
@@ -48,6 +48,7 @@ fn evictable(
     oldest.filter(move |old| state.unconsumed_token(old, at).is_none())
 }
 
+/// Picks closed approvals to evict so that `new` fits in `requester`'s share of the storage quota.
 fn evict_for_share<'a>(
     state: &'a State,
     at: Millis,
@@ -70,10 +71,11 @@ fn evict_for_share<'a>(
         return Err(backlog_full(requester));
     }
 
-    // A requester already over its share, e.g. after a plan downgrade, only has to stop growing.
+    // A requester may already be over its share, for example after a plan downgrade. In that case,
+    // free only as many bytes as the new approval needs.
     let mut missing =
         (state.approvals.bytes.get(&requester) + bytes).saturating_sub(share).min(bytes);
-    let mut candidates = evictable(state, at, Some(requester));
+    let mut candidates = eviction_candidates(state, at, Some(requester));
     let mut evicted = Vec::new();
     while missing > 0 {
         let old = candidates.next().ok_or_else(|| backlog_full(requester))?;
@@ -111,14 +113,14 @@ fn evict_for_count(
     };
     let Err(full) = shares::check(1, &tenant_bound, &cluster_bound) else { return Ok(None) };
 
-    if let Some(oldest) = evictable(state, at, Some(Requester::Tenant(tenant))).next() {
+    if let Some(oldest) = eviction_candidates(state, at, Some(Requester::Tenant(tenant))).next() {
         return Ok(Some(oldest));
     }
 
     // Evict from another tenant only if the cluster is completely full.
     let is_cluster_full =
         cluster_bound.used >= cluster_bound.max && tenant_bound.used < tenant_bound.max;
-    if is_cluster_full && let Some(oldest) = evictable(state, at, None).next() {
+    if is_cluster_full && let Some(oldest) = eviction_candidates(state, at, None).next() {
         return Ok(Some(oldest));
     }
     Err(full)

@@ -1,7 +1,8 @@
 //! Recently admitted calls.
 //!
-//! Whoever runs a tool retries a call whose response was lost. The retry must neither be charged
-//! again nor need a second approval, so the state remembers each admission for a minute.
+//! The service that runs a tool retries its request for a decision if the response is lost. The
+//! retry must not be charged again or need a second approval, so the state remembers each admitted
+//! call for a minute.
 
 use serde::{Deserialize, Serialize};
 
@@ -22,7 +23,7 @@ pub type AttemptId = [u8; 16];
 /// The reply to an admitted call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Admission {
-    /// The sequence number of its `call.allowed` event.
+    /// The sequence number of the call's `call.allowed` event.
     pub seq: u64,
 }
 

@@ -1,4 +1,4 @@
-//! The arguments that a call's events show.
+//! Selects and formats the call arguments that are recorded in audit events.
 //!
 //! Arguments may be personal data and the audit chain cannot be erased, so only those that the
 //! resource lists in `audit_arguments` are recorded.
@@ -14,14 +14,16 @@ use crate::{Data, codec::stored_tags, limits, protected_resource::PATH_SEPARATOR
 stored_tags! {
     /// How an event shows an argument.
     pub enum ArgumentForm {
-        /// A string, as itself.
+        /// A string, recorded unchanged.
         1 => Text = "text",
-        /// An integer, a boolean or null, as itself.
+        /// An integer, a boolean or null, recorded unchanged.
         2 => Literal = "literal",
-        /// Any other number, an array or an object, as a string of JSON. Events have only integers
-        /// below 2^53, so that every verifier computes the same hash.
+        /// Any other number, an array or an object, recorded as a string that contains its JSON.
+        /// The only numbers allowed in events are integers below 2^53, because verifiers could
+        /// otherwise compute different hashes.
         3 => Encoded = "encoded",
-        /// The start of a string, or of another value's JSON, followed by `…`.
+        /// A value that was too long. Only the start of the string or JSON is recorded, followed by
+        /// `…`.
         4 => Truncated = "truncated",
     }
 }
@@ -37,8 +39,10 @@ pub struct AuditedArgument {
 }
 
 impl AuditedArgument {
-    /// Picks the arguments at these `paths` from a compact JSON object. Case is ignored,
-    /// as some tools ignore it, so that no spelling keeps an argument out of the audit log.
+    /// Picks the arguments at these `paths` from a compact JSON object.
+    ///
+    /// Names are compared case-insensitively, because some tools do the same. Otherwise a caller
+    /// could keep an argument out of the audit log by changing the case of its name.
     pub(super) fn pick(arguments: &str, paths: &[String]) -> Vec<Self> {
         let paths: Vec<_> = paths.iter().map(String::as_str).collect();
         Self::pick_within(arguments, "", &paths)
@@ -82,7 +86,7 @@ impl AuditedArgument {
 
         let (mut form, mut text) = match serde_json::from_str(json) {
             Ok(text) => (ArgumentForm::Text, text),
-            Err(_) if literal(json).is_some() => (ArgumentForm::Literal, json.to_owned()),
+            Err(_) if parse_literal(json).is_some() => (ArgumentForm::Literal, json.to_owned()),
             Err(_) => (ArgumentForm::Encoded, json.to_owned()),
         };
 
@@ -137,7 +141,7 @@ impl AuditedArgument {
 
     fn value(&self) -> Value {
         if self.form == ArgumentForm::Literal
-            && let Some(literal) = literal(&self.text)
+            && let Some(literal) = parse_literal(&self.text)
         {
             return literal;
         }
@@ -145,7 +149,7 @@ impl AuditedArgument {
     }
 }
 
-fn literal(json: &str) -> Option<Value> {
+fn parse_literal(json: &str) -> Option<Value> {
     match json {
         "null" => Some(Value::Null),
         "true" => Some(Value::Bool(true)),

@@ -44,7 +44,7 @@ impl Decide for DecideCall {
         // Check the token first, so that a retry fails once the token is revoked.
         let checked = granting.check_source(state, at)?;
 
-        let (attempt, digest) = self.attempt(agent.tenant, &checked);
+        let (attempt, digest) = self.identify_attempt(agent.tenant, &checked);
         match state.attempts.get(&attempt, at) {
             Some(earlier) if earlier.request == digest => {
                 return Ok(Decision::unchanged(TokenReply::Admitted(earlier.admission)));
@@ -57,7 +57,7 @@ impl Decide for DecideCall {
         }
 
         granting.check_evaluation(state, at)?;
-        if let Some(part) = rejected(state, &granting, &checked) {
+        if let Some(part) = find_violation(state, &granting, &checked) {
             return granting.deny(state, at, &checked, DenialReason::NotAllowed(part));
         }
 
@@ -82,8 +82,13 @@ impl Decide for DecideCall {
     }
 }
 
-/// Returns why the call must be denied regardless of the policies, if it must.
-fn rejected(state: &State, granting: &Granting<'_>, checked: &Checked<'_>) -> Option<Rejected> {
+/// Checks the restrictions that apply even if the policies allow the call. Returns the part of the
+/// request that violates one, if any.
+fn find_violation(
+    state: &State,
+    granting: &Granting<'_>,
+    checked: &Checked<'_>,
+) -> Option<Rejected> {
     if let Some(part) = granting.request.rejected_by_resource(state, granting.agent.tenant) {
         return Some(part);
     }
@@ -98,7 +103,7 @@ fn rejected(state: &State, granting: &Granting<'_>, checked: &Checked<'_>) -> Op
 
 impl DecideCall {
     /// Returns the attempt's id, and a digest of its caller and request.
-    fn attempt(&self, tenant: Tenant, checked: &Checked<'_>) -> (AttemptId, [u8; 20]) {
+    fn identify_attempt(&self, tenant: Tenant, checked: &Checked<'_>) -> (AttemptId, [u8; 20]) {
         let CallRequest { agent, scope, target_service, call, approval, attempt, .. } =
             &self.request;
         let request =

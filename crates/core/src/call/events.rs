@@ -46,7 +46,7 @@ events! {
 }
 
 impl AdmittedCall {
-    /// Returns the budgets that pay for the event.
+    /// Returns the budgets that the call's audit event is charged to.
     pub(crate) fn budgets(&self) -> Vec<Budget> {
         let (_, attempt) = &self.attempt;
         let requesters = Requester::all(attempt.tenant, self.agent, self.provenance.person());

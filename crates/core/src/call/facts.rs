@@ -1,4 +1,5 @@
-//! The call data recorded in events, common to both entry points.
+//! The call data recorded in events, both for call requests and for token requests that carry a
+//! call.
 
 use std::sync::Arc;
 
@@ -21,7 +22,7 @@ pub struct CallFacts {
     pub client_name: Option<String>,
     /// Whether that client registered itself, and so could choose any name.
     pub is_client_unverified: bool,
-    /// The call's highest cost in any budget.
+    /// The call's cost. If it is charged to several budgets, this is the largest charge.
     pub cost: Option<u64>,
     /// The rule that allowed the token or required the approval.
     pub rule: Option<RuleRef>,

@@ -1,8 +1,8 @@
 //! Tool calls: deciding them, and recording what was decided.
 //!
-//! A call reaches the core as a [`CallRequest`], which gets only a decision, or in a token
-//! request's `authorization_details`, which gets a token that is bound to the call. Both share
-//! policies, throttles, approvals and denials with all other token requests.
+//! A call reaches the core in one of two ways. A [`CallRequest`] asks only for a decision. A token
+//! request with `authorization_details` asks for a token that is bound to the call. Both go through
+//! the same policies, throttles, approvals and denial handling as ordinary token requests.
 
 mod attempts;
 mod audited_argument;

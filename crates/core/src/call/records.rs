@@ -18,17 +18,18 @@ pub struct Call {
     pub tool: String,
     /// See [`ToolCall::call_id`].
     pub call_id: Option<String>,
-    /// [`ToolCall::digest`]. Never published, because arguments are often easy to guess.
+    /// See [`ToolCall::digest`]. It is never published, because anyone could use it to confirm a
+    /// guess at the arguments.
     pub digest: Hash,
-    /// Random bytes that hide the digest in events.
+    /// Random bytes that are hashed with the digest, so that events do not reveal the digest.
     pub salt: [u8; 16],
     /// The length of the arguments as compact JSON.
     pub bytes: u64,
     /// [`ToolCall::arguments`]. Written to the log only if a reviewer needs to see them.
     pub arguments: Option<Arc<str>>,
-    /// The arguments that events show.
+    /// The arguments that are recorded in audit events.
     pub audited: Vec<AuditedArgument>,
-    /// The arguments that conditions see. Never stored.
+    /// The arguments that policy conditions can read. Never stored.
     #[serde(skip)]
     pub visible: Option<Arc<Visible>>,
 }
@@ -49,8 +50,9 @@ impl Call {
         }
     }
 
-    /// Returns the call as it enters the log, with the arguments named in `audited`. It keeps all
-    /// arguments only if it `opens_approval`.
+    /// Returns the copy of the call that is written to the replicated log. The copy normally holds
+    /// only the arguments named in `audited`. If `opens_approval` is true, it also keeps the full
+    /// arguments for the reviewers, provided that they are small enough.
     #[must_use]
     pub fn for_log(&self, audited: &[String], opens_approval: bool) -> Self {
         let mut call = self.without_arguments();

@@ -10,7 +10,7 @@ use crate::{
     id::{AgentId, ApprovalId, TokenId},
 };
 
-/// A call made with an access token. It gets a decision, and never another token.
+/// A call made with an access token. The reply is only a decision; no new token is issued.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CallRequest {
     /// The caller's access token. The node has already matched the presented string to its record.
@@ -23,7 +23,7 @@ pub struct CallRequest {
     /// it.
     pub scope: Vec<String>,
     pub call: Arc<Call>,
-    /// The only approval that the call may consume.
+    /// If set, the call may consume this approval and no other.
     pub approval: Option<ApprovalId>,
     /// SHA-256 of the `attempt_id`.
     pub attempt: Hash,

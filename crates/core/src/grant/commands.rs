@@ -86,7 +86,7 @@ impl Decide for Consent {
             .find(tenant, self.resource)
             .ok_or(Rejection::NotFound(ResourceKind::ProtectedResource(())))?;
         self.check(state, caller, resource)?;
-        let (agent, created) = self.agent(state, at, caller)?;
+        let (agent, created) = self.find_or_create_agent(state, at, caller)?;
         agent::check_active(state, &agent)?;
 
         let holders = state
@@ -116,7 +116,7 @@ impl Decide for Consent {
             created_at: at,
             last_used_at: at,
             expires_at: at.saturating_add(self.ttl_s * 1000),
-            account: self.account(state, at, session.id, resource)?.map(Arc::new),
+            account: self.build_account(state, at, session.id, resource)?.map(Arc::new),
         });
 
         let mut facts = Vec::new();
@@ -178,8 +178,9 @@ impl Consent {
         }
     }
 
-    /// Returns the grant's account, provided that the person saw the resource's current upstream.
-    fn account(
+    /// Builds the grant's upstream account, if it needs one. Fails if the resource's upstream has
+    /// changed since it was shown to the person.
+    fn build_account(
         &self,
         state: &State,
         at: Millis,
@@ -196,7 +197,8 @@ impl Consent {
         Account::new(new, session, at).map(Some)
     }
 
-    /// Returns the event that records new redirect URIs, so that revoking the host blocks them too.
+    /// Returns an event that records any new redirect URIs from the host's metadata document. They
+    /// are recorded so that revoking the host also blocks those URIs.
     fn note_redirects(&self, agent: &Agent) -> Option<Fact> {
         let new = &self.document_redirects;
         let old = &agent.document_redirects;
@@ -215,7 +217,7 @@ impl Consent {
     }
 
     /// Returns the client's agent, plus its creation event if it is new.
-    fn agent(
+    fn find_or_create_agent(
         &self,
         state: &State,
         at: Millis,
@@ -242,6 +244,7 @@ fn make_room(state: &State, at: Millis, person: PersonId) -> Option<Event> {
         return None;
     }
 
+    // `false` sorts first, so a grant that is not live is evicted before any live one.
     let oldest = state
         .grants
         .of_person(person)
@@ -254,13 +257,13 @@ fn make_room(state: &State, at: Millis, person: PersonId) -> Option<Event> {
     Some(Event::new(oldest.tenant, event))
 }
 
-fn end(grant: Option<&Arc<Grant>>, event: fn(Arc<Grant>) -> GrantEvent) -> Decided<Deleted> {
+fn end_grant(grant: Option<&Arc<Grant>>, event: fn(Arc<Grant>) -> GrantEvent) -> Decided<Deleted> {
     let grant = grant.ok_or(Rejection::NotFound(KIND))?;
     Ok(Decision::one(grant.tenant, event(Arc::clone(grant)), Deleted))
 }
 
-/// Revokes a grant. With the permission, the caller may revoke any grant in the environment;
-/// otherwise only their own.
+/// Revokes a grant. A caller with `grants:write` may revoke any grant in the environment. Other
+/// callers may revoke only their own grants.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EndGrant(pub GrantId);
 
@@ -273,7 +276,7 @@ impl Decide for EndGrant {
             let is_own = caller.session().is_some_and(|session| session.person == grant.person);
             is_own || (grant.tenant == tenant && caller.has(Permission::GrantsWrite))
         });
-        end(grant, GrantEvent::Revoked)
+        end_grant(grant, GrantEvent::Revoked)
     }
 }
 
@@ -291,7 +294,7 @@ impl Decide for RevokeRefreshToken {
         if let Some(grant) = grant {
             caller.check_acts_for(grant.agent)?;
         }
-        end(grant, GrantEvent::Revoked)
+        end_grant(grant, GrantEvent::Revoked)
     }
 }
 
@@ -309,6 +312,6 @@ impl Decide for ReportReuse {
             caller.agent() == Some(grant.agent)
                 && grant.used(attempt, at, state.key_versions.active) == Err(GrantRejection::Reused)
         });
-        end(reused, GrantEvent::ReuseDetected)
+        end_grant(reused, GrantEvent::ReuseDetected)
     }
 }

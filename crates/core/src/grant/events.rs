@@ -75,8 +75,8 @@ impl GrantEvent {
     pub(crate) fn stored(&self, _state: &State) -> Option<Size> {
         match self {
             Self::Created(grant) => Size::new("scope", grant),
-            // A refresh can enlarge the account, but its result must never be rejected. So quotas
-            // apply to its claim instead.
+            // A refresh can enlarge the account, but the refreshed tokens must never be rejected.
+            // Quotas are therefore checked earlier, when a node claims the refresh.
             Self::AccountLinked(grant) | Self::RefreshClaimed(grant) => {
                 Size::new("upstream_account", grant)
             }
@@ -117,8 +117,10 @@ impl State {
         at < grant.ends_at() && !grant.is_pending() && self.grant_holds(grant)
     }
 
-    /// Returns the tick event for a grant that is due. Revoking a person, agent or resource does
-    /// not touch its grants, so grants with an account are checked periodically.
+    /// Returns the event with which a tick keeps or removes a grant that is due.
+    ///
+    /// Revoking a person, agent or resource leaves the grant records in place. Grants that hold an
+    /// upstream account are therefore checked periodically, and removed if they were revoked.
     pub(crate) fn sweep_grant(&self, grant: &Grant, at: Millis) -> GrantEvent {
         match &grant.account {
             Some(account) if at < grant.removed_at() && self.grant_holds(grant) => {
@@ -128,8 +130,8 @@ impl State {
         }
     }
 
-    /// Whether the grant has not been revoked along with its person, its agent, the agent's tokens
-    /// or its resource.
+    /// Whether the grant is still in force. A grant is implicitly revoked when its person, its
+    /// agent, the agent's tokens or its resource is revoked.
     pub(crate) fn grant_holds(&self, grant: &Grant) -> bool {
         self.holds(&grant.on_behalf_of())
             && self.resource_of(grant).is_some()

@@ -44,7 +44,8 @@ pub struct GrantClient {
 }
 
 impl GrantClient {
-    /// Whether the client registered itself. Other clients have a URL or an agent id.
+    /// Whether the client registered itself dynamically. The id of any other client is either a URL
+    /// or an agent id.
     pub fn is_registered(&self) -> bool {
         !self.id.contains(':') && self.id.parse::<AgentId>().is_err()
     }
@@ -80,11 +81,11 @@ pub struct Grant {
     pub person: PersonId,
     /// The person's epoch at consent time.
     pub epoch: u64,
-    /// The parties who saw the sign-in link for the consenting session. The provenance also
-    /// includes anyone who readmitted the person, assigned their roles or set the client's redirect
-    /// URIs.
+    /// The parties who saw the sign-in link that started the session in which the person consented.
+    /// The provenance also includes anyone who readmitted the person, assigned their roles or set
+    /// the client's redirect URIs.
     pub link_issuers: SecretHolders,
-    /// That link's sponsors. Revoking any of them revokes the grant.
+    /// The sponsors of that sign-in link. Revoking any of them revokes the grant.
     pub sponsors: Vec<Sponsor>,
     /// The agent that holds the tokens.
     pub agent: AgentId,
@@ -104,9 +105,9 @@ pub struct Grant {
     /// SHA-256 of the random secret shared by all the grant's refresh tokens. `None` until the code
     /// is redeemed.
     pub refresh_hash: Option<Hash>,
-    /// The key versions that were active at the start of the previous and current generations.
-    /// Refresh tokens survive a key file rotation, but a retired key cannot authenticate a later
-    /// generation.
+    /// The key file versions that were active when the previous and the current refresh token
+    /// generation began. An existing refresh token survives a key file rotation, but the old key
+    /// cannot authenticate a generation that began after the rotation.
     pub key_versions: [u32; 2],
     /// The generation of the current refresh token; 0 until the code is used.
     pub generation: u64,
@@ -126,8 +127,8 @@ impl Grant {
         OnBehalfOf { person: self.person, epoch: self.epoch, grant: Some(self.id) }
     }
 
-    /// Returns when the grant stops yielding tokens. If the code is never redeemed, the grant
-    /// expires with it.
+    /// Returns when the grant can no longer be used to get tokens. If the authorization code is
+    /// never redeemed, the grant ends when the code expires.
     pub fn ends_at(&self) -> Millis {
         if self.generation > 0 {
             return self.expires_at;
@@ -137,7 +138,8 @@ impl Grant {
         self.generation_since.saturating_add(ttl_s * 1000).min(self.expires_at)
     }
 
-    /// Returns when an expired grant is removed. It outlives its token records.
+    /// Returns when an expired grant is removed. The delay ensures that its token records are
+    /// removed first.
     pub(super) fn removed_at(&self) -> Millis {
         self.ends_at().saturating_add(2 * limits::EXPIRY_MARGIN_S * 1000)
     }
@@ -156,8 +158,8 @@ impl Grant {
         hash == self.code_hash || Some(hash) == self.refresh_hash
     }
 
-    /// Whether the presented credential could really have been issued to the client. Knowing the
-    /// key file must not be enough to forge one.
+    /// Whether the presented code or refresh token could really have been issued for this grant. A
+    /// valid MAC is not enough, because anyone who has the key file could forge one.
     pub fn has_issued(&self, used: &GrantUse) -> bool {
         match used.presented {
             Presented::Code(()) => !self.is_pending() && used.presented_hash == self.code_hash,
@@ -167,8 +169,8 @@ impl Grant {
                     None => return false,
                     Some(0) => current_key,
                     Some(1) => previous_key,
-                    // Presenting an older generation can only revoke the grant, so accept any key
-                    // version.
+                    // A token from an older generation counts as reuse. It revokes the grant and
+                    // never yields access, so any key version is acceptable.
                     Some(_) => 0,
                 };
                 generation > 0
@@ -180,9 +182,10 @@ impl Grant {
 
     /// Returns the updated grant after issuing a token at `at` under key version `active_key`.
     ///
-    /// A host's processes share one refresh token and race to use it. The generation therefore
-    /// advances at most once per [`limits::REFRESH_GENERATION_S`], and the previous generation
-    /// stays valid for the same period.
+    /// An MCP host may run several processes that share one refresh token and use it concurrently.
+    /// To avoid mistaking that for reuse, the generation advances at most once per
+    /// [`limits::REFRESH_GENERATION_S`], and the previous generation stays valid for the same
+    /// period.
     ///
     /// # Errors
     ///
