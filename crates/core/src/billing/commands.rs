@@ -39,13 +39,14 @@ impl Decide for SetPlans {
 
         let mut plans: BTreeMap<String, Arc<Plan>> = BTreeMap::new();
         for plan in &self.0 {
-            check(plan)?;
+            check_plan(plan)?;
             let plan = Plan { is_offered: true, ..plan.clone() };
             if plans.insert(plan.name.clone(), Arc::new(plan)).is_some() {
                 return Err(invalid("plans", "contains a duplicate plan name"));
             }
         }
 
+        // Keep a removed plan while organizations are still on it, but stop offering it.
         for (name, old) in &state.plans.by_name {
             if !plans.contains_key(name) && state.organizations.on_plan.get(name) > 0 {
                 let kept = Plan { is_offered: false, is_default: false, ..Plan::clone(old) };
@@ -66,7 +67,7 @@ impl Decide for SetPlans {
     }
 }
 
-fn check(plan: &Plan) -> Result<(), Rejection> {
+fn check_plan(plan: &Plan) -> Result<(), Rejection> {
     check_plan_name(&plan.name)?;
     text::name("plans", &plan.price)?;
 

@@ -30,17 +30,18 @@ pub struct EventDay {
 
 impl EventDay {
     /// Returns this count if it is for the day of `at`, or else an empty one.
-    fn on(self, at: Millis) -> Self {
+    fn for_day_of(self, at: Millis) -> Self {
         let day = at / DAY_MS;
         if self.day == day { self } else { Self { day, ..Self::default() } }
     }
 
     fn add(&mut self, at: Millis, bytes: u64) {
-        // Field names and ids compress well. Anything beyond them may be random.
+        // Assume that an event compresses well up to a typical size, because that much is mostly
+        // field names and ids. Any further bytes may be random, so count them in full.
         let usual = bytes.min(limits::EVENT_COMPRESSIBLE_BYTES);
         let disk_bytes = usual / limits::EVENT_COMPRESSION_RATIO + (bytes - usual);
 
-        *self = self.on(at);
+        *self = self.for_day_of(at);
         self.bytes = self.bytes.saturating_add(bytes);
         self.disk_bytes = self.disk_bytes.saturating_add(disk_bytes);
     }
@@ -49,9 +50,9 @@ impl EventDay {
 /// Usage counters that cannot be derived from other records.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct UsageCounts {
-    /// Per organization, the count for the month of its latest token.
+    /// Each organization's token count for the last month in which it was issued a token.
     pub(crate) tokens: OrdMap<OrgId, TokenCount>,
-    /// Per organization, the count for the day of its latest event.
+    /// Each organization's event bytes for the last day on which it wrote an event.
     pub(crate) events: OrdMap<OrgId, EventDay>,
     /// Today's count for all organizations.
     pub(crate) all_events: Option<EventDay>,
@@ -94,17 +95,17 @@ impl UsageCounts {
 
     /// Returns `org`'s events so far on the day of `at`.
     pub(crate) fn events_of_org(&self, org: OrgId, at: Millis) -> EventDay {
-        self.events.get(&org).copied().unwrap_or_default().on(at)
+        self.events.get(&org).copied().unwrap_or_default().for_day_of(at)
     }
 
     /// Returns `writer`'s events so far on the day of `at`.
     pub(crate) fn events_of_writer(&self, writer: Writer, at: Millis) -> EventDay {
-        self.writer_events.get(&writer).copied().unwrap_or_default().on(at)
+        self.writer_events.get(&writer).copied().unwrap_or_default().for_day_of(at)
     }
 
     /// Returns the estimated disk space of all organizations' events so far on the day of `at`.
     pub fn disk_bytes_today(&self, at: Millis) -> u64 {
-        self.all_events.unwrap_or_default().on(at).disk_bytes
+        self.all_events.unwrap_or_default().for_day_of(at).disk_bytes
     }
 }
 

@@ -20,7 +20,7 @@ impl Period {
         Self(year * 12 + month - 1)
     }
 
-    /// Returns the first millisecond.
+    /// Returns the first millisecond of the month.
     pub fn starts_at(self) -> Millis {
         let month = Month::try_from((self.0 % 12) as u8 + 1).unwrap_or(Month::January);
         let year = i32::try_from(self.0 / 12).unwrap_or(i32::MAX);

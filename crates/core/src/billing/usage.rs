@@ -58,8 +58,10 @@ impl State {
         }
     }
 
-    /// Returns the size of `org`'s records across both environments. Revoked agents have a separate
-    /// allowance equal to the quota, and only the excess counts.
+    /// Returns the size of `org`'s records across both environments.
+    ///
+    /// Revoked agents have a separate allowance, which is as large as the storage quota. Their
+    /// records are counted only to the extent that they exceed that allowance.
     pub fn state_bytes(&self, org: OrgId) -> u64 {
         let of_tenants = org.tenants().into_iter().flat_map(|tenant| {
             let windows = self.policies.windows.of_tenant.get(&tenant);
@@ -94,12 +96,12 @@ impl State {
     }
 }
 
-/// The fraction of a plan's limit available to a caller.
+/// How much of a plan's limit a caller may use: `limit / divisor * factor`.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Allowance {
-    /// Divides the limit.
+    /// Greater than 1 for the test environment, which gets only part of the limit.
     pub(crate) divisor: u64,
-    /// Multiplies the divided limit.
+    /// Greater than 1 for urgent commands, which may exceed the limit.
     pub(crate) factor: u64,
 }
 

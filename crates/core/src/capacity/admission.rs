@@ -1,6 +1,7 @@
-//! Admits a write only if it fits the cluster, its organization's share and its writer's share.
+//! Admits a write only if it fits within the cluster's capacity, its organization's share of that
+//! capacity, and its writer's share.
 //!
-//! Revocations never get here.
+//! Revocations skip these checks.
 
 use super::{
     CapacityExceeded, CapacityKind, ShareOwner, Writer,
@@ -9,10 +10,11 @@ use super::{
 };
 use crate::{Millis, Rejection, State, billing::Allowance, id::OrgId, limits};
 
-/// A decided command that is not urgent.
+/// A non-urgent command that has been decided and must now pass the capacity checks.
 pub(crate) struct Write {
     pub(crate) org: OrgId,
-    /// `None` for administration with an API key or through SCIM.
+    /// The agent or person to charge. `None` for an administrative change made with an API key or
+    /// through SCIM.
     pub(crate) writer: Option<Writer>,
     pub(crate) allowance: Allowance,
     /// Whether it records a token request or a call, whatever the outcome.
@@ -31,13 +33,13 @@ struct Pool {
 }
 
 impl Pool {
-    fn exceeded(self, owner: ShareOwner) -> Rejection {
+    fn to_rejection(self, owner: ShareOwner) -> Rejection {
         let Self { kind, used: used_bytes, limit: limit_bytes } = self;
         Rejection::CapacityExceeded(CapacityExceeded { kind, owner, used_bytes, limit_bytes })
     }
 
     fn check(self, owner: ShareOwner) -> Result<(), Rejection> {
-        if self.used < self.limit { Ok(()) } else { Err(self.exceeded(owner)) }
+        if self.used < self.limit { Ok(()) } else { Err(self.to_rejection(owner)) }
     }
 }
 
@@ -62,7 +64,8 @@ impl Write {
             let requests = state.request_memory(Within::Organization(self.org));
             let org = self.check_cluster(cluster, objects + requests, held)?;
 
-            // Objects do not expire, so they must leave room for tokens.
+            // Objects such as agents and policies never expire. Limit them to three quarters of the
+            // organization's share, so that there is room left for tokens.
             if !self.is_request {
                 Pool { used: objects, limit: org.limit / 4 * 3, ..org }
                     .check(ShareOwner::Organization)?;
@@ -75,7 +78,8 @@ impl Write {
         let Some(plan) = state.plan_of(self.org) else { return Ok(()) };
 
         let limit = self.allowance.limit(plan.limits.state_bytes());
-        // Calls and denials do not count toward this quota, so they continue when others fill it.
+        // Calls and denials do not count toward the storage quota, so they are still accepted when
+        // other records have filled it.
         let used = if self.grows { state.state_bytes(self.org) } else { 0 };
         self.check_writer(Pool { kind: CapacityKind::StateQuota, used, limit }, held)
     }
@@ -101,7 +105,8 @@ impl Write {
         self.check_writer(quota, |writer| usage.events_of_writer(writer, at).bytes)
     }
 
-    /// Checks all three levels of a cluster-wide limit, and returns the organization's share.
+    /// Checks a cluster-wide limit at three levels: the cluster, the organization and the writer.
+    /// Returns the organization's share.
     fn check_cluster(
         &self,
         cluster: Pool,
@@ -116,7 +121,7 @@ impl Write {
             Ok(()) => Ok(org),
             // The cluster is nearly full, so blame it rather than the requester.
             Err(_) if cluster.used >= cluster.limit / 10 * 9 => {
-                Err(cluster.exceeded(ShareOwner::Cluster))
+                Err(cluster.to_rejection(ShareOwner::Cluster))
             }
             Err(rejection) => Err(rejection),
         }
@@ -128,13 +133,16 @@ impl Write {
             CapacityKind::StateQuota => limits::WRITER_MEMORY_MAX_BYTES,
             CapacityKind::Memory | CapacityKind::DiskPerDay | CapacityKind::EventQuota => u64::MAX,
         };
-        shares::check_writer(writer, org.used, org.limit, max, held)
-            .map_err(|Excess { owner, used, limit }| Pool { used, limit, ..org }.exceeded(owner))
+        shares::check_writer(writer, org.used, org.limit, max, held).map_err(
+            |Excess { owner, used, limit }| Pool { used, limit, ..org }.to_rejection(owner),
+        )
     }
 }
 
-/// Checks a repeatable urgent command that adds a record. Only the organization's own objects
-/// count, so no flood of requests and no other organization can block it.
+/// Checks the memory limit for an urgent command that adds a record and can be run repeatedly.
+///
+/// Only the organization's own long-lived objects are counted. The command therefore cannot be
+/// blocked by a flood of requests or by another organization.
 pub(crate) fn check_urgent(state: &State, org: OrgId) -> Result<(), Rejection> {
     let Some(limit) = state.capacity.memory_bytes() else { return Ok(()) };
     let used = state.object_memory(Within::Organization(org));

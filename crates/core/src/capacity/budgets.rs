@@ -1,14 +1,16 @@
 //! Budgets for audit events that an unprivileged agent or person can trigger.
 //!
-//! Each budget is a leaky bucket, stored as the time at which it will have drained. Half of a share
-//! is available as a burst and half refills over a day, so no 24-hour window can exceed the share.
+//! Each budget gets a share of the daily event quota. It is a leaky bucket, stored as the time at
+//! which the bucket will have drained. Half of the share is available as a burst and the other half
+//! refills over a day, so usage cannot exceed the share in any 24-hour window.
 
 use crate::{Millis, codec::stored_enum, collections::Expiring, id::PersonId, limits};
 
 use super::requester::Requester;
 
 stored_enum! {
-    /// Activities have separate budgets, so a flood of one never blocks another.
+    /// Identifies a budget. Each kind of activity has its own, so that a flood of denials, for
+    /// example, cannot block calls.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
     pub enum Budget {
         1 => Denials(Requester),

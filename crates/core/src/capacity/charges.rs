@@ -1,7 +1,8 @@
 //! Which events are charged to which [`Writer`] and [`Budget`].
 //!
-//! Events that end a session, grant or approval are free: revocations must always succeed, and each
-//! follows an event that was already charged.
+//! Events that end a session, grant or approval are not charged to a budget, because revocations
+//! must always succeed. They cannot flood the log, since each one follows a creation event that was
+//! charged.
 
 use super::{Writer, budgets::Budget, requester::Requester};
 use crate::{
@@ -22,6 +23,8 @@ impl Budget {
     /// Checks that the budget can pay for one more event at `at`.
     pub(crate) fn check(self, state: &State, at: Millis) -> Result<(), Rejection> {
         let drained_at = state.budgets.get(&self).copied().unwrap_or(0);
+        // The bucket holds one day's refill. If it would take longer than a day to drain, the
+        // caller must wait for the difference.
         match drained_at.saturating_sub(at).saturating_sub(DAY_MS) {
             0 => Ok(()),
             wait_ms => Err(Rejection::BudgetSpent(BudgetSpent {
@@ -34,7 +37,8 @@ impl Budget {
     fn charge(self, state: &mut State, org: OrgId, bytes: u64) {
         let Some(plan) = state.plan_of(org) else { return };
         let refill_per_day = self.share(plan.limits.event_bytes_per_day()) / 2;
-        // Rounding up would cap even an unlimited plan at 1,000 events per second.
+        // Round the cost down. If every event cost at least a millisecond, even an unlimited plan
+        // would be capped at 1,000 events per second.
         let cost_ms = bytes.saturating_mul(DAY_MS) / refill_per_day.max(1);
         if cost_ms == 0 {
             return;
@@ -150,7 +154,8 @@ impl State {
         }
     }
 
-    /// Whether `agent` holds no token and was recently denied one, or held for approval.
+    /// Whether `agent` has no live token and recently made a request that was denied or needed
+    /// approval.
     pub fn is_unprivileged_requester(&self, agent: AgentId) -> bool {
         let requester = Requester::Agent(agent);
         let was_recently_charged = [Budget::Denials(requester), Budget::Approvals(requester)]

@@ -1,7 +1,8 @@
 //! Estimates the memory that records take, including revoked and expired ones that are still held.
 //!
-//! Decisions must be the same on every replica, so nothing is measured. The capacity leaves a
-//! margin for error, which `scripts/bench --only capacity` tests with real processes.
+//! Every replica must reach the same decision, so memory use is computed from the state rather than
+//! measured. The capacity leaves a margin for estimation errors, and
+//! `scripts/bench --only capacity` checks that margin against real processes.
 
 use super::Writer;
 use crate::{
@@ -19,14 +20,14 @@ pub(super) enum Within {
 }
 
 impl Within {
-    fn orgs(self, counts: &Counts<OrgId>) -> u64 {
+    fn sum_orgs(self, counts: &Counts<OrgId>) -> u64 {
         match self {
             Self::Cluster => counts.total(),
             Self::Organization(org) => counts.get(&org),
         }
     }
 
-    fn tenants(self, counts: &Counts<Tenant>) -> u64 {
+    fn sum_tenants(self, counts: &Counts<Tenant>) -> u64 {
         match self {
             Self::Cluster => counts.total(),
             Self::Organization(org) => org.tenants().iter().map(|tenant| counts.get(tenant)).sum(),
@@ -58,27 +59,28 @@ impl State {
             self.grants.bytes_per_org(),
             self.scim_users.bytes_per_org(),
         ];
-        let stored: u64 = tables.into_iter().map(|bytes| within.orgs(bytes)).sum();
+        let stored: u64 = tables.into_iter().map(|bytes| within.sum_orgs(bytes)).sum();
 
-        // A webhook is already charged for a full outbox.
+        // Webhook bytes are not scaled up, because each webhook is already charged as if its outbox
+        // were full.
         stored * limits::MEMORY_PER_STORED_BYTE
-            + within.orgs(self.webhooks.bytes_per_org())
-            + within.tenants(&self.withdrawals.bytes)
+            + within.sum_orgs(self.webhooks.bytes_per_org())
+            + within.sum_tenants(&self.withdrawals.bytes)
     }
 
     /// Returns the memory used by records that requests create.
     pub(super) fn request_memory(&self, within: Within) -> u64 {
-        let small_records = within.tenants(&self.nonces.of_tenant)
-            + within.tenants(&self.denials.of_tenant)
-            + within.tenants(&self.attempts.of_tenant)
-            + within.tenants(&self.policies.windows.of_tenant)
-            + within.orgs(&self.retired_secrets.of_org);
+        let small_records = within.sum_tenants(&self.nonces.of_tenant)
+            + within.sum_tenants(&self.denials.of_tenant)
+            + within.sum_tenants(&self.attempts.of_tenant)
+            + within.sum_tenants(&self.policies.windows.of_tenant)
+            + within.sum_orgs(&self.retired_secrets.of_org);
 
         small_records * limits::SMALL_RECORD_MEMORY_BYTES
-            + within.orgs(&self.tokens.memory.of_org)
-            + within.orgs(&self.denials.series_memory)
-            + within.orgs(&self.replies.memory)
-            + within.orgs(self.approvals.bytes_per_org()) * limits::MEMORY_PER_STORED_BYTE
+            + within.sum_orgs(&self.tokens.memory.of_org)
+            + within.sum_orgs(&self.denials.series_memory)
+            + within.sum_orgs(&self.replies.memory)
+            + within.sum_orgs(self.approvals.bytes_per_org()) * limits::MEMORY_PER_STORED_BYTE
     }
 
     /// Returns the memory used by `writer`'s requests. Excludes approvals, which have a separate,

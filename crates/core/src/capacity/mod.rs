@@ -1,7 +1,8 @@
 //! Capacity: what the cluster can hold, and how organizations, agents and people share it.
 //!
-//! Each voter reports its memory and disk, and the smallest determines the capacity. `admission`
-//! checks every write against it, and against the shares of its organization and its [`Writer`].
+//! Each voter reports its memory and disk size, and the smallest voter determines the cluster's
+//! capacity. The `admission` module checks each write against that capacity, and against the shares
+//! that belong to the write's organization and [`Writer`].
 
 pub(crate) mod admission;
 pub(crate) mod budgets;

@@ -20,9 +20,10 @@ pub struct Hardware {
 impl Hardware {
     /// Returns the memory available for records.
     fn record_bytes(&self) -> u64 {
-        // A node that installs a snapshot holds two states. The last fifth is for the allocator.
+        // Records get two fifths of the spare memory, because a node holds two copies of the state
+        // while it installs a snapshot. The remaining fifth covers allocator overhead.
         let usable = self.memory_bytes.saturating_sub(limits::NODE_BASE_MEMORY_BYTES) / 5 * 2;
-        // The disk holds up to three snapshots.
+        // The disk must hold up to three snapshots, so also cap the state at a quarter of the disk.
         usable.max(self.memory_bytes / 16).min(self.disk_bytes / 4)
     }
 }
@@ -34,8 +35,8 @@ pub struct CapacityOverrides {
     pub disk_bytes_per_day: Option<u64>,
 }
 
-/// What the cluster can hold. Lowering it deletes nothing, so a misconfigured voter does no lasting
-/// harm.
+/// The cluster's capacity. Lowering the capacity never deletes records, so a misconfigured voter
+/// does no lasting harm.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Capacity {
     /// Each voter's latest report, by node id.
@@ -54,7 +55,8 @@ impl Capacity {
     /// Returns the disk space that audit events may take per day, or `None` before the first
     /// report.
     pub fn disk_bytes_per_day(&self, retention_s: Option<Seconds>) -> Option<u64> {
-        // With a short retention, the events that are kept may fill half of the disk.
+        // Spread the disk over twice the retention period, so that retained events fill at most
+        // half of it. For long retention periods, spread it over `DISK_FILL_MIN_DAYS` instead.
         let half_days = retention_s.map_or(u64::MAX, |seconds| seconds.div_ceil(43_200));
         let days = half_days.clamp(2, limits::DISK_FILL_MIN_DAYS);
         let smallest = self.voters.values().map(|voter| voter.disk_bytes).min();

@@ -13,8 +13,8 @@ stored_enum! {
         1 => Agent(AgentId),
         /// A person, through any agent.
         2 => Person(PersonId),
-        /// An agent that acts for people. Its share exceeds a person's, so one user cannot block a
-        /// shared host.
+        /// An agent that acts for people. Its share is larger than one person's, so a single user
+        /// cannot exhaust the share of a host that others also use.
         3 => Delegate(AgentId),
         /// All requesters in an environment.
         4 => Tenant(Tenant),
@@ -30,7 +30,8 @@ impl Requester {
         }
     }
 
-    /// Describes the requester in an error, after a plural noun.
+    /// Describes the requester in an error message. The phrase follows a plural noun, as in
+    /// "denials for this agent".
     pub(crate) const fn phrase(self) -> &'static str {
         match self {
             Self::Agent(_) => "for this agent",

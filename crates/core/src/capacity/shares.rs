@@ -1,8 +1,8 @@
-//! Divides a cluster-wide limit fairly among tenants, and a tenant's among its writers.
+//! Divides a cluster-wide limit fairly among tenants, and each tenant's share among its writers.
 //!
-//! If a few tenants could exhaust such a limit, they would starve everyone else. A tenant therefore
-//! cannot add records once it holds as many as remain free, which always leaves room for another
-//! tenant. Nodes use the same dynamic threshold for their local resources.
+//! If a few tenants could exhaust such a limit, they would starve everyone else. A tenant may
+//! therefore add records only while it uses less than the cluster has free, which leaves room for
+//! other tenants. Nodes apply the same rule to their local resources.
 
 use super::{ShareOwner, Writer};
 use crate::{Rejection, SecretHolders, limits};
@@ -20,7 +20,7 @@ impl Bound<'_> {
         self.max.saturating_sub(self.used)
     }
 
-    fn reached(&self) -> Rejection {
+    fn to_rejection(&self) -> Rejection {
         Rejection::too_many(self.what, self.max)
     }
 }
@@ -33,10 +33,10 @@ impl Bound<'_> {
 /// remains free.
 pub(crate) fn check(more: u64, tenant: &Bound<'_>, cluster: &Bound<'_>) -> Result<(), Rejection> {
     if more > tenant.free() {
-        return Err(tenant.reached());
+        return Err(tenant.to_rejection());
     }
     if more > cluster.free() {
-        return Err(cluster.reached());
+        return Err(cluster.to_rejection());
     }
     if tenant.used >= cluster.free() {
         let what = format!("{}, because others are using the rest", tenant.what);
@@ -45,8 +45,8 @@ pub(crate) fn check(more: u64, tenant: &Bound<'_>, cluster: &Bound<'_>) -> Resul
     Ok(())
 }
 
-/// Returns one party's share of `total`: `quarters` / 4 of what remains after `others`, the amount
-/// that everyone else uses.
+/// Returns one party's share of `total`. `others` is the amount that everyone else uses, and the
+/// party gets `quarters` / 4 of the remainder.
 ///
 /// A few parties could still take nearly everything, one after another. So the last sixteenth is
 /// handed out only in small pieces.
@@ -105,19 +105,19 @@ pub(crate) fn check_writer(
 }
 
 impl SecretHolders {
-    /// Returns the set if it is small enough to store. It is never truncated, because an attacker
-    /// could then hide by overflowing it.
+    /// Returns the set if it is small enough to store, and an error otherwise. Truncating the set
+    /// would be unsafe: an attacker could add holders until their own entry was dropped.
     pub(crate) fn bounded(self) -> Result<Self, Rejection> {
-        self.at_most(limits::SECRET_HOLDERS_MAX)
+        self.check_at_most(limits::SECRET_HOLDERS_MAX)
     }
 
     /// Like [`Self::bounded`], but with a lower limit that leaves room for the callers who inherit
     /// these holders.
     pub(crate) fn bounded_for_sharing(self) -> Result<Self, Rejection> {
-        self.at_most(limits::SHARED_SECRET_HOLDERS_MAX)
+        self.check_at_most(limits::SHARED_SECRET_HOLDERS_MAX)
     }
 
-    fn at_most(self, max: usize) -> Result<Self, Rejection> {
+    fn check_at_most(self, max: usize) -> Result<Self, Rejection> {
         if self.count() <= max {
             return Ok(self);
         }

@@ -1,8 +1,8 @@
 //! Limits the size of serialized events and stored records.
 //!
 //! This check runs after every decision, because exceeding a limit while applying a log entry would
-//! halt every node. Inputs have their own limits, so a command can fail here only if those change;
-//! a test checks the largest form of each command.
+//! halt every node. It is only a safety net: the limits on a command's inputs should already keep
+//! its records small enough, and a test checks the largest form of each command.
 
 use super::stored::Size;
 use crate::{Event, Rejection, State, limits, text::invalid};
@@ -35,7 +35,7 @@ fn check_one(size: &Size, event: &Event) -> Result<(), Rejection> {
     }
 
     let at_most = ESCAPED_MAX_BYTES * size.bytes + FRAME_MAX_BYTES;
-    // The other half is reserved for the old record in update events.
+    // Compare with half the limit, because an update event also contains the old record.
     if at_most <= limits::EVENT_MAX_BYTES / 2 || event.fact.name().is_none() {
         return Ok(());
     }

@@ -13,8 +13,8 @@ stored_enum! {
     pub enum Writer {
         1 => Agent(AgentId),
         2 => Person(PersonId),
-        /// An agent acting for a person. The pair has a smaller share than either, so neither can
-        /// exhaust the other's.
+        /// An agent acting for a person. The pair gets only part of the agent's share, so one
+        /// person cannot use up an agent's whole share.
         3 => OnBehalf((AgentId, PersonId)),
     }
 }

@@ -4,7 +4,8 @@ use std::ops::RangeInclusive;
 
 /// Baseline memory of a busy node, excluding records: code, caches and buffers.
 pub const NODE_BASE_MEMORY_BYTES: u64 = 192 * 1024 * 1024;
-/// Minimum number of days it may take unpruned audit events to fill a disk.
+/// The daily disk limit is set so that audit events that are never pruned take at least this many
+/// days to fill the disk.
 pub const DISK_FILL_MIN_DAYS: u64 = 8;
 /// Valid range for an operator's capacity overrides.
 pub const CAPACITY_OVERRIDE_BYTES: RangeInclusive<u64> = (1 << 20)..=(1 << 50);
@@ -26,7 +27,7 @@ pub const ORGANIZATION_MEMORY_BYTES: u64 = 12 * 1024;
 /// Ratio of a decoded record's memory to its size in the storage quota.
 pub const MEMORY_PER_STORED_BYTE: u64 = 3;
 
-/// How much of an audit event is assumed to compress.
+/// How many bytes of an audit event are assumed to be compressible.
 pub const EVENT_COMPRESSIBLE_BYTES: u64 = 1024;
 /// Assumed compression ratio for [`EVENT_COMPRESSIBLE_BYTES`].
 pub const EVENT_COMPRESSION_RATIO: u64 = 6;

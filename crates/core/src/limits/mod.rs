@@ -17,11 +17,12 @@ pub use authrai_token::{
 /// Maximum size of an item read from the log, a snapshot or another node. Far larger than anything
 /// that can be proposed, so every accepted item stays readable.
 pub const STORED_ITEM_MAX_BYTES: usize = 8 * 1024 * 1024;
-/// Tokens per snapshot record. With the longest scopes and intents, they fill two thirds of a
-/// stored item.
+/// Tokens per snapshot record. Even with the longest scopes and intents, this many tokens take only
+/// two thirds of [`STORED_ITEM_MAX_BYTES`].
 pub const SNAPSHOT_BLOCK_TOKENS: usize = 512;
-/// Maximum size of a proposed command, as counted by the decoder: 8 bytes per length, and the
-/// type's size per number. Many small parts therefore count for more than their encoded size.
+/// Maximum size of a proposed command, as counted by the decoder. The decoder counts 8 bytes for
+/// each length prefix and the full width of each number, so a command with many small fields counts
+/// as larger than its encoding.
 pub const PROPOSED_MAX_BYTES: usize = 1024 * 1024;
 
 /// Maximum invalid fields listed in one error.
@@ -96,7 +97,8 @@ pub const SIGNING_KEYS_MAX: usize = 10_000;
 /// How long an invalidated secret is remembered, so that a retried command cannot make it valid
 /// again.
 pub const RETIRED_SECRET_MEMORY_S: u64 = 60;
-/// Maximum retired secrets remembered per organization. At the limit, it cannot create new secrets.
+/// Maximum retired secrets remembered per organization. An organization at this limit cannot create
+/// new secrets.
 pub const RETIRED_SECRETS_PER_ORGANIZATION_MAX: u64 = 100_000;
 /// Maximum retired secrets remembered in the cluster.
 pub const RETIRED_SECRETS_MAX: u64 = 1_000_000;
@@ -151,10 +153,11 @@ pub const DENIALS_PER_TENANT_MAX: u64 = 100_000;
 pub const DENIALS_MAX: u64 = 1_000_000;
 /// Minimum and maximum delay before repeated denials are written as one event.
 pub const DENIAL_DELAY_S: std::ops::RangeInclusive<u64> = 5..=900;
-/// How long after its last event a denial series stays open to identical denials.
+/// How long a series of denials stays open after its last event. Identical denials in that time are
+/// added to the series.
 pub const DENIAL_SERIES_IDLE_S: u64 = 60;
-/// How long after its last event an agent's denial summary keeps absorbing denials. Summaries are
-/// not charged to a budget, so this bounds their rate.
+/// How long an agent's denial summary stays open after its last event. Summaries are not charged to
+/// a budget, so this period is what limits how often they are written.
 pub const DENIAL_SUMMARY_IDLE_S: u64 = 3_600;
 /// Denial budgets stop growing once the daily event quota exceeds this size.
 pub const DENIAL_BUDGET_BASE_MAX_BYTES: u64 = 512 * 1024 * 1024;
@@ -167,7 +170,8 @@ pub const EVALUATION_AGE_MAX_MS: u64 = 5_000;
 pub const MATCHES_SHOWN_MAX: usize = 1_000;
 /// Maximum length of each string in an evaluation error.
 pub const EVALUATION_ERROR_MAX_BYTES: usize = 512;
-/// Maximum evaluation errors reported besides the deciding one. Every throttle can have one.
+/// Maximum evaluation errors reported in addition to the one that decided the request. Leaves room
+/// for one error per throttle.
 pub const EVALUATION_ERRORS_MAX: usize = THROTTLES_PER_EVALUATION_MAX + 16;
 /// Maximum approvals per environment, including decided ones. At the limit, the oldest decided or
 /// expired approval is evicted, never an open one.
@@ -217,9 +221,11 @@ pub const TOOL_SUMMARY_MAX_CHARS: usize = 200;
 pub const SIGNATURE_MAX_BYTES: usize = 16 * 1024;
 /// Maximum levels of properties and items in a signature. Deeper levels become `dyn`.
 pub const SIGNATURE_DEPTH_MAX: usize = 8;
-/// Maximum length of a name in a signature. An object with a longer name becomes open.
+/// Maximum length of a property name in a tool's signature. An object that has a longer name is
+/// treated as allowing unknown properties.
 pub const PROPERTY_NAME_MAX_BYTES: usize = 128;
-/// Maximum size of a default in a signature, as JSON. A larger one counts as unknown.
+/// Maximum JSON size of a default value in a tool's signature. A larger default is treated as
+/// unknown.
 pub const ARGUMENT_DEFAULT_MAX_BYTES: usize = 512;
 /// Maximum values of an enum in a signature. A larger enum is reduced to its type.
 pub const ENUM_VALUES_MAX: usize = 256;
@@ -245,8 +251,8 @@ pub const APPROVAL_RETENTION_S: u64 = 7 * 86_400;
 pub const APPROVAL_DENIAL_COOLDOWN_S: u64 = 3_600;
 /// How long an approval's expiry also applies to retries of the same request.
 pub const APPROVAL_EXPIRY_COOLDOWN_S: u64 = 60;
-/// Maximum approvals in the cluster, including decided ones. At the limit, one is evicted in the
-/// same way, from the same tenant if possible.
+/// Maximum approvals in the cluster, including decided ones. At the limit, the oldest closed
+/// approval is evicted, from the requesting tenant if possible.
 pub const APPROVALS_MAX: usize = 1_000_000;
 /// Maximum open throttle windows per environment.
 pub const THROTTLE_WINDOWS_PER_TENANT_MAX: u64 = 500_000;
@@ -311,8 +317,8 @@ pub const REQUESTS_PER_SECOND_MAX: u32 = 1_000_000;
 pub const URGENT_BODY_MAX_BYTES: usize = 16 * 1024;
 
 /// Maximum size of a serialized audit event, including its envelope. Commands that would exceed it
-/// are rejected. Update events contain two records, so each must fit in half. A journal record may
-/// be many times larger.
+/// are rejected. An update event contains both the old and the new record, so each must fit in half
+/// of this size. The journal's own record size limit is many times higher.
 pub const EVENT_MAX_BYTES: usize = 960 * 1024;
 /// Maximum journal tags per audit event.
 pub const EVENT_TAGS_MAX: usize = 88;
@@ -349,8 +355,9 @@ pub const DELEGATION_DEPTH_DEFAULT: u8 = 3;
 /// Maximum derived tokens counted in a revocation response. Also caps the token contexts examined
 /// when counting an agent's revoked tokens.
 pub const DERIVED_COUNTED_MAX: usize = 1_000;
-/// Maximum tokens checked for a revoked target when counting an agent's revoked tokens. After any
-/// resource is created, every earlier token is a candidate, and one command can revoke many agents.
+/// Maximum tokens whose target is checked when counting the tokens that an agent's revocation
+/// invalidates. The limit is low because creating any resource makes every earlier token need this
+/// check, and one command can revoke many agents.
 pub const TOKEN_TARGETS_CHECKED_MAX: usize = 64;
 
 /// Maximum keys per agent, in addition to its Ed25519 key.
@@ -358,8 +365,8 @@ pub const AGENT_KEYS_MAX: usize = 4;
 
 /// Maximum protected resources per environment.
 pub const RESOURCES_PER_TENANT_MAX: usize = 1_000;
-/// Maximum URLs per environment whose earlier tokens and approvals are revoked, because a resource
-/// was created, moved or deleted there.
+/// Maximum revoked targets per environment. Creating, moving or deleting a resource revokes the
+/// earlier tokens and approvals for its URL, and the URL is remembered as a revoked target.
 pub const REVOKED_TARGETS_PER_TENANT_MAX: usize = 10_000;
 /// Maximum scopes per protected resource.
 pub const RESOURCE_SCOPES_MAX: usize = 100;
@@ -408,8 +415,8 @@ pub const GROUPS_PER_PERSON_MAX: usize = 200;
 /// Maximum size of the `groups` claim sent to a resource. A longer list would overflow tokens and
 /// proxy headers.
 pub const GROUPS_CLAIM_MAX_BYTES: usize = 2 * 1024;
-/// Maximum substring searches in a resource's `allowed_people`: one per `*` after the first in each
-/// pattern.
+/// Maximum substring searches needed to match a resource's `allowed_people`. In each pattern, every
+/// `*` after the first costs one search.
 pub const ALLOWED_PEOPLE_SEARCHES_MAX: usize = 8;
 /// Maximum group name length.
 pub const GROUP_MAX_CHARS: usize = 200;
@@ -447,7 +454,8 @@ pub const CLIENT_RULES_MAX: usize = 50;
 /// Maximum host agents per environment, excluding revoked ones.
 pub const HOSTS_PER_TENANT_MAX: usize = 100;
 
-/// Maximum items a filtered list examines per page, and for its total.
+/// Maximum items that a filtered list examines to fill one page. The same limit applies when
+/// counting the total.
 pub const SEARCHED_MAX_ITEMS: usize = 100_000;
 
 /// How long a replaced log key keeps signing checkpoints alongside its successor: 90 days.
@@ -489,9 +497,11 @@ pub const WEBHOOK_FAILING_MAX_S: u64 = 5 * 86_400;
 pub const WEBHOOK_PAST_FILTERS_MAX: usize = 16;
 /// Maximum resources in an endpoint's filter.
 pub const WEBHOOK_RESOURCES_MAX: usize = 64;
-/// Maximum approver groups in an endpoint's filter. The record must also fit its previous filters.
+/// Maximum approver groups in an endpoint's filter. The limit is low because the endpoint's record
+/// also stores its previous filters.
 pub const WEBHOOK_GROUPS_MAX: usize = 10;
-/// Maximum completed events beyond an endpoint's position that its outbox remembers.
+/// Maximum events that an outbox remembers as completed out of order, ahead of the endpoint's
+/// delivery position.
 pub const WEBHOOK_AHEAD_KEPT_MAX: usize = 256;
 /// Maximum delivery results per command.
 pub const WEBHOOK_RECORD_ATTEMPTS_MAX: usize = 256;

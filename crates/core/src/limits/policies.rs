@@ -49,17 +49,20 @@ pub const APPROVAL_TTL_MAX_S: u64 = 30 * 86_400;
 pub const CONDITION_MAX_BYTES: usize = 1_024;
 /// Maximum nesting depth of a condition.
 pub const CONDITION_DEPTH_MAX: usize = 16;
-/// Maximum cost of evaluating one condition, in steps: about one per subexpression and per 64 bytes
-/// read, multiplied by loop iterations. A regular expression costs one step per byte read per 16
-/// automaton states.
+/// Maximum cost of evaluating one condition, in steps.
+///
+/// Each subexpression costs about one step, as does every 64 bytes read. Costs inside a loop are
+/// multiplied by the number of iterations. For each byte that a regular expression reads, it costs
+/// one step per 16 automaton states.
 pub const CONDITION_STEPS_MAX: u64 = 20_000;
-/// The JSON size of a call's arguments that is assumed when estimating a condition's cost at save
-/// time.
+/// When a policy is saved, the cost of its conditions is estimated for call arguments of this JSON
+/// size.
 pub const NOMINAL_ARGUMENTS_BYTES: u64 = 2 * 1024;
-/// Maximum steps that a condition or a cost may take on the actual arguments. That is enough for
-/// the costliest accepted regular expression to search 64 KiB.
+/// Maximum steps that a condition or cost expression may take on a call's actual arguments. That is
+/// enough for the most expensive allowed regular expression to search 64 KiB.
 pub const CONDITION_RUN_STEPS_MAX: u64 = 1_000_000;
-/// Maximum steps that all call rules may take for one call, over all agents in its chain.
+/// Maximum total steps for evaluating one call, summed over all call rules and all agents in the
+/// delegation chain.
 pub const CALL_RUN_STEPS_MAX: u64 = 4_000_000;
 /// Maximum cost of evaluating all of an environment's active policies, in steps.
 pub const POLICY_STEPS_PER_TENANT_MAX: u64 = 500_000;

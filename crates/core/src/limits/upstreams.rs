@@ -8,11 +8,13 @@ pub const UPSTREAM_PARAMETERS_MAX: usize = 16;
 pub const ACCOUNT_SEALED_MAX_BYTES: usize = 32 * 1024;
 /// How long a person has to sign in at an upstream.
 pub const ACCOUNT_LINK_TTL_S: u64 = 600;
-/// How often ticks look for accounts whose grant ended with its person, agent or resource.
+/// How often ticks look for accounts whose grant was revoked along with its person, agent or
+/// resource.
 pub const ACCOUNT_SWEEP_S: u64 = 1_800;
 /// How long a node's exclusive claim to refresh an account lasts.
 pub const REFRESH_CLAIM_S: u64 = 30;
-/// Minimum interval between an account's refreshes triggered by upstream 401 responses.
+/// Minimum interval between refreshes of one account, when they are triggered by a 401 response
+/// from the upstream.
 pub const FORCED_REFRESH_INTERVAL_S: u64 = 10;
 /// Minimum time from storing an account's tokens to their scheduled refresh.
 pub const REFRESH_INTERVAL_MIN_MS: u64 = 250;
