@@ -39,15 +39,15 @@ impl Canonical for Data {
 }
 
 fn has_ascii_names(object: &Data) -> bool {
-    fn inside(value: &Value) -> bool {
+    fn value_has_ascii_names(value: &Value) -> bool {
         match value {
             Value::Object(object) => has_ascii_names(object),
-            Value::Array(items) => items.iter().all(inside),
+            Value::Array(items) => items.iter().all(value_has_ascii_names),
             Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => true,
         }
     }
 
-    object.iter().all(|(name, value)| name.is_ascii() && inside(value))
+    object.iter().all(|(name, value)| name.is_ascii() && value_has_ascii_names(value))
 }
 
 /// Marks a struct whose fields are declared alphabetically, making its JSON canonical. Much faster
@@ -160,8 +160,8 @@ pub(super) fn object(members: Value) -> Data {
     }
 }
 
-/// Sets `field` to `value`, if present, and records `name` in `changed` if the value differs, so
-/// that events list exactly the changed fields.
+/// Sets `field` to `value`, unless `value` is `None`. If that changes the field, adds `name` to
+/// `changed`, so that the event lists only the fields that really changed.
 pub(super) fn set<T: PartialEq + Clone>(
     field: &mut T,
     value: &Option<T>,

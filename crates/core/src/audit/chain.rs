@@ -7,8 +7,9 @@
 //! hash (32 bytes), count u8, count roots (32 bytes each), text
 //! ```
 //!
-//! `roots` are the roots of the subtrees this event completes, from [`STORED_LEVEL`] up. Copying,
-//! repairing or removing records therefore does the same to the Merkle tree.
+//! `roots` are the roots of the subtrees that this event completes, from [`STORED_LEVEL`] up.
+//! Because the Merkle tree is stored inside the records, it is copied, repaired and removed along
+//! with them.
 
 use core::net::IpAddr;
 
@@ -41,7 +42,7 @@ pub struct Row {
 /// Why a journal record does not extend its chain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ChainError {
-    /// The record is not hashes followed by a UTF-8 JSON object.
+    /// The record does not consist of hashes followed by a UTF-8 JSON object.
     #[error("the record is not a hash and a JSON object")]
     NotARecord,
     /// The hash does not match the previous hash and the text.
@@ -88,7 +89,7 @@ pub fn append(head: &mut Head, text: &[u8]) -> Vec<u8> {
     let hash = event_hash(&head.hash, text);
     let stored = head.push(hash).into_iter().filter(|(subtree, _)| subtree.level >= STORED_LEVEL);
     let roots: Vec<Hash> = stored.map(|(_, root)| root).collect();
-    // A tree has at most 64 levels.
+    // A tree has at most 64 levels, so the count fits in a byte.
     [&hash, [roots.len() as u8].as_slice(), roots.as_flattened(), text].concat()
 }
 
@@ -138,7 +139,7 @@ pub fn event_hash(prev: &Hash, jcs: &[u8]) -> Hash {
 ///
 /// [`ChainError::NotARecord`].
 pub fn split(record: &[u8]) -> Result<(Hash, &str), ChainError> {
-    let (hash, _, text) = parts(record).ok_or(ChainError::NotARecord)?;
+    let (hash, _, text) = parse_record(record).ok_or(ChainError::NotARecord)?;
     let text = std::str::from_utf8(text).map_err(|_| ChainError::NotARecord)?;
     if !(text.len() > 2 && text.starts_with('{') && text.ends_with('}')) {
         return Err(ChainError::NotARecord);
@@ -149,19 +150,22 @@ pub fn split(record: &[u8]) -> Result<(Hash, &str), ChainError> {
 /// Returns the root of the subtree at `level` completed by the record's event, if the record stores
 /// it.
 pub fn stored_root(record: &[u8], level: u32) -> Option<Hash> {
-    let (_, roots, _) = parts(record)?;
+    let (_, roots, _) = parse_record(record)?;
     roots.get(level.checked_sub(STORED_LEVEL)? as usize).copied()
 }
 
 /// Returns the event hash from a record or its [`remnant`].
 pub fn stored_hash(record: &[u8]) -> Option<Hash> {
-    parts(record).map(|(hash, ..)| *hash)
+    parse_record(record).map(|(hash, ..)| *hash)
 }
 
-/// Returns the hashes to keep when a record's text is dropped, or nothing if none are needed.
-/// Proofs need its subtree roots, and the event after a gap needs the preceding hash.
+/// Returns the hashes to keep when a record's text is dropped, or an empty slice if none are
+/// needed.
+///
+/// The hashes are kept if they include subtree roots, which proofs need. They are also kept for the
+/// last dropped record (`is_last`), because the next event is verified against its hash.
 pub fn remnant(record: &[u8], is_last: bool) -> &[u8] {
-    match parts(record) {
+    match parse_record(record) {
         Some((_, roots, text)) if is_last || !roots.is_empty() => {
             &record[..record.len() - text.len()]
         }
@@ -169,7 +173,7 @@ pub fn remnant(record: &[u8], is_last: bool) -> &[u8] {
     }
 }
 
-fn parts(record: &[u8]) -> Option<(&Hash, &[Hash], &[u8])> {
+fn parse_record(record: &[u8]) -> Option<(&Hash, &[Hash], &[u8])> {
     let (hash, rest) = record.split_first_chunk()?;
     let (count, rest) = rest.split_first()?;
     let (roots, text) = rest.split_at_checked(usize::from(*count) * size_of::<Hash>())?;

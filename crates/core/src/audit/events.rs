@@ -18,7 +18,7 @@ events! {
     pub enum AuditEvent {
         /// A log key was registered. The first key in the list is the new one, and replaces the
         /// second.
-        LogKeyRegistered(keys: Arc<LogKeys>) = "log_key.registered", log_key(keys);
+        LogKeyRegistered(keys: Arc<LogKeys>) = "log_key.registered", log_key_data(keys);
         /// The cluster's archive URL or retention changed.
         SettingsChanged(new: (Option<String>, Retention), old: (Option<String>, Retention)) =
             "audit.settings_changed", settings_change(old, new);
@@ -44,7 +44,7 @@ events! {
     }
 }
 
-fn log_key(LogKeys { name, keys }: &LogKeys) -> Data {
+fn log_key_data(LogKeys { name, keys }: &LogKeys) -> Data {
     let mut public_keys = keys.iter().map(|key| hex::encode(key.public_key));
     let newest = public_keys.next();
     let replaced = public_keys.next();

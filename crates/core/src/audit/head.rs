@@ -30,7 +30,7 @@ impl Head {
         Some(Self { seq: index, hash: prev_hash, edge })
     }
 
-    /// Whether the edge length is consistent with `seq`.
+    /// Whether `edge` has the right number of roots for a tree of `seq` leaves.
     pub fn is_well_formed(&self) -> bool {
         self.edge.len() == self.seq.count_ones() as usize
     }

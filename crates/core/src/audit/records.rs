@@ -18,17 +18,20 @@ pub fn origin(cluster: &[u8; 16], tenant: Tenant) -> String {
     format!("{}/{}/{}", hex::encode(cluster), tenant.org, tenant.environment.as_str())
 }
 
-/// The positions in one chain. `pruned.seq` ≤ `archived` < `uploading` ≤ `head.seq`.
+/// How far a chain has been written, archived and pruned. The positions satisfy `pruned.seq` ≤
+/// `archived` < `uploading` ≤ `head.seq`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChainState {
     /// The end of the chain.
     pub head: Head,
-    /// The head of the pruned prefix. Only its edge remains on the nodes.
+    /// The chain's head as of the last pruned event. It stands in for the pruned events, which the
+    /// nodes no longer store.
     pub pruned: Head,
     /// The next archive object begins after this event. Earlier events were either read back from
     /// the archive or pruned while no archive was configured.
     pub archived: u64,
-    /// The last event of the object being uploaded, until it has been read back.
+    /// The last event in the archive object that is being uploaded. Cleared once the object has
+    /// been read back.
     pub uploading: Option<u64>,
 }
 

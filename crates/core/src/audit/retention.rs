@@ -71,7 +71,8 @@ impl Decide for SetAuditSettings {
             text::filled("archive_url", url, limits::ARCHIVE_URL_MAX_CHARS)?;
         }
 
-        // The configuration file only seeds a cluster that has no history yet.
+        // The initial settings from the configuration file need no confirmation, because a new
+        // cluster has no events to lose.
         let is_seed = matches!(caller, Caller::Setup) && !state.is_set_up();
         let is_destructive = self.shortens_to(state).is_some() || self.stops_archiving(state);
         check_confirmed(is_destructive, self.confirmed || is_seed)?;
@@ -220,8 +221,8 @@ impl State {
         self.chains.values().map(|chain| chain.head.seq - chain.archived).sum()
     }
 
-    /// Returns the last event of `tenant` that is no longer needed by the archive or an active
-    /// webhook.
+    /// Returns the sequence number up to which `tenant`'s events can be pruned. Later events are
+    /// still needed by the archive or by an active webhook.
     pub fn prunable_seq(&self, tenant: Tenant) -> u64 {
         let chain = self.chain(tenant);
         let end = if self.audit.archive_url.is_some() { chain.archived } else { chain.head.seq };

@@ -4,7 +4,8 @@
 //! sessions are therefore not tagged, and the request id is the only unique tag on a typical
 //! `token.issued`.
 //!
-//! Each filter maps to a set of mutually exclusive tags, so their counts can be summed.
+//! Each filter maps to a set of tags, and no event has more than one tag from that set. The number
+//! of matching events is therefore the sum of the tags' counts.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +25,8 @@ use crate::{
     without_secrets,
 };
 
-/// Event data fields that refer to an object with a history.
+/// The fields of event data that hold an object's id. The event is tagged with each such id, so
+/// that it appears in that object's history.
 const MEMBERS: [&str; 17] = [
     "agent_id",
     "api_key_id",
@@ -45,8 +47,9 @@ const MEMBERS: [&str; 17] = [
     "webhook_id",
 ];
 
-// At most seven tags cover the name, agent, policy, actor (two), request and resource. The rest are
-// other ids and scopes. An event with a tool has no `webhook_id`.
+// An event's tags must fit within the limit. The name, agent, policy, request and resource take one
+// tag each, and the actor takes two, which makes seven. The rest are for ids and scopes. A tool tag
+// needs no extra slot, because an event with a tool never has a `webhook_id`.
 const _: () = assert!(7 + MEMBERS.len() + limits::SCOPES_MAX <= limits::EVENT_TAGS_MAX);
 
 /// Returns the tag of all events with this name.
@@ -88,7 +91,8 @@ pub fn tool_tag(tool: &str) -> Vec<u8> {
     tag(b't', tool)
 }
 
-/// Returns the tags of all events whose scopes cover `scope`: `a.b`, `a.*` and `*` for `a.b`.
+/// Returns the tags of all events whose scopes cover `scope`. For example, the scope `a.b` yields
+/// the tags for `a.b`, `a.*` and `*`.
 pub fn scope_tags(scope: &str) -> Vec<Vec<u8>> {
     let stems = scope.match_indices('.').map(|(dot, _)| &scope[..=dot]).chain([""]);
     let wider = stems.map(|stem| format!("{stem}*")).filter(|wider| wider != scope);
@@ -104,8 +108,8 @@ fn id_tag(id: &str) -> Vec<u8> {
     tag(b'i', id)
 }
 
-/// Short values are kept verbatim, since they compress well against the event. Longer ones are
-/// hashed.
+/// Builds a tag. A short value is kept verbatim, because it also appears in the event and so
+/// compresses well. A longer value is hashed.
 fn tag(kind: u8, value: &str) -> Vec<u8> {
     if value.len() + 2 <= limits::EVENT_TAG_MAX_BYTES {
         [[kind, b':'].as_slice(), value.as_bytes()].concat()
@@ -130,7 +134,7 @@ pub(super) fn of(
         tags.push(request_tag(request_id));
     }
 
-    for tag in history(fact, data, actor).chain(access(fact)) {
+    for tag in history_tags(fact, data, actor).chain(access(fact)) {
         if !tags.contains(&tag) {
             tags.push(tag);
         }
@@ -150,7 +154,7 @@ pub fn of_grant(state: &State, fact: &Fact) -> Option<Vec<u8>> {
 }
 
 /// Returns tags for the objects whose history includes the event, other than its agent.
-fn history(fact: &Fact, data: &RawValue, actor: &Actor) -> impl Iterator<Item = Vec<u8>> {
+fn history_tags(fact: &Fact, data: &RawValue, actor: &Actor) -> impl Iterator<Item = Vec<u8>> {
     let subject = fact.subject();
     let is_in_history = match *actor {
         // Token issuance would drown out the rest of the key's history.
@@ -168,8 +172,8 @@ fn history(fact: &Fact, data: &RawValue, actor: &Actor) -> impl Iterator<Item = 
         ids.push(actor.id());
     }
     match provenance(fact) {
-        Some(provenance) => ids.extend(parties(provenance)),
-        None => ids.extend(members(data)),
+        Some(provenance) => ids.extend(party_ids(provenance)),
+        None => ids.extend(referenced_ids(data)),
     }
 
     ids.retain(|id| !id.parse().is_ok_and(|agent| subject.agent == Some(agent)));
@@ -255,8 +259,8 @@ fn resource_access(event: &ProtectedResourceEvent) -> Vec<Vec<u8>> {
     }
 }
 
-/// Scopes covered by a wider scope are not tagged. Queries match the wider one and count the event
-/// once.
+/// Returns the tags for a target and its scopes. A scope gets no tag if a wildcard in the same list
+/// covers it. A query for that scope finds the wildcard's tag, and so counts the event only once.
 fn access_tags(target: &str, scopes: &[String]) -> Vec<Vec<u8>> {
     let mut tags = Vec::new();
     if !target.is_empty() {
@@ -281,7 +285,8 @@ fn access_tags(target: &str, scopes: &[String]) -> Vec<Vec<u8>> {
     tags
 }
 
-/// Returns the provenance of the most frequent events directly, to avoid reparsing their data.
+/// Returns the provenance of a token or call event. These are the most frequent events, and reading
+/// ids from the provenance avoids parsing their JSON data.
 fn provenance(fact: &Fact) -> Option<&Provenance> {
     if let Fact::Call(CallEvent::Allowed(call)) = fact {
         return Some(&call.provenance);
@@ -291,7 +296,7 @@ fn provenance(fact: &Fact) -> Option<&Provenance> {
 }
 
 /// Returns the ids of a token request's subject, intermediaries and vouching parties.
-fn parties(from: &Provenance) -> impl Iterator<Item = String> {
+fn party_ids(from: &Provenance) -> impl Iterator<Item = String> {
     let ids = [
         from.delegation_chain.on_behalf_of.map(|on_behalf_of| on_behalf_of.person.to_string()),
         from.delegation_chain.grant().map(|id| id.to_string()),
@@ -303,7 +308,7 @@ fn parties(from: &Provenance) -> impl Iterator<Item = String> {
     ids.into_iter().flatten()
 }
 
-fn members(data: &RawValue) -> Vec<String> {
+fn referenced_ids(data: &RawValue) -> Vec<String> {
     let fields: BTreeMap<&str, &RawValue> = serde_json::from_str(data.get()).unwrap_or_default();
     let values = MEMBERS.iter().filter_map(|name| fields.get(name));
     values.filter_map(|value| serde_json::from_str(value.get()).ok()).collect()

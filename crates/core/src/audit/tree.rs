@@ -135,7 +135,7 @@ pub fn consistency_proof<E>(
     }
 
     let (shared, path) = consistency_path(from, to);
-    // The verifier knows the root of the older tree.
+    // If the shared subtree is the whole older tree, omit it. The verifier already knows that root.
     let shared = Some(shared).filter(|leaves| leaves.start > 0);
     shared.into_iter().chain(path).map(|leaves| hash_of(leaves, &mut read)).collect()
 }

@@ -9,7 +9,7 @@ const OTHER: u32 = 99;
 /// A class in the "Identity & Access Management" category.
 #[derive(Debug, Clone, Copy)]
 pub enum Class {
-    /// A user begins, uses or ends a session, which can be a token.
+    /// A user begins, uses or ends a session. Tokens count as sessions.
     Authentication,
     /// A user grants privileges to a session or revokes them.
     AuthorizeSession,

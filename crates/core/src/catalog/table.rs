@@ -1,7 +1,7 @@
 //! One entry per audit event, grouped by OCSF class.
 //!
-//! In a sentence, a deletable object is written `[{id:named}|{data.name}]`: its current name,
-//! falling back to the one recorded in the event.
+//! Sentences refer to an object that can be deleted as `[{id:named}|{data.name}]`. This renders the
+//! object's current name, or the name recorded in the event if the object no longer exists.
 
 use super::{
     ocsf::{Activity::*, Class::*, Entity, Mapping, Severity, Status},

@@ -1,4 +1,5 @@
-//! Per-key counters. Zero counts are not stored, so equal counts compare as equal maps.
+//! Per-key counters. A key is removed when its count reaches zero, so two sets of counters with the
+//! same values always compare equal.
 
 use imbl::OrdMap;
 

@@ -1,8 +1,8 @@
 //! Cursor pagination.
 //!
 //! The cursor is an id rather than an item, so it stays valid when other items change or the item
-//! itself is deleted. A client paging by cursor sees every item that remains in the list exactly
-//! once.
+//! itself is deleted. A client that pages by cursor sees each item exactly once, provided that the
+//! item stays in the list.
 
 /// A request for one page of a list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -57,9 +57,9 @@ impl<Id: Clone> Span<Id> {
         self.cut(rest, total)
     }
 
-    /// Takes a page of the `total` items for which `find` succeeds. `rest` yields the candidates
-    /// after [`Span::after`]. To bound the cost, the page ends after `max` candidates and the next
-    /// page resumes there.
+    /// Takes a page of the items for which `find` returns `Some`. `rest` yields the candidates
+    /// after [`Span::after`], and `total` is the number of matches across all pages. To bound the
+    /// cost, the page ends after `max` candidates and the next page resumes there.
     pub fn scan<T>(
         &self,
         mut rest: impl Iterator<Item = Id>,
@@ -90,7 +90,7 @@ impl<Id: Clone> Span<Id> {
     }
 
     /// Like [`Span::scan`], but also counts the matches among the first `max` candidates.
-    /// `candidates` yields those after a given id, or all of them.
+    /// `candidates` yields the ids after a given cursor, or all ids if the cursor is `None`.
     pub fn search<T, I: Iterator<Item = Id>>(
         &self,
         candidates: impl Fn(Option<Id>) -> I,

@@ -139,12 +139,12 @@ impl<R: Record> Table<R> {
 
     /// Returns a page from the union of `lists`, newest first.
     pub fn page(&self, lists: &[R::List], span: Span<R::Id>) -> Found<R::Id, Arc<R>> {
-        self.page_in(self.newest(lists, span.after), lists, span)
+        self.page_in(self.ids_newest_first(lists, span.after), lists, span)
     }
 
     /// Returns a page from the union of `lists`, oldest first.
     pub fn page_from_oldest(&self, lists: &[R::List], span: Span<R::Id>) -> Found<R::Id, Arc<R>> {
-        self.page_in(self.oldest(lists, span.after), lists, span)
+        self.page_in(self.ids_oldest_first(lists, span.after), lists, span)
     }
 
     /// Returns a page from `lists`, given the ordered `ids` that follow [`Span::after`].
@@ -160,7 +160,7 @@ impl<R: Record> Table<R> {
     }
 
     /// Returns a page of matching records from the union of `lists`, newest first. Examines up to
-    /// `max` records for the page, and as many again for the total.
+    /// `max` records to fill the page, and up to `max` more to count the matches.
     pub fn search(
         &self,
         lists: &[R::List],
@@ -169,7 +169,7 @@ impl<R: Record> Table<R> {
         is_match: impl Fn(&R) -> bool,
     ) -> Found<R::Id, Arc<R>> {
         span.search(
-            |after| self.newest(lists, after),
+            |after| self.ids_newest_first(lists, after),
             max,
             |id| self.get(id).filter(|record| is_match(record)).cloned(),
         )
@@ -184,14 +184,18 @@ impl<R: Record> Table<R> {
         is_match: impl Fn(&R) -> bool,
     ) -> Found<R::Id, Arc<R>> {
         span.search(
-            |after| self.oldest(lists, after),
+            |after| self.ids_oldest_first(lists, after),
             max,
             |id| self.get(id).filter(|record| is_match(record)).cloned(),
         )
     }
 
     /// Returns the ids in the union of `lists` that are newer than `after`, oldest first.
-    fn oldest(&self, lists: &[R::List], after: Option<R::Id>) -> impl Iterator<Item = R::Id> {
+    fn ids_oldest_first(
+        &self,
+        lists: &[R::List],
+        after: Option<R::Id>,
+    ) -> impl Iterator<Item = R::Id> {
         let newer = (after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
         let lists = lists
             .iter()
@@ -201,7 +205,11 @@ impl<R: Record> Table<R> {
     }
 
     /// Returns the ids in the union of `lists` that are older than `after`, newest first.
-    fn newest(&self, lists: &[R::List], after: Option<R::Id>) -> impl Iterator<Item = R::Id> {
+    fn ids_newest_first(
+        &self,
+        lists: &[R::List],
+        after: Option<R::Id>,
+    ) -> impl Iterator<Item = R::Id> {
         let older = (Bound::Unbounded, after.map_or(Bound::Unbounded, Bound::Excluded));
         let lists = lists
             .iter()

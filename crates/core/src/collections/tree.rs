@@ -72,8 +72,8 @@ impl<K: Ord + Copy, V: Clone> Tree<K, V> {
             match &**node {
                 Node::Branch(children) => node = &children[child_with(children, key)].node,
                 Node::Leaf(entries) => {
-                    // Leaves are rarely in the CPU cache. Unlike a binary search, a linear scan
-                    // loads all keys in parallel.
+                    // Leaves are rarely in the CPU cache. A linear scan beats a binary search here,
+                    // because it lets the CPU load all the keys in parallel.
                     let index = entries.iter().filter(|(stored, _)| stored < key).count();
                     let (stored, value) = entries.get(index)?;
                     return (stored == key).then_some(value);
@@ -89,7 +89,8 @@ impl<K: Ord + Copy, V: Clone> Tree<K, V> {
 
     /// Returns a mutable reference to the value of `key`.
     pub fn get_mut(&mut self, key: &K) -> Option<&mut V> {
-        // Look up first, since a mutable lookup copies shared nodes.
+        // Check that the key exists first, because the mutable lookup below copies every shared
+        // node on its path.
         self.get(key)?;
 
         let mut node = &mut self.root;
@@ -174,9 +175,11 @@ impl<K: Ord + Copy, V: Clone> Tree<K, V> {
 
     /// Removes the entry with this key, and returns its value.
     pub fn remove(&mut self, key: &K) -> Option<V> {
+        // Avoid copying shared nodes if there is nothing to remove.
         self.get(key)?;
         let old = Node::remove(&mut self.root, key);
 
+        // Drop root nodes that are left with a single child.
         while let Node::Branch(children) = &*self.root {
             let [only] = children.as_slice() else { break };
             self.root = Arc::clone(&only.node);
@@ -221,8 +224,9 @@ impl<K, V> Node<K, V> {
 }
 
 impl<K: Ord + Copy, V: Clone> Node<K, V> {
-    /// Maximum entries per leaf. Lower for large entries, because each write copies the leaf. Such
-    /// leaves are capped at 2 KiB, above which the allocator rounds up by a quarter.
+    /// Maximum entries per leaf. The limit is lower for large entries, because each write copies
+    /// the leaf. Leaves of large entries are capped at 2 KiB, since the allocator rounds bigger
+    /// allocations up by as much as a quarter.
     const LEAF_MAX: usize = if size_of::<(K, V)>() > 64 { 2_048 / size_of::<(K, V)>() } else { 32 };
 
     /// Inserts an entry under `node`. Returns the previous value, and the new right sibling if the
@@ -281,8 +285,10 @@ impl<K: Ord + Copy, V: Clone> Node<K, V> {
     }
 }
 
-/// Inserts `item` at `index`, splitting off and returning the right half if `items` is full.
-/// Appending starts a new node instead, so ascending inserts leave full nodes behind.
+/// Inserts `item` at `index`. If `items` is full, splits it and returns the right half.
+///
+/// An item that is appended to a full node goes into a new node by itself. Inserting keys in
+/// ascending order therefore produces full nodes rather than half-empty ones.
 fn insert_at<T>(items: &mut Vec<T>, index: usize, item: T, max: usize) -> Option<Vec<T>> {
     if items.len() < max {
         items.reserve_exact(1);
