@@ -1,4 +1,4 @@
-//! The command behind `authrai apply`. [`super::Draft`] decides it.
+//! The command behind `authrai apply`. Its changes are decided on a [`super::Draft`].
 
 use serde::{Deserialize, Serialize};
 
@@ -44,10 +44,11 @@ stored_enum! {
 /// permissions as the standalone command.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApplyChanges {
-    /// Must match the tenant.
+    /// The command is rejected unless this matches the tenant's current state.
     pub precondition: Precondition,
     /// Up to 1,000 changes, none of which may be a no-op.
     pub changes: Vec<Change>,
-    /// Up to 1,000 objects whose withdrawn access the changes may restore.
+    /// Up to 1,000 objects for which the changes may restore access that was withdrawn outside of
+    /// `authrai apply`.
     pub overwrite: Vec<ObjectKey>,
 }

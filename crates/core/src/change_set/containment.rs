@@ -1,4 +1,5 @@
-//! The command that suspends what a leaked key or a departing person could still use.
+//! The containment command, which suspends the access that a leaked key or a departing person could
+//! still use.
 
 use serde::{Deserialize, Serialize};
 
@@ -15,9 +16,10 @@ stored_enum! {
     /// One step of a containment.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
     pub enum Suspension {
-        /// Blocks writes for one minute from the keys and people affected by the leak.
+        /// Blocks all writes by the keys and people that the leak affects. Lasts for one minute.
         1 => Quarantine(Leak),
-        // Credentials sort before tokens, so that they cannot be used to replace revoked ones.
+        // Steps that disable credentials sort before steps that revoke tokens. Otherwise a
+        // credential could still be used to replace the tokens that were just revoked.
         2 => DisableApiKey(ApiKeyId),
         3 => RemoveSignInLink(PersonId),
         4 => EndSession((PersonId, SessionId)),
@@ -52,8 +54,9 @@ pub struct Contain {
 }
 
 impl Contain {
-    /// Returns a containment's first entry. Once it is applied, no key or person that derives from
-    /// the leak can write, so none can interfere with the rest.
+    /// Returns the first command of a containment. Once it is applied, keys and people whose access
+    /// derives from the leak can no longer write, so they cannot interfere with the remaining
+    /// steps.
     pub fn begin(org: OrgId, leak: Leak) -> Self {
         let steps = [Suspension::Quarantine(leak), Suspension::CutOff(leak.party)];
         Self { org, steps: steps.map(|step| (step, Environment::Live)).into() }

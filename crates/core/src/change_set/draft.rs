@@ -17,7 +17,8 @@ use crate::{
 /// A private copy of the state, with the changes made so far.
 pub struct Draft {
     pub state: State,
-    /// The withdrawals that the changes would undo. Collected only for an apply.
+    /// The withdrawals of access that the changes would undo. Collected only if the draft was
+    /// created with [`Draft::for_apply`].
     pub conflicts: Vec<Conflict>,
     at: Millis,
     is_apply: bool,
@@ -29,7 +30,7 @@ impl Draft {
         Self { state: state.clone(), conflicts: Vec::new(), at, is_apply: false }
     }
 
-    /// Like [`Draft::new`], for the changes of an apply.
+    /// Like [`Draft::new`], but for changes made by `authrai apply`.
     pub fn for_apply(state: &State, at: Millis) -> Self {
         Self { is_apply: true, ..Self::new(state, at) }
     }
@@ -46,8 +47,8 @@ impl Draft {
         Ok(audit_bytes(&events))
     }
 
-    /// Returns the permissions that `action` needs and `held` lacks. Uses dry runs, because some
-    /// changes need more than the command table declares.
+    /// Returns the permissions that `action` needs but that are not in `held`. They are found by
+    /// dry runs, because some changes need more permissions than the command table declares.
     pub fn missing(&self, tenant: Tenant, action: &Action, held: Permissions) -> Vec<Permission> {
         if !self.is_forbidden(tenant, action, held) {
             return Vec::new();
@@ -96,14 +97,15 @@ impl Draft {
 
     pub(super) fn record(&mut self, event: &Event) {
         self.state.apply(event);
-        // A webhook's position depends on the length of its chain.
+        // Advance the audit chain with a placeholder hash. A later change may set a webhook's
+        // delivery position, which depends on the chain's length.
         if event.fact.name().is_some() {
             self.state.chain_mut(event.chain).head.push([0; 32]);
         }
     }
 }
 
-/// Returns a key with all permissions that exists only for the duration of a decision.
+/// Builds a temporary API key that has all permissions. The key is never stored.
 pub(super) fn administrator(tenant: Tenant) -> ApiKey {
     ApiKey {
         id: ApiKeyId([0; 16]),
@@ -171,8 +173,9 @@ impl Decide for ApplyChanges {
         let mut bytes = 0;
         for change in &self.changes {
             let events = draft.run(&change.to_action(), caller)?;
-            // Someone else made the change first. Rejecting it also means that every change counts
-            // toward the byte limit, which bounds the work.
+            // A change without events means that someone else has already made it. Rejecting such
+            // no-ops also bounds the work, because every accepted change counts toward the byte
+            // limit.
             if events.is_empty() {
                 return Err(Rejection::ConfigurationChanged(()));
             }
@@ -184,7 +187,8 @@ impl Decide for ApplyChanges {
             all_events.extend(events);
         }
 
-        // The plan reported every conflict, so any other one arose after it was made.
+        // The plan reported every conflict that existed at the time. A conflict that is not listed
+        // in `overwrite` must have arisen since then.
         if draft.conflicts.iter().any(|conflict| !self.overwrite.contains(&conflict.object)) {
             return Err(Rejection::ConfigurationChanged(()));
         }

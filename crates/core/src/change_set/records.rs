@@ -4,14 +4,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::id::{AgentId, WebhookId};
 
-/// The tenant state that a plan was based on. Changing a policy or adding an object invalidates it,
-/// so two concurrent applies cannot both create the same agent.
+/// A summary of the tenant state that a plan was based on. It stops matching when a policy changes
+/// or an object is added, so two concurrent runs of `authrai apply` cannot create the same agent.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Precondition {
-    /// The number of agents that are not revoked, and the newest. `None` if the changes create no
-    /// agent.
+    /// The number of unrevoked agents, and the id of the newest one. `None` if the changes do not
+    /// create an agent.
     pub agents: Option<(u64, Option<AgentId>)>,
-    /// The number of webhooks, and the newest.
+    /// The number of webhooks, and the id of the newest one.
     pub webhooks: (u64, Option<WebhookId>),
     /// The number of workload identities.
     pub identities: u64,

@@ -26,7 +26,7 @@ use crate::{
     webhook::UpdateWebhook,
 };
 
-/// How long a quarantine outlasts a containment that was interrupted.
+/// How long a quarantine stays in effect if the containment is interrupted before lifting it.
 const QUARANTINE_MS: Millis = 60_000;
 /// Maximum quarantines per organization. A new one replaces the least recently renewed.
 const QUARANTINES_MAX: usize = 16;
@@ -51,10 +51,11 @@ impl Decide for Contain {
                 all_events.push(event);
             }
 
-            match effect(&draft.state, at, tenant, suspension) {
+            match plan_effect(&draft.state, at, tenant, suspension) {
                 Some(Effect::Command(action)) => {
-                    // The caller may lack access to this environment: an administrator acts only in
-                    // the live one, and an operator in neither.
+                    // Run the step with a temporary key, because the caller may lack access to this
+                    // environment. An administrator acts only in the live environment, and an
+                    // operator in neither.
                     let key = administrator(tenant);
                     match draft.run(&action, Caller::ApiKey(&key, Response::ShownOnce)) {
                         Ok(events) => all_events.extend(events),
@@ -73,8 +74,9 @@ impl Decide for Contain {
     }
 }
 
-/// Stops an apply from re-enabling an object that is already disabled. Otherwise an attacker could
-/// disable it first, making the suspension a no-op that records no withdrawal.
+/// Records a withdrawal for an object that is already disabled, so that `authrai apply` does not
+/// re-enable it. Without this, an attacker could disable the object ahead of the containment. The
+/// suspension would then be a no-op and record no withdrawal.
 fn keep_off(state: &State, tenant: Tenant, suspension: Suspension) -> Option<Event> {
     if let Suspension::RevokeAgentTokens(id) = suspension {
         state.keep_agent_off(tenant, id)
@@ -104,7 +106,12 @@ impl Effect {
 }
 
 /// Returns how to carry out `suspension`, or `None` if there is nothing to do.
-fn effect(state: &State, at: Millis, tenant: Tenant, suspension: Suspension) -> Option<Effect> {
+fn plan_effect(
+    state: &State,
+    at: Millis,
+    tenant: Tenant,
+    suspension: Suspension,
+) -> Option<Effect> {
     let org = tenant.org;
     let enabled = Some(false);
 
@@ -167,7 +174,7 @@ fn effect(state: &State, at: Millis, tenant: Tenant, suspension: Suspension) -> 
     })
 }
 
-/// Makes the quarantine of `leak` end at `ends_at`, and drops those that have ended.
+/// Sets the quarantine of `leak` to end at `ends_at`, and drops any quarantines that have ended.
 fn set_quarantine(
     state: &State,
     at: Millis,

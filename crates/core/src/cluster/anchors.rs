@@ -69,14 +69,15 @@ impl State {
         description.ok_or(Rejection::NotFound(kind))
     }
 
-    /// Whether `agent` is the agent of the resource with this identifier.
+    /// Whether the resource with this identifier names `agent` as its own agent and is not
+    /// suspended.
     pub fn is_service_at(&self, tenant: Tenant, identifier: &str, agent: AgentId) -> bool {
         self.resources
             .with_identifier(tenant, identifier)
             .is_some_and(|resource| self.serves(agent, resource))
     }
 
-    /// Whether `agent` is the agent of any of `tenant`'s resources.
+    /// Whether any of `tenant`'s unsuspended resources names `agent` as its own agent.
     pub fn is_service(&self, tenant: Tenant, agent: AgentId) -> bool {
         self.resources.of_agent.get(&agent) > 0
             && (self.suspended_anchors.is_empty()
@@ -115,8 +116,8 @@ impl State {
             .is_some_and(|id| !self.is_suspended(TrustAnchor::Domain(*id)))
     }
 
-    /// Returns every anchor that a restore suspends. A webhook that was disabled for another reason
-    /// stays disabled.
+    /// Returns every anchor that a restore suspends. Webhooks that were disabled for another reason
+    /// are left out, so that lifting the suspensions does not enable them.
     pub(super) fn anchors(&self) -> impl Iterator<Item = TrustAnchor> {
         let services = self.resources.values().filter(|resource| {
             resource.agent.is_some()

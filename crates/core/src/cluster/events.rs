@@ -27,45 +27,48 @@ events! {
                 "role": if *voter { "voter" } else { "learner" },
             }));
         /// An operator withdrew a node's admission.
-        AdmissionWithdrawn(node: u64) = "cluster.admission_withdrawn", of_node(*node);
+        AdmissionWithdrawn(node: u64) = "cluster.admission_withdrawn", node_data(*node);
         /// A node joined as a learner at this address.
         NodeJoined(node: u64, address: String) =
             "cluster.node_joined", object(json!({ "node_id": node, "address": address }));
         /// A learner was promoted to voter and given access to the key file.
-        NodePromoted(node: u64) = "cluster.node_promoted", of_node(*node);
+        NodePromoted(node: u64) = "cluster.node_promoted", node_data(*node);
         /// A member moved to this address.
         NodeMoved(node: u64, address: String) =
             "cluster.node_moved", object(json!({ "node_id": node, "address": address }));
         /// A node was permanently removed.
-        NodeRemoved(node: u64) = "cluster.node_removed", of_node(*node);
+        NodeRemoved(node: u64) = "cluster.node_removed", node_data(*node);
         /// This state machine version was activated.
         VersionActivated(version: u32) =
             "cluster.version_raised", object(json!({ "version": version }));
         /// An operator requested a leadership transfer to this node.
         LeaderChangeOrdered(operation: OperationId, node: u64) =
-            "cluster.leader_change_ordered", of_node(*node);
+            "cluster.leader_change_ordered", node_data(*node);
         /// An operator requested this node's removal.
         NodeRemovalOrdered(operation: OperationId, node: u64) =
-            "cluster.node_removal_ordered", of_node(*node);
+            "cluster.node_removal_ordered", node_data(*node);
         /// An operator requested activation of the newest version.
         VersionActivationOrdered(operation: OperationId) =
             "cluster.version_raise_ordered", Data::new();
         /// An operator confirmed a node's clock.
         ClockConfirmed(operation: OperationId, node: u64) =
-            "cluster.clock_confirmed", of_node(*node);
+            "cluster.clock_confirmed", node_data(*node);
         /// An operator requested a backup from this node.
-        BackupOrdered(operation: OperationId, node: u64) = "cluster.backup_ordered", of_node(*node);
+        BackupOrdered(operation: OperationId, node: u64) =
+            "cluster.backup_ordered", node_data(*node);
         /// A node received the key file.
-        KeyFileGiven(operation: OperationId, node: u64) = "cluster.key_file_given", of_node(*node);
+        KeyFileGiven(operation: OperationId, node: u64) =
+            "cluster.key_file_given", node_data(*node);
         /// An operator made every node skip a log entry that none could apply. Carries its index
         /// and SHA-256.
         EntrySkipped(index: u64, sha256: Hash) = "cluster.entry_skipped",
             object(json!({ "index": index, "sha256": hex::encode(sha256) }));
         /// The cluster was restored. Recorded in the cluster's own chain.
         Restored(continuation: Continuation, summary: RestoreSummary) =
-            "cluster.restored", restored(continuation, summary);
+            "cluster.restored", restore_data(continuation, summary);
         /// The cluster was restored. Any events added to this chain after the backup are lost.
-        ChainRestored(continuation: Continuation) = "cluster.restored", chain_restored(continuation);
+        ChainRestored(continuation: Continuation) =
+            "cluster.restored", continuation_data(continuation);
         /// An operator lifted the suspensions of all API keys, agents and trust anchors. Carries
         /// the counts.
         SuspensionsLifted(api_keys: u64, agents: u64, anchors: u64) = "cluster.suspensions_lifted",
@@ -77,11 +80,11 @@ events! {
     bookkeeping {}
 }
 
-fn of_node(node: u64) -> Data {
+fn node_data(node: u64) -> Data {
     object(json!({ "node_id": node }))
 }
 
-fn chain_restored(Continuation { restoration, chain, from }: &Continuation) -> Data {
+fn continuation_data(Continuation { restoration, chain, from }: &Continuation) -> Data {
     let backup = &restoration.backup;
     object(json!({
         "backup_index": backup.index,
@@ -92,9 +95,9 @@ fn chain_restored(Continuation { restoration, chain, from }: &Continuation) -> D
     }))
 }
 
-fn restored(continuation: &Continuation, summary: &RestoreSummary) -> Data {
+fn restore_data(continuation: &Continuation, summary: &RestoreSummary) -> Data {
     let restoration = &continuation.restoration;
-    let mut data = chain_restored(continuation);
+    let mut data = continuation_data(continuation);
     data.extend(object(json!({
         "cluster_id": hex::encode(restoration.cluster),
         "backup_cluster_id": hex::encode(restoration.backup.cluster),

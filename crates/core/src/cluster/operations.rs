@@ -1,6 +1,8 @@
-//! Audits cluster operations that do not otherwise appear in the log. Each is recorded in the
-//! cluster's audit chain before it runs. (Clock confirmation runs first, because the cluster may
-//! reject writes until then.)
+//! Audits cluster operations that do not otherwise appear in the log.
+//!
+//! Each operation is recorded in the cluster's audit chain before it runs. The exception is a clock
+//! confirmation, which is recorded afterward, because the cluster may reject writes until the clock
+//! is confirmed.
 
 use serde::{Deserialize, Serialize};
 

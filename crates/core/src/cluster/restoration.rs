@@ -187,8 +187,8 @@ impl State {
             domains: _,
             webhooks: _,
             suspended_anchors: _,
-            // Missing nonces are harmless: `restored` is used to reject any proof that could have
-            // been used after the backup was taken.
+            // Nonces used after the backup are lost, but cannot be replayed: any proof that might
+            // predate the restore is rejected, based on the time in `restored`.
             nonces: _,
             // These grant nothing without one of the above.
             version: _,
@@ -238,7 +238,8 @@ impl State {
         }
     }
 
-    /// Disables all webhooks, so that one deleted after the backup receives nothing.
+    /// Disables all webhooks, so that no events are sent to a webhook that was deleted after the
+    /// backup was taken.
     fn disable_webhooks(&mut self, at: Millis) {
         for old in self.webhooks.clone().values().filter(|webhook| webhook.disabled.is_none()) {
             let position =
@@ -249,7 +250,8 @@ impl State {
         }
     }
 
-    /// Schedules a lookup for every domain, to detect any lost since the backup.
+    /// Schedules a DNS lookup for every domain, in case its TXT record was removed after the
+    /// backup.
     fn recheck_domains(&mut self) {
         let domains = self.domains.clone();
         for checked in domains.values().filter(|domain| domain.last_checked_at.is_some()) {

@@ -26,8 +26,8 @@ pub struct CreateDomain {
     pub challenge: [u8; 32],
 }
 
-/// Validates a name. The node normalizes it beforehand, because Unicode rules change over time and
-/// replicas must agree.
+/// Validates a domain name that the node has already normalized. The core does not normalize names
+/// itself, because Unicode rules change over time and all replicas must get the same result.
 fn check_name(name: &str) -> Result<(), Rejection> {
     let last = name.rsplit('.').next().unwrap_or_default();
     let is_name = name.len() <= limits::DOMAIN_NAME_MAX_BYTES

@@ -1,9 +1,9 @@
 //! Domains: DNS names that an organization proves it controls.
 //!
-//! The organization publishes a TXT record containing a challenge known only to it. A node looks up
-//! the record and reports the result along with the domain's epoch before the lookup, so the core
-//! can ignore results superseded by a later lookup. Only one organization can hold a name at any
-//! time.
+//! The organization publishes a TXT record with the random challenge that it was given. A node
+//! looks up the record and reports the result. The report includes the domain's epoch from when the
+//! lookup began, so the core can ignore a result that another lookup has superseded. Only one
+//! organization can hold a name at any time.
 
 mod commands;
 mod events;

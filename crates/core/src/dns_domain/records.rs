@@ -153,8 +153,11 @@ impl Domains {
         self.verified.get(&org)
     }
 
-    /// Returns previously verified domains last checked at or before `checked_by`, oldest check
-    /// first, starting after the cursor `place`. Each comes with its own cursor.
+    /// Returns the domains to recheck: those that have been verified at some point and have not
+    /// been checked since `checked_by`.
+    ///
+    /// The least recently checked domain comes first, starting after the cursor `place`. Each
+    /// domain is paired with its own cursor.
     pub fn to_recheck(
         &self,
         place: (Millis, DomainId),

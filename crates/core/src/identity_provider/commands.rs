@@ -95,7 +95,7 @@ impl ProviderChanges {
     }
 }
 
-fn check(settings: &ProviderSettings) -> Result<(), Rejection> {
+fn check_settings(settings: &ProviderSettings) -> Result<(), Rejection> {
     let max = limits::CLAIM_MAX_CHARS;
     text::name("name", &settings.name)?;
     if let Some(id) = &settings.client_id {
@@ -137,8 +137,9 @@ pub struct CreateIdentityProvider {
     /// The claim that identifies a person.
     pub subject_claim: String,
     pub settings: ProviderSettings,
-    /// Turns on `groups_can_approve` if the organization has no other provider. The core decides
-    /// this, so that two providers created at once cannot both be the first.
+    /// Turns on `groups_can_approve` if the organization has no other provider. The core checks
+    /// this rather than the node, so that two providers created at once cannot both count as the
+    /// first.
     pub groups_can_approve_if_first: bool,
 }
 
@@ -152,14 +153,14 @@ impl Decide for CreateIdentityProvider {
             let is_same = existing.org == org && existing.issuer == self.issuer;
             return Decision::repeated(existing, is_same, KIND);
         }
-        // Ticks are still removing the users of a deleted provider with this id.
+        // Do not reuse a deleted provider's id while ticks are still removing its SCIM users.
         if state.scim_users.count_all(self.id) > 0 {
             return Err(Rejection::IdTaken(KIND));
         }
 
         text::filled("issuer", &self.issuer, limits::ISSUER_MAX_CHARS)?;
         text::filled("subject_claim", &self.subject_claim, limits::CLAIM_MAX_CHARS)?;
-        check(&self.settings)?;
+        check_settings(&self.settings)?;
 
         if providers.list(&org).any(|other| other.issuer == self.issuer) {
             return Err(Rejection::Exists(KIND));
@@ -213,12 +214,13 @@ impl Decide for UpdateIdentityProvider {
         if changed.is_empty() {
             return Ok(Decision::unchanged(Arc::clone(old)));
         }
-        check(&new.settings)?;
+        check_settings(&new.settings)?;
 
         if new.settings.admit_more_than(&old.settings) {
             let author = caller.holders_of_change(state, at);
             new.keys_set_by = new.keys_set_by.and(&author).bounded_for_sharing()?;
-            // Enabling a provider vouches for it, like adopting an API key.
+            // Whoever enables a provider vouches for it, so their expiry replaces the inherited
+            // one. Adopting an API key works the same way.
             if new.settings.enabled && !old.settings.enabled {
                 new.keys_set_by.expires_at = author.expires_at;
             }
@@ -275,8 +277,9 @@ impl IdentityProvider {
         &self,
         author: &SecretHolders,
     ) -> Result<IdentityProviderEvent, Rejection> {
-        // No record of the account remains to hold the author's expiry, so the provider's access
-        // must not outlast the author's.
+        // The unblocked account has no person record in which to store the author's expiry.
+        // Unblocking is therefore allowed only if the provider's own access expires no later than
+        // the author's.
         if outlives(self.keys_set_by.expires_at, author.expires_at) {
             return Err(Rejection::forbidden(
                 "your access comes from an API key that expires, so you cannot unblock an account. An \
@@ -287,7 +290,8 @@ impl IdentityProvider {
 
         let mut unblocked_by =
             self.unblocked_by.clone().and_provenance_of(author).bounded_for_sharing()?;
-        // Otherwise nobody who joins later could create a lasting key.
+        // Drop the expiry. Everyone who joins later would inherit it, and none of them could create
+        // an API key that does not expire.
         unblocked_by.expires_at = None;
 
         Ok(IdentityProviderEvent::UnblockingNoted(Arc::new(Self { unblocked_by, ..self.clone() })))

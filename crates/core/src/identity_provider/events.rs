@@ -48,7 +48,7 @@ fn data(provider: &IdentityProvider) -> Data {
         "groups": settings.groups,
         "absent_groups_are_empty": settings.absent_groups_are_empty,
         "groups_can_approve": settings.groups_can_approve,
-        // Claim values may contain a person's email address.
+        // Record only the claim names, because the values may contain a person's email address.
         "required_claims": settings.required_claims.keys().collect::<Vec<_>>(),
         "role_mappings": settings.mappings_json(),
         "default_role": settings.default_role.map(Role::as_str),

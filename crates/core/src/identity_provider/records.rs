@@ -32,8 +32,8 @@ pub struct ProviderSettings {
     pub groups: BTreeSet<String>,
     /// Whether a missing groups claim means "no groups" rather than "unknown".
     pub absent_groups_are_empty: bool,
-    /// Whether being in a group that an approval requires is enough to see and decide it, without
-    /// `approvals:write`. All providers share one namespace of groups.
+    /// Whether a member of a group that an approval requires can see and decide that approval
+    /// without having `approvals:write`. Note that group names are shared by all providers.
     pub groups_can_approve: bool,
     /// The claims that every token must have, by name or JSON pointer (RFC 6901).
     pub required_claims: BTreeMap<String, ClaimValue>,
@@ -127,14 +127,15 @@ pub struct IdentityProvider {
     pub settings: ProviderSettings,
     /// SHA-256 of the provider's SCIM secret.
     pub scim_secret_hash: Option<Hash>,
-    /// The parties who have seen the SCIM secret. SCIM can never reactivate them.
+    /// The parties who have seen the SCIM secret. None of them can be reactivated through SCIM.
     pub scim_secret_set_by: SecretHolders,
     /// The parties who chose the issuer, added keys or widened the provider's access.
     pub keys_set_by: SecretHolders,
     /// The parties who have seen the client secret.
     pub client_secret_set_by: SecretHolders,
-    /// The parties who unblocked an account without a person record. Such an account cannot be
-    /// identified later, so they count as having readmitted everyone who joins afterward.
+    /// The parties who unblocked an account that has no person record. Such an account cannot be
+    /// recognized when it next signs in, so these parties are treated as having readmitted everyone
+    /// who joins afterward.
     pub unblocked_by: SecretHolders,
     /// Incremented on every settings change.
     pub revision: u64,

@@ -13,10 +13,12 @@ use crate::{
     limits, text,
 };
 
-/// Reserves a version, so that concurrent and interrupted rotations never assign it to two keys.
+/// Reserves a key version. This ensures that two keys never get the same version, even if rotations
+/// run concurrently or are interrupted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReserveKeyVersion {
-    /// The highest version in the node's key file, which can be newer than a restored state.
+    /// The highest version in the node's key file. After a restore, it can be higher than any
+    /// version that the state knows of.
     pub above: u32,
 }
 
@@ -36,7 +38,8 @@ impl Decide for ReserveKeyVersion {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ActivateKeyVersion {
     pub version: u32,
-    /// A new log key, since the old key file can decrypt the current one from any earlier backup.
+    /// A new log key. The current one must be replaced, because anyone who has the old key file and
+    /// a backup could decrypt it.
     pub log_key: RegisterLogKey,
 }
 

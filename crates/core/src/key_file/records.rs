@@ -36,7 +36,7 @@ impl fmt::Debug for Sealed {
     }
 }
 
-/// What an encrypted secret in the state belongs to.
+/// The record that an encrypted secret belongs to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SecretOwner {
     /// The log key with this public key.

@@ -1,6 +1,7 @@
 //! Finds and replaces every ciphertext encrypted with the key file.
 //!
-//! Idempotency records hold copies of other records, so all records are handled as an [`Outcome`].
+//! An idempotency record can hold a copy of another record, encoded as an [`Outcome`]. Every record
+//! is converted to an `Outcome` here, so that the same code handles originals and copies.
 
 use std::{fmt, sync::Arc};
 

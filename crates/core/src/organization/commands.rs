@@ -185,6 +185,7 @@ impl Decide for UpdateSettings {
 
         let old_entries = old.clients.entries();
         let new_entries = new.clients.entries();
+        // If no old entry remains, forget who added the old entries.
         if new_entries.is_disjoint(&old_entries) {
             new.clients_set_by = Arc::default();
         }
@@ -199,8 +200,8 @@ impl Decide for UpdateSettings {
 }
 
 /// Deletes an organization. Permanently revokes its API keys and tokens, and deletes its webhook
-/// endpoints, domains and identity providers. Ticks remove the rest, including the audit log once
-/// its retention ends.
+/// endpoints, domains and identity providers. Later ticks remove its other records, and remove its
+/// audit log once the retention period ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeleteOrganization(pub OrgId);
 

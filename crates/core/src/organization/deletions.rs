@@ -7,8 +7,8 @@ use crate::{Millis, audit::Retention, collections::Expiring, id::OrgId};
 /// Purge progress for a deleted organization that is still in the state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Deletion {
-    /// When the organization was deleted, or the time of its newest event other than
-    /// `audit.pruned`.
+    /// When the organization was deleted or, if later, when its last audit event was written.
+    /// `audit.pruned` events do not count.
     pub(crate) last_event_at: Millis,
     /// When the purge resumes. If `None`, it resumes when the cluster's retention period (which may
     /// change) has passed.
@@ -44,7 +44,7 @@ impl Deletions {
         self.removed.map_or(0, |removed| removed.count)
     }
 
-    /// Returns the highest id that cannot be assigned to a new organization.
+    /// Returns the highest id of any removed organization. New organizations must have a higher id.
     pub(super) fn highest_spent_id(&self) -> OrgId {
         self.removed.map_or(OrgId::SYSTEM, |removed| removed.newest)
     }

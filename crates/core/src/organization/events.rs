@@ -26,24 +26,26 @@ events! {
         Configured(tenant: Tenant, settings: Settings, old: Settings, changed: Vec<&'static str>) = "settings.updated",
             change(settings_data(*tenant, old), settings_data(*tenant, settings), changed, &["environment"]);
         /// An operator suspended the organization.
-        Suspended(org: Arc<Organization>) = "organization.suspended", name(org);
+        Suspended(org: Arc<Organization>) = "organization.suspended", name_data(org);
         /// An operator lifted the organization's suspension.
-        Activated(org: Arc<Organization>) = "organization.activated", name(org);
+        Activated(org: Arc<Organization>) = "organization.activated", name_data(org);
         /// An operator deleted the organization.
-        Deleted(org: Arc<Organization>) = "organization.deleted", name(org);
+        Deleted(org: Arc<Organization>) = "organization.deleted", name_data(org);
         /// The deleted organization was removed, along with the audit chains ending at these heads.
-        Removed(org: Arc<Organization>, heads: Arc<[Head; 2]>) = "organization.removed", removal(org, heads);
+        Removed(org: Arc<Organization>, heads: Arc<[Head; 2]>) =
+            "organization.removed", removal_data(org, heads);
     }
     bookkeeping {
         /// A containment started, made progress or finished.
         QuarantinesChanged(Arc<Organization>);
-        /// A containment found the object already paused or disabled. An apply must not re-enable
-        /// it.
+        /// A containment found the object already paused or disabled. `authrai apply` must not
+        /// re-enable it.
         KeptOff(ObjectKey, Fingerprint);
-        /// The purge is postponed until this time, waiting for expiring records or the archive.
+        /// The purge is postponed until this time, because records have yet to expire or events
+        /// have yet to be archived.
         PurgePostponed(OrgId, Millis);
-        /// Only the audit log remains, until this time or, if `None`, for the cluster's retention
-        /// period.
+        /// Everything but the audit log was removed. The log is kept until this time, or for the
+        /// cluster's retention period if the time is `None`.
         Purged(OrgId, Option<Millis>);
     }
 }
@@ -71,14 +73,14 @@ fn settings_data(tenant: Tenant, settings: &Settings) -> Data {
     }))
 }
 
-fn name(org: &Organization) -> Data {
+fn name_data(org: &Organization) -> Data {
     only(data(org), &["organization_id", "name"])
 }
 
 /// Records the final checkpoint of each chain, against which an archive or an export can be
 /// checked.
-fn removal(org: &Organization, heads: &[Head; 2]) -> Data {
-    let mut data = name(org);
+fn removal_data(org: &Organization, heads: &[Head; 2]) -> Data {
+    let mut data = name_data(org);
     for (environment, head) in Environment::ALL.into_iter().zip(heads) {
         let tree = json!({ "size": head.seq, "root": STANDARD.encode(head.root()) });
         data.insert(environment.as_str().into(), tree);
@@ -115,7 +117,7 @@ impl OrganizationEvent {
                 state.organizations.insert(Arc::clone(org));
                 state.organizations.deletions.touch(org.id, org.updated_at);
             }
-            // `State::track_withdrawals` records it.
+            // This event is handled by `State::track_withdrawals`.
             Self::KeptOff(..) => {}
             Self::PurgePostponed(org, until) => state.postpone_purge(*org, *until),
             Self::Purged(org, until) => {

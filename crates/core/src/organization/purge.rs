@@ -2,11 +2,11 @@
 //!
 //! 1. Most records are removed right away. None of them grants access, because every credential
 //!    checks the organization's status.
-//! 2. Tokens and nonces expire as usual, so a token reports `revoked` for its whole lifetime. Their
-//!    agents are removed next.
-//! 3. The organization and its audit chains are removed last, in one event, once retention has
-//!    passed and the archive is complete. By then no remaining record lets a command write to those
-//!    chains, and the id is never accepted again.
+//! 2. Tokens and nonces are left to expire, so that a token reports `revoked` for the rest of its
+//!    lifetime. Agents are removed once their tokens and nonces are gone.
+//! 3. The organization and its audit chains are removed last, in one event, once the retention
+//!    period has passed and the archive is complete. Nothing can write to those chains afterward,
+//!    because the organization has no records left and its id is never accepted again.
 
 use std::sync::Arc;
 
@@ -83,6 +83,7 @@ impl State {
             .chain(agents)
     }
 
+    /// Whether the tenant's agents must be kept because tokens or nonces still refer to them.
     fn needs_agents(&self, tenant: Tenant) -> bool {
         self.tokens.counts.get(&tenant) > 0 || self.nonces.of_tenant.get(&tenant) > 0
     }
@@ -106,6 +107,7 @@ impl State {
     /// Returns the event that removes `org` itself, or schedules a retry.
     fn last_step(&self, org: OrgId, at: Millis) -> Option<OrganizationEvent> {
         let last_event_at = self.organizations.deletions.get(org)?.last_event_at;
+        // Back off: retry after a quarter of the time that has passed since the last event.
         let (shortest, longest) = limits::PURGE_RETRY_S.into_inner();
         let wait_s = (at.saturating_sub(last_event_at) / 1000 / 4).clamp(shortest, longest);
         let retry = OrganizationEvent::PurgePostponed(org, at.saturating_add(wait_s * 1000));
@@ -127,8 +129,8 @@ impl State {
         Some(OrganizationEvent::Removed(Arc::clone(self.organizations.get(&org)?), heads))
     }
 
-    /// Keeps a deleted organization until `event`'s retention has also passed. `audit.pruned` is
-    /// exempt, or pruning would extend the retention forever.
+    /// Restarts a deleted organization's retention period when `event` is added to its audit log.
+    /// `audit.pruned` events are exempt, because pruning would otherwise extend the period forever.
     pub(crate) fn extend_retention(&mut self, event: &Event) {
         let org = event.chain.org;
         if self.organizations.status(org) == OrganizationStatus::Deleted
@@ -139,7 +141,8 @@ impl State {
         }
     }
 
-    /// Postpones the purge, unless the same tick has just removed what it was waiting for.
+    /// Postpones the purge, unless the same tick has just removed the records that were blocking
+    /// it.
     pub(super) fn postpone_purge(&mut self, org: OrgId, until: Millis) {
         let has_to_wait = self.has_expiring_records(org) || self.has_unarchived_events(org);
         if has_to_wait && self.removals(org).next().is_none() {

@@ -62,7 +62,8 @@ pub struct Organization {
     pub created_at: Millis,
     /// When the organization was last updated.
     pub updated_at: Millis,
-    /// The leaks being contained, with each quarantine's end. Affected callers cannot write.
+    /// The leaks that are being contained, and when the quarantine for each one ends. Callers
+    /// affected by a leak cannot write during its quarantine.
     pub quarantines: BTreeMap<Leak, Millis>,
 }
 
@@ -96,7 +97,8 @@ pub struct Clients {
 }
 
 impl Clients {
-    /// Returns the entries that replace a default, each with the name of its list.
+    /// Returns the entries of the lists that have been set explicitly. Each entry is paired with
+    /// the name of its list.
     pub(super) fn entries(&self) -> BTreeSet<(&str, &String)> {
         let documents = self.documents.iter().flatten().map(|url| ("documents", url));
         let redirects = self.redirects.iter().flatten().map(|url| ("redirects", url));
