@@ -1,7 +1,7 @@
 //! Encodes log and snapshot items using `authrai_codec` with the state's limits.
 //!
-//! Encoding has no size limit. Each command is therefore test-decoded before it is proposed, under
-//! a far stricter limit than the one for stored items.
+//! Encoding has no size limit, but decoding does. To keep undecodable commands out of the log, each
+//! command is test-decoded before it is proposed, under a far stricter limit than stored items get.
 
 use authrai_codec::Codec;
 use serde::{Serialize, de::DeserializeOwned};

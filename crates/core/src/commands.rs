@@ -95,7 +95,7 @@ pub enum Visible {
 /// What happens if a command is retried after a lost reply, with other commands applied in between.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RetryEffect {
-    /// Nothing, or the same as a new command with identical content.
+    /// A retry has no effect, or has the same effect as a new command with identical content.
     Harmless,
     /// A retry could restore access that was revoked in the meantime, so the command is never
     /// retried.
@@ -154,17 +154,20 @@ impl Resource {
     }
 }
 
-/// How quotas limit an API key's command. A command that may exceed the quota is urgent: it also
-/// gets rate limits and queues that other commands cannot exhaust.
+/// How quotas limit an API key's command.
+///
+/// A command that may exceed the quota is called *urgent*. Urgent commands also have their own rate
+/// limits and queues, which other commands cannot exhaust.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Limited {
-    /// Unlimited: the command revokes access at most once per resource, or API keys cannot run it.
+    /// Not limited, either because the command can revoke access only once per resource, or because
+    /// API keys cannot run it.
     Never,
-    /// Limited at four times the quota. All other commands, and the revocations that may follow
-    /// them, stay well below that, so the remainder is reserved for commands of this kind.
+    /// Allowed until usage reaches four times the quota. All other commands, including revocations,
+    /// stay well below that level, so there is always room for commands of this kind.
     AtReserve,
-    /// Limited at twice the quota: the command can be repeated indefinitely, but may be needed in
-    /// an emergency.
+    /// Allowed until usage reaches twice the quota. The command may be needed in an emergency, but
+    /// it still needs a limit because it can be repeated indefinitely.
     AtDouble,
     AtQuota,
 }
@@ -282,8 +285,8 @@ commands! { command;
     30  IssueToken: &[Key(TokensIssue), Agent], Committed, Harmless, AtQuota;
     31  RevokeToken: &[Key(TokensRevoke), Agent], Everywhere, Harmless, Never;
     32  DenyToken: &[Key(TokensIssue), Agent], Committed, Harmless, AtQuota;
-    // Followers need not see this before the reply: plain verification always rejects a single-use
-    // token.
+    // Followers need not see this before the reply. A stale follower cannot accept the token again,
+    // because verifying a single-use token without consuming it always fails.
     33  ConsumeToken: &[Node], Committed, Harmless, Never;
     36  UseAssertion: &[Agent], Committed, Harmless, AtQuota;
     37  RecordRejection: &[Key(TokensIssue), Agent], Committed, Harmless, AtQuota;
@@ -309,7 +312,7 @@ commands! { command;
     75  Contain: &[KeyWithAll, Operator], Everywhere, Harmless, Never;
     80  Approve: &[Key(ApprovalsWrite), Person], Committed, Harmless, AtQuota;
     81  DenyApproval: &[Key(ApprovalsWrite), Person], Committed, Harmless, Never;
-    // A webhook receives the audit log.
+    // A webhook receives audit events, so configuring one also requires `AuditRead`.
     100 CreateWebhook: &[KeyWithBoth(WebhooksWrite, AuditRead)], Committed, Harmless, AtQuota;
     101 UpdateWebhook: &[KeyWithBoth(WebhooksWrite, AuditRead)], Committed, Harmless,
             if command.only_disables() { Never } else { AtQuota };
@@ -323,12 +326,12 @@ commands! { command;
             Deletes(Resource::Domain(command.0)), Never;
     122 RecordDomainCheck: &[Key(DomainsWrite), Node], Committed, Harmless, AtQuota;
     130 SetPlans: &[Operator, Setup], Committed, Harmless, Never;
-    // Upgrading is how an organization escapes a full quota.
+    // May exceed the quota, so that an organization whose quota is full can still upgrade.
     131 ChangePlan: &[Key(BillingWrite), Operator, Setup], Committed, Harmless, AtDouble;
     150 Restore: &[Setup], Committed, Harmless, Never;
     151 LiftSuspension: &[Operator], Everywhere, Harmless, Never;
-    // Must be visible everywhere: a resource limits its tokens' scopes, and that limit is enforced
-    // by the nodes, not the core. Creating, moving or deleting one also revokes tokens.
+    // Must be visible everywhere: a resource limits its tokens' scopes, and the nodes enforce that
+    // limit, not the core. Creating, moving or deleting a resource also revokes tokens.
     160 CreateResource: &[KeyWithBoth(ResourcesWrite, PoliciesWrite)], Everywhere, Harmless, AtQuota;
     161 UpdateResource: &[Key(ResourcesWrite)], Everywhere, RestoresAccess,
             if command.only_sets_limits() { AtDouble } else { AtQuota };
@@ -337,7 +340,8 @@ commands! { command;
     163 SetGatewaySecret: &[KeyWithAll], Everywhere,
             if command.secret_hash.is_some() { RestoresAccess } else { Harmless },
             if command.secret_hash.is_some() { AtDouble } else { Never };
-    // An issuer's keys are a credential for every agent that trusts it.
+    // Also requires `AgentsWrite`, because an issuer's keys act as a credential for every agent
+    // that trusts the issuer.
     170 CreateTrustedIssuer: &[KeyWithBoth(TrustedIssuersWrite, AgentsWrite)],
             Committed, Harmless, AtQuota;
     // Must be visible everywhere: during introspection, the workload token is checked by the node
@@ -350,7 +354,7 @@ commands! { command;
     175 AddIdentity: &[Key(AgentsWrite)], Committed, Harmless, AtQuota;
     176 RemoveIdentity: &[Key(AgentsWrite)], Everywhere,
             Deletes(Resource::Identity(command.id)), Never;
-    // Whoever controls a provider can impersonate any of its people.
+    // Only for administrators, because whoever controls a provider can impersonate its people.
     180 CreateIdentityProvider: &[KeyWithAll], Everywhere, RestoresAccess, AtQuota;
     181 UpdateIdentityProvider: &[KeyWithAll], Everywhere,
         if command.changes.only_disables() { Harmless } else { RestoresAccess },
@@ -373,8 +377,8 @@ commands! { command;
     195 UnblockPerson: &[KeyWithAll], Committed, Deletes(Resource::ErasedPerson(command.0)), Never;
     196 AdmitPerson: &[Agent], Committed, Harmless, AtQuota;
     197 OffboardPerson: &[Key(PeopleWrite)], Everywhere, Harmless, Never;
-    // Signing in can remove groups, and an administrator must be able to sign in during an
-    // emergency.
+    // Must be visible everywhere, because signing in can remove a person from groups. May exceed
+    // the quota, because an administrator must be able to sign in during an emergency.
     200 SignIn: &[SigningIn], Everywhere, RestoresAccess, AtDouble;
     201 SignInWithLink: &[SigningIn], Everywhere, RestoresAccess, AtDouble;
     202 EndSession: &[Person], Everywhere, Deletes(Resource::Session(command.0)), Never;
@@ -383,7 +387,7 @@ commands! { command;
         if command.deletes { Deletes(Resource::ScimUser(command.id)) } else { Harmless }, Never;
     207 EndScimSubject: &[Provider], Everywhere, Harmless, Never;
 
-    // Consenting can evict the least recently used grant.
+    // Must be visible everywhere, because consenting can revoke the least recently used grant.
     210 Consent: &[Person], Everywhere, RestoresAccess, AtQuota;
     211 EndGrant: &[Key(GrantsWrite), Person], Everywhere, Deletes(Resource::Grant(command.0)), Never;
     212 RevokeRefreshToken: &[Key(TokensRevoke), Agent], Everywhere,
@@ -419,7 +423,8 @@ impl Action {
         self.rules().visible
     }
 
-    /// Whether the command gives the caller access that outlives its own secret.
+    /// Whether the command gives the caller access that would continue after the caller's current
+    /// secret stops working.
     pub(super) fn creates_lasting_credential(&self) -> bool {
         if let Self::UpdateIdentityProvider(update) = self {
             return !update.changes.only_disables();
@@ -436,7 +441,8 @@ impl Action {
         )
     }
 
-    /// Whether a node proposes the command for a gateway, whose organization's quotas apply.
+    /// Whether a node proposes the command on behalf of a gateway. Such a command counts against
+    /// the quotas of the gateway's organization.
     pub(super) const fn is_for_gateway(&self) -> bool {
         matches!(self, Self::ClaimRefresh(_) | Self::ReleaseUpstreamToken(_))
     }

@@ -23,8 +23,8 @@ impl State {
     /// Computes the effect of `command` at `at` without changing the state. `at` must not be
     /// earlier than [`State::clock`].
     ///
-    /// Nodes also use this as a dry run: a sign-in that would be rejected never reaches the log,
-    /// and a page shows a button only to someone who may press it.
+    /// Nodes also call this as a dry run, for example to keep a sign-in that would be rejected out
+    /// of the log, or to show a button only to people who are allowed to use it.
     ///
     /// # Errors
     ///
@@ -86,7 +86,8 @@ fn run(state: &State, at: Millis, caller: Caller<'_>, command: &Command) -> Deci
         return Err(Rejection::Stale(()));
     }
 
-    // Every command that revokes access is `Visible::Everywhere`.
+    // Cancel the approvals that depended on revoked access. Only `Visible::Everywhere` commands
+    // revoke access, so the rest can skip this step.
     if action.visible() == Visible::Everywhere {
         let canceled = approval::canceled_by(state, at, action.revoked_agent(), &decision.events);
         decision.events.extend(canceled);
@@ -124,8 +125,11 @@ fn charged_tenant(caller: Caller<'_>, action: &Action, events: &[Event]) -> Opti
     None
 }
 
-/// Whether the event sets an upstream. People's credentials are sent there, so this is equivalent
-/// to obtaining a lasting secret. The command alone cannot tell: an apply repeats unchanged values.
+/// Whether the event gives a resource a new upstream. People's credentials are sent to the
+/// upstream, so setting one is equivalent to obtaining a lasting secret.
+///
+/// This inspects the event rather than the command, because `authrai apply` also sends values that
+/// have not changed.
 fn sets_upstream(event: &Event) -> bool {
     let Fact::Resource(event) = &event.fact else { return false };
     if let ProtectedResourceEvent::Updated(new, old, _) = event {

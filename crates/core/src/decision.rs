@@ -27,8 +27,8 @@ impl<R> Decision<R> {
         Self::of(Vec::new(), reply)
     }
 
-    /// Handles a create command whose id is already taken. It is a no-op if it is a retry of the
-    /// command that created `existing`.
+    /// Handles a create command whose id is already taken. If `is_same` is true, the command is a
+    /// retry of the one that created `existing` and succeeds as a no-op. Otherwise it is rejected.
     pub(super) fn repeated(existing: &R, is_same: bool, kind: ResourceKind) -> Decided<R>
     where
         R: Clone,

@@ -1,8 +1,8 @@
 //! Ticks, which garbage-collect expired records.
 //!
 //! Verification checks expiry itself, so a late tick only costs memory. The leader proposes a tick
-//! when one is due. Each tick removes a bounded number of records because it blocks other commands;
-//! if any remain, the next tick is due immediately.
+//! when one is due. A tick blocks other commands while it runs, so it removes a bounded number of
+//! records. If expired records remain, the next tick is due immediately.
 
 use std::sync::Arc;
 
@@ -39,8 +39,8 @@ impl Decide for Tick {
         let max = limits::PRUNE_BATCH_MAX;
         let mut events: Vec<Event> = state.expired(at).take(max).collect();
 
-        // A signing key must outlive the tokens it signed, so skip keys if this tick leaves tokens
-        // behind.
+        // A signing key must outlive the tokens it signed. Keys are therefore removed only if the
+        // batch has room left, which means that it already includes every expired token.
         let room = max - events.len();
         events.extend(state.removable_keys(at).take(room));
         Ok(Decision::of(events, ()))
@@ -57,7 +57,8 @@ impl State {
         self.expired(at).next().is_some() || self.removable_keys(at).next().is_some()
     }
 
-    /// Returns events that remove expired records. Large records are limited to a few per kind.
+    /// Returns events that remove expired records. For kinds of records that can be large, only a
+    /// few are removed per tick.
     fn expired(&self, at: Millis) -> impl Iterator<Item = Event> {
         let max_large = limits::PRUNE_BATCH_LARGE_MAX;
 

@@ -1,9 +1,9 @@
 //! Glob patterns in which `*` matches zero or more characters and nothing else is special. Matching
 //! takes linear time.
 //!
-//! A requested scope may itself end in `*`, meaning every scope below it. A pattern *overlaps* such
-//! a scope if they match at least one scope in common, and *covers* it if the pattern matches every
-//! scope it includes.
+//! A requested scope may itself end in `*`, in which case it stands for every scope with that
+//! prefix. A pattern *overlaps* such a wildcard if it matches at least one of those scopes, and
+//! *covers* the wildcard if it matches all of them.
 
 use std::collections::BTreeSet;
 
@@ -92,7 +92,8 @@ impl Glob {
     fn after_middle<'a>(&self, text: &'a str) -> Option<&'a str> {
         let mut rest = text.strip_prefix(self.head.as_str())?;
         for piece in &self.middle {
-            // `find` preprocesses the needle even when the haystack is too short to contain it.
+            // Return early, because `find` would spend time preprocessing `piece` even when `rest`
+            // is too short to contain it.
             if piece.len() > rest.len() {
                 return None;
             }

@@ -38,7 +38,8 @@ fn read_id(prefix: &str, text: &str) -> Option<[u8; 16]> {
 
     let text = text.strip_prefix(prefix)?.strip_prefix('_')?;
     let ulid = Ulid::from_string(text).ok()?;
-    // The library also accepts uppercase letters and values over 128 bits.
+    // The `ulid` crate also accepts uppercase letters and values over 128 bits (a first digit above
+    // 7). Reject both, so that each id has only one spelling.
     let has_capitals = text.bytes().any(|byte| byte.is_ascii_uppercase());
     (text.as_bytes()[0] <= b'7' && !has_capitals).then(|| ulid.to_bytes())
 }
@@ -69,7 +70,8 @@ macro_rules! ids {
                 }
             }
 
-            /// Byte order, without the `memcmp` call that the derived impl makes.
+            /// Orders ids by their bytes. Comparing them as integers avoids the `memcmp` call that
+            /// a derived impl would make.
             impl Ord for $name {
                 fn cmp(&self, other: &Self) -> Ordering {
                     u128::from_be_bytes(self.0).cmp(&u128::from_be_bytes(other.0))

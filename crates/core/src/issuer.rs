@@ -10,7 +10,7 @@ use super::{
 pub enum RootOrganization {
     /// No organization uses it.
     None,
-    /// The oldest organization. If it is removed, no other inherits the issuer.
+    /// The oldest organization. If it is removed, the root issuer does not pass to another one.
     First,
     /// A specific organization.
     Named(OrgId),

@@ -34,7 +34,8 @@ pub(crate) fn decide_once(
         } else {
             Err(Rejection::IdempotencyKeyReused(()))
         };
-        // The command does not run, but a signed request still consumes its nonce.
+        // A replay has no effect, except that a signed request must still consume its nonce. Decide
+        // the command only to get that event.
         let nonce = decide().ok().and_then(Decision::into_nonce);
         return Decision::with_nonce(nonce, replayed);
     }
@@ -105,7 +106,7 @@ fn check_room(
 
     let Some(writer) = writer else { return Ok(()) };
     shares::check_writer(writer, org_bytes.used, org_bytes.max, u64::MAX, |writer| {
-        // A record's memory is about twice its size.
+        // `writer_memory` estimates memory use, which is about twice the stored size.
         replies.writer_memory.get(writer) / 2
     })
     .map_err(|excess| excess.too_many("bytes of responses stored under idempotency keys"))

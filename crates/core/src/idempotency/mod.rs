@@ -1,9 +1,10 @@
 //! Idempotency: a request retried with the same `Idempotency-Key` runs once and always gets the
 //! same reply.
 //!
-//! A command may claim an idempotency record. The first such command runs and its reply is stored
-//! atomically; later ones get that reply. This works whether the first command has finished or is
-//! still in flight, on any node. Only successes are stored, so a rejected request is decided again.
+//! Such a request's command carries a claim on an idempotency record. The first command with that
+//! claim runs, and its reply is stored in the same log entry. Later commands get the stored reply,
+//! even if they were sent to another node while the first was still in flight. Only successes are
+//! stored, so a rejected request is decided again.
 //!
 //! A secret in a stored reply is sealed with a key that only the API key's owner can derive.
 

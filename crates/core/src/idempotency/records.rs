@@ -53,7 +53,7 @@ pub struct IdempotencyRecord {
 
 impl IdempotencyRecord {
     fn memory_bytes(&self) -> u64 {
-        // An encoded reply can have as much spare capacity as content.
+        // Count the reply twice, because its buffer's capacity can be up to double its length.
         limits::SMALL_RECORD_MEMORY_BYTES + 2 * self.reply.bytes()
     }
 }
