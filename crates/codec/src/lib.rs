@@ -54,10 +54,11 @@ pub enum CodecError {
 
 /// A format version and its size limits.
 ///
-/// When decoding, bincode counts each length as 8 bytes and each number as the size of its type (up
-/// to 16 bytes), however short the encoding. `COUNTED_MAX_BYTES` caps this count, which bounds the
-/// memory a forged length can allocate. Set it to 16 times the maximum encoded length to guarantee
-/// that every encodable value also decodes.
+/// While decoding, bincode keeps a count of the bytes it has decoded. Each length prefix counts as
+/// 8 bytes and each number as the size of its type (up to 16 bytes), even if its encoding is
+/// shorter. `COUNTED_MAX_BYTES` caps this count, so a forged length cannot cause a huge allocation.
+/// Set the cap to 16 times the maximum encoded length to guarantee that every encodable value also
+/// decodes.
 #[derive(Debug, Clone, Copy)]
 pub struct Codec<const COUNTED_MAX_BYTES: usize> {
     version: u8,
@@ -78,7 +79,8 @@ impl<const COUNTED_MAX_BYTES: usize> Codec<COUNTED_MAX_BYTES> {
     ///
     /// If the result is longer than the limit, or if `value` cannot be serialized.
     pub fn encode<T: Serialize>(&self, value: &T) -> Result<Vec<u8>, CodecError> {
-        let bytes = self.serialized(value).map_err(|e| CodecError::Malformed(e.to_string()))?;
+        let bytes =
+            self.serialize_with_version(value).map_err(|e| CodecError::Malformed(e.to_string()))?;
         if bytes.len() > self.max_bytes {
             return Err(CodecError::TooLong { bytes: bytes.len(), limit: self.max_bytes });
         }
@@ -91,10 +93,13 @@ impl<const COUNTED_MAX_BYTES: usize> Codec<COUNTED_MAX_BYTES> {
     ///
     /// If `value` cannot be serialized. Plain structs and this crate's enums always serialize.
     pub fn encode_unlimited<T: Serialize>(&self, value: &T) -> Vec<u8> {
-        self.serialized(value).expect("plain values serialize into memory")
+        self.serialize_with_version(value).expect("plain values serialize into memory")
     }
 
-    fn serialized<T: Serialize>(&self, value: &T) -> Result<Vec<u8>, bincode::error::EncodeError> {
+    fn serialize_with_version<T: Serialize>(
+        &self,
+        value: &T,
+    ) -> Result<Vec<u8>, bincode::error::EncodeError> {
         let mut bytes = Vec::with_capacity(TYPICAL_BYTES);
         bytes.push(self.version);
         bincode::serde::encode_into_std_write(value, &mut bytes, bincode::config::standard())?;

@@ -1,7 +1,7 @@
 //! SHA-256 for hashes that are computed per token or per event.
 //!
-//! On CPUs without SHA instructions, the `sha2` crate falls back to portable code, which took a
-//! tenth of a busy node's time. ring has assembly for those CPUs too.
+//! This wraps `ring` rather than `sha2`. On CPUs without SHA instructions, `sha2` falls back to
+//! portable code, which took a tenth of a busy node's time. `ring` uses assembly on those CPUs too.
 
 use ring::digest::{Context, SHA256};
 

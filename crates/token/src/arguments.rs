@@ -2,7 +2,7 @@
 //!
 //! Rules, reviewers and the tool itself must all see the same values, so anything that two parsers
 //! could read differently is rejected (RFC 7493). The exception is a number beyond 2^53, such as an
-//! ID. It keeps its digits, and rules refuse to read it.
+//! ID. Such a number is passed through exactly as written, but rules cannot read it.
 
 use std::{borrow::Cow, collections::BTreeSet, fmt};
 
@@ -14,11 +14,13 @@ use crate::{json::JSON_INTEGER_MAX, verbatim::Verbatim};
 
 /// Maximum nesting depth of the arguments, counting the object itself.
 pub const ARGUMENTS_DEPTH_MAX: usize = 24;
-/// The start of a `call_id` that is an [`Arguments::order_id`].
+/// The prefix that marks a `call_id` as one produced by [`Arguments::order_id`].
 pub const ORDER_ID_PREFIX: &str = "member-order:";
-/// Maximum length of an integer. It fits a 256-bit integer, and is never truncated in an event.
+/// Maximum length of an integer literal. This is long enough for a 256-bit integer, and short
+/// enough never to be truncated in an audit event.
 const INTEGER_MAX_BYTES: usize = 100;
-/// Maximum length of any other number, so that no padding hides its exponent from a reviewer.
+/// Maximum length of any other number literal. A longer one could be padded with zeros to hide its
+/// exponent from a reviewer.
 const FRACTION_MAX_BYTES: usize = 40;
 /// A double needs no more significant digits than this (IEEE 754, section 5.12.2).
 const DIGITS_MAX: usize = 17;
@@ -31,7 +33,7 @@ const NAME_SHOWN_MAX_CHARS: usize = 40;
 pub struct CallError {
     /// The path of the invalid value, such as `arguments.items[2].cents`.
     pub field: String,
-    /// Continues a sentence that starts with the field.
+    /// The problem, worded to follow the field's name, such as "must be an object".
     pub message: String,
 }
 
@@ -45,7 +47,8 @@ impl CallError {
     }
 }
 
-/// Validated arguments. They display as compact JSON, with their member order and number literals.
+/// Validated arguments. They display as compact JSON that keeps the original member order and
+/// number literals.
 pub struct Arguments<'a>(Verbatim<'a>);
 
 impl<'a> Arguments<'a> {
@@ -53,7 +56,7 @@ impl<'a> Arguments<'a> {
     ///
     /// # Errors
     ///
-    /// The first invalid value, under `arguments`.
+    /// Describes the first invalid value. Its path starts with `arguments`.
     pub fn parse(json: &'a str) -> Result<Self, CallError> {
         let Some(object @ Verbatim::Object(_)) = Verbatim::parse(json) else {
             return Err(CallError::new("arguments", "must be an object"));
@@ -63,9 +66,11 @@ impl<'a> Arguments<'a> {
         Ok(Self(object))
     }
 
-    /// Returns a `call_id` that binds an approval to nested member order and number notation. The
-    /// digest ignores both, but a server might not. Returns `None` if only one order is possible
-    /// and all numbers are canonical.
+    /// Returns a `call_id` that binds an approval to the order of the members in nested objects,
+    /// and to the way numbers are written. The call's digest ignores both, but the tool's server
+    /// might not.
+    ///
+    /// Returns `None` if no nested object has more than one member and all numbers are canonical.
     pub fn order_id(&self) -> Option<String> {
         let mut top_level: Vec<_> = self.0.members().iter().collect();
         top_level.sort_unstable_by_key(|(name, _)| name);
@@ -131,7 +136,8 @@ fn check(value: &Verbatim<'_>, depth: usize) -> Result<(), CallError> {
             }
         }
         Verbatim::Object(members) => {
-            // Fold each name once. Comparing `UniCase`s would fold a common prefix every time.
+            // Case-fold each name once, up front. A set of `UniCase` values would fold the names
+            // again on every comparison.
             let mut seen = BTreeSet::new();
             for (name, value) in members {
                 if !seen.insert(folded(name)) {
@@ -147,7 +153,8 @@ fn check(value: &Verbatim<'_>, depth: usize) -> Result<(), CallError> {
     Ok(())
 }
 
-/// Rejects a number that a server with decimal arithmetic would read differently from the rules.
+/// Rejects a number if the rules and a server that uses decimal arithmetic could read it as
+/// different values.
 fn check_number(literal: &str) -> Result<(), CallError> {
     let max_bytes =
         if is_integer_literal(literal) { INTEGER_MAX_BYTES } else { FRACTION_MAX_BYTES };
@@ -163,7 +170,7 @@ fn check_number(literal: &str) -> Result<(), CallError> {
             "must have at most {DIGITS_MAX} significant digits, unless it is a plain integer"
         )));
     }
-    if let Some(whole) = in_exact_range(literal).filter(|number| number.fract() == 0.0)
+    if let Some(whole) = parse_in_exact_range(literal).filter(|number| number.fract() == 0.0)
         && significant_digits(&whole.to_string()) != significant_digits(literal)
     {
         return Err(invalid_number("is a fraction that some parsers read as an integer"));
@@ -185,7 +192,7 @@ fn significant_digits(literal: &str) -> String {
     mantissa.trim_matches(['-', '0', '.']).replace('.', "")
 }
 
-fn in_exact_range(literal: &str) -> Option<f64> {
+fn parse_in_exact_range(literal: &str) -> Option<f64> {
     literal.parse().ok().filter(|number: &f64| number.abs() <= JSON_INTEGER_MAX as f64)
 }
 
@@ -196,7 +203,7 @@ pub fn canonical_number(literal: &str) -> Cow<'_, str> {
         return literal.into();
     }
 
-    in_exact_range(literal)
+    parse_in_exact_range(literal)
         .and_then(|number| serde_json_canonicalizer::to_string(&number).ok())
         .map_or(literal.into(), Cow::Owned)
 }
@@ -235,8 +242,8 @@ fn count_values(value: &Verbatim<'_>) -> usize {
     }
 }
 
-/// Whether two names are equal under Unicode case folding. Some decoders, such as Go's, treat them
-/// as one.
+/// Whether two names are equal under Unicode case folding. Some JSON decoders, such as Go's, treat
+/// such names as the same key.
 pub fn folds_to(left: &str, right: &str) -> bool {
     UniCase::new(left) == UniCase::new(right)
 }

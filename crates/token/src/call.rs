@@ -36,7 +36,7 @@ pub struct ToolCall {
 ///
 /// # Errors
 ///
-/// The rule, as the continuation of a sentence.
+/// A description of the valid format, worded to follow a field name ("must be …").
 pub fn check_tool_name(name: &str) -> Result<(), String> {
     if (1..=TOOL_MAX_BYTES).contains(&name.len()) && name.chars().all(is_tool_char) {
         return Ok(());
@@ -55,7 +55,7 @@ impl ToolCall {
     ///
     /// # Errors
     ///
-    /// The first invalid value, under `tool`, `call_id` or `arguments`.
+    /// Describes the first invalid value. Its path starts with `tool`, `call_id` or `arguments`.
     pub fn new(tool: String, arguments: &str, call_id: Option<String>) -> Result<Self, CallError> {
         check_tool_name(&tool).map_err(|rule| CallError::new("tool", rule))?;
         let arguments = Arguments::parse(arguments)?;
@@ -120,8 +120,8 @@ fn check_call_id(id: &str, arguments: &Arguments<'_>) -> Result<(), String> {
         return Err(format!("must be 1 to {CALL_ID_MAX_BYTES} bytes without control characters"));
     }
 
-    // Otherwise an agent could show the reviewer one member order, and use the approval at the
-    // gateway with another.
+    // An order id must match the arguments. Otherwise an agent could show the reviewer one member
+    // order, and then use the approval at the gateway with a different order.
     if id.starts_with(ORDER_ID_PREFIX) && arguments.order_id().as_deref() != Some(id) {
         return Err(format!(
             "starts with {ORDER_ID_PREFIX} but belongs to other arguments; send them in \

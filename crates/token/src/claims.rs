@@ -127,7 +127,8 @@ impl Claims<'_> {
         if let Some(context) = self.context.as_deref()
             && *context != ContextClaims::default()
         {
-            // Both are non-empty objects.
+            // Merge the two JSON objects by replacing the braces between them with a comma. This is
+            // valid because neither object is empty.
             payload.pop();
             payload.push(b',');
             payload.extend_from_slice(&json(context)[1..]);

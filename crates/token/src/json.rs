@@ -1,9 +1,9 @@
 //! The strict JSON parser used for all input. Duplicate keys are an error, because parsers disagree
 //! on which one wins (RFC 8725, section 2.4; RFC 7515, section 4).
 //!
-//! Short input can expand into a large value: `{"":` is four bytes, but the object takes more
-//! than 600. The parser therefore counts values and nesting depth as it goes, and stops as soon as
-//! either exceeds its limit.
+//! Short input can expand into a large value: `{"":` is four bytes, but the parsed object takes
+//! more than 600 bytes of memory. The parser therefore counts values and nesting depth as it goes,
+//! and stops as soon as either exceeds its limit.
 
 use std::{cell::Cell, fmt};
 
@@ -18,8 +18,8 @@ use serde_path_to_error::{Path, Segment, Track};
 /// hashes rely on this.
 pub const JSON_INTEGER_MAX: u64 = (1 << 53) - 1;
 
-/// Whether the magnitude of `number` is at most [`JSON_INTEGER_MAX`]. It only compares, so every
-/// machine gives the same result.
+/// Whether the magnitude of `number` is at most [`JSON_INTEGER_MAX`]. This compares floats but does
+/// no arithmetic on them, so the result is the same on every machine.
 pub fn is_in_exact_range(number: &serde_json::Number) -> bool {
     number.as_f64().is_some_and(|value| value.abs() <= JSON_INTEGER_MAX as f64)
 }
@@ -94,13 +94,14 @@ pub fn values_at_most(text: &[u8]) -> usize {
     1 + count(b',') + count(b'[') + count(b'{') * OBJECT_VALUES
 }
 
-/// Explains why `text` is not JSON, naming its actual format if recognized and falling back to
-/// `error`.
+/// Explains why `text` is not JSON. If `text` is in another recognized format, the message names
+/// that format. Otherwise the message is `error`.
 pub fn why_not_json(text: &[u8], error: &dyn fmt::Display) -> String {
     other_format(text).map_or_else(|| error.to_string(), str::to_owned)
 }
 
-/// Detects formats commonly sent instead of plain UTF-8, and describes them in a clause.
+/// Detects formats that are commonly sent instead of plain UTF-8. Returns a clause for an error
+/// message, such as "it is compressed with gzip".
 pub fn other_format(text: &[u8]) -> Option<&'static str> {
     Some(match text.trim_ascii_start() {
         [] => "it is empty",

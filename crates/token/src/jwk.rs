@@ -34,7 +34,8 @@ pub struct SkippedKey {
 }
 
 impl KeySet {
-    /// Parses a JWK Set's `keys`. Keeps at most `max_keys` usable keys, and as many skipped ones.
+    /// Parses a JWK Set's `keys`. Keeps at most `max_keys` usable keys, and records at most
+    /// `max_keys` skipped ones.
     pub fn read(jwks: &[Value], max_keys: usize) -> Self {
         let mut set = Self::default();
         for jwk in jwks {
@@ -106,19 +107,21 @@ fn read_jwk(jwk: &Value) -> Result<NamedKey, String> {
     check_purpose(jwk)?;
 
     let key = match (jwk["kty"].as_str(), jwk["crv"].as_str()) {
-        (Some("OKP"), Some("Ed25519")) => PublicKey::Ed25519(strong_ed25519(fixed(jwk, "x")?)?),
+        (Some("OKP"), Some("Ed25519")) => {
+            PublicKey::Ed25519(strong_ed25519(decode_array(jwk, "x")?)?)
+        }
         (Some("EC"), Some("P-256")) => {
-            PublicKey::P256(Point { x: fixed(jwk, "x")?, y: fixed(jwk, "y")? })
+            PublicKey::P256(Point { x: decode_array(jwk, "x")?, y: decode_array(jwk, "y")? })
         }
         (Some("EC"), Some("P-384")) => {
-            let x = fixed::<P384_BYTES>(jwk, "x")?.to_vec();
-            let y = fixed::<P384_BYTES>(jwk, "y")?.to_vec();
+            let x = decode_array::<P384_BYTES>(jwk, "x")?.to_vec();
+            let y = decode_array::<P384_BYTES>(jwk, "y")?.to_vec();
             PublicKey::P384(Point { x, y })
         }
         (Some("RSA"), _) => read_rsa(jwk)?,
         (kind, _) => {
             let name = if matches!(kind, Some("OKP" | "EC")) { "crv" } else { "kty" };
-            let actual = shown(&jwk[name]);
+            let actual = format_member(&jwk[name]);
             return Err(format!(
                 "must be an Ed25519, P-256, P-384 or RSA key; its {name} is {actual}"
             ));
@@ -138,7 +141,7 @@ fn read_jwk(jwk: &Value) -> Result<NamedKey, String> {
 fn check_purpose(jwk: &Value) -> Result<(), String> {
     let purpose = &jwk["use"];
     if !(purpose.is_null() || purpose == "sig" || purpose == "jwt-svid") {
-        return Err(format!("must have the use sig; its use is {}", shown(purpose)));
+        return Err(format!("must have the use sig; its use is {}", format_member(purpose)));
     }
 
     if let Some(operations) = jwk["key_ops"].as_array()
@@ -151,7 +154,7 @@ fn check_purpose(jwk: &Value) -> Result<(), String> {
     if let Some(algorithm) = jwk["alg"].as_str()
         && (algorithm.starts_with("RSA") || algorithm.starts_with("ECDH"))
     {
-        return Err(format!("must be for signatures; its alg is {}", shown(&jwk["alg"])));
+        return Err(format!("must be for signatures; its alg is {}", format_member(&jwk["alg"])));
     }
 
     Ok(())
@@ -172,15 +175,15 @@ pub fn strong_ed25519(key: [u8; 32]) -> Result<[u8; 32], &'static str> {
 }
 
 fn read_rsa(jwk: &Value) -> Result<PublicKey, String> {
-    let n = big_integer(jwk, "n")?;
-    let e = big_integer(jwk, "e")?;
+    let n = decode_big_integer(jwk, "n")?;
+    let e = decode_big_integer(jwk, "e")?;
 
     let bits = n.len() * 8 - n.first().map_or(0, |first| first.leading_zeros() as usize);
     if bits < RSA_BYTES.start() * 8 || bits > RSA_BYTES.end() * 8 {
         return Err(format!("must be an RSA key of 2048 to 4096 bits; it has {bits}"));
     }
 
-    // `ring` rejects any other exponent.
+    // `ring` accepts only odd exponents from 3 to 2^33.
     let exponent = e.iter().fold(0u64, |sum, byte| sum.saturating_mul(256) | u64::from(*byte));
     if exponent % 2 == 0 || !(3..1 << 33).contains(&exponent) {
         return Err("must have an odd exponent e from 3 to 2^33".into());
@@ -190,25 +193,25 @@ fn read_rsa(jwk: &Value) -> Result<PublicKey, String> {
 }
 
 /// Decodes a big-endian integer and strips its leading zeros.
-fn big_integer(jwk: &Value, name: &str) -> Result<Vec<u8>, String> {
-    Ok(bytes(jwk, name)?.into_iter().skip_while(|byte| *byte == 0).collect())
+fn decode_big_integer(jwk: &Value, name: &str) -> Result<Vec<u8>, String> {
+    Ok(decode_bytes(jwk, name)?.into_iter().skip_while(|byte| *byte == 0).collect())
 }
 
 /// Decodes a base64url member, tolerating the padding some platforms add.
-fn bytes(jwk: &Value, name: &str) -> Result<Vec<u8>, String> {
+fn decode_bytes(jwk: &Value, name: &str) -> Result<Vec<u8>, String> {
     let text = jwk[name].as_str().ok_or_else(|| format!("must have the member {name}"))?;
     URL_SAFE_NO_PAD
         .decode(text.trim_end_matches('='))
         .map_err(|_| format!("must have {name} in base64url"))
 }
 
-fn fixed<const N: usize>(jwk: &Value, name: &str) -> Result<[u8; N], String> {
-    <[u8; N]>::try_from(bytes(jwk, name)?)
+fn decode_array<const N: usize>(jwk: &Value, name: &str) -> Result<[u8; N], String> {
+    <[u8; N]>::try_from(decode_bytes(jwk, name)?)
         .map_err(|bytes| format!("must have {N} bytes in {name}; it has {}", bytes.len()))
 }
 
 /// Truncates a member's value for an error message.
-fn shown(member: &Value) -> String {
+fn format_member(member: &Value) -> String {
     match member {
         Value::Null => "missing".into(),
         Value::String(text) => text.escape_default().take(32).collect(),

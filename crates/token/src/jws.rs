@@ -90,8 +90,8 @@ impl<'a> Jws<'a> {
         Ok(Self { algorithm, typ, key_id, claims, compact, signed, signature })
     }
 
-    /// Whether the signature's size indicates a cheap check (about 0.1 ms): Ed25519, P-256 or
-    /// 2048-bit RSA. Larger keys take up to ten times as long.
+    /// Whether the signature is cheap to verify (about 0.1 ms), judging by its size. That is true
+    /// of Ed25519, P-256 and 2048-bit RSA. Larger keys take up to ten times as long.
     pub fn is_quick_to_check(&self) -> bool {
         matches!(self.signature.len(), 64 | 256)
     }
@@ -107,8 +107,8 @@ impl<'a> Jws<'a> {
         (0.0..=JSON_INTEGER_MAX as f64).contains(&seconds).then_some(seconds as u64)
     }
 
-    /// Returns the name of an optional time claim that is present but malformed. Ignoring it would
-    /// remove a restriction.
+    /// Returns the name of an optional time claim that is present but malformed. Treating such a
+    /// claim as absent would drop a restriction on the token.
     pub fn unreadable_time(&self) -> Option<&'static str> {
         ["iat", "nbf"].into_iter().find(|&name| {
             let is_present = self.claims.get(name).is_some_and(|value| !value.is_null());
@@ -116,8 +116,8 @@ impl<'a> Jws<'a> {
         })
     }
 
-    /// Returns the values of `aud`, which is a string or an array of strings. Any other value
-    /// becomes an empty string.
+    /// Returns the values of `aud`, which is a string or an array of strings. An array item that is
+    /// not a string becomes an empty string.
     pub fn audiences(&self) -> Vec<&str> {
         match self.claims.get("aud") {
             Some(Value::String(audience)) => vec![audience],
@@ -128,9 +128,9 @@ impl<'a> Jws<'a> {
         }
     }
 
-    /// Returns a hash that identifies the token, computed from its `jti` or else its signing input.
-    /// The signature is excluded because ECDSA signatures are malleable. Hashing gives a fixed
-    /// size, however long a `jti` the issuer chooses.
+    /// Returns a hash that identifies the token. It is the hash of the `jti` claim or, if there is
+    /// none, of the header and claims. The signature is excluded because ECDSA signatures are
+    /// malleable. Hashing gives the result a fixed size, even if the issuer uses a very long `jti`.
     pub fn nonce(&self) -> [u8; 32] {
         Sha256::digest(self.text("jti").unwrap_or(self.signed))
     }

@@ -1,5 +1,5 @@
-//! Opaque tokens: the prefix, then the id, `kid`, expiry, and random bits plus signature, separated
-//! by dots.
+//! Opaque tokens. After the prefix come four dot-separated parts: the token id, the `kid`, the
+//! expiry, and a final part that holds random bits and the signature.
 //!
 //! These tokens are valid only under conditions that the cluster checks, so offline verifiers must
 //! never accept them. They have no claims and are not JWSs, and the signed message can never be a
@@ -11,7 +11,8 @@ use ed25519_dalek::{Signature, Signer as _, SigningKey, VerifyingKey};
 
 use super::{Entropy, Prefix, TOKEN_MAX_BYTES};
 
-/// The domain separator for signatures. A JWS signing input never contains spaces.
+/// The domain separator for signatures. It contains spaces, which a JWS signing input never does,
+/// so the signature cannot be reused for a JWS.
 const DOMAIN: &str = "AuthRAI opaque token 1 ";
 /// The token id prefix.
 const ID_START: &str = "tok_";
@@ -58,7 +59,7 @@ impl<'a> OpaqueToken<'a> {
     /// Verifies the signature with `public_key`.
     pub fn is_signed_by(&self, public_key: &[u8; 32]) -> bool {
         VerifyingKey::from_bytes(public_key).is_ok_and(|key| {
-            key.verify_strict(&message(self.signed, &self.entropy), &self.signature).is_ok()
+            key.verify_strict(&signing_input(self.signed, &self.entropy), &self.signature).is_ok()
         })
     }
 }
@@ -73,13 +74,13 @@ pub(super) fn sign(
     entropy: &Entropy,
 ) -> String {
     let mut token = format!("{}{id}.{kid}.{exp}", prefix.as_str());
-    let signature = key.sign(&message(&token, entropy));
+    let signature = key.sign(&signing_input(&token, entropy));
     token.push('.');
     URL_SAFE_NO_PAD.encode_string([entropy.as_slice(), &signature.to_bytes()].concat(), &mut token);
     token
 }
 
-fn message(signed: &str, entropy: &Entropy) -> Vec<u8> {
+fn signing_input(signed: &str, entropy: &Entropy) -> Vec<u8> {
     [DOMAIN.as_bytes(), signed.as_bytes(), entropy].concat()
 }
 

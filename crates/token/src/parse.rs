@@ -15,7 +15,8 @@ use crate::json;
 
 /// Maximum `kid` length.
 const KID_MAX_BYTES: usize = 64;
-/// Limits on the header and the claims, which nest one level per token in a delegation chain.
+/// JSON limits for the header and the claims. The claims nest one level deeper for each token in a
+/// delegation chain.
 const PART: json::Limits = json::Limits { values: 512, depth: 16 };
 
 /// The parts of a token. Untrusted until the signature is checked.
@@ -107,7 +108,8 @@ pub fn peek_id(token: &str) -> Option<[u8; ID_BYTES]> {
     // groups.
     let mut start = [0; BEFORE_ID.len() + ID_BYTES + 1];
     let (head, claims) = token.split_once('.')?;
-    // Our JWT header is much longer than an opaque token's prefix and id.
+    // An opaque token's first part is just its prefix and id. A JWT's first part is much longer, so
+    // the length tells the two apart.
     if head.len() == Prefix::Live.as_str().len() + ID_BYTES {
         return head.as_bytes().last_chunk().copied();
     }

@@ -17,7 +17,8 @@ pub fn is_valid(scope: &str) -> bool {
     scope.len() <= SCOPE_MAX_BYTES && names.split('.').all(is_name)
 }
 
-/// Quotes a scope, valid or not, for an error message. Hides what may be a pasted credential.
+/// Quotes a scope, valid or not, for an error message. A value that looks like an accidentally
+/// pasted credential is hidden instead.
 pub fn shown(scope: &str) -> String {
     if scope.len() > SCOPE_MAX_BYTES || scope.contains("rai_") || scope.contains("whsec_") {
         return "(hidden)".into();

@@ -21,8 +21,8 @@ pub fn normalized(target: &str) -> Cow<'_, str> {
     Url::parse(target).map_or(target.into(), |url| normal_form(&url).into())
 }
 
-/// Recognizes the usual kind of URL that is already normal. Parsing it would take 2% of a token
-/// request's time.
+/// Recognizes simple URLs that are already in normal form. This fast path skips the URL parser,
+/// which would take 2% of a token request's time.
 fn is_plain_url(target: &str) -> bool {
     let Some(rest) = target.strip_prefix("https://") else { return false };
     let (host, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
@@ -33,7 +33,8 @@ fn is_plain_url(target: &str) -> bool {
 }
 
 fn is_plain_label(label: &str) -> bool {
-    // A leading digit may start an IP address, and `--` an international name.
+    // Leave two cases to the URL parser: a leading digit may indicate an IP address, and `--` may
+    // indicate an internationalized name.
     label.starts_with(|c: char| c.is_ascii_lowercase())
         && label.bytes().all(|c| matches!(c, b'a'..=b'z' | b'0'..=b'9' | b'-'))
         && !label.contains("--")
@@ -107,7 +108,7 @@ fn normal_form(url: &Url) -> String {
 
     let mut rest = url.path().to_owned();
     if url.scheme() == "urn" {
-        // RFC 8141, section 3.1.
+        // A URN's namespace is case-insensitive (RFC 8141, section 3.1).
         let namespace = rest.find(':').unwrap_or(0);
         rest[..namespace].make_ascii_lowercase();
     }

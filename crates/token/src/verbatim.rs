@@ -1,7 +1,8 @@
 //! JSON that keeps its member order and number literals.
 //!
 //! `serde_json::Value` sorts members and rounds numbers, and either can change what a call does.
-//! The features that prevent this would apply to every crate, including the audit chain's hashes.
+//! `serde_json` has Cargo features that prevent this, but they would apply to the whole workspace
+//! and change the audit chain's hashes.
 
 use std::{borrow::Cow, fmt, iter::Peekable};
 
@@ -67,7 +68,7 @@ impl<'a> Verbatim<'a> {
         })
     }
 
-    /// Returns an object's members in order, and none for any other value.
+    /// Returns an object's members in order, or an empty slice if the value is not an object.
     pub fn members(&self) -> &[(Cow<'a, str>, Self)] {
         if let Self::Object(members) = self { members } else { &[] }
     }

@@ -1,14 +1,16 @@
-//! A call's arguments, as conditions see them.
+//! A call's arguments, as policy conditions see them.
 //!
-//! A live call has all of them. A replay has only those that the audit log recorded, and must be
-//! able to tell an unrecorded value from an absent one.
+//! For a live call, all arguments are known. When a call is replayed from the audit log, only the
+//! recorded arguments are known, and conditions must be able to tell an unrecorded value from an
+//! absent one.
 
 use std::{collections::BTreeMap, sync::Arc};
 
 use serde_json::Value;
 
-/// Size limits for keeping a waiting call's arguments parsed. A tree of small objects takes about a
-/// hundred times the memory of its JSON.
+/// Arguments within these limits stay parsed while the call waits for a decision. Larger ones are
+/// kept as text, because a tree of small objects takes about a hundred times the memory of its
+/// JSON.
 const PARSED_VALUES_MAX: usize = 512;
 const PARSED_MAX_BYTES: usize = 16 * 1024;
 
@@ -25,7 +27,7 @@ pub enum Visible {
         /// The number of values in `json`, at any depth.
         values: usize,
     },
-    /// An object that may have other members too, such as the arguments in an audit event.
+    /// An object of which only these members are known, such as the arguments in an audit event.
     SomeMembers(BTreeMap<String, Visible>),
 }
 

@@ -7,8 +7,8 @@ use super::Error;
 
 const HEADER: &str = "Content-Digest";
 
-/// Checks every digest with a known algorithm. At least one must be known; others are ignored, as
-/// the RFC requires.
+/// Checks every digest that uses a known algorithm, and requires at least one. Digests with unknown
+/// algorithms are ignored, as the RFC requires.
 pub fn check(header: &str, body: &[u8]) -> Result<(), Error> {
     let digests: Dictionary = Parser::new(header).parse().map_err(|_| {
         Error::Malformed(HEADER, "it is not a structured field dictionary (RFC 9651)")

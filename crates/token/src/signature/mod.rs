@@ -47,9 +47,9 @@ pub enum Error {
 /// The parts of a request that a signature can cover.
 #[derive(Debug, Clone, Copy)]
 pub struct Message<'a> {
-    /// In uppercase.
+    /// The HTTP method, in uppercase.
     pub method: &'a str,
-    /// As received, without the query.
+    /// The path as received, without the query.
     pub path: &'a str,
     /// The `Signature-Input` header. Multiple lines are joined with commas.
     pub signature_input: Option<&'a str>,
@@ -174,17 +174,23 @@ fn read_parameters(parameters: &Parameters) -> Result<SignatureParams, Error> {
     for (name, value) in parameters {
         match name.as_str() {
             "created" => {
-                created_s = Some(seconds(value).ok_or(invalid_input("created is not a time"))?);
+                created_s =
+                    Some(read_seconds(value).ok_or(invalid_input("created is not a time"))?);
             }
             "expires" => {
-                expires_s = Some(seconds(value).ok_or(invalid_input("expires is not a time"))?);
+                expires_s =
+                    Some(read_seconds(value).ok_or(invalid_input("expires is not a time"))?);
             }
-            "nonce" => nonce = Some(text(value).ok_or(invalid_input("nonce is not a string"))?),
-            "keyid" => key_id = Some(text(value).ok_or(invalid_input("keyid is not a string"))?),
-            "alg" if text(value).as_deref() == Some("ed25519") => {}
+            "nonce" => {
+                nonce = Some(read_string(value).ok_or(invalid_input("nonce is not a string"))?);
+            }
+            "keyid" => {
+                key_id = Some(read_string(value).ok_or(invalid_input("keyid is not a string"))?);
+            }
+            "alg" if read_string(value).as_deref() == Some("ed25519") => {}
             "alg" => return Err(invalid_input("alg must be \"ed25519\"")),
             // The tag is signed, but only means something to the signer.
-            "tag" if text(value).is_some() => {}
+            "tag" if read_string(value).is_some() => {}
             "tag" => return Err(invalid_input("tag is not a string")),
             _ => return Err(invalid_input("it has an unknown parameter")),
         }
@@ -199,11 +205,11 @@ fn read_parameters(parameters: &Parameters) -> Result<SignatureParams, Error> {
     Ok(SignatureParams { key_id, created_s, expires_s, nonce })
 }
 
-fn seconds(value: &BareItem) -> Option<u64> {
+fn read_seconds(value: &BareItem) -> Option<u64> {
     value.as_integer().and_then(|number| u64::try_from(i64::from(number)).ok())
 }
 
-fn text(value: &BareItem) -> Option<String> {
+fn read_string(value: &BareItem) -> Option<String> {
     value.as_string().map(|text| text.as_str().to_owned())
 }
 
@@ -257,7 +263,8 @@ fn base<'a>(
     ))
 }
 
-/// Joins one line per component with the signature parameters in canonical form.
+/// Builds the signature base: one line per component, followed by the signature parameters in
+/// canonical form.
 fn base_of<'a>(
     covered: &InnerList,
     names: &[&str],

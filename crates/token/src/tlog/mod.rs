@@ -15,8 +15,8 @@ pub use checkpoint::Checkpoint;
 pub use note::VerifierKey;
 pub use receipt::Receipt;
 
-/// Maximum size of a signed note. Leaves room for the 16 post-quantum signatures the format
-/// requires.
+/// Maximum size of a signed note. The format requires verifiers to accept 16 signatures, and this
+/// leaves room for all of them to be post-quantum.
 pub const NOTE_MAX_BYTES: usize = 128 * 1024;
 /// Maximum signatures per note.
 pub const NOTE_MAX_SIGNATURES: usize = 100;

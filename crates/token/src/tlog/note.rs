@@ -133,7 +133,8 @@ impl<'a> Note<'a> {
         Ok(Self { text: &note[..=end], signatures })
     }
 
-    /// Requires a signature by at least one of `keys`, and that all their signatures verify.
+    /// Checks that at least one of `keys` signed the note, and that every signature attributed to
+    /// one of `keys` is valid.
     pub fn verify(&self, keys: &[VerifierKey]) -> Result<(), Error> {
         let mut outcome = Err(Error::UnknownSigner);
         for line in &self.signatures {
