@@ -38,19 +38,20 @@ fn former<'a>(state: &'a State, mac: &Hash) -> Option<&'a Arc<Person>> {
     (!state.identity_providers.contains(&provider)).then_some(person)
 }
 
-/// Returns the event that unlinks the account from its former person. It must come before the new
-/// person is created.
+/// Returns the event that unlinks the account from the person who had it before. The event must be
+/// applied before the new person is created.
 pub(crate) fn release(state: &State, account: &Account) -> Option<Fact> {
     let mut person = Person::clone(former(state, &account.mac)?);
-    // Use the person's id, repeated, as a placeholder: it is unique and cannot collide with a real
-    // MAC.
+    // Replace the MAC with a placeholder made by repeating the person's id. The placeholder is
+    // unique and cannot collide with a real MAC.
     let unused = std::array::from_fn(|index| person.id.0[index % 16]);
     person.link.as_mut()?.mac = unused;
     Some(PersonEvent::Renewed(Arc::new(person)).into())
 }
 
-/// Returns the account's current person record, if any, and the record to base changes on. A new
-/// person gets `id` and no roles.
+/// Looks up the person for `account`. Returns their stored record, if any, and an up-to-date copy
+/// for the caller to modify. If the account is unknown, the copy is a new person with the given
+/// `id` and no roles.
 ///
 /// # Errors
 ///
@@ -116,9 +117,11 @@ pub(crate) fn admit<'a>(
     Ok((None, person))
 }
 
-/// Resolves the person in an assertion (ID-JAG) presented by an agent, creating them if the
-/// provider has a default role. Never changes groups. It usually produces no events, in which case
-/// the node need not propose it.
+/// Resolves the person named in an assertion (ID-JAG) that an agent presented. An unknown person is
+/// created if the provider has a default role.
+///
+/// The command never changes a person's groups. It usually produces no events, in which case the
+/// node need not propose it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AdmitPerson {
     /// The id of the account's person, or a fresh one.

@@ -38,8 +38,8 @@ pub(super) fn check_room(state: &State, org: OrgId) -> Result<(), Rejection> {
     Rejection::check_room(state.people.count_all(org), max, "people in this organization")
 }
 
-/// Rejects assigning roles with permissions the caller does not hold. An administrator can assign
-/// any role, as it could through an identity provider.
+/// Checks that the caller holds every permission that `roles` grant. Administrators are exempt,
+/// because they could assign any role through an identity provider anyway.
 fn check_can_assign(caller: Caller<'_>, roles: &Roles) -> Result<(), Rejection> {
     let granted = Environment::ALL.map(|environment| Permissions::of_roles(roles, environment));
     if caller.is_administrator() || granted.into_iter().all(|granted| caller.holds(granted)) {
@@ -97,8 +97,9 @@ impl Decide for CreatePerson {
     }
 }
 
-/// Builds a sign-in link for `recipient`. Also returns events that update its sponsors' epochs,
-/// which lag after a provider is disabled and re-enabled.
+/// Builds a sign-in link for `recipient`. Also returns events that bring the epochs of the link's
+/// sponsors up to date. A stored epoch is out of date if the sponsor's provider was disabled and
+/// then re-enabled.
 fn new_link(
     state: &State,
     at: Millis,
@@ -132,8 +133,8 @@ fn new_link(
     Ok((link, renewals))
 }
 
-/// Returns the API key that issues a link, directly or through the link behind the caller's
-/// session.
+/// Returns the API key that sponsors a new sign-in link. This is either the caller's own key, or
+/// the key that issued the link that the caller signed in with.
 fn issuing_key(caller: Caller<'_>) -> Option<Sponsor> {
     if let Some(key) = caller.api_key() {
         return Some(Sponsor { party: Party::ApiKey(key.id), epoch: 0 });
@@ -210,14 +211,17 @@ impl Decide for UpdatePerson {
                 Arc::make_mut(&mut person).readmitted_by =
                     caller.holders_of_change(state, at).bounded_for_sharing()?;
             }
-            facts.extend(set_suspended(state, at, &mut person, suspended, false));
+            let by_scim = false;
+            facts.extend(set_suspended(state, at, &mut person, suspended, by_scim));
         }
         Ok(Decision::all(person.chain(), facts, person))
     }
 }
 
-/// Suspends or reactivates `person`, returning an event if anything changed. SCIM can only lift a
-/// suspension that it caused and that no administrator has since reapplied.
+/// Suspends or reactivates `person`, and returns an event if anything changed.
+///
+/// SCIM can only lift its own suspensions. Once an administrator has also suspended the person,
+/// SCIM can no longer reactivate them.
 pub(crate) fn set_suspended(
     state: &State,
     at: Millis,
@@ -261,8 +265,8 @@ impl Decide for RevokePersonTokens {
     }
 }
 
-/// Suspends a person so that SCIM cannot reactivate them, and permanently revokes every API key
-/// that depends on them.
+/// Suspends a person and permanently revokes every API key that depends on them. SCIM cannot lift
+/// this suspension.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OffboardPerson(pub PersonId);
 
@@ -272,7 +276,9 @@ impl Decide for OffboardPerson {
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
         let mut person = Arc::clone(find(state, caller, self.0)?);
         let mut facts = Vec::new();
-        facts.extend(set_suspended(state, at, &mut person, true, false));
+        let suspended = true;
+        let by_scim = false;
+        facts.extend(set_suspended(state, at, &mut person, suspended, by_scim));
 
         if person.offboarded_epoch != person.epoch {
             let offboarded_epoch = person.epoch;
@@ -336,7 +342,8 @@ impl Decide for UnblockPerson {
         let author = caller.holders_of_change(state, at);
         let mut facts: Vec<Fact> = vec![PersonEvent::Unblocked(person.id).into()];
         for provider in state.identity_providers.list(&person.org) {
-            // If the person's provider was deleted, any other may be its successor.
+            // If the person's provider was deleted, any remaining provider may have replaced it, so
+            // record the unblocking on all of them.
             if state.provider_of(person).is_none_or(|linked| linked.id == provider.id) {
                 facts.push(provider.note_unblocking(&author)?.into());
             }

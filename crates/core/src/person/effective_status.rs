@@ -1,10 +1,12 @@
 //! A person's effective status, and whether access they granted earlier is still valid.
 //!
-//! Access is revoked when the person's epoch advances. It is also revoked when they lose their last
-//! role or their provider is disabled. One command can do that to many people, so it does not
-//! update their records. Instead, each record stores a provider revision, and access is valid only
-//! if the provider has granted it continuously since that revision. If it has not, the next write
-//! to the record advances the epoch, so revoked access never comes back.
+//! A person's access is revoked when their epoch advances. It is also revoked when they lose their
+//! last role or their provider is disabled.
+//!
+//! A change to a provider can affect many people at once, so it does not update their records.
+//! Instead, each record stores a provider revision, and access is valid only if the provider has
+//! granted it continuously since that revision. If there was a gap, the next write to the record
+//! advances the epoch, so revoked access never comes back.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -33,7 +35,8 @@ impl State {
         self.identity_providers.get(&person.link.as_ref()?.provider)
     }
 
-    /// Returns whether neither the person nor their provider is suspended, disabled or gone.
+    /// Returns whether the person is active and their provider, if they have one, is enabled.
+    /// Returns `false` while a restore has suspended either of them.
     pub fn can_act(&self, person: &Person) -> bool {
         if person.status != PersonStatus::Active {
             return false;
@@ -114,7 +117,8 @@ impl State {
         self.sponsors_hold_at(sponsors, self.clock)
     }
 
-    /// Like [`Self::sponsors_hold`], but notices a key that expired after the newest log entry.
+    /// Like [`Self::sponsors_hold`], but checks API key expiry against `at`. The state's own clock
+    /// would miss a key that expired after the newest log entry.
     pub(crate) fn sponsors_hold_at(&self, sponsors: &[Sponsor], at: Millis) -> bool {
         sponsors.iter().all(|sponsor| match sponsor.party {
             Party::Person(id) => self.person_at(id, sponsor.epoch).is_some(),
@@ -137,15 +141,16 @@ impl State {
         new
     }
 
-    /// Returns all groups or none, because a resource would mistake a partial list for the full
-    /// one.
+    /// Returns the person's groups, or `None` if they are unknown or too large for the claim. The
+    /// list is never truncated, because a resource would mistake a partial list for the full one.
     fn groups_claim(&self, person: &Person) -> Option<Vec<String>> {
         let groups = self.groups_of(person).ok()?;
         let bytes: usize = groups.iter().map(|name| name.len() + r#""","#.len()).sum();
         (bytes <= limits::GROUPS_CLAIM_MAX_BYTES).then(|| groups.iter().cloned().collect())
     }
 
-    /// Returns the person claims that resource `target` receives, per its `person_claims`.
+    /// Returns the claims about the person that the resource at `target` is configured to receive
+    /// in its `person_claims`.
     pub fn revealed(
         &self,
         tenant: Tenant,

@@ -53,7 +53,8 @@ pub struct ProviderLink {
     pub provider: ProviderId,
     /// The value of the provider's subject claim; empty once the person is erased.
     pub subject: String,
-    /// The lookup key: a MAC of the organization, issuer and subject, keyed by the key file.
+    /// The key used to look up the person. It is a MAC of the organization, issuer and subject,
+    /// computed with a secret from the key file.
     pub mac: Hash,
     /// The provider's revision when the record was last written.
     pub revision: u64,
@@ -91,8 +92,8 @@ pub struct Person {
     pub unknown_groups: Option<UnknownGroups>,
     /// Directly assigned roles. [`crate::State::roles_of`] adds those from groups.
     pub roles: Roles,
-    /// Who assigned each of `roles`. A local person's first roles are not listed: they can only be
-    /// used through a sign-in link, which has its own provenance.
+    /// Who assigned each role in `roles`. The roles that a local person was created with are not
+    /// listed. Those can only be used through a sign-in link, and the link records who issued it.
     pub roles_set_by: BTreeMap<Role, SecretHolders>,
     /// Who lifted the person's suspension, or a block on their account.
     pub readmitted_by: SecretHolders,
@@ -140,7 +141,7 @@ impl Person {
         }
     }
 
-    /// Describes an erased person, whose record may be gone.
+    /// Builds a placeholder for an erased person, whose stored record may no longer exist.
     pub fn erased(id: PersonId, org: OrgId, at: Millis) -> Self {
         Self { status: PersonStatus::Erased, ..Self::new(id, org, at) }
     }

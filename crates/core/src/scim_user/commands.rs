@@ -54,7 +54,8 @@ impl Decide for PutScimUser {
 
         let old = self.replaced_user(state, caller)?;
         let mut user = self.to_user(at, provider, old);
-        // Otherwise the provider would restore an erased person's data.
+        // Reject users linked to an erased person, or the provider's next sync would bring back the
+        // erased data.
         let person = user.link.and_then(|link| state.people.by_secret(&link));
         if person.is_some_and(|person| person.status == PersonStatus::Erased) {
             return Err(Rejection::PersonRejected(PersonRejection::Erased));
@@ -197,10 +198,11 @@ fn find<'a>(
     state.scim_users.of(caller.provider()?.id, id).ok_or(Rejection::NotFound(KIND))
 }
 
-/// Checks that no other user has `user`'s keys or link.
+/// Checks that no other user has the same `userName`, `externalId` or link as `user`.
 ///
-/// Returns an event that removes the link's previous owner if that user is deleted, belongs to a
-/// deleted provider, or is inactive and being replaced.
+/// A link can be taken over if its current owner is deleted, belongs to a deleted provider, or is
+/// inactive and being replaced. In that case, this returns the event that removes the current
+/// owner.
 fn make_room(state: &State, user: &ScimUser) -> Result<Option<Fact>, Rejection> {
     let users = &state.scim_users;
     let replaced = user
@@ -248,8 +250,8 @@ fn has_left(state: &State, person: &Person) -> bool {
     person.status == PersonStatus::Suspended && (person.is_suspended_by_scim || is_blocked)
 }
 
-/// Gives a rehired person a clean slate. Their suspension only blocked their API keys, assigned
-/// roles and groups, so this revokes them permanently.
+/// Permanently removes a rehired person's old API keys, assigned roles and groups. The suspension
+/// only blocked these, so they would otherwise come back when the person is reactivated.
 fn start_over(state: &State, at: Millis, person: &mut Arc<Person>) -> Vec<Fact> {
     let mut facts = Vec::new();
     if person.offboarded_epoch != person.epoch {
@@ -289,23 +291,27 @@ fn sync_status(
 ) -> Option<Fact> {
     let set_by = &state.identity_providers.get(&user.provider)?.scim_secret_set_by;
     let knows_secret = set_by.people().any(|holder| holder == person.id);
+    let by_scim = true;
 
     match user.status {
-        // Otherwise a former administrator could use the SCIM secret to reactivate themselves.
+        // Never reactivate someone who knows the SCIM secret. A former administrator could use it
+        // to reactivate themselves.
         ScimStatus::Active if knows_secret => None,
         // Without an `externalId`, the request may refer to a new owner of the email address.
         ScimStatus::Active if user.external_id.is_none() => None,
         ScimStatus::Active => {
-            // Keep the earlier provenance. Otherwise suspending someone until the next sync would
-            // clear it.
+            // Keep the record of who readmitted the person earlier. Otherwise that record could be
+            // cleared by suspending the person and letting the next sync reactivate them.
             let author = set_by.clone().exposed_until(at);
             let holders = person.readmitted_by.clone().and_provenance_of(&author);
             Arc::make_mut(&mut person).readmitted_by = holders.bounded().ok()?;
 
-            set_suspended(state, at, &mut person, false, true)
+            let suspended = false;
+            set_suspended(state, at, &mut person, suspended, by_scim)
         }
         ScimStatus::Inactive | ScimStatus::Deleted => {
-            set_suspended(state, at, &mut person, true, true)
+            let suspended = true;
+            set_suspended(state, at, &mut person, suspended, by_scim)
         }
     }
 }
@@ -347,9 +353,10 @@ impl Decide for EndScimUser {
     }
 }
 
-/// Deactivates the subject with this link MAC, whether or not it has a user. Used when a request
-/// with `active: false` cannot be stored, for example because its user is newer than a restored
-/// backup.
+/// Deactivates the subject with this link MAC, whether or not a SCIM user exists for it.
+///
+/// This is the fallback when a request with `active: false` cannot be stored, for example because
+/// the cluster was restored from a backup that predates the user.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EndScimSubject(pub Hash);
 
@@ -371,8 +378,8 @@ impl Decide for EndScimSubject {
     }
 }
 
-/// Locks out a subject that has no user: suspends its person, or blocks its first sign-in with a
-/// tombstone.
+/// Locks out a subject that has no SCIM user. If the person exists, they are suspended. Otherwise a
+/// tombstone is stored to block their first sign-in.
 fn block(
     state: &State,
     at: Millis,
@@ -380,7 +387,9 @@ fn block(
     link: Hash,
 ) -> Result<Option<Fact>, Rejection> {
     if let Some(person) = state.people.linked(provider.id, &link) {
-        return Ok(set_suspended(state, at, &mut Arc::clone(person), true, true));
+        let suspended = true;
+        let by_scim = true;
+        return Ok(set_suspended(state, at, &mut Arc::clone(person), suspended, by_scim));
     }
     check_room(state, provider.id)?;
 
@@ -410,8 +419,9 @@ fn block(
     Ok(Some(ScimUserEvent::Blocked(Arc::new(tombstone)).into()))
 }
 
-/// Returns a deleted user's tombstone. It keeps the link to block sign-in, unless the linked person
-/// exists, in which case their suspension does that.
+/// Builds the tombstone for a deleted user. If the linked person does not exist yet, the tombstone
+/// keeps the link to block their first sign-in. An existing person is blocked by their suspension
+/// instead.
 fn deleted(state: &State, user: &ScimUser) -> ScimUser {
     ScimUser {
         user_name: String::new(),

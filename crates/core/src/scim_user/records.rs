@@ -88,7 +88,7 @@ impl Record for ScimUser {
 pub struct ScimUsers {
     table: Table<ScimUser>,
     by_key: OrdMap<(ProviderId, ScimKey), ScimUserId>,
-    /// The deleted providers that still have users, which ticks remove.
+    /// Deleted providers that still have users. Later ticks remove those users.
     orphaned: OrdSet<ProviderId>,
 }
 

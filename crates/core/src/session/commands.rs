@@ -27,8 +27,8 @@ pub struct NewSession {
 }
 
 impl NewSession {
-    /// Appends the events that start `person`'s session to `facts`, evicting their oldest session
-    /// at the limit.
+    /// Appends the events that start a session for `person` to `facts`. If the person already has
+    /// the maximum number of sessions, one of them is evicted.
     fn start(
         self,
         state: &State,
@@ -62,7 +62,8 @@ impl NewSession {
     }
 }
 
-/// Evicts a session if the person is at the limit: the oldest invalid one, or else the oldest.
+/// Evicts a session if the person has reached the session limit. Picks the oldest invalid session,
+/// or the oldest session if all are valid.
 fn make_room(state: &State, at: Millis, person: &Person) -> Option<SessionEvent> {
     if state.sessions.count(&person.id) < limits::SESSIONS_PER_PERSON_MAX {
         return None;
@@ -87,8 +88,8 @@ fn make_room(state: &State, at: Millis, person: &Person) -> Option<SessionEvent>
 
 /// Signs a person in with a provider's verified ID token, creating them on first sign-in.
 ///
-/// If they have no role, an unknown person is rejected, while a known person has their groups
-/// updated but gets no session.
+/// A person without a role cannot sign in. If that person already exists and their groups have
+/// changed, the new groups are still stored, but no session is started.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SignIn {
     pub account: Account,
@@ -176,11 +177,11 @@ impl Decide for SignInWithLink {
     }
 }
 
-/// Whether a link's creator could still create it. Otherwise a departed administrator could return
-/// as someone else.
+/// Whether the creator of a sign-in link is still an administrator. Without this check, a former
+/// administrator could use a link that they created earlier to sign in as someone else.
 fn is_administrator(state: &State, at: Millis, party: Party) -> bool {
     match party {
-        // A key's permissions never change.
+        // A key's permissions never change, so it is enough that the key still works.
         Party::ApiKey(id) => state.api_keys.get(&id).is_some_and(|key| state.key_works(key, at)),
         Party::Person(id) => state.people.get(&id).is_some_and(|person| {
             state.can_act(person) && state.roles_of(person).contains(&Role::Admin)

@@ -20,16 +20,18 @@ pub struct Session {
     pub secret_hash: Hash,
     /// The parties who saw the sign-in link, if one was used.
     pub link_issuers: SecretHolders,
-    /// That link's sponsors. Revoking any of them revokes the session.
+    /// The sponsors of the sign-in link. Revoking any of them revokes the session.
     pub sponsors: Vec<Sponsor>,
     pub created_at: Millis,
     pub expires_at: Millis,
 }
 
 impl Session {
-    /// Returns the people on whom an API key created in this session depends. Sponsoring API keys
-    /// are excluded, so that deleting the key that invited the first administrator does not break
-    /// production.
+    /// Returns the sponsors for an API key that is created in this session.
+    ///
+    /// Only people are included. If the session's sponsoring API key were included too, deleting
+    /// the key that invited the first administrator would break every key that administrator
+    /// created.
     pub(crate) fn key_sponsors(&self) -> Vec<Sponsor> {
         let creator = Sponsor { party: Party::Person(self.person), epoch: self.epoch };
         self.sponsors
