@@ -13,8 +13,8 @@ use crate::{
 /// The rules that require approval of a request, in evaluation order. All their requirements must
 /// be met. Never empty, and without duplicates.
 ///
-/// It holds up to [`APPROVAL_RULES_MAX`] rules and remembers whether there were more, in which case
-/// the request is denied.
+/// The set holds up to [`APPROVAL_RULES_MAX`] rules. If more rules match, the set is marked as
+/// truncated and the request is denied.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "Stored", into = "Stored")]
 pub struct ApprovalRules {
@@ -105,8 +105,9 @@ impl TryFrom<Stored> for ApprovalRules {
 }
 
 impl Policies {
-    /// Returns a denial reason if a request that matches `rules` can never be approved: either too
-    /// many rules match, or one needs the subject's confirmation and the request has no person.
+    /// Returns a denial reason if a request that matches `rules` can never be approved. This
+    /// happens if too many rules match, or if a rule needs confirmation from the person the agent
+    /// acts for and there is no such person.
     pub fn unapprovable(&self, rules: &ApprovalRules, has_person: bool) -> Option<DenialReason> {
         if rules.is_truncated() {
             return Some(DenialReason::NotAllowed(Rejected::ApprovalRules));

@@ -125,7 +125,8 @@ fn stored_bytes(state: &State, id: PolicyId) -> usize {
     state.policies.get(&id).map_or(0, |policy| policy.stored_bytes())
 }
 
-/// Bounds the work per log entry, which grows with the size of the policies in its events.
+/// Limits the total size of the changed policies, because the work of applying a log entry grows
+/// with that size.
 fn check_bytes(bytes: usize) -> Result<(), Rejection> {
     let max = limits::POLICY_CHANGES_MAX_BYTES;
     if bytes > max {

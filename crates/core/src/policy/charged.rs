@@ -33,9 +33,11 @@ impl BudgetCharge {
 }
 
 impl State {
-    /// Looks up the counters of `charges`, which must have been evaluated against this state and
-    /// have their periods. A counter that several agents in a chain share is listed once, at the
-    /// highest cost.
+    /// Looks up the budget counters that `charges` would be added to. The charges must have been
+    /// evaluated against this state, and their calendar periods must be filled in.
+    ///
+    /// If several agents in a delegation chain share a counter, it is listed once, with the highest
+    /// of their costs.
     pub fn budget_charges(
         &self,
         at: Millis,

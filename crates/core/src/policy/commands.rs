@@ -47,6 +47,7 @@ impl Decide for CreatePolicy {
         {
             let mut count = state.policies.count(&tenant) + 1;
             let mut steps = steps_with(state, policy);
+            // An emergency denial may use reserved capacity beyond the normal limits.
             if self.rules.is_emergency_denial() {
                 count = count.saturating_sub(limits::EMERGENCY_POLICIES_MAX);
                 steps = steps.saturating_sub(limits::EMERGENCY_POLICY_STEPS_MAX);
@@ -188,8 +189,8 @@ fn check_size(policy: &Policy) -> Result<(), Rejection> {
     Err(invalid("rules", message))
 }
 
-/// Returns the cost of evaluating all the tenant's active policies, or 0 if `new` is not among
-/// them.
+/// Returns what evaluating all the tenant's active policies would cost once `new` is stored.
+/// Returns 0 if `new` is inactive, so that an inactive policy always passes the limit.
 fn steps_with(state: &State, new: &Policy) -> u64 {
     if !new.is_active {
         return 0;

@@ -44,12 +44,13 @@ pub struct Charge {
     pub agent: AgentId,
     /// 1, unless the throttle has a `cost`.
     pub cost: u64,
-    /// For a calendar budget: its periods around [`Evaluation::at`].
+    /// The calendar periods around [`Evaluation::at`]. Only set if the budget follows a calendar.
     pub periods: Option<Periods>,
 }
 
 impl Charge {
-    /// Returns a charge without periods, which a node adds once it knows the time.
+    /// Creates a charge without calendar periods. The node fills them in once it knows the time of
+    /// the request.
     pub const fn new(rule: RuleRef, agent: AgentId, cost: u64) -> Self {
         Self { rule, agent, cost, periods: None }
     }
@@ -65,8 +66,8 @@ pub struct PolicyResult {
     /// Set if `decision` rests on an evaluation error: the request is denied, or needs approval,
     /// because of a rule that could not be evaluated.
     pub error: Option<Arc<EvaluationError>>,
-    /// Errors from throttles and additional approval rules that apply only because they failed to
-    /// evaluate.
+    /// The errors of any throttles and additional approval rules that could not be evaluated, and
+    /// therefore counted as matches.
     pub other_errors: Vec<Arc<EvaluationError>>,
 }
 
@@ -123,8 +124,9 @@ impl PolicyResult {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Evaluation {
     pub result: PolicyResult,
-    /// Whether the call has an argument that its tool does not declare. The node checks that,
-    /// because the log lacks the arguments. See [`Self::deny_unlisted_name`].
+    /// Whether the call has an argument that its tool does not declare. The proposing node performs
+    /// this check, because the arguments are not written to the log. See
+    /// [`Self::deny_unlisted_name`].
     pub has_unlisted_name: bool,
     /// The epoch of the tenant's policies.
     pub policy_epoch: u64,
@@ -140,7 +142,9 @@ pub struct Evaluation {
 
 impl Evaluation {
     /// Overrides the policy decision with a denial, because the call has an undeclared argument.
-    /// Every resource write advances the policy epoch, which also invalidates this result.
+    ///
+    /// If the tool's declaration changes in the meantime, this result becomes stale, because every
+    /// write to a resource advances the policy epoch.
     pub fn deny_unlisted_name(&mut self) {
         self.has_unlisted_name = true;
         self.result = PolicyResult::new(Vec::new(), PolicyDecision::Deny(None));

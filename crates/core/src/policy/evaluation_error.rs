@@ -1,7 +1,7 @@
 //! Why a rule could not be evaluated.
 //!
-//! A restricting rule that cannot be evaluated matches. Its `message` would then give a false
-//! reason, so callers, reviewers and events get this error instead.
+//! If a restricting rule cannot be evaluated, it counts as a match. The rule's `message` would be
+//! misleading in that case, so callers, reviewers and events get the evaluation error instead.
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -18,7 +18,7 @@ stored_tags! {
         2 => Null = "null",
         /// The value has a type that the operation does not accept.
         3 => WrongType = "wrong_type",
-        /// A name is present in another spelling.
+        /// The name that the rule reads is present, but spelled differently.
         4 => Spelling = "spelling",
         /// The operation has no result for this value, as in a division by zero or a negative cost.
         5 => InvalidValue = "invalid_value",
@@ -28,7 +28,7 @@ stored_tags! {
         7 => Wildcard = "wildcard",
         /// The person's groups are not known.
         8 => UnknownGroups = "unknown_groups",
-        /// Only in a replay: the audit log does not have the argument.
+        /// The audit log did not record the argument. This only occurs during a replay.
         9 => NotRecorded = "not_recorded",
         /// This version of the node cannot run the expression.
         10 => Internal = "internal",
@@ -37,8 +37,9 @@ stored_tags! {
 
 /// Why a rule's condition, cost or `groups` could not be evaluated.
 ///
-/// Its strings are built from the rule's own text and from type names. They never contain a value
-/// or a name that the caller sent, so they are safe to log and cannot multiply a denial series.
+/// The strings are built from the rule's own text and from type names, never from a value or name
+/// that the caller sent. They are therefore safe to log, and a caller cannot vary them to split
+/// repeated denials into many separate series.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EvaluationError {
     pub rule: RuleRef,

@@ -112,7 +112,10 @@ pub fn rule_data(rule: &Rule) -> Value {
 impl PolicyEvent {
     pub(crate) fn stored(&self, state: &State) -> Option<Size> {
         match self {
-            Self::Created(policy) => Size::of_bytes("rules", policy.stored_bytes(), true),
+            Self::Created(policy) => {
+                let grows = true;
+                Size::of_bytes("rules", policy.stored_bytes(), grows)
+            }
             Self::Updated(policy, ..) => {
                 let bytes = policy.stored_bytes();
                 let old = state.policies.get(&policy.id).map(|old| old.stored_bytes());

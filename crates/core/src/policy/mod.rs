@@ -1,10 +1,11 @@
 //! Policies: rules that decide which token requests and calls are granted.
 //!
-//! A node evaluates the rules outside the core, which never compiles conditions. The core receives
-//! the result: an ordered list of applicable throttles, followed by a decision. It counts the
-//! throttles exactly and carries out the decision. Results refer to rules by position. Every policy
-//! change advances the tenant's policy epoch and the core only accepts results from the current
-//! one, so a position always identifies the same rule.
+//! The core never compiles conditions. A node evaluates the rules and passes the result to the
+//! core: an ordered list of applicable throttles, followed by a decision. The core keeps exact
+//! counts for the throttles and carries out the decision.
+//!
+//! Results refer to rules by position. This is safe because every policy change advances the
+//! tenant's policy epoch, and the core only accepts results from the current epoch.
 
 mod approval_rules;
 mod changes;

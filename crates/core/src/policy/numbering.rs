@@ -1,4 +1,5 @@
-//! Names rules for people, who count from 1. Indexes and paths in the API count from 0.
+//! Formats rule positions for display. Messages number rules from 1, whereas indexes and paths in
+//! the API start at 0.
 
 /// Converts a zero-based rule index to the number shown to people.
 pub fn rule_number(index: impl Into<u64>) -> u64 {

@@ -54,7 +54,8 @@ impl Policy {
         if self.is_active { self.steps.max(least) } else { 0 }
     }
 
-    /// Returns the rule digests that requests need, for throttle and approval rules.
+    /// Returns one digest per rule. Only throttle and approval rules need a digest, so other rules
+    /// get a zero placeholder.
     fn rule_digests(&self) -> Arc<[Hash]> {
         self.rules
             .iter()

@@ -73,8 +73,9 @@ stored_enum! {
 /// Reviewers, who must be independent of the requester and each other.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reviewers {
-    /// Each reviewer must be in one of these groups, and needs `approvals:write` unless their
-    /// provider has `groups_can_approve`. `None` allows any person or key with that permission.
+    /// The groups that may review. Each reviewer must be in one of them, and must also have
+    /// `approvals:write` unless their provider sets `groups_can_approve`. If `None`, any person or
+    /// API key with `approvals:write` may review.
     pub groups: Option<BTreeSet<String>>,
     /// 1 to [`limits::REVIEWERS_MAX`].
     pub count: u8,
@@ -172,8 +173,8 @@ pub struct Rule {
     pub tools: Option<Vec<String>>,
     /// Tool names to which the rule does not apply.
     pub except_tools: Option<Vec<String>>,
-    /// For a call rule: scopes whose tools are exempt. Tools that the resource does not list have
-    /// no scope.
+    /// For a call rule: exempts the tools that require one of these scopes. A tool that the
+    /// resource does not list has no scope, so it is not exempt.
     pub except_scopes: Option<Vec<String>>,
     /// The resources at which the token would be valid, or the call would run.
     pub resources: Option<Vec<ResourceId>>,
@@ -201,8 +202,8 @@ pub struct Rule {
     pub message: Option<String>,
 }
 
-/// A policy's rules, stored as a list. Shared between clones, so updating another field neither
-/// copies nor compares them.
+/// A policy's rules, stored as a list. Clones share the list, so updating one of the policy's other
+/// fields does not copy or compare the rules.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(from = "Vec<Rule>")]
 pub struct Rules(Arc<Counted>);
@@ -224,7 +225,7 @@ impl Rules {
 
 impl From<Vec<Rule>> for Rules {
     fn from(rules: Vec<Rule>) -> Self {
-        // The version byte precedes the whole policy, not each part.
+        // Subtract the version byte, which is written only once for the whole policy.
         let bytes = codec::encoded_len(&rules) - 1;
         Self(Arc::new(Counted { rules, bytes }))
     }
@@ -296,8 +297,11 @@ impl Rule {
         if let Effect::Throttle(throttle) = &self.effect { Some(throttle) } else { None }
     }
 
-    /// Hashes the rule. Throttle windows and approvals are keyed by this digest, so they survive
-    /// reordering. A named throttle's windows survive every edit except one to `name` or `per`.
+    /// Hashes the rule. Throttle windows and approvals are keyed by this digest, so they stay valid
+    /// when rules are reordered.
+    ///
+    /// For a named throttle, only `name` and `per` are hashed, so editing its other fields does not
+    /// reset its windows.
     pub fn digest(&self) -> Hash {
         let encoded = match self.throttle() {
             Some(Throttle { name: Some(name), per, .. }) => codec::encode(&("throttle", name, per)),

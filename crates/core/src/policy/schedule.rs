@@ -1,4 +1,5 @@
-//! When a budget resets: a fixed time after its first charge, or with the calendar.
+//! Budget schedules. A budget resets either a fixed time after its first charge, or at the end of
+//! each calendar period.
 //!
 //! The core reads no time zone data, which can differ between nodes. The proposing node looks up
 //! the [`Periods`] around a request and puts them into the command, so every node applies the same
@@ -73,12 +74,13 @@ impl Schedule {
         }
     }
 
-    /// Returns how the schedule limits windows at `at`. A calendar needs its `periods`.
+    /// Resolves the schedule to the window bounds that apply at time `at`. `periods` is required if
+    /// the schedule follows a calendar.
     ///
     /// # Errors
     ///
-    /// [`Rejection::Stale`] if `at` is in neither period, and [`Rejection::Invalid`] if they are
-    /// missing or impossible.
+    /// [`Rejection::Stale`] if `at` is in neither period. [`Rejection::Invalid`] if `periods` is
+    /// missing or the current period is too long.
     pub(super) fn at(&self, at: Millis, periods: Option<Periods>) -> Result<Bounds, Rejection> {
         let calendar = match self {
             Self::FromFirstCharge(window_s) => {

@@ -120,7 +120,8 @@ pub(super) fn key(
     ThrottleKey { policy: place.policy, rule, counted }
 }
 
-/// Returns the bounds under which windows are displayed. Without periods, they are shown as stored.
+/// Returns the bounds to use when displaying a budget's windows. If the schedule cannot be
+/// resolved, the bounds are unlimited, so the windows are shown as they were stored.
 pub(super) fn shown_bounds(schedule: &Schedule, at: Millis, periods: Option<Periods>) -> Bounds {
     schedule.at(at, periods).unwrap_or(Bounds::Length(Millis::MAX))
 }
@@ -148,8 +149,8 @@ impl State {
             .collect()
     }
 
-    /// Returns the throttle in `result` that is currently blocking `agent`, if any. The charges
-    /// must have their periods.
+    /// Returns the throttle in `result` that is currently blocking `agent`, if any. The calendar
+    /// periods of the charges in `result` must be filled in.
     pub fn throttled(
         &self,
         at: Millis,

@@ -40,7 +40,7 @@ pub struct ThrottleKey {
 }
 
 impl ThrottleKey {
-    /// Returns bytes that sort as the keys do.
+    /// Encodes the key so that the bytes sort in the same order as the keys.
     pub fn to_sorted_bytes(&self) -> Vec<u8> {
         let (kind, counted): (u8, &[u8]) = match &self.counted {
             Counted::Agent(id) => (1, &id.0),
@@ -63,8 +63,8 @@ pub struct Window {
 }
 
 impl Window {
-    /// Returns the window if it still counts at `at`. If its budget was edited since the latest
-    /// charge, it ends with the old schedule or the new one, whichever comes first.
+    /// Returns the window if it is still open at time `at`. If the budget's schedule was edited
+    /// after the latest charge, the window ends at the earlier of its old and new end times.
     pub(super) fn under(self, bounds: Bounds, at: Millis) -> Option<Self> {
         let latest_end = match bounds {
             Bounds::Length(length) => self.charged_at.saturating_add(length),
@@ -75,8 +75,9 @@ impl Window {
         (at < ends_at).then_some(Self { ends_at, ..self })
     }
 
-    /// Returns the window in which a charge at `at` is counted, given the `open` one. If the
-    /// calendar was edited, the amount already spent carries over.
+    /// Returns the window that a charge at time `at` counts toward. This continues the `open`
+    /// window if there is one, so the amount already spent carries over even if the calendar was
+    /// edited.
     pub(super) fn for_charge(open: Option<Self>, bounds: Bounds, at: Millis) -> Self {
         let ends_at = match (bounds, open) {
             (Bounds::Period { ends_at, .. }, _)
@@ -104,7 +105,8 @@ pub(crate) struct Windows {
 }
 
 impl Windows {
-    /// Inserts a window for one of `tenant`'s policies, or for a deleted policy if `None`.
+    /// Inserts a window. `tenant` is the owner of the window's policy, or `None` if the policy has
+    /// been deleted.
     pub(super) fn insert(&mut self, tenant: Option<Tenant>, key: &ThrottleKey, window: Window) {
         if self.open.insert(key.clone(), window).is_some() {
             return;
@@ -132,13 +134,13 @@ impl Windows {
         }
     }
 
-    /// Charges a new policy's existing windows to its tenant.
+    /// Counts any windows that already exist for a newly inserted policy toward its tenant's limit.
     pub(super) fn adopt(&mut self, tenant: Tenant, policy: PolicyId) {
         self.orphaned.remove(&policy);
         self.of_tenant.add(tenant, self.of_policy.get(&policy));
     }
 
-    /// Stops charging a deleted policy's windows to its tenant.
+    /// Stops counting a deleted policy's windows toward its tenant's limit.
     pub(super) fn orphan(&mut self, tenant: Tenant, policy: PolicyId) {
         let number = self.of_policy.get(&policy);
         self.of_tenant.subtract(tenant, number);
