@@ -29,7 +29,7 @@ pub enum Exclusion {
     Closed,
     /// The person is in none of the allowed groups.
     NotInGroups,
-    /// The resource allows only some groups, and the person's are unknown.
+    /// The resource allows only certain groups, and the person's groups are unknown.
     UnknownGroups(UnknownGroups),
 }
 

@@ -7,8 +7,9 @@ use crate::{State, glob::Glob, policy::RuleRef};
 const TOOLS_EXAMINED_MAX: usize = 2_000;
 
 impl State {
-    /// Returns the unit of a throttle's amounts. The cost must be a plain argument, such as
-    /// `call.arguments.body.amount`, and all covered tools that declare a unit for it must agree.
+    /// Returns the unit that a throttle counts in, if it can be determined. The throttle's cost
+    /// must be a plain argument, such as `call.arguments.body.amount`. If several tools that the
+    /// rule covers declare a unit for that argument, they must all declare the same one.
     pub fn budget_unit(&self, at: RuleRef) -> Option<&Unit> {
         let tenant = self.policies.get(&at.policy)?.tenant;
         let rule = self.policies.rule_at(at)?;

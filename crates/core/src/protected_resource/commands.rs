@@ -52,7 +52,7 @@ pub struct CreateResource {
     pub tools: Option<Vec<Tool>>,
     /// The people on whose behalf agents can get its tokens.
     pub allowed_people: AllowedPeople,
-    /// The service at which each person uses their own account.
+    /// The upstream service, which each person accesses with their own account.
     pub upstream: Option<Arc<Upstream>>,
 }
 
@@ -116,7 +116,7 @@ impl Decide for CreateResource {
     }
 }
 
-/// Checks that `resource` can take its identifier.
+/// Checks that the resource's URL is valid and not used by another resource.
 fn check_identifier(state: &State, resource: &ProtectedResource) -> Result<(), Rejection> {
     // The index holds both the original and normalized URL, and each must map to one resource.
     for url in [&resource.identifier, &resource.key] {
@@ -130,7 +130,7 @@ fn check_identifier(state: &State, resource: &ProtectedResource) -> Result<(), R
     state.revoked_targets.check_room(resource.tenant)
 }
 
-/// Validates the other fields.
+/// Validates all fields except the identifier and the upstream.
 fn check(state: &State, caller: Caller<'_>, resource: &ProtectedResource) -> Result<(), Rejection> {
     check_name(state, resource)?;
     check_scopes(resource)?;
@@ -217,8 +217,8 @@ fn check_name(state: &State, resource: &ProtectedResource) -> Result<(), Rejecti
     }
 }
 
-/// The state machine matches these patterns for every on-behalf-of token, so their cost must be
-/// bounded.
+/// Limits the number and complexity of group patterns, because the state machine matches them for
+/// every on-behalf-of token.
 fn check_group_patterns(patterns: &[String]) -> Result<(), Rejection> {
     let field = "allowed_people.groups";
     text::list(field, patterns, limits::PATTERNS_MAX, limits::GROUP_MAX_CHARS)?;
@@ -244,7 +244,8 @@ pub struct Identifier {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpdateResource {
     pub id: ResourceId,
-    /// Moves the resource, which revokes the earlier tokens, grants and approvals at both URLs.
+    /// Moves the resource to a new URL. This revokes existing tokens, grants and approvals for both
+    /// the old and the new URL.
     pub identifier: Option<Identifier>,
     pub name: Option<String>,
     /// Replaces all scopes.
@@ -261,8 +262,8 @@ pub struct UpdateResource {
     pub person_claims: Option<BTreeSet<PersonClaim>>,
     pub tools: Option<Option<Vec<Tool>>>,
     pub allowed_people: Option<AllowedPeople>,
-    /// Changing the settings revokes the resource's tokens, grants and approvals. If they are
-    /// unchanged, omitting the client secret keeps the stored one.
+    /// Changing the upstream's settings revokes the resource's tokens, grants and approvals. If the
+    /// settings are unchanged and the client secret is omitted, the stored secret is kept.
     pub upstream: Option<Option<Arc<Upstream>>>,
 }
 
@@ -338,7 +339,8 @@ impl Decide for UpdateResource {
         if is_moved || new.name != old.name || !only_hides(old, &new) {
             check_can_change_rules(caller)?;
         }
-        // The resource's agent can exchange the tokens for its URL.
+        // The resource's agent can exchange any token issued for the resource's URL, so changing
+        // the agent or the URL gives an agent new access.
         if new.agent.is_some() && (is_moved || new.agent != old.agent) {
             caller.check_can_vouch_for_agents("agent_id")?;
         }
@@ -370,7 +372,8 @@ fn replace_upstream(
     resource.upstream_set_by = match &new {
         Some(new) => {
             new.check(old)?;
-            // Editing one setting does not vouch for an endpoint that someone else chose.
+            // Keep the earlier authors. Someone who edits one setting has not necessarily checked
+            // the endpoints that others chose.
             resource.upstream_set_by.clone().and(author).bounded()?
         }
         None => SecretHolders::default(),
@@ -394,7 +397,7 @@ fn check_can_change_upstream(caller: Caller<'_>) -> Result<(), Rejection> {
     ))
 }
 
-/// Whether the tools of `new` are those of `old`, except that more may be hidden.
+/// Whether `new` has the same tools as `old`, apart from hiding some of them.
 fn only_hides(old: &ProtectedResource, new: &ProtectedResource) -> bool {
     let Some(old_tools) = &old.tools else { return new.tools.is_none() };
     let Some(new_tools) = &new.tools else { return false };
@@ -406,7 +409,8 @@ fn only_hides(old: &ProtectedResource, new: &ProtectedResource) -> bool {
             .all(|(old, new)| old == new || *new == Tool { hidden: true, ..old.clone() })
 }
 
-/// Rules refer to a resource's name, URL and tools, so changing those changes what rules protect.
+/// Requires `policies:write`. Rules refer to a resource by its name, URL and tools, so editing any
+/// of these affects what the rules protect.
 fn check_can_change_rules(caller: Caller<'_>) -> Result<(), Rejection> {
     caller.check_has(Permission::PoliciesWrite).map_err(|_| {
         Rejection::forbidden(

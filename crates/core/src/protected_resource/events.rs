@@ -97,7 +97,7 @@ impl ProtectedResourceEvent {
         }
     }
 
-    /// Returns the event's resource if it was at the normalized URL `key` before.
+    /// Returns the resource's id if its normalized URL was `key` before this event.
     fn former_at(&self, key: &str) -> Option<ResourceId> {
         match self {
             Self::Updated(_, old, _) | Self::Deleted(old) => (*old.key == *key).then_some(old.id),

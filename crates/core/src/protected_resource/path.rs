@@ -1,4 +1,5 @@
-//! Paths to arguments, such as `body.amount`, as `units`, `summary` and `audit_arguments` use them.
+//! Argument paths such as `body.amount`, which are used in `units`, `summary` and
+//! `audit_arguments`.
 
 use authrai_token::verbatim::Verbatim;
 

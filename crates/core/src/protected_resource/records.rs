@@ -81,7 +81,7 @@ pub struct ProtectedResource {
     pub created_at: Millis,
     /// When the resource was last updated.
     pub updated_at: Millis,
-    /// The service at which each person uses their own account.
+    /// The upstream service, which each person accesses with their own account.
     pub upstream: Option<Arc<Upstream>>,
     /// The parties who have changed `upstream` since it was last unset.
     pub upstream_set_by: SecretHolders,
@@ -138,7 +138,7 @@ deref_to_table!(ProtectedResources, ProtectedResource);
 impl ProtectedResources {
     /// Returns the resource of `tenant` with this identifier or key.
     pub fn with_identifier(&self, tenant: Tenant, url: &str) -> Option<&Arc<ProtectedResource>> {
-        // Most tenants have none.
+        // Skip allocating a lookup key in the common case that no resources are registered.
         if self.table.is_empty() {
             return None;
         }
@@ -162,7 +162,8 @@ impl ProtectedResources {
         self.with_identifier(tenant, &normalized(target))
     }
 
-    /// Returns why a token for `target`, an identifier or key, cannot act on behalf of `person`.
+    /// Returns why a token for `target` cannot act on behalf of `person`, or `None` if it can.
+    /// `target` is a resource's URL, either as entered or normalized.
     pub fn exclusion(
         &self,
         tenant: Tenant,

@@ -1,8 +1,8 @@
 //! Targets whose earlier tokens and approvals are revoked.
 //!
-//! Creating, moving or deleting a resource changes which rules protect its URL, which invalidates
-//! earlier decisions for that URL. Tokens and approvals carry their policy epoch, so a single
-//! record can revoke any number of them.
+//! Creating, moving or deleting a resource changes the rules that protect its URL, so earlier
+//! decisions for that URL are no longer valid. Tokens and approvals carry the policy epoch in which
+//! they were decided, so a single record can revoke any number of them.
 
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ pub struct TargetRevocation {
     /// Decisions made before this policy epoch are revoked.
     pub policy_epoch: u64,
     pub at: Millis,
-    /// The resource that was last at the target before `at`.
+    /// The resource that most recently had this URL before the revocation.
     pub former: Option<ResourceId>,
 }
 
@@ -50,7 +50,8 @@ impl RevokedTargets {
         self.all.is_empty()
     }
 
-    /// Whether `tenant`'s tokens and approvals for `target` from `policy_epoch` are revoked.
+    /// Whether the tokens and approvals that `tenant` issued for `target` during `policy_epoch`
+    /// have been revoked.
     pub fn revokes(&self, tenant: Tenant, target: &str, policy_epoch: u64) -> bool {
         self.at(tenant, target).is_some_and(|revocation| policy_epoch < revocation.policy_epoch)
     }

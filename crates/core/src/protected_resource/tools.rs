@@ -44,7 +44,7 @@ pub enum TemplatePart<'a> {
 }
 
 impl Tool {
-    /// Returns a callable tool that declares nothing else.
+    /// Creates a callable tool with only a name and a scope.
     pub fn new(name: impl Into<String>, scope: impl Into<String>) -> Self {
         Self {
             name: name.into(),

@@ -14,7 +14,7 @@ pub struct Unit {
     decimals: u8,
 }
 
-/// A string is not a unit.
+/// The error returned when a string cannot be parsed as a unit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
     "must be a label of up to {} characters, optionally followed by a power of ten to divide by, \
@@ -37,7 +37,8 @@ impl Unit {
         format!("{sign}{}{point}{shifted}{fraction} {}", with_commas(whole), self.label)
     }
 
-    /// Whether parsing could have produced this unit. A decoded command may hold anything.
+    /// Whether parsing could have produced this unit. A unit decoded from a command bypasses the
+    /// parser, so it could contain anything.
     pub(super) fn is_well_formed(&self) -> bool {
         self.to_string().parse::<Self>().as_ref() == Ok(self)
     }
@@ -66,7 +67,8 @@ impl FromStr for Unit {
 fn split_at_point(literal: &str) -> (String, String) {
     let (mantissa, exponent) = literal.split_once(['e', 'E']).unwrap_or((literal, "0"));
     let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
-    // Among valid arguments, only a zero can have an exponent that does not fit.
+    // If a valid argument's exponent overflows `i16`, the number must be zero, so the exponent can
+    // be ignored.
     let exponent: i16 = exponent.parse().unwrap_or(0);
 
     let padding = "0".repeat(exponent.unsigned_abs().into());

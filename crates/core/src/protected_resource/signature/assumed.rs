@@ -9,7 +9,8 @@ use super::{DeclaredDefault, ObjectType, Signature, Type};
 /// The declared default of an argument that a call omits.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AssumedDefault<'a> {
-    /// Such as `body.currency`. `items[].count` means that at least one item omits `count`.
+    /// The argument's path, such as `body.currency`. A path like `items[].count` means that at
+    /// least one item omits `count`.
     pub path: String,
     /// JSON text.
     pub value: &'a str,

@@ -52,7 +52,8 @@ pub(super) fn one_or_many(value: &Value) -> &[Value] {
     }
 }
 
-/// Counts the entries of the lists and maps that reading one level of `schema` iterates over.
+/// Estimates the cost of reading one level of `schema` by counting the entries in its lists and
+/// maps.
 pub(super) fn width(schema: &Value) -> usize {
     let lists = ["type", "required", "allOf", "anyOf", "oneOf"].into_iter().chain(ITEMS);
     let listed: usize = lists.map(|keyword| one_or_many(&schema[keyword]).len()).sum();

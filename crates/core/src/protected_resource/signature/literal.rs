@@ -20,7 +20,8 @@ pub(super) fn text(value: &Value, max_bytes: usize) -> Option<String> {
     serde_json_canonicalizer::to_string(value).ok().filter(|json| json.len() <= max_bytes)
 }
 
-/// Returns the distinct values other than `null`, or `None` if any of them cannot be kept.
+/// Returns the JSON text of each distinct non-null value. Returns `None` if there are no such
+/// values, or if they cannot all be stored.
 pub(super) fn enum_texts(values: &[&Value]) -> Option<Vec<String>> {
     let mut room = limits::ENUM_MAX_BYTES;
     let mut seen = BTreeSet::new();
@@ -35,8 +36,8 @@ pub(super) fn enum_texts(values: &[&Value]) -> Option<Vec<String>> {
     (1..=limits::ENUM_VALUES_MAX).contains(&texts.len()).then_some(texts)
 }
 
-/// Subtracts a lower bound of the value's length from `room`. It gives up early, so that a large
-/// value is never serialized.
+/// Subtracts a lower bound on the value's serialized length from `room`. Returns `None` as soon as
+/// the room runs out, so that the caller never has to serialize a large value.
 fn room_after(value: &Value, room: usize, depth: usize) -> Option<usize> {
     if depth > DEPTH_MAX {
         return None;

@@ -1,7 +1,8 @@
 //! A tool's signature: the part of its JSON Schema that rules are checked against.
 //!
-//! It holds names, types, enums, defaults, what is required, and whether an object is open. Full
-//! validation stays with whoever runs the tool.
+//! A signature records each argument's name, type, enum values and default, and whether it is
+//! required. It also records whether each object is *open*, meaning that it accepts undeclared
+//! names. Full validation is left to the server that runs the tool.
 
 mod assumed;
 mod export;
@@ -45,9 +46,11 @@ pub struct Signature {
 pub struct SchemaError;
 
 impl Signature {
-    /// Reduces a JSON Schema, in time linear in its size. What cannot be reduced, or exceeds a
-    /// limit, becomes [`Type::Dyn`] or an open object, starting with the deepest levels. A default
-    /// that is lost on the way becomes [`DeclaredDefault::Unknown`].
+    /// Reduces a JSON Schema to a signature, in time linear in the schema's size.
+    ///
+    /// Parts that cannot be reduced or that exceed a limit become [`Type::Dyn`] or an open object.
+    /// The deepest levels are dropped first. If a default cannot be kept, it is recorded as
+    /// [`DeclaredDefault::Unknown`].
     ///
     /// # Errors
     ///
@@ -74,7 +77,7 @@ impl Signature {
         Property::root(&self.nodes)
     }
 
-    /// Returns the signature without the deepest levels that exceed `max_bytes`.
+    /// Returns a copy of the signature, dropping the deepest levels until it fits in `max_bytes`.
     pub(super) fn truncated(&self, max_bytes: usize) -> Self {
         Self { nodes: reduce::reduce(&self.to_schema(), max_bytes).into() }
     }
@@ -84,14 +87,14 @@ impl Signature {
         self.nodes.iter().map(Node::bytes).sum()
     }
 
-    /// Whether the nodes form a tree within the limits, as [`Self::from_schema`] builds them. A
-    /// decoded command may hold anything.
+    /// Whether the nodes form a tree that is within the limits. [`Self::from_schema`] guarantees
+    /// this, but a signature decoded from a command could contain anything.
     pub(super) fn is_well_formed(&self) -> bool {
         if !matches!(self.root(), Type::Object(_)) || self.bytes() > limits::SIGNATURE_MAX_BYTES {
             return false;
         }
 
-        // Has an entry for each node that an earlier node has claimed as its child.
+        // The depth of each node, by index. A node's entry is added when its parent is visited.
         let mut depths = vec![0];
         for (index, node) in self.nodes.iter().enumerate() {
             let Some(&depth) = depths.get(index) else { return false };

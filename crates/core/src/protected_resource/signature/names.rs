@@ -7,8 +7,8 @@ use serde_json::{Map, Value};
 
 use super::{ObjectType, Signature, Type};
 
-/// An argument name that is not declared by its closed object. Displays as an error message for the
-/// caller, without any argument values.
+/// An argument name that the tool does not declare, in an object that allows only declared names.
+/// The `Display` output is an error message for the caller, and contains no argument values.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct UnlistedName {
     /// The argument's path, such as `items[2].cnets`. Each name is escaped and truncated.

@@ -52,7 +52,7 @@ pub struct Node {
     pub kind: Kind,
     pub is_required: bool,
     pub default: Option<DeclaredDefault>,
-    /// Whether the schema has defaults within this value, for members that have no node.
+    /// Whether the schema declares defaults for nested members that the signature omits.
     pub has_unlisted_defaults: bool,
     /// The enum's values, each as JSON text in RFC 8785 form.
     pub allowed: Option<Vec<String>>,

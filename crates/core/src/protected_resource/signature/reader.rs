@@ -1,7 +1,7 @@
 //! Reads one level of a JSON Schema, with a bounded amount of work.
 //!
-//! The gateway validates against the full schema. A name that it accepts must never be rejected
-//! here, so both consider the same keywords.
+//! The gateway validates calls against the full schema. A signature must never reject a name that
+//! the gateway accepts, so this reader considers the same keywords as the gateway.
 
 use std::{iter, ptr, slice};
 
@@ -44,7 +44,7 @@ pub(super) struct Reader<'a> {
     steps: usize,
     /// The steps left for the value that is being read.
     allowance: usize,
-    /// Whether that value is the arguments object itself.
+    /// Whether the value being read is the top-level arguments object.
     is_root: bool,
 }
 
@@ -69,10 +69,11 @@ impl<'a> Reader<'a> {
         Shape { types: Types::OBJECT, default: None, ..shape }
     }
 
-    /// Returns the shape of a value. It admits anything if the schema is recursive, refers to
-    /// something outside itself, or takes too much work.
+    /// Returns the shape of a value. If the schema is recursive, has an external reference or takes
+    /// too much work to read, the returned shape accepts any value.
     pub fn read(&mut self, source: &Source<'a>) -> Shape<'a> {
-        // One expensive property must leave steps for its siblings.
+        // Spend at most half of the remaining steps, so that one expensive property cannot starve
+        // its siblings.
         self.allowance = self.steps / 2;
         self.steps -= self.allowance;
         let shape = self.source(source, 0);
@@ -171,7 +172,7 @@ impl<'a> Reader<'a> {
         Some(Source::Schema { schema: target, trail: self.hops.len() - 1 })
     }
 
-    /// Reads the keywords that do not bring in other schemas for the same value.
+    /// Reads the schema's own keywords, ignoring references, combinators and conditionals.
     fn own_keywords(&mut self, schema: &'a Value, trail: usize) -> Shape<'a> {
         let allowed = enum_values(schema);
         let mut shape = Shape::of(types(schema, allowed));

@@ -24,7 +24,8 @@ struct Child<'a> {
     shape: Shape<'a>,
 }
 
-/// Returns the nodes of the signature for `schema`, within `max_bytes` if the root alone fits.
+/// Builds the nodes of the signature for `schema`. Their total size is at most `max_bytes`, except
+/// that the root node is always included.
 pub(super) fn reduce(schema: &Value, max_bytes: usize) -> Vec<Node> {
     let mut reader = Reader::new(schema);
     let shape = reader.read_root();
@@ -60,8 +61,8 @@ pub(super) fn reduce(schema: &Value, max_bytes: usize) -> Vec<Node> {
     nodes
 }
 
-/// Returns an object's properties or an array's item, or `None` if they do not fit in `room` or
-/// belong to only one of the value's types.
+/// Reads an object's properties or an array's item. Returns `None` if they do not fit in `room`, or
+/// if the value does not have a single known type.
 fn children<'a>(reader: &mut Reader<'a>, shape: &Shape<'a>, room: usize) -> Option<Vec<Child<'a>>> {
     let mut children = Vec::new();
     match shape.kind() {
@@ -84,7 +85,8 @@ fn children<'a>(reader: &mut Reader<'a>, shape: &Shape<'a>, room: usize) -> Opti
         Kind::Bool | Kind::Integer | Kind::Number | Kind::String => {}
     }
 
-    // Names matter most, and then defaults. An enum only helps to find mistakes in rules.
+    // If the children do not fit, drop their enums first, which only help to find mistakes in
+    // rules. Drop their default values next. Names are always kept.
     if bytes(&children) > room {
         for child in &mut children {
             child.node.allowed = None;

@@ -1,4 +1,4 @@
-//! What a schema says about one value, and how the statements of several schemas combine.
+//! Shapes: the constraints that one or more schemas place on a single value.
 //!
 //! A shape covers one level. The schemas of properties and items stay unread until there is room
 //! for them, so a schema that expands exponentially is never expanded.
@@ -76,7 +76,8 @@ impl Types {
     }
 }
 
-/// Whether a schema allows unlisted names. If several schemas apply, the greatest variant wins.
+/// Whether a schema allows unlisted names. If several schemas apply, a later variant takes
+/// precedence over an earlier one.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Openness {
     /// Open, unless another schema for the same value closes it.
@@ -138,7 +139,7 @@ impl<'a> Shape<'a> {
         self.properties.values().chain(&self.item)
     }
 
-    /// Combines shapes that all apply. The first enum wins.
+    /// Combines shapes that must all hold. If several have an enum, only the first enum is kept.
     pub fn all_of(shapes: Vec<Self>) -> Self {
         let mut all = Self::of(Types::ALL);
         let mut properties: BTreeMap<_, Vec<_>> = BTreeMap::new();
@@ -235,6 +236,6 @@ impl<'a> Shape<'a> {
 #[derive(Default)]
 struct Alternatives<'a> {
     sources: Vec<Source<'a>>,
-    /// How many come from an alternative that is not closed.
+    /// How many of `sources` come from an alternative that is not a closed object.
     unclosed: usize,
 }

@@ -4,7 +4,7 @@ use super::ObjectType;
 
 /// Longer names get no suggestion, because the cost of comparing grows with their length.
 const NAME_MAX_BYTES: usize = 64;
-/// A typo changes at most one in this many characters.
+/// A name counts as a typo if it needs at most one edit per this many characters.
 const CHARS_PER_TYPO: usize = 3;
 
 impl<'a> ObjectType<'a> {

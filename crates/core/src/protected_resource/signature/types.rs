@@ -52,7 +52,7 @@ impl fmt::Display for Type<'_> {
 pub struct ArrayType<'a>(Property<'a>);
 
 impl<'a> ArrayType<'a> {
-    /// Describes every item. It is never required.
+    /// Returns the declaration that applies to every item. An item is never marked as required.
     pub fn item(self) -> Property<'a> {
         self.0.item()
     }
@@ -104,14 +104,16 @@ impl<'a> Property<'a> {
         Self::root(&[])
     }
 
-    /// Describes the member `name`, whether or not this is an object that lists it.
+    /// Returns the declaration of the member `name`, or an untyped placeholder if the signature
+    /// does not list such a member.
     #[must_use]
     pub fn member(self, name: &str) -> Self {
         let Type::Object(object) = self.ty() else { return self.unlisted() };
         object.get(name).unwrap_or_else(|| self.unlisted())
     }
 
-    /// Describes every item, whether or not this is an array that declares them.
+    /// Returns the declaration of this array's items, or an untyped placeholder if the signature
+    /// does not declare any.
     #[must_use]
     pub fn item(self) -> Self {
         match self.children().first() {
@@ -147,7 +149,7 @@ impl<'a> Property<'a> {
         self.node.default.as_ref()
     }
 
-    /// Whether the schema has defaults within this value, for members that the signature omits.
+    /// Whether the schema declares defaults for nested members that the signature omits.
     pub fn has_unlisted_defaults(self) -> bool {
         self.node.has_unlisted_defaults
     }

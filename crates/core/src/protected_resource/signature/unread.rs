@@ -1,7 +1,8 @@
 //! Looks for defaults in the parts of a schema that its signature leaves out.
 //!
-//! If such a default were forgotten, `has(force) && force` would be false for a call that omits
-//! `force`, although the tool runs it with `true`.
+//! Ignoring such a default would be unsafe. Suppose that `force` defaults to `true` and a call
+//! omits it. The condition `has(force) && force` would be false, yet the tool would run with
+//! `force` enabled.
 
 use std::collections::BTreeSet;
 
@@ -19,7 +20,7 @@ use super::{
 #[derive(Clone, Copy, Default)]
 pub(super) struct DefaultLocations {
     pub own: bool,
-    /// For a member, at any depth.
+    /// Whether a member at any depth may have a default.
     pub nested: bool,
 }
 
@@ -31,7 +32,8 @@ impl DefaultLocations {
     }
 }
 
-/// Searches one schema with a bounded amount of work. When in doubt, it reports a default.
+/// Searches a schema for defaults, with a bounded amount of work. If the search cannot finish, it
+/// assumes that there is a default.
 pub(super) struct DefaultFinder<'a> {
     root: &'a Value,
     root_has_defaults: bool,
