@@ -1,7 +1,7 @@
 //! A request for a token or for a decision on a call.
 //!
-//! Both kinds share the queue, the batches, the policies, throttles and approvals. Commands hold
-//! one kind each, so a call can never yield a token.
+//! Both kinds of request share the same queue, batches, policies, throttles and approvals. Each
+//! command accepts only one kind, so a call can never yield a token.
 
 use std::sync::Arc;
 
@@ -65,7 +65,7 @@ impl<'a> From<&'a CallRequest> for RequestRef<'a> {
 }
 
 impl<'a> RequestRef<'a> {
-    /// Returns the agent that would get the token, or makes the call.
+    /// Returns the agent that would receive the token or that is making the call.
     pub const fn agent(self) -> AgentId {
         match self {
             Self::Token(request) => request.agent,
@@ -73,7 +73,7 @@ impl<'a> RequestRef<'a> {
         }
     }
 
-    /// Returns the scopes that the token would have, or the call needs.
+    /// Returns the scopes that the token would have or that the call needs.
     pub fn scope(self) -> &'a [String] {
         match self {
             Self::Token(request) => &request.scope,
@@ -89,7 +89,8 @@ impl<'a> RequestRef<'a> {
         }
     }
 
-    /// Returns the call to decide, or the one to which the token would be bound.
+    /// Returns the call to be decided. For a token request, this is the call that the token would
+    /// be bound to, if any.
     pub const fn call(self) -> Option<&'a Arc<Call>> {
         match self {
             Self::Token(request) => request.call.as_ref(),

@@ -14,7 +14,8 @@ use crate::Seconds;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RequestAttributes {
-    /// The approval whose token the request collects, or that a denied call could not use.
+    /// The approval that the request redeems for a token. For a denied call, this is the approval
+    /// that the call tried to use.
     #[serde(skip_serializing_if = "is_default")]
     pub approval_id: Option<String>,
     /// Whether an exchange replaces the subject token's specific target with another one.
@@ -44,8 +45,8 @@ pub struct RequestAttributes {
     /// Whether the request itself, rather than a rule, asked for a single-use token.
     #[serde(skip_serializing_if = "is_default")]
     pub single_use: bool,
-    /// The URL of the provider that asserted the person or, failing that, the issuer that vouches
-    /// for the agent.
+    /// The URL of the identity provider that asserted the person. If there is no such provider, the
+    /// URL of the trusted issuer that vouches for the agent.
     #[serde(skip_serializing_if = "is_default")]
     pub trusted_issuer: Option<String>,
     /// The requested lifetime. Present only if the token got a shorter one.

@@ -1,6 +1,7 @@
 //! Rechecks the access token with which a call is made.
 //!
-//! The check runs in the log, so no call is admitted after a revocation has been acknowledged.
+//! The check runs when the log entry is applied, so no call is admitted after a revocation has been
+//! acknowledged.
 
 use std::sync::Arc;
 
@@ -43,7 +44,8 @@ impl CallRequest {
         }
 
         let request = RequestRef::Call(self);
-        // A tool that its resource does not list has no scope, and is always denied.
+        // If the resource does not list the tool, the call has no scope to validate. Such a call is
+        // always denied later.
         let is_unlisted_tool = self.scope.is_empty()
             && request.rejected_by_resource(state, agent.tenant) == Some(Rejected::Tool);
         if !is_unlisted_tool {
@@ -77,8 +79,8 @@ impl CallRequest {
 }
 
 impl ApprovalSource {
-    /// Identifies the caller behind the token `bearer`. An undelegated token's id is omitted, so
-    /// that the identity survives a token refresh.
+    /// Identifies the caller that presents the token `bearer`. The token's id is only included if
+    /// the token was delegated, so that other callers keep their identity across a token refresh.
     pub(crate) fn of_bearer(bearer: TokenId, chain: &DelegationChain) -> Option<Self> {
         let parent = (!chain.ancestors.is_empty()).then_some(bearer);
         let on_behalf_of = chain.on_behalf_of;
@@ -91,7 +93,7 @@ impl ApprovalSource {
 }
 
 impl State {
-    /// Returns the approval of a call, if `token` could consume it.
+    /// Looks up the call approval `id`, provided that a call made with `token` could consume it.
     pub fn approval_for(&self, token: TokenId, id: ApprovalId) -> Option<&Arc<Approval>> {
         let token = self.tokens.get(&token)?;
         let tenant = self.agents.tenant_of(token.live.agent)?;

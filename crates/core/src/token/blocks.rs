@@ -30,7 +30,7 @@ pub(crate) struct TokenBlock {
     pub(super) accesses: Vec<Arc<TokenAccess>>,
 }
 
-/// The remaining fields of a [`super::LiveToken`].
+/// The fields of a [`super::LiveToken`] other than its id, which is in the block's fingerprints.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct StoredToken {
     /// The agent's index among all agents, in id order.
@@ -55,7 +55,8 @@ impl StoredToken {
     }
 }
 
-/// The remaining fields of a [`TokenRecord`], except its context.
+/// The [`TokenRecord`] fields that are stored only for listed tokens. The token's context is stored
+/// in a separate snapshot record.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Listed {
     pub(super) issued_at: u32,

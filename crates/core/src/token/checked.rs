@@ -1,5 +1,6 @@
-//! Rechecks everything a token request depends on that may change before it reaches the log: the
-//! subject token, the person and their grant, the `may_act` agent, and external token issuers.
+//! Rechecks the dependencies of a token request, which may have changed while the request was on
+//! its way to the log. These are the subject token, the person and their grant, the `may_act`
+//! agent, and external token issuers.
 
 use std::sync::Arc;
 
@@ -29,7 +30,7 @@ pub(crate) struct Checked<'a> {
     pub(super) grant: Option<Grant>,
     /// Nonces of single-use external tokens, and how long to remember them.
     pub(super) nonces: Vec<(Hash, Millis)>,
-    /// Whether the person allows one of the scopes only with an approval.
+    /// Whether the person's consent requires an approval for any of the requested scopes.
     pub(crate) needs_approval: bool,
     pub(super) single_use: bool,
     pub(super) provenance: Arc<Provenance>,
@@ -175,8 +176,8 @@ impl TokenRequest {
         }
         let resource = state.resource_of(grant).ok_or(ENDED)?;
 
-        // A host's metadata determines whether it is a public client, unless its agent overrides
-        // the metadata with its own redirect URIs.
+        // A host's client metadata normally determines whether it is a public client. That does not
+        // apply if the host's agent overrides the metadata with its own redirect URIs.
         let is_pinned =
             agent.client.metadata_url.is_some() && !agent.client.redirect_uris.is_empty();
         let can_be_public = agent.client.public_client || agent.host_key().is_some() && !is_pinned;
@@ -286,7 +287,8 @@ impl Checked<'_> {
         (context != TokenContext::default()).then_some(context)
     }
 
-    /// Returns the part of the source that approvers see and the approval is bound to.
+    /// Returns the details of the request's origin that approvers see. The approval is only valid
+    /// for requests with the same details.
     pub(crate) fn approval_source(&self) -> Option<ApprovalSource> {
         let Provenance { delegation_chain, may_act, .. } = &*self.provenance;
         if let Some(bearer) = self.provenance.bearer() {
@@ -310,8 +312,9 @@ impl Checked<'_> {
         })
     }
 
-    /// Returns everyone who must not review the request: the secret holders of its caller, its
-    /// subject, the tokens it presents and every agent involved.
+    /// Returns everyone who must not review the request. This includes the person it is made for,
+    /// and anyone who may know the secrets of the caller, the presented tokens or any agent
+    /// involved.
     pub(super) fn requesters(&self, state: &State) -> SecretHolders {
         let delegation_chain = &self.provenance.delegation_chain;
         let mut requesters = self.provenance.requesters.clone();

@@ -10,7 +10,7 @@ use crate::{
 };
 
 /// A request up to this encoded size always fits in a token, unless it has a parent or a person.
-/// Each byte expands to at most eight: six from JSON escaping, plus a third from Base64.
+/// JSON escaping expands each byte to at most six bytes, and Base64 expands those six to eight.
 const ALWAYS_FITS_BYTES: usize = authrai_token::TOKEN_MAX_BYTES / 10;
 
 impl TokenRequest {
@@ -46,7 +46,8 @@ impl TokenRequest {
     ///
     /// # Errors
     ///
-    /// [`Rejection::Invalid`] on the scopes, since a token with one scope always fits.
+    /// [`Rejection::Invalid`] if the token would be too long. The error blames the `scope` field,
+    /// because a token with a single scope always fits.
     pub fn check_size(&self, state: &State) -> Result<(), Rejection> {
         let is_plain = self.source.basis == Basis::Own(());
         if is_plain && codec::encoded_len(self) <= ALWAYS_FITS_BYTES {
@@ -67,7 +68,8 @@ impl TokenRequest {
     }
 
     fn token_len(&self, parties: &Parties) -> usize {
-        // All ids of a kind have the same length, as do all timestamps a record can hold.
+        // Placeholders are enough to measure the length, because ids and timestamps have a fixed
+        // width.
         let claims = self.claims(parties, TokenId::from_ulid(0), u32::MAX.into(), &[0; 16]);
         let kid = SigningKeyId::from_ulid(0).to_string();
         authrai_token::signed_len(parties.agent.tenant.environment.prefix(), &kid, &claims)

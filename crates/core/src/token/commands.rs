@@ -88,7 +88,7 @@ impl Decide for IssueToken {
             revoked: false,
         };
         let granted = match granting.check_source(state, at) {
-            // The node retries with the same nonce.
+            // Leave the nonce unused, because the node will retry with it.
             Err(stale @ Rejection::Stale(())) => return Err(stale),
             Err(rejection) => Err(rejection),
             Ok(checked) => self.grant(state, at, &granting, live, checked),
@@ -117,8 +117,8 @@ impl IssueToken {
         }
     }
 
-    /// Whether this command has already issued its token. Identical bytes imply identical claims,
-    /// so comparing records is enough.
+    /// Whether this command has already issued its token. Tokens with the same hash have the same
+    /// claims, so it is enough to compare the command with the stored record.
     ///
     /// # Errors
     ///
@@ -186,8 +186,8 @@ impl IssueToken {
                 Ok((event.into(), TokenReply::Issued(details)))
             })?;
 
-        // A rejected request does not consume its code or external token, because the agent resends
-        // it while waiting for approval.
+        // Consume the authorization code or external token only if a token was issued. An agent
+        // that is waiting for approval has to send the same one again.
         if matches!(decision.reply, Ok(TokenReply::Issued(_))) {
             if let Some(grant) = checked.grant {
                 decision.events.push(Event::new(tenant, GrantEvent::Used(Arc::new(grant))));
@@ -247,8 +247,8 @@ impl DenyToken {
 }
 
 impl RequestRef<'_> {
-    /// If `evaluation` requires approval, returns the approval that already settles an identical
-    /// request. This lets a client poll by retrying its request.
+    /// If `evaluation` requires approval, looks for an approved, denied or expired approval for
+    /// an identical request. This lets a client poll by retrying its request.
     pub fn settled_approval(
         self,
         state: &State,
@@ -260,6 +260,7 @@ impl RequestRef<'_> {
         };
 
         let agent = state.agents.get(&self.agent())?;
+        // The approval built here is only used for comparison, so its id is a placeholder.
         let id = ApprovalId([0; 16]);
         let caller = Caller::Agent(agent);
         let granting = Granting { request: self, agent, evaluation, id: id.0, caller };
@@ -289,6 +290,7 @@ impl Decide for DenyToken {
         granting.check_evaluation(state, at)?;
 
         let declined = match granting.check_source(state, at) {
+            // Leave the nonce unused, because the node will retry with it.
             Err(stale @ Rejection::Stale(())) => return Err(stale),
             checked => checked.and_then(|checked| {
                 check_ttl(self.request.ttl_s)?;
@@ -349,9 +351,9 @@ impl TokenRef {
 
 /// Revokes a token. An already revoked token keeps its original revocation time.
 ///
-/// Revoking any of an approval's tokens also revokes the newest one, and cancels the approval
-/// unless it was used. Revoking a grant's access token also revokes the grant, unless the client
-/// itself is discarding the token.
+/// If the token was issued through an approval, this revokes the approval's newest token, and
+/// cancels the approval if that token is still unused. Revoking a grant's access token also revokes
+/// the grant, unless the client itself is discarding the token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RevokeToken(pub TokenRef);
 
@@ -372,7 +374,8 @@ impl Decide for RevokeToken {
             .ok_or(Rejection::NotFound(KIND))?;
         let record = &token.live;
 
-        // Snapshots omit an ended token's ancestors, so return before the check that reads them.
+        // Snapshots omit the ancestors of expired and revoked tokens, so return before the check
+        // below reads them.
         let other_agent = caller.agent().filter(|agent| *agent != record.agent);
         if record.revoked || (other_agent.is_some() && state.has_ended(token, at / 1000)) {
             let at = state.tokens.revoked_at.get(&record.id).copied().unwrap_or(at);
@@ -393,7 +396,8 @@ impl Decide for RevokeToken {
         {
             decision.events.push(approval::cancel(approval));
         }
-        // Snapshots omit the context of expired or revoked tokens.
+        // Check `has_ended` first. `renewed_by` reads the token's context, which snapshots omit for
+        // expired and revoked tokens.
         if caller.agent().is_none()
             && !state.has_ended(token, at / 1000)
             && let Some(grant) = token.renewed_by().and_then(|id| state.grants.get(&id))

@@ -19,7 +19,7 @@ pub struct ConsumeToken {
 }
 
 impl ConsumeToken {
-    /// Whether no attempt has won yet.
+    /// Whether the token has not been consumed yet.
     pub fn is_open(&self, state: &State) -> bool {
         !state.tokens.consumed.contains_key(&self.token.id)
     }

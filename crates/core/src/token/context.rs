@@ -1,9 +1,11 @@
 //! Token context: a token's ancestors and the person it acts for.
 //!
-//! A token lists all its ancestors, and verification checks each against the current state. A
-//! revocation therefore invalidates all descendants immediately while changing only one record. A
-//! token never outlives its ancestors, so every relevant revocation is still in the state. The
-//! check reads ancestors' records, which are rarely in the CPU cache, only for their targets.
+//! A token lists all its ancestors, and verification checks each of them against the current state.
+//! A revocation therefore invalidates all descendants immediately while changing only one record. A
+//! token never outlives its ancestors, so every relevant revocation is still in the state.
+//!
+//! The ancestors' own records are rarely in the CPU cache, so verification reads them only to check
+//! for revoked targets.
 
 use authrai_token::{Actor, ContextClaims, PersonClaims};
 
@@ -112,7 +114,8 @@ impl TokenRecord {
 }
 
 impl State {
-    /// Whether a resource was created, moved or deleted at the token's target since it was issued.
+    /// Whether a resource was created, moved or deleted at the token's target URL after the token
+    /// was issued.
     pub fn is_target_revoked(&self, token: &TokenRecord) -> bool {
         let Some(access) = &token.access else { return false };
 

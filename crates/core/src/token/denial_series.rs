@@ -1,7 +1,8 @@
 //! Coalesces repeated denials into fewer audit events.
 //!
-//! The first denial is written immediately. Identical ones are counted in the state, and a tick
-//! flushes the count after a delay that grows with the age of the series.
+//! The first denial is written to the audit log immediately. Identical denials that follow it form
+//! a *series*, and are only counted in the state. A tick later writes the count as one event. The
+//! older the series, the longer the delay between these events.
 
 use std::sync::Arc;
 
@@ -16,7 +17,8 @@ use crate::{
     limits, rfc3339,
 };
 
-/// A run of identical denials, or a summary of an agent's over-budget denials.
+/// A run of identical denials. Once an agent has exhausted its budget for denial events, its
+/// further denials are counted in a single series without details, called a *summary*.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DenialSeries {
     pub tenant: Tenant,
@@ -26,7 +28,7 @@ pub struct DenialSeries {
     pub policy: Option<PolicyId>,
     /// Whether the denied requests are calls made with an access token.
     pub is_of_calls: bool,
-    /// Their shared event data, as a JSON object.
+    /// The event data that the denials share, as a JSON object.
     pub data: Arc<str>,
     /// The sequence number of the first denial's event; `None` for a summary.
     pub first_seq: Option<u64>,

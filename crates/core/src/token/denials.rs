@@ -1,9 +1,11 @@
 //! Recently denied token requests and calls.
 //!
-//! A node retries a command whose outcome is unknown. A retried denial must get the same reply and
-//! no second audit event, so the state remembers it for longer than any proposal can live. If no
-//! more denials can be remembered, the request is rejected without recording one, since a retry
-//! could record it twice.
+//! A node retries a command if it does not learn the outcome. A retried denial must get the same
+//! reply and must not produce a second audit event, so the state remembers each denial until no
+//! more retries are possible.
+//!
+//! If there is no room to remember another denial, the request is rejected and no denial is
+//! recorded. Otherwise a retry could record the denial twice.
 
 use std::sync::Arc;
 
@@ -66,7 +68,7 @@ pub struct Denials {
     /// Open series by [`DenialSeries::key`]. Their size is bounded by the budgets they are charged
     /// to.
     pub(crate) series: Expiring<(Tenant, Hash), Arc<DenialSeries>>,
-    /// The memory of the open series, in bytes.
+    /// The memory used by open series, in bytes.
     pub(crate) series_memory: Counts<OrgId>,
 }
 

@@ -17,7 +17,7 @@ use crate::{
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Denial {
     pub tenant: Tenant,
-    /// The agent that would get the token, or makes the call.
+    /// The agent that requested the token or made the call.
     pub agent: AgentId,
     /// The caller, unless it is the agent itself.
     pub caller: Option<Party>,

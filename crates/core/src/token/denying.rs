@@ -31,6 +31,7 @@ pub(super) fn record(state: &State, denial: Denial) -> Result<TokenEvent, Reject
 
     let open = &state.denials.series;
     let series = match open.get(&(new.tenant, new.key)) {
+        // Adding to an unflushed count causes no extra event, so it needs no budget.
         Some(series) if is_affordable || series.count > 0 => series.counted(at),
         None if is_affordable && new.is_of_calls => {
             return Ok(TokenEvent::CallDenied(denial, Arc::new(new)));
@@ -67,7 +68,8 @@ fn series_of(denial: &Denial, seq: u64) -> DenialSeries {
     }
 }
 
-/// Returns an empty summary for `series`' agent. None of its content is requester-controlled.
+/// Returns an empty summary for the agent of `series`. The summary contains nothing that the
+/// requester controls.
 fn summary_for(series: &DenialSeries) -> DenialSeries {
     let mut data = object(json!({
         "reason": "summarized", "subject": series.agent.to_string(), "scope": [], "target_service": "",

@@ -46,7 +46,7 @@ events! {
         /// Like `Denied`, for a call made with an access token.
         CallDenied(denial: Arc<Denial>, series: Arc<DenialSeries>) =
             "call.denied" about Subject { token: denial.provenance.bearer(), ..series.subject() }, denial.first_data();
-        /// Like `DenialsCoalesced`, for such calls.
+        /// Like `DenialsCoalesced`, for calls made with an access token.
         CallDenialsCoalesced(series: Arc<DenialSeries>) =
             "call.denied" about series.subject(), series.event_data();
     }
@@ -77,11 +77,12 @@ fn issued(details: &TokenDetails, provenance: &Provenance) -> Subject {
     Subject { policy, ..token(details.id, details.agent) }
 }
 
-/// The data of `token.issued`, by far the most common event. Fields that do not apply are null,
-/// except those for people, single use and policy replay, which are omitted.
+/// The data of `token.issued`, by far the most common event. Most fields are null when they do not
+/// apply. The fields for people, single-use tokens and policy replay are omitted instead.
 #[derive(Serialize)]
 struct IssuedData<'a> {
-    /// `Value` sorts the nested fields. It is null for most tokens, which does not allocate.
+    /// Stored as a `Value` so that the nested fields are sorted. For most tokens the value is null,
+    /// so nothing is allocated.
     act: Value,
     client_auth: &'static str,
     expires_at: String,
@@ -308,7 +309,8 @@ impl State {
             return;
         }
 
-        // This changes the bytes charged for the token.
+        // The context changes the bytes charged for the token, so take the token off the lists and
+        // add it again.
         self.tokens.unlist(tenant, id);
         self.tokens.set_context(tenant, id, context);
         self.tokens.list(tenant, id);

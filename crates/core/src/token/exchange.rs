@@ -1,9 +1,11 @@
 //! Token exchange rules (RFC 8693): an agent derives a new token from one it received.
 //!
-//! An agent may narrow its own token. It may exchange another party's token if that token allows
-//! it, or if the agent is the token's target resource. The new token never grants more than the old
-//! one, except that a resource may request a token for a downstream resource if a policy allows it.
-//! The core makes the final decision, and nodes apply the same rules to fail early.
+//! An agent may narrow its own token. It may also exchange another party's token if that token
+//! names the agent in `may_act`, or if the agent is the token's target resource.
+//!
+//! The new token never grants more than the old one, with one exception: a policy can allow a
+//! resource to request a token for a downstream resource. The core makes the final decision, and
+//! nodes apply the same rules to fail early.
 
 use authrai_token::scope;
 
@@ -27,10 +29,10 @@ pub struct Exchange<'a> {
     pub access: &'a TokenAccess,
     /// The subject token's delegation chain.
     pub delegation_chain: DelegationChain,
-    /// Whether the agent is the token's target resource and received it from another party.
+    /// Whether the agent is the token's target resource, and received the token from another party.
     pub is_service: bool,
-    /// Scopes beyond the subject token's that the person allows with per-call approval. Only tokens
-    /// issued directly from a grant have any.
+    /// Scopes that the subject token lacks, but that the person allows if each call is approved.
+    /// Empty unless the token was issued directly from a grant.
     pub on_approval: &'a [String],
 }
 
@@ -152,12 +154,13 @@ impl Exchange<'_> {
         self.access.scope.iter().any(|held| scope::covers(held, requested))
     }
 
-    /// Whether any scope exceeds the subject token's and so requires approval.
+    /// Whether any requested scope is missing from the subject token, and therefore needs approval.
     pub fn needs_approval(&self, requested: &[String]) -> bool {
         !requested.iter().all(|scope| self.covers(scope))
     }
 
-    /// Checks that the token covers every scope, or that its grant allows it with an approval.
+    /// Checks that each requested scope is either covered by the token, or allowed by the token's
+    /// grant subject to approval.
     pub(super) fn check_scope(&self, requested: &[String]) -> Result<(), Rejection> {
         for scope in requested {
             if !self.covers(scope) && !self.on_approval.contains(scope) {
@@ -189,8 +192,9 @@ impl Exchange<'_> {
             return Err(invalid("target_service", message));
         }
 
-        // If a resource forwarded the token it received, the next resource could impersonate its
-        // client. It may name itself only to request approval for a single call.
+        // The new token must name the downstream resource. If it were also valid here, the
+        // downstream resource could send it back and impersonate the client. A resource may only
+        // name itself as the target to request approval for a single call.
         let is_allowed =
             if target == old { self.needs_approval(requested) } else { target != ANY_TARGET };
         if !is_allowed {

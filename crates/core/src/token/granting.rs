@@ -37,7 +37,7 @@ pub(crate) struct Granting<'a> {
 pub(crate) struct Granted {
     /// The request's provenance, including the approval that it consumes.
     pub(crate) provenance: Arc<Provenance>,
-    /// The number of audited events that precede it in the same command.
+    /// The number of audited events that the command emits before this event.
     pub(crate) earlier_events: u64,
 }
 
@@ -54,7 +54,7 @@ impl Granting<'_> {
         let tenant = self.agent.tenant;
         let is_current = self.evaluation.policy_epoch == state.policies.epoch(tenant)
             && self.evaluation.at.abs_diff(at) <= limits::EVALUATION_AGE_MAX_MS
-            // Without policies, the agent is not part of the input.
+            // If the tenant has no policies, changes to the agent cannot affect the result.
             && (state.policies.count(&tenant) == 0
                 || self.evaluation.agent == state.agents.policy_digest_of(self.agent));
         if is_current { Ok(()) } else { Err(Rejection::Stale(())) }
@@ -320,7 +320,8 @@ impl Granting<'_> {
                         let reason = DenialReason::NotAllowed(Rejected::Arguments);
                         return self.deny(state, at, checked, reason);
                     }
-                    // The node expected to consume an approval, but another attempt was faster.
+                    // The node left out the arguments because it expected to consume an existing
+                    // approval, but another attempt consumed it first.
                     Some(call) if call.arguments.is_none() => return Err(Rejection::Stale(())),
                     Some(_) | None => {}
                 }
@@ -341,6 +342,8 @@ impl Granting<'_> {
         reason: DenialReason,
     ) -> Decided<TokenReply> {
         let error = self.evaluation.result.denial_error(reason);
+        // If the call only needed a review because a rule could not be evaluated, report that rule
+        // as the cause.
         let reason = match (reason, error) {
             (DenialReason::NotAllowed(_), Some(error)) => DenialReason::Policy(Some(error.rule)),
             _ => reason,
@@ -409,7 +412,8 @@ pub(super) fn check_scope(scope: &[String]) -> Result<(), Rejection> {
     Ok(())
 }
 
-/// Validates all the scopes that a grant's client requested, if policies dropped some.
+/// Validates the scopes that the client originally requested. That list is empty unless policies
+/// dropped some of them.
 pub(super) fn check_requested_scope(request: &TokenRequest) -> Result<(), Rejection> {
     match request.source.requested_scope.as_slice() {
         [] => Ok(()),

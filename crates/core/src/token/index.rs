@@ -201,10 +201,13 @@ impl Tokens {
         );
 
         if let Some(access) = access {
-            match self.accesses.get(&access) {
-                Some(records @ 2..) => self.accesses.insert(access, records - 1),
-                _ => self.accesses.remove(&access),
-            };
+            // Release the interned access once no record refers to it.
+            let references = self.accesses.get(&access).copied().unwrap_or(0);
+            if references > 1 {
+                self.accesses.insert(access, references - 1);
+            } else {
+                self.accesses.remove(&access);
+            }
         }
     }
 
@@ -216,7 +219,7 @@ impl Tokens {
     }
 }
 
-/// Ignores the access of unlisted records, which may or may not be present.
+/// Does not compare the records' `access`, which replicas may or may not keep for unlisted tokens.
 impl PartialEq for Tokens {
     fn eq(&self, other: &Self) -> bool {
         let ours = self.iter().map(|record| (record.hash, record.live));

@@ -1,13 +1,15 @@
 //! Live token lists for the API. Not used for verification.
 //!
-//! There is one list per signing key and agent, so revoking either drops whole lists instead of
-//! individual tokens. A signing key's lists and counts form a single value that is removed in one
-//! step, however many agents it covers. Revoked and expired tokens are unlisted. Paging through a
-//! tenant's list costs the same at any offset, because [`LiveIds`] supports lookup by position.
+//! A token is *listed* from its issuance until it expires or is revoked. There is one list for each
+//! combination of signing key and agent, so revoking a key or an agent drops whole lists instead of
+//! individual tokens. All of a key's lists are stored together and removed in one step. Paging
+//! through a tenant's list costs the same at any offset, because [`LiveIds`] supports lookup by
+//! position.
 //!
-//! A token revoked through its context stays listed until it expires, because the cost of a
-//! revocation must not grow with the number of descendants. The lists therefore count tokens per
-//! [`Dependency`], and readers subtract those whose dependency is no longer valid.
+//! A token that is revoked indirectly, through an ancestor or a person, stays listed until it
+//! expires. This keeps the cost of a revocation independent of the number of descendants. To get
+//! correct totals, the lists count tokens per [`Dependency`], and readers subtract the tokens whose
+//! dependency is no longer valid.
 
 use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
 
@@ -90,7 +92,7 @@ impl ListsBuilder {
         });
 
         lists[index].bytes += bytes;
-        // The caller rejects ids that are not ascending.
+        // `push` only fails if the ids are not ascending, which the caller has already checked.
         let _ = lists[index].ids.push(token.id, ());
         let _ = self.tenants.entry((token.signing_key, tenant)).or_default().push(token.id, ());
     }
@@ -114,8 +116,8 @@ impl ListsBuilder {
     }
 }
 
-/// All lists, by signing key number. Few keys have live tokens: only active ones and those retired
-/// within the maximum token lifetime.
+/// All token lists, by signing key number. The map is small, because only active and recently
+/// retired keys have live tokens.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct TokenLists {
     keys: OrdMap<u32, Arc<KeyLists>>,
@@ -156,8 +158,8 @@ impl TokenLists {
         merge(lists.map(|ids| ids.iter().map(|id| (Reverse(id), ())))).map(|(Reverse(id), ())| id)
     }
 
-    /// Returns `agent`'s tokens, or else all of `tenant`'s, that are older than `after`, newest
-    /// first, skipping `offset`.
+    /// Returns the ids of tokens older than `after`, newest first, skipping the first `offset`. If
+    /// `agent` is set, only that agent's tokens are returned. Otherwise all of `tenant`'s are.
     pub(super) fn newest(
         &self,
         tenant: Tenant,
@@ -196,7 +198,7 @@ impl TokenLists {
             .map(|list| &list.tokens)
     }
 
-    /// Adds a token charged at `bytes`.
+    /// Adds a token that counts as `bytes` toward the storage quota.
     pub(crate) fn insert(
         &mut self,
         tenant: Tenant,

@@ -1,8 +1,8 @@
 //! A set of live token ids with lookup by position.
 //!
-//! Revoking an agent invalidates many tokens at once, and its cost must not grow with their number.
-//! The agent's token ids therefore stay in the tenant's set as tombstones, which position lookups
-//! skip. Each later change to the set removes a few of them.
+//! Revoking an agent invalidates all its tokens at once, and must be cheap no matter how many there
+//! are. The agent's token ids therefore stay in the tenant's set as tombstones, and lookups by
+//! position skip them. Each later change to the set removes a few tombstones.
 
 use crate::{collections::Tree, id::TokenId};
 
@@ -72,7 +72,7 @@ impl LiveIds {
         self.ids.nth(index).map(|(id, ())| *id)
     }
 
-    /// Returns the newest of the `count` oldest live ids.
+    /// Returns the last of the first `count` live ids, or `None` if `count` is 0.
     fn last_of(&self, count: usize) -> Option<TokenId> {
         self.nth(count.checked_sub(1)?)
     }
@@ -148,7 +148,7 @@ pub(super) fn newest(
     })
 }
 
-/// Returns the largest bound with at most `number` ids below it across all sets.
+/// Returns the largest id such that all the sets together contain at most `number` smaller ids.
 fn first_with_below(sets: &[&LiveIds], number: usize) -> TokenId {
     let mut bound = 0_u128;
     for bit in (0..u128::BITS).rev() {

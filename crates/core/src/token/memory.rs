@@ -1,4 +1,4 @@
-//! The memory that tokens hold.
+//! Accounts for the memory used by tokens.
 //!
 //! A token is charged from its issuance until its record is removed. Revoking it frees nothing.
 
@@ -31,8 +31,8 @@ impl TokenMemory {
 }
 
 impl TokenCharge {
-    /// Estimates a token's memory. A shared `TokenAccess` is counted in full, because sharing can
-    /// differ between replicas.
+    /// Estimates a token's memory use. Its `TokenAccess` is counted in full even if other tokens
+    /// share it, because replicas can differ in which values are shared.
     pub(super) fn new(
         access: &TokenAccess,
         intent: Option<&str>,

@@ -1,9 +1,11 @@
 //! Tokens: requesting, issuing, revoking and expiring them.
 //!
-//! Verification looks up a token's record by id and compares the SHA-256 of its bytes. A record
-//! outlives its token by a margin, so that a revocation is never dropped early. Policies are
-//! evaluated outside the core, which checks that the evaluation is still current and tracks
-//! throttles and nonces exactly.
+//! Verification looks up a token's record by id, and compares the token's SHA-256 with the stored
+//! hash. A record is kept for a short time after its token expires, so that a revocation is never
+//! dropped early.
+//!
+//! Policies are evaluated outside the core. The core checks that the evaluation is still current,
+//! and keeps exact track of throttles and nonces.
 
 mod any_request;
 mod attributes;

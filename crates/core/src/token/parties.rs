@@ -117,8 +117,8 @@ impl Parties {
 }
 
 impl RequestRef<'_> {
-    /// Looks up the parties. A missing token or issuer is omitted rather than an error, because
-    /// the core must reject such a request itself and consume its nonce.
+    /// Looks up the parties. If a token or issuer is missing, it is left out and no error is
+    /// returned. Such a request must still reach the core, which rejects it and consumes its nonce.
     ///
     /// # Errors
     ///

@@ -55,8 +55,9 @@ pub struct TokenAccess {
     pub target_service: Arc<str>,
     /// The granted scopes.
     pub scope: Arc<[String]>,
-    /// The secret holders who requested the token or its ancestors. They cannot approve its calls.
-    /// The provenance also includes anyone who approved those requests.
+    /// The secret holders who requested the token or any of its ancestors. They cannot approve
+    /// calls made with the token. Anyone who approved those token requests is recorded in this
+    /// value's provenance.
     pub requesters: SecretHolders,
     /// Whether the requester can read the token again, by replaying its `Idempotency-Key`.
     pub is_replayable: bool,
@@ -82,7 +83,8 @@ pub struct TokenRecord {
     pub charge: TokenCharge,
 }
 
-/// The memory charged for a token. It is stored, because snapshots omit a revoked token's details.
+/// The memory charged for a token. The charge is stored rather than recomputed, because snapshots
+/// omit a revoked token's details.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TokenCharge {
     pub bytes: u32,
@@ -101,7 +103,7 @@ pub struct TokenContext {
     pub on_behalf_of: Option<OnBehalfOf>,
     /// The one call that the token allows, without its arguments.
     pub call: Option<Arc<Call>>,
-    /// Whether the token must be consumed, and only once.
+    /// Whether the token is consumed on first use.
     pub single_use: bool,
 }
 

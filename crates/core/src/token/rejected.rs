@@ -14,7 +14,8 @@ stored_tags! {
         5 => Arguments = "arguments",
         /// The person allows the scope only with an approval, but no rule asks for one.
         6 => UnapprovedScope = "unapproved_scope",
-        /// The call's approval was denied, is used, expired or void, or is for another call.
+        /// The call's approval cannot be used: it is denied, consumed, expired or void, or it
+        /// belongs to another call.
         7 => Approval = "approval",
         /// More rules require approval than one approval can hold.
         8 => ApprovalRules = "approval_rules",

@@ -1,5 +1,5 @@
-//! Records requests that were rejected outside the policies, so that a probing agent leaves a
-//! trace.
+//! Records requests that were rejected for reasons other than a policy, so that an agent that
+//! probes for access shows up in the audit log.
 
 use std::sync::Arc;
 
@@ -47,7 +47,8 @@ impl Decide for RecordRejection {
         let provenance = match request {
             RequestRef::Call(request) => {
                 let mut provenance = request.check(state, at, agent, None)?.provenance;
-                // The event names only the call's own approval, whose history explains the denial.
+                // Record the approval's id only if the approval belongs to this call. Only then
+                // does its history explain the denial.
                 let approval = request.approval.filter(|id| state.is_approval_of(request, *id));
                 Arc::make_mut(&mut provenance).attributes.approval_id =
                     approval.map(|id| id.to_string());
@@ -80,8 +81,10 @@ impl Decide for RecordRejection {
     }
 }
 
-/// Ignores a subject token the agent cannot exchange: it may belong to another tenant, and its
-/// person must not be charged for the attempt.
+/// Builds the provenance of a rejected token request.
+///
+/// A subject token is ignored if the agent cannot exchange it. Such a token may belong to another
+/// tenant, and the person it acts for must not be charged for the attempt.
 fn provenance(
     request: &TokenRequest,
     state: &State,

@@ -1,8 +1,8 @@
-//! Indexes tokens that have a context by their relations. Not used for verification.
+//! Indexes tokens by parent, root, person and grant. Not used for verification.
 //!
-//! It includes revoked and expired tokens, except those that became invalid before the state was
-//! restored from a snapshot. It can therefore differ between replicas, and the core must not base
-//! decisions on it.
+//! The index includes revoked and expired tokens, except those that became invalid before the state
+//! was restored from a snapshot. It can therefore differ between replicas, and the core must not
+//! base decisions on it.
 
 use super::TokenContext;
 use crate::{

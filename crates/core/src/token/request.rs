@@ -21,7 +21,7 @@ pub struct TokenRequest {
     pub agent: AgentId,
     /// 1 to 64 scopes.
     pub scope: Vec<String>,
-    /// The requested lifetime. The token's is shorter if its parent expires earlier.
+    /// The requested lifetime. The actual lifetime is shorter if the parent token expires earlier.
     pub ttl_s: Seconds,
     /// Where the token is valid, or `any`.
     pub target_service: String,
@@ -60,9 +60,9 @@ impl TokenRequest {
         self.source.has_consent() && self.call.is_none()
     }
 
-    /// Whether the token is single-use, per the request or any of its approval rules, or because
-    /// the person must approve each use of a scope. Such a token is opaque, so that offline
-    /// verifiers cannot accept it.
+    /// Whether the token will be single-use. This is the case if the request or one of its approval
+    /// rules asks for it, or if the person must approve each use of a scope. Single-use tokens are
+    /// opaque, so that offline verifiers cannot accept them.
     pub fn is_single_use(&self, state: &State, tenant: Tenant, evaluation: &Evaluation) -> bool {
         if self.single_use || self.call.is_some() {
             return true;

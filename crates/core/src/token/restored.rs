@@ -98,7 +98,7 @@ struct Holder {
     id: AgentId,
     tenant: Tenant,
     records: u64,
-    /// The memory of the tokens that it holds for itself.
+    /// The memory used by the agent's tokens, excluding on-behalf-of tokens.
     own_bytes: u64,
 }
 

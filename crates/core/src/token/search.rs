@@ -105,10 +105,11 @@ impl State {
             .filter(move |token| !self.has_ended(token, now))
     }
 
-    /// Counts the agent's tokens that a revocation at `now` would invalidate. If they have more
-    /// than [`limits::DERIVED_COUNTED_MAX`] distinct contexts, or more than
-    /// [`limits::TOKEN_TARGETS_CHECKED_MAX`] of them predate a target's revocation, the count may
-    /// include tokens that are already revoked.
+    /// Counts the agent's tokens that a revocation at `now` would invalidate.
+    ///
+    /// To bound the work, this examines at most [`limits::DERIVED_COUNTED_MAX`] distinct contexts,
+    /// and checks at most [`limits::TOKEN_TARGETS_CHECKED_MAX`] tokens for a revoked target. If
+    /// there are more, the count may include tokens that are already revoked.
     pub(crate) fn count_revocable(&self, agent: &Agent, now: Seconds) -> u64 {
         let (ended, _) = self.count_ended(
             agent.tenant,
@@ -121,7 +122,8 @@ impl State {
     }
 
     /// Counts listed tokens that were invalidated through their context or target, and returns
-    /// whether the count is exact. Reads only data that snapshots contain.
+    /// whether the count is exact. This reads only data that snapshots contain, so all replicas get
+    /// the same result.
     pub(super) fn count_ended(
         &self,
         tenant: Tenant,
@@ -164,14 +166,15 @@ impl State {
         agent: Option<AgentId>,
     ) -> impl Iterator<Item = TokenId> {
         self.revoked_targets.latest(tenant).into_iter().flat_map(move |at| {
-            // An id starts with the time on the node that issued the token.
+            // A token id starts with a timestamp from the issuing node, so allow for clock skew.
             let ms = at.saturating_add(2 * limits::ISSUED_AT_SKEW_MAX_S * 1000);
             let first_later = TokenId::from_ulid(u128::from(ms) << ULID_RANDOM_BITS);
             self.tokens.lists.newest(tenant, agent, Some(first_later), 0)
         })
     }
 
-    /// Returns candidates older than `after` from the most selective filter, newest first.
+    /// Uses the most selective filter in `search` to find tokens that may match. Returns those
+    /// older than `after`, newest first.
     fn candidates(
         &self,
         tenant: Tenant,

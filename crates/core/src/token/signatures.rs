@@ -47,6 +47,8 @@ pub(super) fn admit(
     }
     check_room(state, agent)?;
 
+    // Remember the nonce until the signature window has closed and the signer's claimed expiry has
+    // passed. That expiry is capped, so that a signer cannot hold memory indefinitely.
     let latest = signed.created_s.saturating_add(limits::ASSERTION_TTL_MAX_S);
     let ends = signed.expires_s.map_or(window_ends, |end| window_ends.max(end.min(latest)));
     let until = ends.saturating_add(limits::NONCE_MARGIN_S).saturating_mul(1000);

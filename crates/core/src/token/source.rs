@@ -55,9 +55,10 @@ stored_enum! {
     /// The authority on which a token is requested.
     #[derive(Debug, Clone, PartialEq, Eq)]
     pub enum Basis {
-        /// The agent's own.
+        /// The agent's own authority.
         1 => Own(()),
-        /// This subject token. The node has already matched the presented string to its record.
+        /// The subject token of an exchange. The node has already checked the presented token
+        /// against its record.
         2 => Exchange(TokenId),
         /// An identity provider's assertion about the person for whom the agent acts.
         3 => Assertion(Box<AssertedPerson>),
@@ -113,7 +114,7 @@ pub struct TokenSource {
     pub requested_scope: Vec<String>,
 }
 
-/// The part of the source that the audit log shows.
+/// The details of how a token was requested, as recorded in the audit log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Provenance {
     /// The grant type.
@@ -185,7 +186,7 @@ impl Provenance {
     }
 
     /// Returns the event fields for a request that got no token, in the same form as
-    /// `token.issued`. `ttl_s` is the requested lifetime, which a call lacks.
+    /// `token.issued`. `ttl_s` is the requested lifetime, or `None` for a call.
     pub(crate) fn data(&self, ttl_s: Option<Seconds>) -> Data {
         let chain = &self.delegation_chain;
         let mut data = object(json!({ "subject": chain.subject() }));

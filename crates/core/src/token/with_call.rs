@@ -1,4 +1,5 @@
-//! The checks that apply to a request with a call, at either entry point.
+//! Checks for requests that contain a call. They apply both to calls made with an access token and
+//! to requests for a token that is bound to a call.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -67,8 +68,9 @@ impl RequestRef<'_> {
         }
     }
 
-    /// Finds an argument that the call's tool does not declare. Works only on the node that
-    /// received the call, and takes time linear in the arguments.
+    /// Finds an argument that the call's tool does not declare, in time linear in the size of the
+    /// arguments. This only works on the node that received the call, because other nodes do not
+    /// have the arguments.
     pub fn unlisted_name(self, state: &State, tenant: Tenant) -> Option<UnlistedName> {
         let call = self.call()?;
         let resource = state.resources.at(tenant, self.target_service())?;
@@ -133,7 +135,7 @@ impl RequestRef<'_> {
     }
 }
 
-/// Returns the highest charge to a throttle that has a `cost` expression.
+/// Returns the highest cost in `charges`, considering only throttles that have a `cost` expression.
 fn highest_cost(state: &State, charges: &[Charge]) -> Option<u64> {
     charges
         .iter()
@@ -169,7 +171,8 @@ impl State {
         others.into_iter().filter_map(|id| self.agents.get(&id))
     }
 
-    /// Hashes everything that policies can read of [`Self::delegators`], if there are any.
+    /// Hashes all the attributes of the [`Self::delegators`] that policies can read. Returns `None`
+    /// if there are no delegators.
     pub fn delegators_digest(&self, chain: &DelegationChain) -> Option<Hash> {
         let digests: Vec<_> =
             self.delegators(chain).map(|agent| self.agents.policy_digest_of(agent)).collect();
