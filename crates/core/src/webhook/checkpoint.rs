@@ -1,8 +1,8 @@
 //! Audit checkpoints for endpoints that subscribe to them.
 //!
-//! A checkpoint is not a chain event. It is queued among an outbox's open retries under a reserved
-//! sequence number, so nodes send, retry and record it like an event. A new checkpoint supersedes
-//! the previous one.
+//! A checkpoint is not an event in the audit chain. It is added to an outbox's pending retries
+//! under a reserved sequence number, which lets nodes send, retry and record it just like an event.
+//! A new checkpoint supersedes the previous one.
 
 use serde::{Deserialize, Serialize};
 

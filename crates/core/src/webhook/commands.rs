@@ -31,7 +31,7 @@ pub struct CreateWebhook {
     pub id: WebhookId,
     /// 1 to 100 characters.
     pub name: Option<String>,
-    /// The URL, validated by a node. For a chat, only its origin.
+    /// The URL, validated by a node. For a chat endpoint, this holds only the URL's origin.
     pub url: String,
     pub format: WebhookFormat,
     /// Whether chat messages show the arguments of calls.
@@ -153,8 +153,8 @@ fn check_format(webhook: &Webhook) -> Result<(), Rejection> {
     Ok(())
 }
 
-/// Checks that the caller may read call arguments. Messages take them from approvals, which reveal
-/// more than the audit log.
+/// Checks that the caller may read call arguments, if the endpoint includes them. Chat messages
+/// take the arguments from approvals, which contain more detail than the audit log does.
 fn check_can_read_arguments(caller: Caller<'_>, webhook: &Webhook) -> Result<(), Rejection> {
     if !webhook.include_arguments || caller.has(Permission::ApprovalsRead) {
         return Ok(());
@@ -184,7 +184,7 @@ pub(super) fn find<'a>(
 pub struct UpdateWebhook {
     pub id: WebhookId,
     pub name: Option<Option<String>>,
-    /// The URL or, for a chat, only its origin.
+    /// The URL. For a chat endpoint, this holds only the URL's origin.
     pub url: Option<String>,
     /// A chat's full URL, sealed for this tenant, this id and the next version.
     pub sealed_url: Option<SealedSecret>,
@@ -284,8 +284,9 @@ impl Decide for UpdateWebhook {
         }
 
         let end = end.saturating_add(facts.len() as u64);
-        // Lifting a restore's suspension re-enables the webhook, so an explicit disable must still
-        // be recorded while it is suspended.
+        // A webhook that a restore suspended is already disabled, but is re-enabled when the
+        // suspension is lifted. Record an explicit request to disable it anyway, so that it stays
+        // off.
         let is_suspended = state.is_suspended(TrustAnchor::Webhook(webhook.id));
         match self.enabled {
             Some(true) if webhook.disabled.is_some() => {
@@ -315,7 +316,8 @@ pub struct RotateWebhookSecret {
     pub id: WebhookId,
     /// The new secret, sealed for this tenant, this id and the next version.
     pub secret: SealedSecret,
-    /// Grace period in seconds during which the old secret also signs. 0 revokes it immediately.
+    /// The grace period in seconds, during which messages are also signed with the old secret. If
+    /// 0, the old secret is revoked immediately.
     pub grace_s: u64,
 }
 

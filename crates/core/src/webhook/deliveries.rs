@@ -269,8 +269,9 @@ impl Decide for RetryDelivery {
 }
 
 impl Outbox {
-    /// Whether a new checkpoint can be queued: the endpoint subscribes to them, its chain has grown
-    /// since the last one, and that one has been attempted.
+    /// Whether a new checkpoint can be queued. The endpoint must be enabled and subscribe to
+    /// checkpoints. If there is a previous checkpoint, its delivery must have been attempted, and
+    /// the chain must have grown since it was queued.
     pub fn takes_checkpoint(&self, webhook: &Webhook, chain_end: u64) -> bool {
         webhook.disabled.is_none()
             && webhook.events.contains(CHECKPOINT_NAME)

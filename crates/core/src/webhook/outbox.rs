@@ -22,7 +22,7 @@ stored_tags! {
         1 => Pending = "pending",
         /// The endpoint accepted the event.
         2 => Delivered = "delivered",
-        /// The final attempt failed. It is only retried on request.
+        /// The final attempt failed. The delivery is only retried on request.
         3 => Failed = "failed",
     }
 }
@@ -154,7 +154,7 @@ impl Outbox {
         self.remove_delivery(CHECKPOINT_SEQ);
     }
 
-    /// Whether the event has been handled, apart from retries.
+    /// Whether the event has been handled. An event that is queued for retry counts as handled.
     pub fn is_finished(&self, seq: u64) -> bool {
         seq <= self.progress.position || self.progress.ahead.contains(&seq)
     }
@@ -206,9 +206,12 @@ impl Outbox {
         }
     }
 
-    /// Advances to `position`, and past any later events already handled. Nodes never send far
-    /// ahead of the position. If the set grows too large, dropping its furthest events at worst
-    /// causes a duplicate delivery.
+    /// Advances to `position`, and then past any directly following events that are already
+    /// handled.
+    ///
+    /// Nodes never send events far beyond the position, so the `ahead` set normally stays small. If
+    /// it does grow too large, its last entries are dropped. At worst, those events are delivered
+    /// twice.
     pub(super) fn advance_to(&mut self, position: u64) {
         let progress = &mut self.progress;
         progress.position = progress.position.max(position);

@@ -52,13 +52,14 @@ impl WebhookFormat {
 
 /// The event that opens an approval.
 pub const APPROVAL_REQUESTED: &str = "approval.requested";
-/// The event for a review that leaves a requirement open.
+/// The event for a review after which the approval still needs further reviews.
 pub const APPROVAL_REVIEWED: &str = "approval.reviewed";
-/// The events that a chat receives along with [`APPROVAL_REQUESTED`].
+/// The additional events that a chat endpoint receives if it subscribes to [`APPROVAL_REQUESTED`].
 const APPROVAL_OUTCOMES: [&str; 4] =
     [APPROVAL_REVIEWED, "approval.approved", "approval.denied", "approval.canceled"];
 
-/// A signing secret or a chat's URL, sealed outside the core for its tenant, endpoint and version.
+/// A signing secret or a chat endpoint's URL. It is encrypted outside the core, and the ciphertext
+/// is bound to the tenant, the endpoint and the version.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SealedSecret {
     /// The secret's version, starting at 1.
@@ -94,7 +95,7 @@ pub struct Webhook {
     pub tenant: Tenant,
     /// The display name.
     pub name: Option<String>,
-    /// The URL or, for a chat, only its origin.
+    /// The URL. For a chat endpoint, this holds only the URL's origin.
     pub url: String,
     /// Immutable.
     pub format: WebhookFormat,
@@ -118,8 +119,8 @@ pub struct Webhook {
     pub created_at: Millis,
     /// When the endpoint was last updated.
     pub updated_at: Millis,
-    /// The range of events the endpoint may have missed: those pending when it was disabled and
-    /// pruned before it was last enabled.
+    /// The range of events that the endpoint may have missed. These events were still undelivered
+    /// when the endpoint was disabled, and had been pruned by the time it was re-enabled.
     pub missed: Option<(u64, u64)>,
     /// The parties who chose the URL.
     pub url_set_by: SecretHolders,
@@ -146,9 +147,11 @@ impl Webhook {
         self.past.iter().find(|past| seq <= past.through)
     }
 
-    /// Preserves the current filter for events up to `through` before it changes. `position` is the
-    /// outbox position. If there are too many filters, the two oldest are merged, erring on the
-    /// side of sending too many events.
+    /// Saves the current filter so that it still applies to events up to `through`. Call this
+    /// before changing the filter. `position` is the outbox position.
+    ///
+    /// If too many filters are saved, the two oldest are merged. The merged filter may send extra
+    /// events, but never drops any.
     pub(super) fn preserve_filter(&mut self, through: u64, position: u64) {
         self.past.retain(|past| past.through > position);
         let enabled = self.disabled.is_none();

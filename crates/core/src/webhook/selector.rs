@@ -1,7 +1,8 @@
-//! Narrows an endpoint's events to some resources and some approvers.
+//! Filters an endpoint's events by resource and by approver.
 //!
-//! A filter ignores events that it does not apply to: events without a resource pass `resources`,
-//! and events without an approval pass the other two.
+//! A filter lets an event through if it does not apply to that event. Events without a resource
+//! always pass `resources`. Events without an approval always pass `approver_groups` and
+//! `include_self_confirmations`.
 
 use std::collections::BTreeSet;
 
@@ -18,12 +19,13 @@ use crate::{
 /// Filters the events that an endpoint subscribes to.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Selector {
-    /// `None` selects every resource, and targets that are not registered.
+    /// Selects events about these resources. `None` selects all targets, including unregistered
+    /// ones.
     pub resources: Option<BTreeSet<ResourceId>>,
     /// Selects the approvals that need a reviewer in one of these groups. `None` selects all that
     /// need a reviewer.
     pub approver_groups: Option<BTreeSet<String>>,
-    /// Whether to select the approvals that only their subject must confirm.
+    /// Whether to select approvals that only need confirmation from the person the agent acts for.
     pub include_self_confirmations: bool,
 }
 
@@ -33,7 +35,7 @@ pub struct Topic {
     /// The resources that the event is about. Empty if its target is unregistered, and `None` if it
     /// has no specific target.
     pub resources: Option<Vec<ResourceId>>,
-    /// For an approval's event: who decides.
+    /// Who decides the approval, if the event is about one.
     pub deciders: Option<Deciders>,
 }
 
@@ -64,8 +66,8 @@ impl Selector {
         selects_resource && selects_deciders
     }
 
-    /// Returns a selector that matches everything either one does. A list that exceeds its limit is
-    /// widened to match everything.
+    /// Returns a selector that matches everything that `self` or `other` matches. If a combined
+    /// list would exceed its size limit, that filter is dropped and matches everything.
     pub(super) fn union(&self, other: &Self) -> Self {
         Self {
             resources: either(

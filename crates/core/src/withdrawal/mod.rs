@@ -1,10 +1,13 @@
-//! Remembers access that was withdrawn by hand, so that an apply cannot restore it unnoticed.
+//! Remembers access that was withdrawn manually, so that applying configuration files (an *apply*)
+//! cannot silently restore it.
 //!
-//! Each configurable object is reduced to its *terms*: what it permits, such as a key or a scope,
-//! and what it restricts, such as a deny rule. A change outside an apply records the permits that
-//! it removes and the restrictions that it adds. An apply that reverses one has a [`Conflict`].
+//! Each configurable object is reduced to a set of *terms*. A term is either a *permit*, such as a
+//! key or a scope, or a *restriction*, such as a deny rule. When a manual change removes a permit
+//! or adds a restriction, that term is recorded. If an apply would undo a recorded change, the
+//! result is a [`Conflict`].
 //!
-//! Objects are identified by name, as in files, so a record outlives its object.
+//! Objects are identified by name, as they are in configuration files, so a record still applies
+//! after its object is deleted.
 
 mod records;
 mod terms;

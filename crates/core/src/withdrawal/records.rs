@@ -19,14 +19,16 @@ pub(super) const TERMS_MAX: usize = 2_048;
 /// Memory per record, excluding its terms.
 const RECORD_BYTES: u64 = 200;
 
-/// Capacity of each of a tenant's two agent pools.
+/// The capacity of an eviction pool for agents. Each tenant has one pool for existing agents and
+/// one for removed agents.
 const AGENT_POOL_MAX_BYTES: u64 = 4 * 1024 * 1024;
 
-/// Capacity of each of a tenant's other pools.
+/// The capacity of an eviction pool for any other kind of object.
 const POOL_MAX_BYTES: u64 = 1024 * 1024;
 
-/// A truncated hash. An accidental collision only causes a spurious conflict, and anyone able to
-/// craft one can already change the object.
+/// A truncated hash. An accidental collision only causes a spurious conflict. A deliberate
+/// collision gains nothing, because the attacker would already need permission to change the
+/// object.
 pub type Fingerprint = [u8; 8];
 
 pub(super) fn fingerprint(value: &impl Serialize) -> Fingerprint {
@@ -46,7 +48,7 @@ stored_tags! {
     }
 }
 
-/// Identifies an object within its tenant, by the name or URL that files use for it.
+/// Identifies an object within its tenant, by the name or URL used for it in configuration files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ObjectKey {
     pub kind: ObjectKind,
@@ -144,7 +146,7 @@ impl Withdrawals {
         })
     }
 
-    /// Replaces an object's record. One without terms is not stored.
+    /// Replaces an object's record. If the new record has no terms, the old one is simply removed.
     pub(crate) fn insert(&mut self, tenant: Tenant, record: Arc<Withdrawal>) {
         let withdrawals = self.tenants.entry(tenant).or_default();
         self.bytes.subtract(tenant, withdrawals.bytes.total());

@@ -1,7 +1,10 @@
 //! Reduces an object to what it permits and what it restricts.
 //!
-//! Each object is destructured without `..`, so that a new field compiles only once it is
-//! classified. A field is ignored only if files cannot change it, or if it is a mere label.
+//! Each object is destructured without `..`, so adding a field causes a compile error until the
+//! field is handled here. A field is ignored only if configuration files cannot change it, or if it
+//! is just a label.
+//!
+//! Throughout this module, `other` is the version of the object on the other side of the change.
 
 use std::collections::BTreeMap;
 
@@ -22,7 +25,8 @@ use crate::{
 /// The field name for the permit that represents an object's existence.
 pub(super) const EXISTENCE: &str = "name";
 
-/// The field name for the restriction imposed by an active policy, unless all its rules allow.
+/// The field name for a policy's active status. Being active counts as a restriction unless the
+/// policy has only allow rules.
 pub(super) const IS_ACTIVE: &str = "is_active";
 
 /// An object's terms before or after a change. Each term maps to its API field.
@@ -32,8 +36,8 @@ pub(super) struct Terms {
     pub(super) id: Option<String>,
     pub(super) permits: BTreeMap<Fingerprint, &'static str>,
     pub(super) restrictions: BTreeMap<Fingerprint, &'static str>,
-    /// Fields that grant no more access than in the version being compared, even if their terms
-    /// differ.
+    /// The fields that grant no more access than they do in the object's other version, even if
+    /// their terms differ.
     pub(super) no_wider: Vec<&'static str>,
 }
 
@@ -59,8 +63,8 @@ impl Terms {
         self.permit(field, is_permissive.then_some(()));
     }
 
-    /// Returns the permit that an object has unless it is paused or disabled. It includes the ID,
-    /// because objects with the same name share a record.
+    /// Returns the permit that represents being enabled, as opposed to paused or disabled. The
+    /// permit includes the object's ID, because objects with the same name share a record.
     pub(super) fn permit_to_be_on(&self) -> Fingerprint {
         fingerprint(&("on", &self.id))
     }
@@ -77,8 +81,9 @@ impl Terms {
         }
     }
 
-    /// Adds the fields that policies can read. A rule could allow any value or deny any metadata
-    /// key, so values count as permits and keys as restrictions.
+    /// Adds the agent fields that policies can read. Any value might be matched by an allow rule,
+    /// so values count as permits. Any metadata key might be matched by a deny rule, so keys count
+    /// as restrictions.
     fn add_attributes(&mut self, agent: &Agent, other: Option<&Agent>) {
         let Agent {
             name,
@@ -94,7 +99,7 @@ impl Terms {
             public_key: _,
             secret_hash: _,
             client: _,
-            // Files cannot change these.
+            // Configuration files cannot change these.
             id: _,
             tenant: _,
             token_epoch: _,
@@ -192,7 +197,7 @@ pub(super) fn agent(state: &State, agent: &Agent, other: Option<&Agent>) -> Term
         terms.permit("jwks", [PublicKey::Ed25519(agent.public_key)]);
     }
 
-    // Pausing must stay cheap, so skip what both sides have in common.
+    // Pausing an agent must stay cheap, so skip the client settings if they are unchanged.
     let namesake = other.filter(|other| other.name == agent.name);
     if namesake.is_some_and(|other| other.client == *client) {
         return terms;
@@ -208,7 +213,7 @@ pub(super) fn agent(state: &State, agent: &Agent, other: Option<&Agent>) -> Term
         ref metadata_url,
     } = *client;
 
-    // A leaked key is the same under any `kid`.
+    // Ignore the `kid`, so that a leaked key cannot be added back under a new one.
     terms.permit("jwks", keys.iter().map(|named| &named.key));
     terms.permit("redirect_uris", redirect_uris);
     terms.permit("metadata_url", metadata_url);
@@ -413,7 +418,8 @@ pub(super) fn webhook(webhook: &Webhook, other: Option<&Webhook>) -> Terms {
     if !format.is_chat() {
         terms.permit("url", [url]);
     } else if other.is_some() {
-        // The URL is sealed, so an old one cannot be recognized. Protect its replacement instead.
+        // A chat URL is encrypted, so we cannot tell whether an apply restores an old one. Treat
+        // the current URL as a restriction instead, so that replacing it is a conflict.
         terms.restrict("url", [secret.version]);
     }
     terms

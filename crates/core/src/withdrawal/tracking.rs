@@ -26,13 +26,14 @@ pub struct Conflict {
     pub object: ObjectKey,
     /// The object's display name.
     pub name: String,
-    /// The object's ID. The settings have none.
+    /// The object's ID, or `None` for the environment's settings.
     pub id: Option<String>,
     /// What the change would do, as a clause that follows "would".
     pub effect: String,
 }
 
-/// An object before and after an event. A side is `None` if the object does not exist there.
+/// An object's terms before and after an event. `old` is `None` if the event creates the object,
+/// and `new` is `None` if the event removes it.
 struct Transition {
     old: Option<Terms>,
     new: Option<Terms>,
@@ -49,7 +50,7 @@ impl Transition {
         Self { old: old.map(|old| terms(old, new)), new: new.map(|new| terms(new, old)) }
     }
 
-    /// Returns `None` unless `fact` changes an object that files can describe.
+    /// Returns `None` unless `fact` changes an object that configuration files can describe.
     fn of(state: &State, fact: &Fact) -> Option<Self> {
         if let Fact::Agent(event) = fact {
             Self::of_agent(state, event)
@@ -139,7 +140,8 @@ impl Transition {
 
     fn of_webhook(state: &State, event: &WebhookEvent) -> Option<Self> {
         let (old, new) = match event {
-            // Ignore the reason: an attacker can get their endpoint disabled by making it fail.
+            // Treat the endpoint as if it had been disabled manually, whatever the stored reason.
+            // An attacker can influence that reason by making their endpoint fail.
             WebhookEvent::Enabled(new, _) => {
                 let disabled = Some((DisabledReason::Requested, new.updated_at));
                 let old = Arc::new(Webhook { disabled, ..Webhook::clone(new) });
@@ -207,7 +209,8 @@ impl State {
         Some(Event::new(tenant, OrganizationEvent::KeptOff(terms.object, permit)))
     }
 
-    /// Returns what `event` would undo. Call this before applying it.
+    /// Returns a conflict if `event` would restore withdrawn access. Call this before applying the
+    /// event.
     pub(crate) fn conflict_of(&self, event: &Event) -> Option<Conflict> {
         let Transition { old, new } = Transition::of(self, &event.fact)?;
         let loosened = loosened(old.as_ref(), new.as_ref());
@@ -222,7 +225,7 @@ impl State {
             return None;
         }
 
-        // A policy is deactivated before it is deleted.
+        // Deleting a policy first emits a deactivation, so describe both events the same way.
         let is_lifted = old.as_ref().is_some_and(is_restricting_policy)
             && !new.as_ref().is_some_and(is_restricting_policy);
         let effect = if new.is_none() || is_lifted {
@@ -241,7 +244,8 @@ impl State {
     /// Updates the records of withdrawn access. Call this before applying `event`.
     pub(crate) fn track_withdrawals(&mut self, event: &Event) {
         if let Fact::Organization(OrganizationEvent::KeptOff(object, permit)) = &event.fact {
-            self.revise(event.chain, *object, false, &BTreeMap::new(), BTreeSet::from([*permit]));
+            let is_gone = false;
+            self.revise(event.chain, *object, is_gone, &BTreeMap::new(), BTreeSet::from([*permit]));
             return;
         }
 
@@ -251,21 +255,26 @@ impl State {
             && let Some(new) = &new
             && old.object != new.object
         {
-            // Carry the record over to the new name. Files may still use the old one.
+            // The object was renamed, so copy its record to the new name. Keep a record under the
+            // old name too, because configuration files may still use that name.
             let inherited = self.withdrawn(event.chain, old.object).iter().copied().collect();
-            self.revise(event.chain, new.object, false, &BTreeMap::new(), inherited);
+            let is_gone = false;
+            self.revise(event.chain, new.object, is_gone, &BTreeMap::new(), inherited);
             self.track(event, Some(old), None);
         }
         self.track(event, old.as_ref(), new.as_ref());
     }
 
+    /// Records the terms that a change withdraws, and forgets those that it *settles*, meaning that
+    /// they no longer need protection from an apply.
     fn track(&mut self, event: &Event, old: Option<&Terms>, new: Option<&Terms>) {
         let Some(object) = new.or(old).map(|side| side.object) else { return };
         let mut settled = loosened(old, new);
         let mut withdrawn = BTreeMap::new();
 
         if event.is_from_apply {
-            // The files contain these restrictions, so they may also remove them.
+            // These restrictions now come from the configuration files, so a later apply may remove
+            // them.
             if let Some(new) = new {
                 settled.extend(&new.restrictions);
             }
@@ -291,8 +300,9 @@ impl State {
                 withdrawn.remove(&removed.permit_to_be_on());
             }
 
-            // Configuration files may adopt a new policy and edit its rules, unless it replaces a
-            // policy that they manage.
+            // If a policy was created manually, an apply may take it over and edit its rules, so
+            // protect only its active status. If it replaces a removed policy of the same name,
+            // protect its rules too.
             let record = self.withdrawals.get(event.chain, object);
             if old.is_none() && !record.is_some_and(|record| record.is_gone) {
                 withdrawn.retain(|_, field| *field == IS_ACTIVE);
