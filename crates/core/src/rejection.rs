@@ -79,7 +79,7 @@ stored_tags! {
         3 => NotConnected,
         /// The resource's upstream is not the one that the person consented to.
         4 => Changed,
-        /// The grant is not waiting for this callback in this session.
+        /// The grant is not expecting this callback, or expects it in a different session.
         5 => NotPending,
     }
 }
@@ -216,7 +216,8 @@ stored_enum! {
         /// The organization has reached its daily audit event quota.
         200 => EventsSpent(EventsSpent),
         201 => BudgetSpent(BudgetSpent),
-        /// The requester described here has too many open approvals, or they are too large.
+        /// A requester has too many open approvals, or they are too large. Carries a description of
+        /// the requester.
         202 => ApprovalBacklog(String),
         203 => CapacityExceeded(CapacityExceeded),
         /// At least half of the voters are almost out of disk space.

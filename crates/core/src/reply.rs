@@ -72,7 +72,7 @@ macro_rules! replies {
             /// Whether the reply is stored in an idempotency record and replayed on retry.
             pub(super) fn is_kept(&self) -> bool {
                 match self {
-                    // A copy of the account would outlive its grant.
+                    // A stored reply would keep the upstream account after its grant is gone.
                     Self::Grant(grant) if grant.account.is_some() => false,
                     Self::TokenDenied(_)
                     | Self::TokenThrottled(_)
@@ -191,7 +191,7 @@ pub struct SignedIn {
 /// The reply to [`super::token::ConsumeToken`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Consumption {
-    /// Whether the token is valid for this attempt. If not, verifying it gives the reason.
+    /// Whether the token is valid for this attempt. If it is not, verify the token to find out why.
     pub is_won: bool,
 }
 
@@ -199,13 +199,13 @@ pub struct Consumption {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Throttled {
     pub rule: RuleRef,
-    /// The end of its window.
+    /// When the throttle's window ends.
     pub until: Millis,
-    /// Seconds until then, at least 1.
+    /// Seconds until the window ends, at least 1.
     pub retry_after_s: Seconds,
-    /// What the request would have cost.
+    /// The cost of the denied request.
     pub cost: u64,
-    /// What is left of the limit in this window.
+    /// The amount that can still be spent in this window.
     pub remaining: u64,
 }
 

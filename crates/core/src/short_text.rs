@@ -1,5 +1,5 @@
-//! An inline string for formatting ids and timestamps without allocating. Every verification
-//! response contains several.
+//! An inline string for formatting ids and timestamps without allocating. This matters because
+//! every verification response contains several such values.
 
 use std::ops::Deref;
 

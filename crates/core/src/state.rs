@@ -59,7 +59,7 @@ pub struct State {
     pub trusted_issuers: crate::trust::TrustedIssuers,
     /// Agents' identities at trusted issuers.
     pub identities: crate::trust::Identities,
-    /// Access that was withdrawn by hand, which an apply must not restore.
+    /// Access that was withdrawn manually. Applying a configuration file must not restore it.
     pub withdrawals: crate::withdrawal::Withdrawals,
     pub identity_providers: crate::identity_provider::IdentityProviders,
     pub people: crate::person::People,

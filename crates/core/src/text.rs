@@ -1,8 +1,9 @@
-//! Validates strings in commands: length in characters, no empty names, and no control characters
-//! (Unicode category Cc) except line breaks in descriptions and intents.
+//! Validates the strings in commands. Lengths are counted in characters, and names must not be
+//! empty. Control characters (Unicode category Cc) are rejected, except for line breaks in
+//! multi-line fields such as descriptions.
 //!
-//! The API validates first and reports all invalid fields together. These checks keep the state
-//! valid whoever proposes the command.
+//! The API validates requests first, and reports all invalid fields together. The checks are
+//! repeated here so that the state stays valid no matter who proposes a command.
 
 use super::Rejection;
 use crate::limits;

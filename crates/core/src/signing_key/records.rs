@@ -86,7 +86,8 @@ impl SigningKeys {
 
     /// Returns the retired keys that can be removed at `at`.
     pub(crate) fn removable(&self, at: Millis) -> impl Iterator<Item = SigningKeyId> {
-        self.list(&true).filter(move |key| key.is_removable(at)).map(|key| key.id)
+        let is_retired = true;
+        self.list(&is_retired).filter(move |key| key.is_removable(at)).map(|key| key.id)
     }
 
     /// Records that the key signed a token that expires at `expires_at`.

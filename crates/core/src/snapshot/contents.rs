@@ -1,4 +1,5 @@
-//! The table of snapshot records, which generates the code to write, restore and check snapshots.
+//! Lists every kind of snapshot record. A macro generates the code that writes, restores and checks
+//! snapshots from this list.
 //!
 //! Snapshots contain no indexes, since those can be rebuilt from the records.
 
@@ -423,7 +424,8 @@ impl Record {
 /// Checks cross-record invariants. `revoked` is the number of tokens marked as revoked in their
 /// blocks.
 pub(super) fn check_whole(state: &State, revoked: usize) -> Result<(), &'static str> {
-    // Otherwise such a token's descendants would become valid again.
+    // Descendants look up their ancestors in `revoked_at`. If a revoked token were missing there,
+    // its descendants would become valid again.
     ensure(state.tokens.revoked_at.len() == revoked, "a revoked token without its time")?;
 
     let have_plans = state.organizations.values().all(|org| state.plans.get(&org.plan).is_some());

@@ -55,7 +55,8 @@ pub fn write(state: &State, out: &mut dyn Write) -> io::Result<()> {
 fn write_record(out: &mut impl Write, record: &Record) -> io::Result<()> {
     let bytes = codec::encode(record);
     let length = bytes.len();
-    // `read` would reject this record, making the snapshot useless. Fail and keep the previous one.
+    // `read` would reject this record, making the snapshot useless. Fail now, so that the previous
+    // snapshot is kept.
     if length > STORED_ITEM_MAX_BYTES {
         let message =
             format!("a record is {length} bytes long, but the limit is {STORED_ITEM_MAX_BYTES}");

@@ -1,9 +1,10 @@
 //! Workload identity federation: trusting tokens from the platforms that run agents.
 //!
-//! An agent may have identities at a trusted issuer. A workload whose token matches one
-//! authenticates as that agent without a secret. A node verifies the external token and reports the
-//! issuer epoch it used, and the core rejects the result if the issuer or identity has changed
-//! since.
+//! An agent may have identities at a trusted issuer. If a workload's token matches one of them, the
+//! workload authenticates as that agent without a secret.
+//!
+//! A node verifies the external token, and reports the issuer's epoch at that time. The core
+//! rejects the result if the issuer or identity has changed since the verification.
 
 mod commands;
 mod events;

@@ -83,8 +83,11 @@ impl WorkloadProof {
     }
 }
 
-/// Whether an external token is certainly unused. A token from before a restore could have been
-/// used after the backup was taken, and nonces are only remembered for a limited time.
+/// Whether an external token is known to be unused.
+///
+/// There are two cases in which a missing nonce proves nothing, so this returns `false`. A token
+/// issued before a restore may have been used after the backup was taken. A long-lived token could
+/// outlast the time for which nonces are remembered.
 pub(crate) fn is_unused(
     state: &State,
     at: Millis,

@@ -60,12 +60,12 @@ pub struct TrustedIssuer {
     pub dedicated: bool,
     /// Keys supplied with [`TrustedIssuer::keys`] that were skipped as unusable.
     pub skipped_keys: Vec<SkippedKey>,
-    /// The parties who configured which of its tokens are accepted.
+    /// The parties who configured the conditions for accepting the issuer's tokens.
     pub set_by: SecretHolders,
 }
 
 impl TrustedIssuer {
-    /// Returns the first field that makes this issuer accept a token `old` would reject, if any.
+    /// Returns the first field that is more permissive than it was in `old`, if any.
     pub(super) fn widened_field(&self, old: &Self) -> Option<&'static str> {
         fn has_more<T: PartialEq>(new: &[T], old: &[T]) -> bool {
             new.iter().any(|item| !old.contains(item))

@@ -124,14 +124,15 @@ impl Decide for LinkAccount {
     }
 }
 
-/// Claims the exclusive right to refresh an account. A no-op unless the account's [`NextStep`] is a
-/// refresh, so the node must check [`Account::is_claimed_by`] on the reply.
+/// Claims the exclusive right to refresh an account. The command does nothing unless the account's
+/// [`NextStep`] is a refresh, so the node must call [`Account::is_claimed_by`] on the reply to
+/// learn whether it got the claim.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClaimRefresh {
     pub request: ReleaseRequest,
-    /// The generation to replace.
+    /// The generation of the access token to replace. See [`Account::generation`].
     pub generation: u64,
-    /// The generation to which the upstream responded with 401.
+    /// The generation of the access token that the upstream rejected with a 401, if any.
     pub rejected_generation: Option<u64>,
     pub claim: ClaimId,
 }
@@ -160,7 +161,8 @@ fn find_claimed(state: &State, id: GrantId, claim: ClaimId) -> Option<(&Arc<Gran
 }
 
 stored_enum! {
-    /// How a refresh attempt ended, unless it ended the grant.
+    /// The result of a refresh attempt. A permanent failure is reported with [`DisconnectAccount`]
+    /// instead.
     #[derive(Debug, Clone, PartialEq, Eq)]
     pub enum RefreshResult {
         1 => Refreshed(AccountTokens),
@@ -197,7 +199,8 @@ impl Decide for FinishRefresh {
     }
 }
 
-/// Revokes a grant whose account can no longer be refreshed, unless the claim is gone.
+/// Revokes a grant whose account can no longer be refreshed. Does nothing if the node no longer
+/// holds the refresh claim.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DisconnectAccount {
     pub grant: GrantId,

@@ -40,7 +40,8 @@ pub struct PendingLink {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 struct RefreshClaim {
     id: ClaimId,
-    /// When another node may take over. The claim remains valid until one does.
+    /// When another node may take over the refresh. The claim remains valid after this time until
+    /// another node actually does.
     expires_at: Millis,
 }
 
@@ -63,7 +64,7 @@ pub struct Account {
     failures: u8,
     /// The earliest time at which an upstream's 401 can force another refresh.
     forceable_at: Millis,
-    /// When a tick next checks that the grant has not ended.
+    /// When a tick should next check whether the account's grant is still valid.
     pub(crate) sweep_at: Millis,
 }
 
@@ -74,7 +75,7 @@ pub enum NextStep {
     Refresh,
     /// Another attempt holds the claim, which expires at this time.
     Wait(Millis),
-    /// The last refresh failed, and none may start before this time.
+    /// The last refresh failed, and the next one must not start before this time.
     BackOff(Millis),
     /// The upstream rejected the token, but no refresh can be forced before this time.
     Throttle(Millis),
@@ -96,7 +97,8 @@ impl Account {
         })
     }
 
-    /// Returns what to do at `at`. The upstream responded with 401 to `rejected_generation`.
+    /// Returns what the node should do at time `at`. If the upstream rejected an access token with
+    /// a 401, `rejected_generation` is that token's generation.
     pub fn next_step(&self, at: Millis, rejected_generation: Option<u64>) -> NextStep {
         if let Some(claim) = self.claim.filter(|claim| at < claim.expires_at) {
             return NextStep::Wait(claim.expires_at);
@@ -129,7 +131,8 @@ impl Account {
         let mut claimed = Self { claim: Some(RefreshClaim { id, expires_at }), ..self.clone() };
 
         if !self.is_due(at) {
-            // The upstream rejected the token, so it stays due even if this attempt fails.
+            // This refresh was forced because the upstream rejected the token. Mark the token as
+            // due, so that it is still refreshed if this attempt fails.
             claimed.refresh_at = Some(at);
             claimed.forceable_at = at.saturating_add(limits::FORCED_REFRESH_INTERVAL_S * 1000);
         }

@@ -1,4 +1,5 @@
-//! Decides whose account a gateway may use. Nodes run these checks on a view, and again in the log.
+//! Decides which person's account a gateway may use. A node first runs these checks against its
+//! local view, and they run again when the log entry is applied.
 
 use std::sync::Arc;
 
@@ -62,7 +63,8 @@ impl ReleaseRequest {
             return Err(UpstreamRejection::NotConnected.into());
         }
 
-        // An exchanged token keeps its `grant_id`, but is not renewed by that grant.
+        // Only a token issued directly from the grant may use the account. `renewed_by` excludes
+        // exchanged tokens, even though they carry the same `grant_id`.
         let id = bearer.token.renewed_by().ok_or(UpstreamRejection::NotConnected)?;
         let grant = state
             .grants

@@ -56,7 +56,7 @@ pub struct OAuthSettings {
     pub issuer: String,
     pub authorization_endpoint: String,
     pub token_endpoint: String,
-    /// Where a client is registered per grant, unless `client_id` is set.
+    /// The endpoint for registering a separate client for each grant. Unused if `client_id` is set.
     pub registration_endpoint: Option<String>,
     /// The resource indicator (RFC 8707). Defaults to the upstream's URL.
     pub resource: Option<String>,
@@ -74,7 +74,7 @@ pub struct OAuthSettings {
 /// An upstream's non-secret settings.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpstreamSettings {
-    /// The only URL for which a gateway gets people's tokens.
+    /// The upstream's URL. A gateway only receives a person's token if it names exactly this URL.
     pub url: String,
     /// `None` if people enter an API key instead.
     pub oauth: Option<OAuthSettings>,
@@ -113,7 +113,8 @@ impl UpstreamSettings {
         Sha256::digest(codec::encode(self))
     }
 
-    /// Returns the owner of the client secret, which cannot be decrypted under other settings.
+    /// Returns the owner that the client secret is encrypted for. The owner includes a digest of
+    /// these settings, so the secret cannot be decrypted if they change.
     pub fn client_secret_owner(&self, resource: ResourceId) -> SecretOwner {
         SecretOwner::UpstreamClient(resource, self.digest())
     }
@@ -134,7 +135,7 @@ impl OAuthSettings {
         host_of(&self.authorization_endpoint)
     }
 
-    /// Returns the host that issues their tokens.
+    /// Returns the host of the token endpoint.
     pub fn token_host(&self) -> String {
         host_of(&self.token_endpoint)
     }

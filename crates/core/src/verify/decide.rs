@@ -4,11 +4,11 @@
 //! is therefore authentic, and no signature check is needed. The verdict depends on the status of
 //! the signing key, token and agent, the time, and the request's conditions.
 //!
-//! **Miss**: a signature check determines the reason. An unexpired, validly signed token that is
-//! not in this view is [`Verdict::Unseen`]: either it is newer than the view, or a signing key has
-//! leaked. The caller waits once for a newer view and calls [`decide_settled`], which returns
-//! `not_issued` if it is still missing. Claims this cluster never produces are `not_issued`
-//! immediately.
+//! **Miss**: there is no matching record, so the signature is checked to find out why. An
+//! unexpired, validly signed token is [`Verdict::Unseen`]: either it is newer than the view, or a
+//! signing key has leaked. The caller waits once for a newer view and calls [`decide_settled`],
+//! which returns `not_issued` if the token is still missing. If the token has claims that this
+//! cluster would never produce, the result is `not_issued` immediately.
 //!
 //! The caller supplies the time.
 
@@ -37,8 +37,9 @@ pub struct VerifyRequest<'a> {
     pub token: &'a str,
     /// Scopes that the token must cover.
     pub required_scope: &'a [String],
-    /// The resource receiving the token. `None` skips the check, unless the environment requires
-    /// it. `any` is not special here: it does not match a token for a specific target.
+    /// The resource receiving the token. `None` skips the check, unless the environment requires a
+    /// target. Passing `any` does not act as a wildcard: it does not match a token that was issued
+    /// for a specific target.
     pub target_service: Option<&'a str>,
     /// Whether the caller checks the target itself, as with introspection. If so, `target_service`
     /// is ignored.
@@ -47,8 +48,8 @@ pub struct VerifyRequest<'a> {
     pub environment: Option<Environment>,
     /// The expected organization. `None` skips the check.
     pub organization: Option<OrgId>,
-    /// The digest of the call that the resource is being asked to run. The token must be bound to
-    /// it, or to no call if this is `None`.
+    /// The digest of the call that the resource is being asked to run. If set, the token must be
+    /// bound to this call. If `None`, the token must not be bound to any call.
     pub call: Option<Hash>,
     /// The id of the attempt to consume the token, or `None` for a plain verification.
     pub attempt: Option<Hash>,
@@ -82,8 +83,8 @@ pub struct Valid<'a> {
     pub may_act: Option<AgentId>,
     /// Further scopes that the token's calls may use, each time with an approval.
     pub on_approval: &'a [String],
-    /// Whether the token is single-use and unconsumed. If so, it is valid only if this attempt wins
-    /// in the log.
+    /// Whether the token is single-use and has not been consumed yet. If so, the token is valid
+    /// only if this attempt is the first to consume it in the log.
     pub is_unconsumed: bool,
 }
 
