@@ -31,8 +31,8 @@ pub fn for_connections() -> usize {
     limit() - DESCRIPTORS_RESERVED_MAX.min(limit() / 2)
 }
 
-/// Caps `most`, a limit on resources that each use one descriptor. The result is lower if the
-/// descriptor limit is low, leaving the bulk of the reserve for storage.
+/// Lowers the limit `most` if this process has few file descriptors. Use this for resources that
+/// each hold one descriptor, so that they leave most of the reserve for storage.
 pub fn at_most(most: usize) -> usize {
     const PART_OF_RESERVE: usize = 8;
     most.min(limit() / 2 / PART_OF_RESERVE).max(1)

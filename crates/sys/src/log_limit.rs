@@ -11,7 +11,8 @@ use std::time::{Duration, Instant};
 
 use crate::limits::{LOG_CAUSES_MAX, LOG_REPEAT_PAUSE};
 
-/// The catch-all for a message's causes beyond [`LOG_CAUSES_MAX`].
+/// Once a message has [`LOG_CAUSES_MAX`] distinct causes, any further causes are counted under this
+/// label.
 const OTHER_CAUSES: &str = "other causes";
 
 static RECENT: Mutex<Recent> = Mutex::new(Recent(BTreeMap::new()));

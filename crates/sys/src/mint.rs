@@ -1,5 +1,5 @@
-//! Generates random bytes, and ULIDs that are monotonic within this process so that sorting by id
-//! sorts by age.
+//! Generates random bytes and ULIDs. The ULIDs are monotonic within this process, so sorting by id
+//! also sorts by creation time.
 
 use std::sync::{Mutex, PoisonError};
 

@@ -10,8 +10,8 @@ use std::{fs, io, net::IpAddr, path::Path};
 
 use socket2::SockRef;
 
-/// Returns whether this process uses Linux-only features, which exact revocation across nodes
-/// requires. In test builds, `AUTHRAI_TEST_PORTABLE` forces the portable code on Linux.
+/// Returns whether this process uses Linux-only features. Exact revocation across nodes depends on
+/// those features. In test builds, `AUTHRAI_TEST_PORTABLE` forces the portable code on Linux.
 #[inline]
 #[must_use]
 pub fn is_linux() -> bool {
@@ -48,8 +48,9 @@ pub fn lower_thread_priority(nice: i32) -> io::Result<()> {
     Ok(())
 }
 
-/// Disables transparent huge pages for this process. Each thread has mostly unused memory for every
-/// allocation size class, so huge pages cost a node about 50 MiB for almost no speedup.
+/// Disables transparent huge pages for this process. The allocator reserves memory per thread and
+/// size class, and most of it stays unused. Backing that memory with huge pages costs a node about
+/// 50 MiB for almost no speedup.
 ///
 /// # Errors
 ///

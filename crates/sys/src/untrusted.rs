@@ -12,8 +12,8 @@ use serde_json::Value;
 pub fn is_hidden(c: char) -> bool {
     match c {
         ' '..='~' => false,
-        // Fillers, variation selectors and the empty Braille cell, which count as letters, marks or
-        // symbols.
+        // Fillers, variation selectors and the empty Braille cell are invisible, but Unicode
+        // classifies them as letters, marks or symbols, so the check below would miss them.
         '\u{34f}'
         | '\u{115f}'..='\u{1160}'
         | '\u{17b4}'..='\u{17b5}'
@@ -23,8 +23,8 @@ pub fn is_hidden(c: char) -> bool {
         | '\u{fe00}'..='\u{fe0f}'
         | '\u{ffa0}'
         | '\u{e0100}'..='\u{e01ef}' => true,
-        // The standard library knows which characters are printable. It escapes combining marks
-        // only at the start of a string, hence the `a`.
+        // `escape_debug` expands any character that is not printable. It also escapes a combining
+        // mark at the start of a string, so put an `a` in front to allow those marks.
         _ => format!("a{c}").escape_debug().count() > 2,
     }
 }

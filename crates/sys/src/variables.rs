@@ -1,5 +1,6 @@
-//! Validates environment variables read by libraries, which would otherwise panic on a bad value,
-//! fail much later, or silently ignore it. Errors never show the value, which may be a secret.
+//! Validates the environment variables that our dependencies read. Given a bad value, those
+//! libraries would panic, fail much later, or silently ignore it. Errors never show the value,
+//! because it may be a secret.
 
 use std::{env, fs::File};
 

@@ -1,4 +1,4 @@
-//! The size of a shared resource, and the macro that declares a crate's table of them.
+//! The capacity of a shared resource, and a macro for declaring a crate's capacities.
 
 /// How much of a resource a node has, and how much of it one key may hold.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -36,8 +36,9 @@ pub fn half_the_cpus() -> usize {
     std::thread::available_parallelism().map_or(0, |cpus| cpus.get() / 2)
 }
 
-/// Declares a [`Capacity`] constant for each row, and a test that no key can starve another in any
-/// of them. A row is a doc comment followed by `NAME { total: 64, per_key: 8 }`.
+/// Declares a [`Capacity`] constant for each row. Also generates a test that checks, for each
+/// capacity, that one key cannot starve another. A row is a doc comment followed by
+/// `NAME { total: 64, per_key: 8 }`.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! __capacities {

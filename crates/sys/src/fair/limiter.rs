@@ -1,7 +1,8 @@
 //! Limits concurrent operations or the bytes they hold, rejecting any excess immediately.
 //!
-//! No key may hold more than remains free (the dynamic thresholds of Choudhury and Hahne, 1998):
-//! `n` greedy keys each get 1/(n+1) of the total, leaving one share free for a new key.
+//! A key may not hold more units than are still free (the dynamic thresholds of Choudhury and
+//! Hahne, 1998). As a result, `n` greedy keys each get 1/(n+1) of the total, which leaves one share
+//! free for a new key.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 

@@ -10,16 +10,19 @@ use tokio::{runtime::Handle, time::sleep};
 
 use super::Slot;
 
-/// A slot stays occupied for this multiple of the CPU time used, which caps it at an eighth of a CPU.
+/// After its work finishes, a slot stays occupied for this multiple of the CPU time used. This
+/// limits each slot to an eighth of a CPU.
 pub const PAUSE_FACTOR: u32 = 7;
 
-/// Work that uses less CPU time causes no pause, since timers are too coarse for it.
+/// Work that uses less CPU time than this causes no pause, because timers are too coarse for such
+/// short delays.
 const CHARGED_MIN: Duration = Duration::from_micros(250);
 
 /// A [`Slot`] whose release is delayed in proportion to the CPU time used. That time is measured
 /// rather than estimated, so no input can be undercharged.
 ///
-/// Move it into the work, so that a client cannot avoid the pause by disconnecting.
+/// Move the slot into the closure that does the work, so that a client cannot avoid the pause by
+/// disconnecting.
 pub struct MeteredSlot<K: Ord + Clone + Send + 'static> {
     /// `None` only during drop.
     slot: Option<Slot<K>>,

@@ -5,8 +5,8 @@
 //! key.
 //!
 //! - [`Limiter`] limits concurrent operations or bytes, and rejects the excess.
-//! - [`FairQueue`] makes the excess wait for a slot, and weighs operations by cost. [`Threads`] is
-//!   a thread pool behind one, and [`MeteredSlot`] limits a slot to a share of a CPU.
+//! - [`FairQueue`] makes excess operations wait for a slot, and weighs them by cost. [`Threads`] is
+//!   a thread pool fed by such a queue, and [`MeteredSlot`] limits a slot to a share of a CPU.
 //! - [`RoundRobin`] orders items for a single consumer, without locks or wakeups.
 //! - [`RateLimiter`] limits requests per second or minute.
 //! - [`FailureCounter`] counts failures per second. Unlike a rate limit, a count can be read

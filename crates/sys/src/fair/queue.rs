@@ -3,9 +3,13 @@
 //!
 //! This is start-time fair queueing (Goyal, Vin and Cheng, 1996). Each key has a virtual time that
 //! advances by the cost of each operation, and the waiting key with the lowest virtual time goes
-//! next. With equal costs, this is round-robin. A key that was idle resumes at the current virtual
-//! time, so idling earns no credit. Its virtual time is discarded only once the others have caught
-//! up. The queue itself is unbounded: a [`Limiter`](super::Limiter) admits each waiter.
+//! next. With equal costs, this is round-robin.
+//!
+//! An idle key's virtual time is kept until the other keys have caught up with it. After that, the
+//! key resumes at the current virtual time, so idling earns no credit.
+//!
+//! The queue itself is unbounded. Callers limit the number of waiters with a
+//! [`Limiter`](super::Limiter).
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -78,8 +82,8 @@ impl<K: Ord + Clone> FairQueue<K> {
         self.assign_slots();
         match woken.await {
             Ok(slot) => slot,
-            // Unreachable: a waiter is only removed along with its future. Exceeding the capacity
-            // is still better than losing a request.
+            // This cannot happen, because a waiter is only removed when its future is dropped. If
+            // it ever does, exceed the capacity rather than lose the request.
             Err(_) => {
                 self.lock().usage.add(&key, 1);
                 Slot { queue: self.clone(), key }
@@ -92,7 +96,8 @@ impl<K: Ord + Clone> FairQueue<K> {
         loop {
             let next = self.lock().next();
             let Some((key, wake)) = next else { return };
-            // If the waiter is gone, dropping the slot frees it. The lock is not held here.
+            // If the waiter is gone, the slot is dropped and freed. Dropping a slot takes the lock,
+            // so the lock must not be held here.
             drop(wake.send(Slot { queue: self.clone(), key }));
         }
     }
@@ -159,7 +164,8 @@ impl<K: Ord + Clone> Queue<K> {
         Some((key, waiter.wake))
     }
 
-    /// Marks `key` as idle. Its virtual time is kept while it is ahead of the current one.
+    /// Marks `key` as idle. The key is remembered only while its virtual time is ahead of the
+    /// queue's.
     fn set_idle(&mut self, key: &K, time: u64) {
         if time > self.virtual_time {
             self.ahead.insert((time, key.clone()));

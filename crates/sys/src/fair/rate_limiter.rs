@@ -1,4 +1,5 @@
-//! A token bucket (GCRA) per key, which holds one second, minute or hour of requests.
+//! Rate limiting with one token bucket (GCRA) per key. A full bucket allows a burst of one
+//! second's, minute's or hour's worth of requests.
 
 use std::{
     hash::Hash,
@@ -49,7 +50,7 @@ impl<K: Hash + Eq + Clone> RateLimiter<K> {
     ///
     /// # Errors
     ///
-    /// The seconds until the next request is allowed, at least 1.
+    /// If the rate is exceeded, returns the seconds until the next request is allowed, at least 1.
     pub fn take(&self, key: &K) -> Result<u32, u64> {
         self.sweep();
         match self.buckets.check_key(key) {
@@ -61,8 +62,8 @@ impl<K: Hash + Eq + Clone> RateLimiter<K> {
         }
     }
 
-    /// Like [`Self::take`], but counts nothing and returns `None` while `keys_max` keys are
-    /// tracked.
+    /// Like [`Self::take`], but limits the number of tracked keys. If `keys_max` keys are already
+    /// tracked, returns `None` without counting the request.
     pub fn take_bounded(&self, key: &K, keys_max: usize) -> Option<Result<u32, u64>> {
         if self.buckets.len() >= keys_max {
             self.sweep();

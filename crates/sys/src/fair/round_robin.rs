@@ -1,8 +1,9 @@
 //! A queue that is round-robin across keys, and FIFO within each.
 //!
-//! A new key joins at the back, whereas a [`FairQueue`](super::FairQueue) serves it ahead of busy
-//! keys and breaks ties by key. Here the order does not depend on how keys sort, so shedding late
-//! items does not always hit the same keys. The caller bounds the queue's length.
+//! A new key joins at the back of the queue. In contrast, a [`FairQueue`](super::FairQueue) serves
+//! a new key ahead of busy ones, and breaks ties by comparing keys. This queue never orders keys by
+//! value, so dropping overdue items does not always penalize the same keys. The caller is
+//! responsible for limiting the queue's length.
 
 use std::collections::{BTreeMap, VecDeque};
 

@@ -52,8 +52,8 @@ impl<K: Ord + Clone> Usage<K> {
         Ok(())
     }
 
-    /// Returns whether `key` may take another queue slot. Slots are held briefly, so only the last
-    /// free one is reserved for a key that holds none.
+    /// Returns whether `key` may take another queue slot. The last free slot is reserved for keys
+    /// that hold no slot yet. Reserving one is enough, because slots are only held briefly.
     pub(super) fn can_have_slot(&self, key: &K) -> bool {
         let held = self.of(key);
         let free = self.free();

@@ -104,7 +104,8 @@ impl KeyFile {
     /// Atomically creates a file with one new key. Never overwrites an existing file.
     pub fn create(path: &Path) -> Result<Self, KeyFileError> {
         let keys = random_key(1);
-        write(path, &keys, false).map_err(|source| match source.kind() {
+        let replaces = false;
+        write(path, &keys, replaces).map_err(|source| match source.kind() {
             io::ErrorKind::AlreadyExists => KeyFileError::Exists(path.to_owned()),
             _ => KeyFileError::Unwritable(path.to_owned(), source),
         })?;
@@ -136,7 +137,8 @@ impl KeyFile {
             std::fs::rename(path, aside).map_err(unwritable)?;
         }
 
-        write(path, &keys, false).map_err(unwritable)?;
+        let replaces = false;
+        write(path, &keys, replaces).map_err(unwritable)?;
         Ok(Self::new(path, keys))
     }
 
@@ -186,8 +188,8 @@ impl KeyFile {
         self.identifier_key().mac("link of a person", &[org, issuer.as_bytes(), subject.as_bytes()])
     }
 
-    /// Decrypts a stored secret with whichever key encrypted it. Decrypt client input with
-    /// [`KeyFile::active`] instead, so that a retired key cannot forge it.
+    /// Decrypts a stored secret with whichever key encrypted it. For client input, use
+    /// [`KeyFile::active`] instead, so that someone who holds a retired key cannot forge the input.
     pub fn open(&self, aad: &[u8], sealed: &[u8]) -> Result<Zeroizing<Vec<u8>>, OpenError> {
         let version = key_version_of(sealed).ok_or(OpenError::NotSealed)?;
         self.get(version).ok_or(OpenError::KeyMissing(version))?.open(aad, sealed)
@@ -223,9 +225,10 @@ impl KeyFile {
             }
         }
 
-        // A symbolic link must keep pointing to the real file.
+        // If the path is a symbolic link, replace the file that it points to rather than the link.
         let target = self.path.canonicalize().unwrap_or_else(|_| self.path.clone());
-        write(&target, &keys, true)
+        let replaces = true;
+        write(&target, &keys, replaces)
             .map_err(|source| KeyFileError::Unwritable(self.path.clone(), source))?;
         self.keys.store(Arc::new(keys));
         Ok(())
@@ -328,17 +331,18 @@ fn read_private(path: &Path) -> Result<Zeroizing<String>, KeyFileError> {
     }
 }
 
-/// Returns whether this process belongs to the group `gid`. Root's group counts too, because
-/// systemd credentials have that group, and grant the service access through an ACL.
+/// Returns whether this process belongs to the group `gid`. Root's group is accepted too, because
+/// systemd's credential files belong to that group. The service reads those files through an ACL.
 fn is_own_group(gid: u32) -> bool {
     gid == 0
         || gid == getegid().as_raw()
         || getgroups().unwrap_or_default().iter().any(|group| group.as_raw() == gid)
 }
 
-/// Returns whether a file with this mode is private to the node. Group read access is allowed for a
-/// mounted secret (one that is read-only or owned by another user), because that is how the node
-/// gets to read it.
+/// Returns whether a file with this mode is private to the node.
+///
+/// A mounted secret may be readable by the node's group, because the node reads it through that
+/// group. A file counts as a mounted secret if it is read-only or owned by another user.
 const fn is_private(mode: u32, is_own: bool, has_own_group: bool) -> bool {
     let is_mounted = has_own_group && (!is_own || mode & 0o200 == 0);
     let forbidden_bits = if is_mounted { 0o037 } else { 0o077 };
