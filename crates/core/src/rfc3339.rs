@@ -9,7 +9,7 @@ pub const LAST_MS: u64 = 253_402_300_799_999;
 
 /// Formats `ms` without the trailing `Z`. Every event and response contains timestamps, so this
 /// writes the digits by hand, which is three times faster than a format description.
-fn text(ms: u64) -> [u8; 23] {
+fn format_digits(ms: u64) -> [u8; 23] {
     let ms = ms.min(LAST_MS);
     let at = OffsetDateTime::from_unix_timestamp((ms / 1000) as i64)
         .expect("a time from 1970 to the year 9999");
@@ -38,7 +38,7 @@ fn text(ms: u64) -> [u8; 23] {
 
 /// Formats Unix milliseconds as `2026-07-01T14:00:00.123Z`, clamped to the end of year 9999.
 pub fn millis(ms: u64) -> String {
-    String::from(&*ShortText::of([&text(ms), b"Z"]))
+    String::from(&*ShortText::of([&format_digits(ms), b"Z"]))
 }
 
 /// Formats Unix seconds as `2026-07-01T14:00:00Z`, clamped to the end of year 9999.
@@ -48,7 +48,7 @@ pub fn seconds(s: u64) -> String {
 
 /// Like [`seconds`], but does not allocate.
 pub fn short_seconds(s: u64) -> ShortText {
-    ShortText::of([&text(s.saturating_mul(1000))[..19], b"Z"])
+    ShortText::of([&format_digits(s.saturating_mul(1000))[..19], b"Z"])
 }
 
 /// Parses an RFC 3339 timestamp with any offset into Unix milliseconds. Truncates finer precision

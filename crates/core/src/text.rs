@@ -24,7 +24,7 @@ fn check(field: &str, text: &str, max_chars: usize) -> Result<(), Rejection> {
 }
 
 /// Validates multi-line text.
-fn lines(field: &str, text: &str, max_chars: usize) -> Result<(), Rejection> {
+fn check_multiline(field: &str, text: &str, max_chars: usize) -> Result<(), Rejection> {
     check_with(field, text, max_chars, |c| c.is_control() && !matches!(c, '\n' | '\r'))
 }
 
@@ -63,7 +63,7 @@ pub(super) fn name(field: &str, text: &str) -> Result<(), Rejection> {
 /// Checks a description: up to [`limits::DESCRIPTION_MAX_CHARS`] characters.
 pub(super) fn description(text: Option<&str>) -> Result<(), Rejection> {
     let max = limits::DESCRIPTION_MAX_CHARS;
-    text.map_or(Ok(()), |text| lines("description", text, max))
+    text.map_or(Ok(()), |text| check_multiline("description", text, max))
 }
 
 /// Validates a model, model provider or framework name: one line of up to
@@ -74,18 +74,18 @@ pub(super) fn model(field: &str, text: Option<&str>) -> Result<(), Rejection> {
 
 /// Validates a token's intent: up to [`limits::INTENT_MAX_CHARS`] characters.
 pub(super) fn intent(text: Option<&str>) -> Result<(), Rejection> {
-    text.map_or(Ok(()), |text| lines("intent", text, limits::INTENT_MAX_CHARS))
+    text.map_or(Ok(()), |text| check_multiline("intent", text, limits::INTENT_MAX_CHARS))
 }
 
 /// Validates a denial reason: up to [`limits::DESCRIPTION_MAX_CHARS`] characters, possibly
 /// multi-line.
 pub(super) fn reason(text: Option<&str>) -> Result<(), Rejection> {
-    text.map_or(Ok(()), |text| lines("reason", text, limits::DESCRIPTION_MAX_CHARS))
+    text.map_or(Ok(()), |text| check_multiline("reason", text, limits::DESCRIPTION_MAX_CHARS))
 }
 
 /// Validates an approver's comment, which has the limits of a [`reason`].
 pub(super) fn comment(text: Option<&str>) -> Result<(), Rejection> {
-    text.map_or(Ok(()), |text| lines("comment", text, limits::DESCRIPTION_MAX_CHARS))
+    text.map_or(Ok(()), |text| check_multiline("comment", text, limits::DESCRIPTION_MAX_CHARS))
 }
 
 /// Validates a token's target: 1 to [`limits::TARGET_SERVICE_MAX_CHARS`] characters.

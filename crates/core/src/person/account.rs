@@ -32,7 +32,7 @@ pub(crate) const fn rejected(why: PersonRejection) -> Rejection {
 
 /// Returns the person who had this account at a since-deleted provider. If they were suspended or
 /// erased, the account stays blocked.
-fn former<'a>(state: &'a State, mac: &Hash) -> Option<&'a Arc<Person>> {
+fn find_former_person<'a>(state: &'a State, mac: &Hash) -> Option<&'a Arc<Person>> {
     let person = state.people.by_secret(mac)?;
     let provider = person.link.as_ref()?.provider;
     (!state.identity_providers.contains(&provider)).then_some(person)
@@ -41,7 +41,7 @@ fn former<'a>(state: &'a State, mac: &Hash) -> Option<&'a Arc<Person>> {
 /// Returns the event that unlinks the account from the person who had it before. The event must be
 /// applied before the new person is created.
 pub(crate) fn release(state: &State, account: &Account) -> Option<Fact> {
-    let mut person = Person::clone(former(state, &account.mac)?);
+    let mut person = Person::clone(find_former_person(state, &account.mac)?);
     // Replace the MAC with a placeholder made by repeating the person's id. The placeholder is
     // unique and cannot collide with a real MAC.
     let unused = std::array::from_fn(|index| person.id.0[index % 16]);
@@ -72,7 +72,7 @@ pub(crate) fn admit<'a>(
     text::person(name.as_deref(), email.as_deref())?;
 
     let existing = state.people.linked(provider.id, mac);
-    let former = former(state, mac);
+    let former = find_former_person(state, mac);
     match existing.or(former).map(|person| person.status) {
         Some(PersonStatus::Suspended) => return Err(rejected(PersonRejection::Suspended)),
         Some(PersonStatus::Erased) => return Err(rejected(PersonRejection::Erased)),

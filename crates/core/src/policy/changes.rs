@@ -104,7 +104,9 @@ impl ApplyPolicies {
                 return Err(invalid(&format!("changes[{index}].id"), message));
             }
 
-            let events = change.events(state, at, tenant).map_err(|why| of_change(index, why))?;
+            let events = change
+                .events(state, at, tenant)
+                .map_err(|why| prefix_with_change_index(index, why))?;
             for event in &events {
                 after.apply(event);
             }
@@ -140,7 +142,7 @@ fn check_bytes(bytes: usize) -> Result<(), Rejection> {
 }
 
 /// Prefixes an invalid field's name with the change's index.
-fn of_change(index: usize, rejection: Rejection) -> Rejection {
+fn prefix_with_change_index(index: usize, rejection: Rejection) -> Rejection {
     let Rejection::Invalid((field, message)) = rejection else { return rejection };
     invalid(&format!("changes[{index}].policy.{field}"), message)
 }

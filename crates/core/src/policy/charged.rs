@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{
     Charge, Counted, RuleRef,
-    throttles::{key, shown_bounds},
+    throttles::{display_bounds, key},
 };
 use crate::{
     Millis, State,
@@ -52,9 +52,9 @@ impl State {
             let Some(agent) = self.agents.get(&charge.agent) else { continue };
 
             let key = key(charge.rule, digest, throttle.per, agent, person);
-            let bounds = shown_bounds(&throttle.schedule, at, charge.periods);
+            let bounds = display_bounds(&throttle.schedule, at, charge.periods);
             let stored = self.policies.windows.open.get(&key);
-            let window = stored.and_then(|window| window.under(bounds, at));
+            let window = stored.and_then(|window| window.if_open_at(bounds, at));
 
             let entry =
                 counters.entry((charge.rule, key.counted.clone())).or_insert(BudgetCharge {

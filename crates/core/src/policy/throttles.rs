@@ -61,7 +61,7 @@ pub(crate) fn check(
 
         let bounds = throttle.schedule.at(at, periods)?;
         let stored = state.policies.windows.open.get(&key);
-        let open = stored.and_then(|window| window.under(bounds, at));
+        let open = stored.and_then(|window| window.if_open_at(bounds, at));
         let window = Window::for_charge(open, bounds, at);
         let count = window.count.saturating_add(cost);
         if count > throttle.limit {
@@ -122,7 +122,7 @@ pub(super) fn key(
 
 /// Returns the bounds to use when displaying a budget's windows. If the schedule cannot be
 /// resolved, the bounds are unlimited, so the windows are shown as they were stored.
-pub(super) fn shown_bounds(schedule: &Schedule, at: Millis, periods: Option<Periods>) -> Bounds {
+pub(super) fn display_bounds(schedule: &Schedule, at: Millis, periods: Option<Periods>) -> Bounds {
     schedule.at(at, periods).unwrap_or(Bounds::Length(Millis::MAX))
 }
 
@@ -140,12 +140,12 @@ impl State {
         let Some(throttle) = rule.throttle() else { return Vec::new() };
 
         let periods = throttle.schedule.calendar().and_then(|calendar| periods_at(calendar, at));
-        let bounds = shown_bounds(&throttle.schedule, at, periods);
+        let bounds = display_bounds(&throttle.schedule, at, periods);
 
         self.policies
             .windows
             .between(place.policy, digest, digest)
-            .filter_map(|(key, window)| Some((&key.counted, window.under(bounds, at)?)))
+            .filter_map(|(key, window)| Some((&key.counted, window.if_open_at(bounds, at)?)))
             .collect()
     }
 

@@ -65,7 +65,7 @@ pub struct Window {
 impl Window {
     /// Returns the window if it is still open at time `at`. If the budget's schedule was edited
     /// after the latest charge, the window ends at the earlier of its old and new end times.
-    pub(super) fn under(self, bounds: Bounds, at: Millis) -> Option<Self> {
+    pub(super) fn if_open_at(self, bounds: Bounds, at: Millis) -> Option<Self> {
         let latest_end = match bounds {
             Bounds::Length(length) => self.charged_at.saturating_add(length),
             Bounds::Period { starts_at, .. } if self.charged_at < starts_at => return None,

@@ -49,7 +49,7 @@ impl FromStr for Unit {
 
     fn from_str(text: &str) -> Result<Self, UnitError> {
         let (label, decimals) = match text.split_once('/') {
-            Some((label, divisor)) => (label, zeros(divisor).ok_or(UnitError)?),
+            Some((label, divisor)) => (label, count_zeros(divisor).ok_or(UnitError)?),
             None => (text, 0),
         };
 
@@ -90,7 +90,7 @@ fn with_commas(digits: &str) -> String {
 }
 
 /// Counts the zeros of a power of ten.
-fn zeros(divisor: &str) -> Option<u8> {
+fn count_zeros(divisor: &str) -> Option<u8> {
     let zeros = divisor.strip_prefix('1')?;
     let is_valid =
         zeros.len() <= limits::UNIT_DECIMALS_MAX && zeros.bytes().all(|digit| digit == b'0');

@@ -67,7 +67,7 @@ impl Decide for PutScimUser {
             && old.is_none_or(|old| old.link != user.link)
             && has_left(state, person)
         {
-            facts.extend(start_over(state, at, person));
+            facts.extend(reset_rehired_person(state, at, person));
         }
         let status_change = person.and_then(|person| sync_status(state, at, &user, person));
         user.has_reactivated |= self.active && status_change.is_some();
@@ -216,7 +216,7 @@ fn make_room(state: &State, user: &ScimUser) -> Result<Option<Fact>, Rejection> 
         return Err(Rejection::Exists(KIND));
     }
     if let Some(old) = replaced {
-        let removed = ScimUser { link: None, ..deleted(state, old) };
+        let removed = ScimUser { link: None, ..build_tombstone(state, old) };
         return Ok(Some(ScimUserEvent::Deleted(Arc::new(removed)).into()));
     }
 
@@ -252,7 +252,7 @@ fn has_left(state: &State, person: &Person) -> bool {
 
 /// Permanently removes a rehired person's old API keys, assigned roles and groups. The suspension
 /// only blocked these, so they would otherwise come back when the person is reactivated.
-fn start_over(state: &State, at: Millis, person: &mut Arc<Person>) -> Vec<Fact> {
+fn reset_rehired_person(state: &State, at: Millis, person: &mut Arc<Person>) -> Vec<Fact> {
     let mut facts = Vec::new();
     if person.offboarded_epoch != person.epoch {
         *person = Arc::new(Person {
@@ -279,7 +279,7 @@ fn start_over(state: &State, at: Millis, person: &mut Arc<Person>) -> Vec<Fact> 
 }
 
 /// Returns the event that syncs the linked person's status with `user`, if needed.
-fn follow(state: &State, at: Millis, user: &ScimUser) -> Option<Fact> {
+fn sync_linked_person(state: &State, at: Millis, user: &ScimUser) -> Option<Fact> {
     sync_status(state, at, user, person_of(state, user)?)
 }
 
@@ -332,7 +332,7 @@ impl Decide for EndScimUser {
         let old = find(state, caller, self.id)?;
         let chain = Tenant::live(old.org);
         if !self.deletes && old.status == ScimStatus::Inactive {
-            return Ok(Decision::all(chain, follow(state, at, old), Deleted));
+            return Ok(Decision::all(chain, sync_linked_person(state, at, old), Deleted));
         }
 
         let inactive = ScimUser {
@@ -341,9 +341,9 @@ impl Decide for EndScimUser {
             updated_at: at,
             ..ScimUser::clone(old)
         };
-        let suspension = follow(state, at, &inactive);
+        let suspension = sync_linked_person(state, at, &inactive);
         let event = if self.deletes {
-            ScimUserEvent::Deleted(Arc::new(deleted(state, &inactive)))
+            ScimUserEvent::Deleted(Arc::new(build_tombstone(state, &inactive)))
         } else {
             ScimUserEvent::Updated(Arc::new(inactive), Arc::clone(old))
         };
@@ -422,7 +422,7 @@ fn block(
 /// Builds the tombstone for a deleted user. If the linked person does not exist yet, the tombstone
 /// keeps the link to block their first sign-in. An existing person is blocked by their suspension
 /// instead.
-fn deleted(state: &State, user: &ScimUser) -> ScimUser {
+fn build_tombstone(state: &State, user: &ScimUser) -> ScimUser {
     ScimUser {
         user_name: String::new(),
         external_id: None,

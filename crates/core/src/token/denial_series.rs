@@ -44,13 +44,13 @@ pub struct DenialSeries {
 
 impl DenialSeries {
     /// Returns the series with one more denial.
-    pub(super) fn counted(&self, at: Millis) -> Self {
+    pub(super) fn with_one_more_denial(&self, at: Millis) -> Self {
         let first_at = if self.count == 0 { at } else { self.first_at };
         Self { count: self.count.saturating_add(1), first_at, last_at: at, ..self.clone() }
     }
 
     /// Returns the series after flushing its count.
-    pub(super) fn written(&self, at: Millis) -> Self {
+    pub(super) fn after_flush(&self, at: Millis) -> Self {
         Self { count: 0, first_at: at, ..self.clone() }
     }
 

@@ -32,14 +32,16 @@ pub(super) fn record(state: &State, denial: Denial) -> Result<TokenEvent, Reject
     let open = &state.denials.series;
     let series = match open.get(&(new.tenant, new.key)) {
         // Adding to an unflushed count causes no extra event, so it needs no budget.
-        Some(series) if is_affordable || series.count > 0 => series.counted(at),
+        Some(series) if is_affordable || series.count > 0 => series.with_one_more_denial(at),
         None if is_affordable && new.is_of_calls => {
             return Ok(TokenEvent::CallDenied(denial, Arc::new(new)));
         }
         None if is_affordable => return Ok(TokenEvent::Denied(denial, Arc::new(new))),
         Some(_) | None => {
             let summary = summary_for(&new);
-            open.get(&(summary.tenant, summary.key)).map_or(&summary, Arc::as_ref).counted(at)
+            open.get(&(summary.tenant, summary.key))
+                .map_or(&summary, Arc::as_ref)
+                .with_one_more_denial(at)
         }
     };
     Ok(TokenEvent::DenialCounted(denial, Arc::new(series)))

@@ -30,7 +30,7 @@ events! {
             count: TokenCount,
             context: Option<Arc<TokenContext>>,
             provenance: Arc<Provenance>
-        ) = "token.issued" about issued(details, provenance), WithCall(IssuedData::new(details, context.as_deref(), provenance), provenance);
+        ) = "token.issued" about issued_subject(details, provenance), WithCall(IssuedData::new(details, context.as_deref(), provenance), provenance);
         /// The agent's token was revoked at this time.
         Revoked(id: TokenId, agent: AgentId, at: Millis) =
             "token.revoked" about token(*id, *agent), object(json!({ "revoked_at": time(*at) }));
@@ -72,7 +72,7 @@ fn token(id: TokenId, agent: AgentId) -> Subject {
     Subject { agent: Some(agent), token: Some(id), policy: None }
 }
 
-fn issued(details: &TokenDetails, provenance: &Provenance) -> Subject {
+fn issued_subject(details: &TokenDetails, provenance: &Provenance) -> Subject {
     let policy = provenance.call_rule().map(|rule| rule.policy);
     Subject { policy, ..token(details.id, details.agent) }
 }
@@ -232,7 +232,7 @@ impl TokenEvent {
                 state.denials.insert_series(Arc::clone(series));
             }
             Self::DenialsCoalesced(series) | Self::CallDenialsCoalesced(series) => {
-                state.denials.insert_series(Arc::new(series.written(state.clock)));
+                state.denials.insert_series(Arc::new(series.after_flush(state.clock)));
             }
             Self::SeriesForgotten(tenant, key) => {
                 state.denials.remove_series(*tenant, *key);

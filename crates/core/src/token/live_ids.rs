@@ -132,7 +132,7 @@ pub(super) fn newest(
     let mut remaining: Vec<usize> = match sets[..] {
         [_] => vec![older],
         _ => {
-            let end = first_with_below(&sets, older);
+            let end = bound_for_rank(&sets, older);
             sets.iter().map(|set| set.rank(&end)).collect()
         }
     };
@@ -149,7 +149,7 @@ pub(super) fn newest(
 }
 
 /// Returns the largest id such that all the sets together contain at most `number` smaller ids.
-fn first_with_below(sets: &[&LiveIds], number: usize) -> TokenId {
+fn bound_for_rank(sets: &[&LiveIds], number: usize) -> TokenId {
     let mut bound = 0_u128;
     for bit in (0..u128::BITS).rev() {
         let higher = TokenId((bound | 1 << bit).to_be_bytes());

@@ -57,7 +57,7 @@ impl Decide for RecordRejection {
             RequestRef::Token(request) => {
                 check_requested_scope(request)?;
                 check_ttl(request.ttl_s)?;
-                Arc::new(provenance(request, state, at, agent)?)
+                Arc::new(build_provenance(request, state, at, agent)?)
             }
         };
         text::target_service(request.target_service())?;
@@ -85,7 +85,7 @@ impl Decide for RecordRejection {
 ///
 /// A subject token is ignored if the agent cannot exchange it. Such a token may belong to another
 /// tenant, and the person it acts for must not be charged for the attempt.
-fn provenance(
+fn build_provenance(
     request: &TokenRequest,
     state: &State,
     at: Millis,

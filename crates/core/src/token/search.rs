@@ -73,7 +73,7 @@ impl State {
             return span.search(
                 |after| self.candidates(tenant, search, after),
                 max,
-                |id| live(id).filter(|token| self.meets(token, search)),
+                |id| live(id).filter(|token| self.token_matches_search(token, search)),
             );
         }
 
@@ -221,7 +221,7 @@ impl State {
         Some(ids)
     }
 
-    fn meets(&self, token: &TokenDetails, search: &TokenSearch) -> bool {
+    fn token_matches_search(&self, token: &TokenDetails, search: &TokenSearch) -> bool {
         let Some(record) = self.tokens.get(&token.id) else { return false };
         let delegation_chain = record.delegation_chain();
 

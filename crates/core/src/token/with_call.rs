@@ -94,17 +94,23 @@ impl RequestRef<'_> {
                 let call = request
                     .call
                     .as_ref()
-                    .map(|call| self.logged(call, state, tenant, opens_approval));
+                    .map(|call| self.prepare_call_for_log(call, state, tenant, opens_approval));
                 TokenRequest { call, ..request.clone() }.into()
             }
             Self::Call(request) => {
-                let call = self.logged(&request.call, state, tenant, opens_approval);
+                let call = self.prepare_call_for_log(&request.call, state, tenant, opens_approval);
                 CallRequest { call, ..request.clone() }.into()
             }
         }
     }
 
-    fn logged(self, call: &Call, state: &State, tenant: Tenant, opens_approval: bool) -> Arc<Call> {
+    fn prepare_call_for_log(
+        self,
+        call: &Call,
+        state: &State,
+        tenant: Tenant,
+        opens_approval: bool,
+    ) -> Arc<Call> {
         let resource = state.resources.at(tenant, self.target_service());
         let tool = resource.and_then(|resource| resource.tool(&call.tool));
         Arc::new(call.for_log(tool.map_or(&[], |tool| &tool.audit_arguments), opens_approval))

@@ -192,7 +192,7 @@ impl Decide for FinishRefresh {
 
         let account = match &self.result {
             RefreshResult::Refreshed(tokens) => account.with_tokens(tokens, at)?,
-            RefreshResult::Failed(wait_ms) => account.failed(*wait_ms, at),
+            RefreshResult::Failed(wait_ms) => account.after_failed_refresh(*wait_ms, at),
         };
         let event = GrantEvent::AccountChanged(Arc::new(grant.with_account(account)));
         Ok(Decision::one(grant.tenant, event, ()))

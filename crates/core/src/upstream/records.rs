@@ -158,7 +158,7 @@ impl Account {
         })
     }
 
-    pub(super) fn failed(&self, wait_ms: Millis, at: Millis) -> Self {
+    pub(super) fn after_failed_refresh(&self, wait_ms: Millis, at: Millis) -> Self {
         let backoff_ms = 1000 << self.failures.min(limits::REFRESH_BACKOFF_DOUBLINGS_MAX);
         let wait_ms = wait_ms.min(limits::REFRESH_BACKOFF_MAX_S * 1000).max(backoff_ms);
         Self {

@@ -241,12 +241,15 @@ fn failed_and_forced_refreshes_are_spaced_out() {
 fn the_wait_doubles_until_a_refresh_succeeds() {
     let mut account = Account::default();
     for wait_s in [1, 2, 4, 8, 16, 32, 64, 64] {
-        account = account.failed(0, T0);
+        account = account.after_failed_refresh(0, T0);
         assert_eq!(account.next_step(T0, None), NextStep::BackOff(T0 + wait_s * 1000));
     }
 
     let refreshed = account.with_tokens(&account_tokens(1, None), T0).expect("small tokens");
-    assert_eq!(refreshed.failed(0, T0).next_step(T0, None), NextStep::BackOff(T0 + 1000));
+    assert_eq!(
+        refreshed.after_failed_refresh(0, T0).next_step(T0, None),
+        NextStep::BackOff(T0 + 1000)
+    );
 }
 
 #[test]

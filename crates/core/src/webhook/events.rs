@@ -24,11 +24,12 @@ events! {
         Updated(webhook: Arc<Webhook>, old: Arc<Webhook>, changed: Vec<&'static str>) =
             "webhook.updated", change(data(old), data(webhook), changed, &["webhook_id", "url"]);
         /// The endpoint was enabled, with this outbox.
-        Enabled(webhook: Arc<Webhook>, outbox: Arc<Outbox>) = "webhook.enabled", status(webhook);
+        Enabled(webhook: Arc<Webhook>, outbox: Arc<Outbox>) =
+            "webhook.enabled", status_data(webhook);
         /// The endpoint was disabled.
-        Disabled(webhook: Arc<Webhook>) = "webhook.disabled", status(webhook);
+        Disabled(webhook: Arc<Webhook>) = "webhook.disabled", status_data(webhook);
         /// The endpoint has a new secret.
-        SecretRotated(webhook: Arc<Webhook>) = "webhook.secret_rotated", rotation(webhook);
+        SecretRotated(webhook: Arc<Webhook>) = "webhook.secret_rotated", rotation_data(webhook);
         /// The endpoint was deleted at this time.
         Deleted(webhook: Arc<Webhook>, at: Millis) = "webhook.deleted", data(webhook);
     }
@@ -59,7 +60,7 @@ fn data(webhook: &Webhook) -> Data {
     }))
 }
 
-fn status(webhook: &Webhook) -> Data {
+fn status_data(webhook: &Webhook) -> Data {
     object(json!({
         "webhook_id": webhook.id.to_string(),
         "url": origin_only(&webhook.url),
@@ -68,7 +69,7 @@ fn status(webhook: &Webhook) -> Data {
     }))
 }
 
-fn rotation(webhook: &Webhook) -> Data {
+fn rotation_data(webhook: &Webhook) -> Data {
     object(json!({
         "webhook_id": webhook.id.to_string(),
         "url": origin_only(&webhook.url),

@@ -70,12 +70,12 @@ impl Selector {
     /// list would exceed its size limit, that filter is dropped and matches everything.
     pub(super) fn union(&self, other: &Self) -> Self {
         Self {
-            resources: either(
+            resources: bounded_union(
                 self.resources.as_ref(),
                 other.resources.as_ref(),
                 limits::WEBHOOK_RESOURCES_MAX,
             ),
-            approver_groups: either(
+            approver_groups: bounded_union(
                 self.approver_groups.as_ref(),
                 other.approver_groups.as_ref(),
                 limits::WEBHOOK_GROUPS_MAX,
@@ -117,7 +117,7 @@ fn check_count(field: &str, count: usize, max: usize) -> Result<(), Rejection> {
 
 /// Returns the union of two sets, where `None` matches everything. A union of more than `max`
 /// items becomes `None`.
-fn either<T: Ord + Clone>(
+fn bounded_union<T: Ord + Clone>(
     first: Option<&BTreeSet<T>>,
     second: Option<&BTreeSet<T>>,
     max: usize,

@@ -160,7 +160,10 @@ impl Transition {
 }
 
 /// Returns the permits gained and the restrictions lost between `from` and `to`.
-fn loosened(from: Option<&Terms>, to: Option<&Terms>) -> BTreeMap<Fingerprint, &'static str> {
+fn find_loosened_terms(
+    from: Option<&Terms>,
+    to: Option<&Terms>,
+) -> BTreeMap<Fingerprint, &'static str> {
     let gained = to
         .into_iter()
         .flat_map(|to| &to.permits)
@@ -202,7 +205,7 @@ impl State {
 
     fn keep_off(&self, tenant: Tenant, terms: &Terms) -> Option<Event> {
         let permit = terms.permit_to_be_on();
-        if self.withdrawn(tenant, terms.object).contains(&permit) {
+        if self.withdrawn_terms(tenant, terms.object).contains(&permit) {
             return None;
         }
 
@@ -213,11 +216,11 @@ impl State {
     /// event.
     pub(crate) fn conflict_of(&self, event: &Event) -> Option<Conflict> {
         let Transition { old, new } = Transition::of(self, &event.fact)?;
-        let loosened = loosened(old.as_ref(), new.as_ref());
+        let loosened = find_loosened_terms(old.as_ref(), new.as_ref());
         let fields: BTreeSet<&str> = old
             .iter()
             .chain(&new)
-            .flat_map(|side| self.withdrawn(event.chain, side.object))
+            .flat_map(|side| self.withdrawn_terms(event.chain, side.object))
             .filter_map(|term| loosened.get(term).copied())
             .filter(|field| new.as_ref().is_none_or(|new| !new.no_wider.contains(field)))
             .collect();
@@ -245,7 +248,13 @@ impl State {
     pub(crate) fn track_withdrawals(&mut self, event: &Event) {
         if let Fact::Organization(OrganizationEvent::KeptOff(object, permit)) = &event.fact {
             let is_gone = false;
-            self.revise(event.chain, *object, is_gone, &BTreeMap::new(), BTreeSet::from([*permit]));
+            self.update_withdrawal(
+                event.chain,
+                *object,
+                is_gone,
+                &BTreeMap::new(),
+                BTreeSet::from([*permit]),
+            );
             return;
         }
 
@@ -257,9 +266,9 @@ impl State {
         {
             // The object was renamed, so copy its record to the new name. Keep a record under the
             // old name too, because configuration files may still use that name.
-            let inherited = self.withdrawn(event.chain, old.object).iter().copied().collect();
+            let inherited = self.withdrawn_terms(event.chain, old.object).iter().copied().collect();
             let is_gone = false;
-            self.revise(event.chain, new.object, is_gone, &BTreeMap::new(), inherited);
+            self.update_withdrawal(event.chain, new.object, is_gone, &BTreeMap::new(), inherited);
             self.track(event, Some(old), None);
         }
         self.track(event, old.as_ref(), new.as_ref());
@@ -269,7 +278,7 @@ impl State {
     /// they no longer need protection from an apply.
     fn track(&mut self, event: &Event, old: Option<&Terms>, new: Option<&Terms>) {
         let Some(object) = new.or(old).map(|side| side.object) else { return };
-        let mut settled = loosened(old, new);
+        let mut settled = find_loosened_terms(old, new);
         let mut withdrawn = BTreeMap::new();
 
         if event.is_from_apply {
@@ -292,7 +301,7 @@ impl State {
             let own_term = new.map(Terms::permit_to_be_on);
             settled.retain(|term, _| Some(*term) == own_term);
 
-            withdrawn = loosened(new, old);
+            withdrawn = find_loosened_terms(new, old);
             if let Some(removed) = old
                 && new.is_none()
             {
@@ -309,11 +318,17 @@ impl State {
             }
         }
 
-        self.revise(event.chain, object, new.is_none(), &settled, withdrawn.into_keys().collect());
+        self.update_withdrawal(
+            event.chain,
+            object,
+            new.is_none(),
+            &settled,
+            withdrawn.into_keys().collect(),
+        );
     }
 
     /// Removes the `settled` terms from an object's record, and appends the `added` ones.
-    fn revise(
+    fn update_withdrawal(
         &mut self,
         tenant: Tenant,
         object: ObjectKey,
@@ -321,7 +336,7 @@ impl State {
         settled: &BTreeMap<Fingerprint, &str>,
         added: BTreeSet<Fingerprint>,
     ) {
-        let mut terms = self.withdrawn(tenant, object).to_vec();
+        let mut terms = self.withdrawn_terms(tenant, object).to_vec();
         if terms.is_empty() && added.is_empty() {
             return;
         }
@@ -335,7 +350,7 @@ impl State {
         self.withdrawals.insert(tenant, Arc::new(record));
     }
 
-    fn withdrawn(&self, tenant: Tenant, object: ObjectKey) -> &[Fingerprint] {
+    fn withdrawn_terms(&self, tenant: Tenant, object: ObjectKey) -> &[Fingerprint] {
         self.withdrawals.get(tenant, object).map_or(&[], |record| &record.terms)
     }
 }

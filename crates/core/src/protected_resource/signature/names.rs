@@ -31,7 +31,7 @@ impl fmt::Display for UnlistedName {
 }
 
 impl UnlistedName {
-    fn under(self, parent: &str) -> Self {
+    fn prefix_with_parent(self, parent: &str) -> Self {
         let separator = if self.path.starts_with('[') { "" } else { "." };
         Self { path: format!("{parent}{separator}{}", self.path), ..self }
     }
@@ -60,7 +60,8 @@ fn check(ty: Type<'_>, value: &Value) -> Result<(), UnlistedName> {
 fn check_members(object: ObjectType<'_>, members: &Map<String, Value>) -> Result<(), UnlistedName> {
     for (name, value) in members {
         if let Some(property) = object.get(name) {
-            check(property.ty(), value).map_err(|unlisted| unlisted.under(&shown_name(name)))?;
+            check(property.ty(), value)
+                .map_err(|unlisted| unlisted.prefix_with_parent(&shown_name(name)))?;
         } else if !object.is_open() {
             let nearest = object.nearest(name).map(shown_name);
             return Err(UnlistedName { path: shown_name(name), nearest });
@@ -71,7 +72,7 @@ fn check_members(object: ObjectType<'_>, members: &Map<String, Value>) -> Result
 
 fn check_items(ty: Type<'_>, items: &[Value]) -> Result<(), UnlistedName> {
     for (index, item) in items.iter().enumerate() {
-        check(ty, item).map_err(|unlisted| unlisted.under(&format!("[{index}]")))?;
+        check(ty, item).map_err(|unlisted| unlisted.prefix_with_parent(&format!("[{index}]")))?;
     }
     Ok(())
 }

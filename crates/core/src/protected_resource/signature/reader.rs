@@ -76,7 +76,7 @@ impl<'a> Reader<'a> {
         // its siblings.
         self.allowance = self.steps / 2;
         self.steps -= self.allowance;
-        let shape = self.source(source, 0);
+        let shape = self.read_source(source, 0);
         self.steps += self.allowance;
 
         shape.unwrap_or_else(|| {
@@ -97,7 +97,7 @@ impl<'a> Reader<'a> {
         is_affordable.then_some(())
     }
 
-    fn source(&mut self, source: &Source<'a>, nesting: usize) -> Option<Shape<'a>> {
+    fn read_source(&mut self, source: &Source<'a>, nesting: usize) -> Option<Shape<'a>> {
         if nesting > NESTING_MAX {
             return None;
         }
@@ -109,10 +109,10 @@ impl<'a> Reader<'a> {
             Source::Nothing | Source::Schema { schema: Value::Bool(false), .. } => {
                 Shape::of(Types::NONE)
             }
-            Source::Schema { schema, trail } => self.schema(schema, *trail, nesting)?,
-            Source::AllOf(sources) => Shape::all_of(self.each(sources, nesting)?),
+            Source::Schema { schema, trail } => self.read_schema(schema, *trail, nesting)?,
+            Source::AllOf(sources) => Shape::all_of(self.read_sources(sources, nesting)?),
             Source::AnyOf(sources) => {
-                let mut shape = Shape::any_of(self.each(sources, nesting)?);
+                let mut shape = Shape::any_of(self.read_sources(sources, nesting)?);
                 // A property's default does not apply to an alternative that lacks the property.
                 if matches!(sources.last(), Some(Source::Nothing)) && shape.default.is_some() {
                     shape.default = Some(DeclaredDefault::Unknown(()));
@@ -124,14 +124,19 @@ impl<'a> Reader<'a> {
         Some(shape)
     }
 
-    fn each(&mut self, sources: &[Source<'a>], nesting: usize) -> Option<Vec<Shape<'a>>> {
-        sources.iter().map(|source| self.source(source, nesting + 1)).collect()
+    fn read_sources(&mut self, sources: &[Source<'a>], nesting: usize) -> Option<Vec<Shape<'a>>> {
+        sources.iter().map(|source| self.read_source(source, nesting + 1)).collect()
     }
 
-    fn schema(&mut self, schema: &'a Value, trail: usize, nesting: usize) -> Option<Shape<'a>> {
+    fn read_schema(
+        &mut self,
+        schema: &'a Value,
+        trail: usize,
+        nesting: usize,
+    ) -> Option<Shape<'a>> {
         // Charge up front. Otherwise a schema that fails later could repeat this work for free.
         self.charge(1 + width(schema))?;
-        let own_shape = self.own_keywords(schema, trail);
+        let own_shape = self.read_own_keywords(schema, trail);
 
         let mut others = Vec::new();
         for reference in REFERENCES.iter().filter_map(|keyword| schema[keyword].as_str()) {
@@ -155,7 +160,7 @@ impl<'a> Reader<'a> {
         // A default declared next to a reference overrides the target's default.
         let own_default = own_shape.default.clone();
         let mut shapes = vec![own_shape];
-        shapes.extend(self.each(&others, nesting)?);
+        shapes.extend(self.read_sources(&others, nesting)?);
         let shape = Shape::all_of(shapes);
         Some(Shape { default: own_default.or(shape.default), ..shape })
     }
@@ -173,12 +178,12 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads the schema's own keywords, ignoring references, combinators and conditionals.
-    fn own_keywords(&mut self, schema: &'a Value, trail: usize) -> Shape<'a> {
+    fn read_own_keywords(&mut self, schema: &'a Value, trail: usize) -> Shape<'a> {
         let allowed = enum_values(schema);
-        let mut shape = Shape::of(types(schema, allowed));
+        let mut shape = Shape::of(read_types(schema, allowed));
         shape.allowed = allowed.map(|values| values.iter().collect());
-        shape.default = default(schema);
-        shape.item = item(schema, trail);
+        shape.default = read_default(schema);
+        shape.item = read_item(schema, trail);
         shape.openness = self.openness(schema);
 
         let patterns = schema["patternProperties"].as_object().into_iter().flat_map(Map::values);
@@ -226,7 +231,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-fn default(schema: &Value) -> Option<DeclaredDefault> {
+fn read_default(schema: &Value) -> Option<DeclaredDefault> {
     match literal::text(&schema["default"], limits::ARGUMENT_DEFAULT_MAX_BYTES) {
         Some(json) => Some(DeclaredDefault::Known(json)),
         None => has_default(schema).then_some(DeclaredDefault::Unknown(())),
@@ -238,7 +243,7 @@ fn is_listable(name: &str) -> bool {
 }
 
 /// Returns the declared types, or those that the other keywords imply.
-fn types(schema: &Value, allowed: Option<&[Value]>) -> Types {
+fn read_types(schema: &Value, allowed: Option<&[Value]>) -> Types {
     let names = one_or_many(&schema["type"]);
     if !names.is_empty() {
         names.iter().map(Types::named).fold(Types::NONE, Types::union)
@@ -262,7 +267,7 @@ fn enum_values(schema: &Value) -> Option<&[Value]> {
 }
 
 /// Returns the schema for an array's items. A tuple becomes a union of its positions.
-fn item(schema: &Value, trail: usize) -> Option<Source<'_>> {
+fn read_item(schema: &Value, trail: usize) -> Option<Source<'_>> {
     let mut alternatives: Vec<_> =
         ITEMS.iter().flat_map(|keyword| subschemas(&schema[keyword], trail)).collect();
     if alternatives.is_empty() {

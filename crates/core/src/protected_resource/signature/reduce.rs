@@ -72,7 +72,7 @@ fn children<'a>(reader: &mut Reader<'a>, shape: &Shape<'a>, room: usize) -> Opti
                 return None;
             }
             for (name, source) in &shape.properties {
-                let mut property = child(reader, source);
+                let mut property = read_child(reader, source);
                 property.node.name = (*name).to_owned();
                 property.node.is_required = shape.required.contains(name);
                 property.node.default = property.shape.default.take();
@@ -80,7 +80,9 @@ fn children<'a>(reader: &mut Reader<'a>, shape: &Shape<'a>, room: usize) -> Opti
             }
         }
         Kind::Array if room < NODE_BYTES => return None,
-        Kind::Array => children.extend(shape.item.as_ref().map(|source| child(reader, source))),
+        Kind::Array => {
+            children.extend(shape.item.as_ref().map(|source| read_child(reader, source)));
+        }
         Kind::Dyn => return None,
         Kind::Bool | Kind::Integer | Kind::Number | Kind::String => {}
     }
@@ -100,7 +102,7 @@ fn children<'a>(reader: &mut Reader<'a>, shape: &Shape<'a>, room: usize) -> Opti
     Some(children)
 }
 
-fn child<'a>(reader: &mut Reader<'a>, source: &Source<'a>) -> Child<'a> {
+fn read_child<'a>(reader: &mut Reader<'a>, source: &Source<'a>) -> Child<'a> {
     let shape = reader.read(source);
     let mut node = Node::new(shape.kind());
     if matches!(node.kind, Kind::Bool | Kind::Integer | Kind::Number | Kind::String) {

@@ -95,21 +95,21 @@ impl<'a> DefaultFinder<'a> {
                     pending.push((target, is_nested));
                 }
             }
-            pending.extend(of_same_value(schema).map(|other| (other, is_nested)));
-            pending.extend(of_members(schema).map(|member| (member, true)));
+            pending.extend(same_value_subschemas(schema).map(|other| (other, is_nested)));
+            pending.extend(member_subschemas(schema).map(|member| (member, true)));
         }
         Some(locations)
     }
 }
 
 /// Returns the subschemas that describe the same value as `schema`.
-fn of_same_value(schema: &Value) -> impl Iterator<Item = &Value> {
+fn same_value_subschemas(schema: &Value) -> impl Iterator<Item = &Value> {
     let keywords = ["allOf", "anyOf", "oneOf"].into_iter();
     keywords.flat_map(|keyword| one_or_many(&schema[keyword])).chain(conditionals(schema))
 }
 
 /// Returns the subschemas that describe members and items.
-fn of_members(schema: &Value) -> impl Iterator<Item = &Value> {
+fn member_subschemas(schema: &Value) -> impl Iterator<Item = &Value> {
     let named = ["properties", "patternProperties"].map(|keyword| schema[keyword].as_object());
     let others =
         ITEMS.into_iter().chain(UNLISTED).flat_map(|keyword| one_or_many(&schema[keyword]));
