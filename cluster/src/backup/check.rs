@@ -2,7 +2,8 @@
 //!
 //! The backup's state is restored first, and its journal must then match that state: each chain
 //! must start at the first unpruned record, link each record to its predecessor, and end at the
-//! head recorded in the state. After a gap, only the links and the head can be checked.
+//! head recorded in the state. After a gap (a run of records lost to disk damage), only the links
+//! and the head can be checked.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Cursor, Read};
@@ -108,7 +109,8 @@ struct StateFrames<'a, R: Read> {
 impl<R: Read> StateFrames<'_, R> {
     /// Returns the frame after the state. The state machine must have read the whole state.
     fn finish(mut self) -> Result<Frame, BackupError> {
-        // Sets `after` if there is no more state to read, even if the read fails.
+        // Try to read one more byte. If the state has ended, this sets `after` to the next frame or
+        // to the read error, so the result can be ignored.
         let _ = self.read(&mut [0]);
         self.after
             .unwrap_or_else(|| Err(self.reader.damaged("the state is followed by trailing data")))
@@ -153,7 +155,8 @@ struct ChainCheck {
     head: u64,
     /// The previous record, or `None` at the start of the retained range.
     previous: Option<StoredRecord>,
-    /// `None` after a gap.
+    /// Checks invariants that span many records. It needs to see every record, so it is dropped at
+    /// the first lost one.
     checker: Option<Checker>,
 }
 
@@ -233,6 +236,7 @@ impl ChainCheck {
             return Err(format!("chain {name} continues after its last record {}", self.head));
         }
 
+        // A link cannot be checked if the record on either side of it is lost.
         let follows = match &self.previous {
             _ if record.is_lost() => true,
             Some(previous) => {

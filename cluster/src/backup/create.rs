@@ -119,7 +119,7 @@ pub(super) fn write<M: Machine>(
                 return Err(io::Error::other(format!("chain {name} ends before record {next}")));
             }
 
-            // A peer may be about to supply the lost records.
+            // A repair is pending, so wait briefly in case a peer supplies the lost records.
             if slice.has_lost_records()
                 && journal.repairs.is_pending()
                 && waited < BACKUP_REPAIR_WAIT_MAX

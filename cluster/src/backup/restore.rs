@@ -183,7 +183,9 @@ fn create_cluster<M: Machine>(
         .map_err(fatal)?
         .with_remnants(M::remnant);
     let contents = read_checked::<M, RestoreError>(from, machine, |slice| {
-        journal.import(0, slice).map_err(|e| fatal(e).into())
+        // The backup's chains predate every entry in the new cluster's log.
+        let created_by = 0;
+        journal.import(created_by, slice).map_err(|e| fatal(e).into())
     })?;
     if let Some(peers) = &config.peers
         && identity.cluster == contents.origin.cluster
@@ -208,7 +210,7 @@ fn create_cluster<M: Machine>(
 }
 
 /// Returns the initial snapshot's metadata: the state includes the first command, and this node is
-/// the only member. The term is lower than any election's.
+/// the only member. It uses term 0, so that any elected leader has a higher term.
 fn first_meta(config: &Config, identity: Identity, index: u64) -> SnapshotMeta {
     let log_id: LogId = StoredLogId { term: 0, node: identity.node, index }.into();
     // The node updates its address when it starts.

@@ -6,8 +6,8 @@
 //! same entries would be committed if this node were elected leader.
 //!
 //! A running node rejects a corrupt log because other members have a copy, but a cluster's last
-//! survivor has no such fallback. This reader therefore corrects flipped bits, skips corruption
-//! that affects no entry, and otherwise keeps the entries before the corruption.
+//! survivor has no such fallback. This reader therefore corrects flipped bits and skips corruption
+//! that affects no entry. If an entry is corrupt, it keeps the entries before that one.
 //!
 //! The data directory may be the last copy, so it is never modified. All work happens in a scratch
 //! directory, with copies of the files that change and links to the rest.
@@ -249,7 +249,8 @@ impl<M: Machine> StoppedNode<M> {
         (records, self.index())
     }
 
-    /// Orders copies: an undamaged one ranks highest, and ties go to the more complete one.
+    /// Returns a key for comparing copies of the data. An undamaged copy ranks above a damaged one.
+    /// Otherwise, the more complete copy ranks higher.
     fn rank(&self) -> impl Ord {
         (self.findings.damage.is_none(), self.reach())
     }
@@ -277,10 +278,13 @@ fn most_complete<M: Machine>(
     scan: &CorruptionScan,
     read: impl Fn(bool) -> Result<StoppedNode<M>, StoppedError>,
 ) -> Result<StoppedNode<M>, StoppedError> {
-    let mut best = read(false);
+    let past_gaps = false;
+    let mut best = read(past_gaps);
+
+    let past_gaps = true;
     // sled may panic if a gap destroyed part of its internal structure.
     if scan.has_gaps()
-        && let Ok(Ok(other)) = catch_unwind(AssertUnwindSafe(|| read(true)))
+        && let Ok(Ok(other)) = catch_unwind(AssertUnwindSafe(|| read(past_gaps)))
         && best.as_ref().ok().is_none_or(|best| other.rank() > best.rank())
     {
         best = Ok(other);
@@ -338,9 +342,11 @@ fn link_files(from: &Path, to: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Advances each chain in the state to the journal's head. The journal is ahead after log
-/// corruption, or after a crash between applying an entry and persisting it. Returns the number of
-/// adopted records. A chain cannot advance past a gap.
+/// Advances each chain in the state to the journal's head, and returns the number of records
+/// adopted. A chain cannot advance past a gap.
+///
+/// The journal can be ahead of the state if the log is corrupt, or if the node crashed between
+/// applying an entry and persisting it.
 fn adopt_later_records<M: Machine>(
     apply: &mut Apply<M>,
     journal: &JournalShared,

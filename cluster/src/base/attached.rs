@@ -11,8 +11,8 @@ impl<T> Attached<T> {
         Attached(value.map(|value| Arc::new(Mutex::new(Some(value)))))
     }
 
-    /// Takes the value. It is moved out because the command stays in the log cache and must not
-    /// keep it alive.
+    /// Takes the value. The command stays in the log cache, so a value that was left attached would
+    /// stay in memory with it.
     pub(crate) fn take(&self) -> Option<T> {
         self.0.as_ref()?.lock().unwrap_or_else(PoisonError::into_inner).take()
     }

@@ -26,16 +26,16 @@ pub struct Reading {
 }
 
 impl Reading {
-    /// Returns the longer elapsed time since `earlier`, in nanoseconds. Lease holders use this
-    /// upper bound. A clock that went backward counts as 0.
+    /// Returns the nanoseconds since `earlier`, according to whichever clock advanced more. Lease
+    /// holders use this upper bound. A clock that went backward counts as 0.
     #[must_use]
     pub fn longest_since(self, earlier: Reading) -> u64 {
         let (boottime, raw) = self.since(earlier);
         boottime.max(raw)
     }
 
-    /// Returns the shorter elapsed time since `earlier`, in nanoseconds. The granter uses this
-    /// lower bound. A clock that went backward counts as 0.
+    /// Returns the nanoseconds since `earlier`, according to whichever clock advanced less. The
+    /// granter uses this lower bound. A clock that went backward counts as 0.
     #[must_use]
     pub fn shortest_since(self, earlier: Reading) -> u64 {
         let (boottime, raw) = self.since(earlier);
@@ -56,7 +56,7 @@ impl Reading {
     }
 }
 
-/// A source of readings.
+/// A source of lease clock readings.
 pub trait LeaseClock: Send + Sync {
     /// Reads both clocks. Must not return a value sampled before the call.
     fn read(&self) -> Reading;

@@ -1,9 +1,9 @@
 //! Replicated cluster metadata: members, former members, admissions and the state machine version.
 //!
-//! Removed node ids are never reused, or the cluster would credit the old node's votes and
-//! acknowledgments to the new one. They are therefore part of the state and of every snapshot. The
-//! exception is a replacement, which inherits the old member's id. That is safe because every
-//! message also identifies its sender's data directory.
+//! The id of a removed node is never reused, because the cluster would credit the old node's votes
+//! and acknowledgments to the new one. Removed ids are therefore part of the state and of every
+//! snapshot. The exception is a node that replaces a member and inherits its id. That is safe
+//! because every message also identifies its sender's data directory.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -51,8 +51,9 @@ impl ClusterState {
         self.is_voter(node) || self.admitted.get(&node).is_some_and(|admitted| admitted.voter)
     }
 
-    /// Returns whether `node`, running on `directory`, may request this role. The role must match
-    /// its existing membership or admission, except that a learner may request a promotion.
+    /// Returns whether `node`, running on `directory`, may ask to be a voter (or a learner, if
+    /// `voter` is false). The role must match the node's existing membership or admission, except
+    /// that a learner may request a promotion.
     pub(crate) fn allows_role(&self, node: u64, directory: DirectoryId, voter: bool) -> bool {
         match self.member(node) {
             Some(member) if member.directory == directory => voter || !self.is_voter(node),

@@ -43,9 +43,9 @@ pub(crate) const SNAPSHOT_META_MAX_BYTES: usize = 1024 * 1024;
 /// which it does not sync; see `ROW_PART_MAX_BYTES`. Each sled write buffer has this size, and
 /// under load about a dozen are waiting to be freed.
 pub const STORE_SEGMENT_BYTES: usize = 2 * 1024 * 1024;
-/// Maximum size of a value in the store. Between a merge and the next split, a leaf page holds at
-/// most about 20 values. That keeps it near 300 KiB, below the 512 KiB at which it would become a
-/// separate file.
+/// Maximum size of a value in the store. Between a merge and the next split, a sled leaf page holds
+/// at most about 20 values. This limit keeps such a page near 300 KiB, below the 512 KiB at which
+/// sled would write it to a separate file.
 pub(crate) const ROW_PART_MAX_BYTES: usize = 15 * 1024;
 /// How long a closed store may take to release its file.
 pub(crate) const STORE_RELEASE_MAX: Duration = Duration::from_secs(10);
@@ -60,8 +60,8 @@ pub(crate) const DESCRIPTORS_WAIT_MAX: Duration = Duration::from_secs(60);
 pub(crate) const LOG_ROW_MAX_ENTRIES: usize = 256;
 /// Maximum entry bytes per log row, unless a single entry is larger.
 pub(crate) const LOG_ROW_MAX_BYTES: usize = 14 * 1024;
-/// The number of purged row parts that the writer deletes between writes, in addition to one for
-/// each part it just wrote. Higher values delay the next write.
+/// How many parts of purged rows the log writer deletes between two writes. It also deletes one
+/// more for each part that it just wrote. Higher values delay the next write.
 pub(crate) const LOG_PURGE_STEP_PARTS: usize = 16;
 /// Size of the in-memory cache of recent entries, used to replicate and apply them.
 pub(crate) const LOG_CACHE_MAX_BYTES: usize = 4 * 1024 * 1024;
@@ -84,7 +84,8 @@ pub(crate) const WRITER_DRAIN_MAX_BYTES: usize = 16 * 1024 * 1024;
 
 /// Maximum entries applied before the view is published.
 pub(crate) const APPLY_BATCH_MAX_ENTRIES: usize = 256;
-/// Command bytes after which the view is published, regardless of the entry count.
+/// The view is published once this many bytes of commands have been applied, regardless of the
+/// entry count.
 pub(crate) const APPLY_BATCH_MAX_BYTES: u64 = 128 * 1024;
 
 /// Target weight (approximate in-memory size) of the records in a segment block, unless a single
@@ -96,18 +97,22 @@ pub(crate) const JOURNAL_CACHE_BLOCKS: usize = 64;
 pub(crate) const JOURNAL_ZSTD_LEVEL: i32 = 1;
 /// Chains per chunk of a segment's directory.
 pub(crate) const JOURNAL_DIRECTORY_CHUNK_ENTRIES: usize = 4_096;
-/// Maximum time between seals. Until a record is sealed, it does not survive log corruption.
+/// Maximum time between seals, which write the journal's in-memory tail to a segment file. Until a
+/// record is sealed, it does not survive log corruption.
 pub(crate) const JOURNAL_SEAL_INTERVAL: Duration = Duration::from_secs(10);
-/// Appends block on a seal once the tail reaches this multiple of its configured size.
+/// Once the journal's tail reaches this multiple of its configured size, appends block until it has
+/// been sealed.
 pub(crate) const JOURNAL_TAIL_OVERDUE_FACTOR: usize = 2;
 /// Maximum size of a merged segment, as a multiple of the tail's size limit. Bounds the time and
 /// memory used by one compaction.
 pub(crate) const JOURNAL_SEGMENT_MAX_TAILS: u64 = 24;
-/// Segments are merged only if the result is more than this many times the size of the largest.
+/// Segments are merged only if the result would be more than this many times the size of the
+/// largest input segment.
 pub(crate) const JOURNAL_MERGE_FACTOR: u64 = 3;
-/// A segment is rewritten immediately once 1/N of its records are dead.
+/// A segment is rewritten immediately once 1/N of its records are dead (no longer needed).
 pub(crate) const JOURNAL_DEAD_PART: u64 = 4;
-/// The average rewrite rate for segments with fewer dead records.
+/// The average rate for rewriting segments whose share of dead records is below the threshold set
+/// by [`JOURNAL_DEAD_PART`].
 pub(crate) const JOURNAL_ERASE_BYTES_PER_SECOND: u64 = 512 * 1024;
 /// Retry delay after a failed compaction.
 pub(crate) const JOURNAL_COMPACTION_RETRY_PAUSE: Duration = Duration::from_secs(10);
@@ -115,7 +120,8 @@ pub(crate) const JOURNAL_COMPACTION_RETRY_PAUSE: Duration = Duration::from_secs(
 pub(crate) const JOURNAL_START_MAX_SEQ: u64 = 1 << 62;
 /// Maximum number of damaged segments that are kept as evidence after their repair.
 pub(crate) const JOURNAL_DAMAGED_COPIES_MAX: usize = 4;
-/// How long a block may fail with I/O errors, which can be transient, before it counts as lost.
+/// How long reads of a block may keep failing before the block counts as lost. The delay allows for
+/// transient I/O errors.
 pub(crate) const JOURNAL_UNREADABLE_MAX: Duration = Duration::from_secs(10 * 60);
 /// The interval at which a node asks its peers again for the records in its gaps.
 pub(crate) const JOURNAL_GAP_RECHECK_INTERVAL: Duration = Duration::from_secs(10 * 60);
@@ -132,8 +138,8 @@ pub(crate) const DIGESTS_KEPT: usize = 16_384;
 /// With a large state, a snapshot is due once the commands since the last snapshot total 1/N of the
 /// state's size.
 pub(crate) const TAIL_MAX_STATE_PART: u64 = 4;
-/// The minimum number of items in the log tail for an idle node to write a snapshot. Replaying this
-/// many noticeably slows startup.
+/// An idle node writes a snapshot only if the log has at least this many items after the last
+/// snapshot. Replaying that many items noticeably slows startup.
 pub(crate) const TAIL_LONG_ITEMS: u64 = 10_000;
 /// An idle node writes a snapshot only if its log tail is also at least 1/N of the state's size.
 /// Compare [`TAIL_MAX_STATE_PART`].
@@ -171,8 +177,8 @@ pub(crate) const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(100);
 pub(crate) const PEER_MESSAGE_MAX_BYTES: usize = CODEC_MAX_BYTES;
 /// Maximum inbound peer connections per node.
 pub(crate) const PEER_CONNECTIONS_MAX: usize = 1_024;
-/// Maximum inbound connections per peer. A peer needs six; the rest allows for broken connections
-/// that are still open.
+/// Maximum inbound connections per peer. A peer needs six. The limit is higher to allow for
+/// connections that are broken but not yet closed.
 pub(crate) const PEER_CONNECTIONS_PER_NODE_MAX: usize = 16;
 /// Peer connections must leave 1/N of the process's file descriptors free.
 pub(crate) const PEER_DESCRIPTORS_LEFT_PART: u64 = 8;
@@ -191,8 +197,8 @@ pub(crate) const PEER_SMALL_MAX_BYTES: usize = 4 * 1024;
 pub(crate) const PEER_JOIN_MAX_BYTES: usize = 1024;
 /// Maximum concurrent consensus and lease requests per peer.
 pub(crate) const PEER_HEARTBEAT_REQUESTS_MAX: usize = 64;
-/// Maximum concurrent requests of any other kind per peer: enough for one full connection, plus
-/// requests still running from a closed one.
+/// Maximum concurrent requests per peer, other than consensus and lease requests. This is enough
+/// for one fully used connection, plus the requests still running from a closed connection.
 pub(crate) const PEER_REQUESTS_MAX: usize = 2 * PEER_STREAMS_MAX as usize;
 /// Maximum in-flight request and response bytes per peer, applied separately to each kind of
 /// request.
@@ -227,7 +233,7 @@ pub(crate) const SNAPSHOT_MAX_BYTES: u64 = 64 * 1024 * 1024 * 1024;
 /// Capacity of the lease task's event queue. A proposal adds at most one event, so clients cannot
 /// fill it.
 pub(crate) const LEASE_EVENTS_MAX: usize = PROPOSALS_MAX + 4_096;
-/// Maximum lease events per peer, counted from arrival until the response.
+/// Maximum pending lease events per peer. An event is pending until its response is sent.
 pub(crate) const LEASE_EVENTS_PER_NODE_MAX: usize = 16;
 /// The longest that a member goes without leases as a penalty for delaying revocations.
 pub(crate) const LEASE_PENALTY_MAX: Duration = Duration::from_secs(5 * 60);
@@ -243,7 +249,8 @@ pub(crate) const FORWARD_WAIT_MAX: Duration = Duration::from_secs(60);
 /// ms takes 40 years to advance this far. A malicious voter needs two billion messages to exhaust
 /// all terms.
 pub(crate) const TERM_JUMP_MAX: u64 = 1 << 32;
-/// Maximum tracked nodes that other members report as leader but that are not yet known voters.
+/// Maximum number of reported leaders to track. These are nodes that another member names as its
+/// leader, but that this node does not yet know as voters.
 pub(crate) const NAMED_LEADERS_MAX: usize = 64;
 
 /// How long the leader retains its log for a silent member that has received a snapshot. Installing
@@ -255,9 +262,9 @@ pub(crate) const LEADER_QUERY_PAUSE: Duration = Duration::from_millis(500);
 pub(crate) const MEMBER_ADDRESS_MAX_BYTES: usize = 261;
 /// A member is considered reachable if it responded to the leader within this time.
 pub(crate) const MEMBER_SILENCE_MAX: Duration = Duration::from_millis(2_000);
-/// Maximum lag, in entries, for promoting a learner or transferring leadership to a voter. It
-/// exceeds a distant member's normal lag under load, yet takes only seconds to apply even if every
-/// entry is a batch.
+/// How many entries a member may lag behind and still be promoted to voter or take over as leader.
+/// This is more than a distant member's normal lag under load. Even so, the entries take only
+/// seconds to apply, even if each is a batch.
 pub(crate) const PROMOTE_LAG_MAX_ENTRIES: u64 = 512;
 /// Timeout for a membership change.
 pub(crate) const CHANGE_MAX: Duration = Duration::from_secs(10);
@@ -312,8 +319,8 @@ pub(crate) const REBUILD_ATTEMPT_MAX: Duration = Duration::from_secs(10);
 
 /// Approximate uncompressed size of a backup frame.
 pub(crate) const BACKUP_FRAME_BYTES: usize = 256 * 1024;
-/// The zstd level for backup frames. Higher levels gain little, because what remains is mostly
-/// hashes and random ids.
+/// The zstd level for backup frames. Higher levels gain little, because the compressed output is
+/// already mostly hashes and random ids.
 pub(crate) const BACKUP_ZSTD_LEVEL: i32 = 3;
 /// Number of backup frames buffered ahead of the receiver.
 pub(crate) const BACKUP_FRAMES_PREPARED: usize = 2;
@@ -328,22 +335,23 @@ pub(crate) const READINESS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// A node is considered stuck if it knows a leader but holds no lease and applies nothing for this
 /// long.
 pub const STUCK_AFTER: Duration = Duration::from_secs(15);
-/// Maximum downtime before an operator must confirm a machine's clock. A wall clock that is further
-/// ahead after a reboot is considered wrong.
+/// Maximum downtime before an operator must confirm a machine's clock. If the wall clock advances
+/// by more than this across a reboot, it is considered wrong.
 pub(crate) const MACHINE_OFF_MAX: Duration = Duration::from_secs(30 * 24 * 3600);
 /// A disk write that takes longer than this makes the node report not ready and step down as
 /// leader. On a busy disk, a write takes one or two seconds.
 pub(crate) const DISK_WRITE_MAX: Duration = Duration::from_secs(5);
 
-// These assertions keep the limits consistent. Anything that passes the first limit must pass all
-// later ones, because a proposed command is stored, sent, applied and reread indefinitely.
+// These assertions keep the limits consistent. A command that is accepted as a proposal must also
+// fit every limit that it meets later, when it is stored, sent, applied and reread.
 
 /// An upper bound on the framing overhead of any command, record, reply or query.
 pub(crate) const FRAME_MAX_BYTES: usize = 64 * 1024;
 /// Framing overhead per entry in a replication message.
 const ENTRY_FRAME_MAX_BYTES: usize = 64;
 
-// Fixed timeouts allow for the longest round trip: one each for TCP, TLS and a response.
+// Fixed timeouts must cover every round trip that they span, at the maximum round-trip time.
+// Connecting takes one for TCP and one for TLS, and a response takes another.
 const _: () = assert!(PEER_CONNECT_MAX.as_millis() > 2 * ROUND_TRIP_MAX.as_millis());
 const _: () = assert!(STATUS_TIMEOUT.as_millis() > 3 * ROUND_TRIP_MAX.as_millis());
 const _: () = assert!(HANDOVER_MAX.as_millis() > 4 * ROUND_TRIP_MAX.as_millis());

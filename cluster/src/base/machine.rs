@@ -96,8 +96,9 @@ pub trait Machine: Send + Sync + 'static {
     fn items(_command: &Self::Command) -> u64 {
         1
     }
-    /// Returns whether the command, if at most a few kilobytes, always applies within about a
-    /// millisecond. Such commands may run on the consensus thread, which avoids a thread wakeup.
+    /// Returns whether applying the command always takes about a millisecond or less, assuming that
+    /// it is no larger than a few kilobytes. Such commands may run on the consensus thread, which
+    /// avoids a thread wakeup.
     fn is_quick(_command: &Self::Command) -> bool {
         false
     }
@@ -115,9 +116,11 @@ pub trait Machine: Send + Sync + 'static {
         "a command".into()
     }
 
-    /// Skips the command at `position`, whose bytes have the given SHA-256, as an operator
-    /// requested on every node. Returns records that document the skip, and changes only the state
-    /// that those records require. Must be deterministic, like [`Machine::apply`].
+    /// Called instead of [`Machine::apply`] for a command that an operator has told every node to
+    /// skip. `sha256` is the hash of the encoded command.
+    ///
+    /// Returns records that document the skip, and changes only the state that those records
+    /// require. Must be deterministic.
     fn skip(&mut self, position: LogPosition, sha256: &[u8; 32]) -> Vec<Record>;
 
     /// Records a change to the cluster itself and returns its journal records. Must be
@@ -133,8 +136,8 @@ pub trait Machine: Send + Sync + 'static {
         1
     }
 
-    /// Returns the minimum active version required to propose `command`. Below it, members running
-    /// an older build might be unable to apply the command.
+    /// Returns the minimum active version required to propose `command`. Until that version is
+    /// active, some members may run an older build that cannot apply the command.
     fn version_of(_command: &Self::Command) -> u32 {
         1
     }
@@ -182,8 +185,10 @@ pub trait Machine: Send + Sync + 'static {
     }
 
     /// Returns the part of `record` that the journal should store twice, so that other records stay
-    /// verifiable if this one is lost. `is_last` means that the chain's next record is stored in
-    /// another block, and may outlive this one. See [`crate::Journal::remnant`].
+    /// verifiable if this one is lost. See [`crate::Journal::remnant`].
+    ///
+    /// `is_last` is true if the chain's next record is stored in another block, and could therefore
+    /// survive damage that destroys this record.
     fn remnant(_record: &[u8], _is_last: bool) -> &[u8] {
         &[]
     }

@@ -19,7 +19,7 @@ pub const SNAPSHOTS_REJECTED_METRIC: &str = "authrai_snapshots_rejected_total";
 /// The `reason` label for a lease request that got no response.
 const NO_RESPONSE: &str = "no_response";
 
-/// Registers every series, so that a rate includes the first event.
+/// Registers every series at zero. Otherwise, a rate query would miss a series' first event.
 pub(crate) fn register(lease_rejections: impl IntoIterator<Item = &'static str>) {
     for reason in lease_rejections.into_iter().chain([NO_RESPONSE]) {
         counter!(LEASE_REJECTIONS_METRIC, "reason" => reason).increment(0);

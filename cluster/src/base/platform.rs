@@ -28,13 +28,13 @@ pub(crate) fn lease_clocks() -> (Timespec, Timespec) {
     (now, now)
 }
 
-/// Returns the path of the boot id file. Without one, every startup is treated as following a
-/// reboot.
+/// Returns the path of the boot id file. On systems that have none, the node assumes at every
+/// startup that the machine has rebooted.
 pub(crate) fn boot_id_file() -> Option<&'static Path> {
     is_linux().then(|| Path::new("/proc/sys/kernel/random/boot_id"))
 }
 
-/// Drops the cached pages of a synced file. Does nothing on other systems.
+/// Drops the cached pages of a synced file. Does nothing on systems other than Linux.
 pub(crate) fn drop_cached_pages(file: &File) -> io::Result<()> {
     #[cfg(target_os = "linux")]
     if is_linux() {

@@ -148,5 +148,5 @@ pub(crate) type Vote = alias::VoteOf<TypeConfig>;
 pub(crate) type Membership = openraft::Membership<u64, Member>;
 pub(crate) type StoredMembership = alias::StoredMembershipOf<TypeConfig>;
 pub(crate) type SnapshotMeta = alias::SnapshotMetaOf<TypeConfig>;
-/// The data is a complete snapshot file, open for reading from its start.
+/// A snapshot whose data is a complete snapshot file, open for reading from its start.
 pub(crate) type Snapshot = alias::SnapshotOf<TypeConfig, File>;

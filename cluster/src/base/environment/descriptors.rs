@@ -1,8 +1,9 @@
 //! Reserves file descriptors for the store. Without a reserve, running out of descriptors would
 //! look like a disk failure.
 //!
-//! Open all store files through this module. When descriptors run out, it closes a reserved one. If
-//! another part of the process takes that descriptor first, it waits and retries.
+//! Open all store files through this module. When descriptors run out, it frees one from the
+//! reserve. If another part of the process takes that descriptor first, the open is retried after a
+//! pause.
 
 use std::io;
 use std::os::fd::{AsFd, OwnedFd};
@@ -42,7 +43,8 @@ pub(crate) fn open_with_reserve<T>(mut open: impl FnMut() -> io::Result<T>) -> i
         Err(error) if is_exhausted(&error) && reserve().pop().is_some() => open(),
         opened => opened,
     });
-    // If this fails, the next call waits for a descriptor.
+    // Best effort: if the reserve cannot be refilled, a later call may have to wait for a
+    // descriptor.
     let _ = fill_reserve();
     opened
 }

@@ -25,7 +25,7 @@ pub(crate) struct Environment {
     pub clock: Clock,
     pub tasks: Tasks,
     pub files: Files,
-    /// `None` for TLS over TCP.
+    /// A replacement network, such as the simulation's. If `None`, peers use TLS over TCP.
     pub network: Option<Arc<dyn Network>>,
 }
 

@@ -77,8 +77,8 @@ fn list_files(files: &dyn FileSystem, dir: &Path) -> io::Result<Vec<(PathBuf, St
     Ok(entries)
 }
 
-/// Returns whether the file at `path` ends with a valid checksum. The checksum excludes the
-/// `uncovered` bytes that precede it. An unreadable file is not intact.
+/// Returns whether the file at `path` ends with a valid checksum. The last `uncovered` bytes before
+/// the checksum are not part of the checksummed data. An unreadable file is not intact.
 fn is_intact(files: &dyn FileSystem, path: &Path, uncovered: usize) -> io::Result<bool> {
     let bytes = match files.read(path) {
         Err(error) if is_unreadable(&error) => return Ok(false),

@@ -75,7 +75,8 @@ impl Tasks {
         }
     }
 
-    /// Runs `future` on the node's runtime, whichever runtime awaits it. Dropping the call cancels it.
+    /// Runs `future` on the node's runtime, even if the caller is on another runtime. Dropping the
+    /// returned future cancels the work.
     ///
     /// Use this for work that opens a socket or takes an async lock. If it ran on an overloaded
     /// application runtime, it would stall every other user of that socket or lock.
@@ -143,9 +144,9 @@ impl Tasks {
         }
     }
 
-    /// Runs `future` with `self` as the task-local spawner. The consensus engine needs the
-    /// task-local to find its scheduler, because its runtime is a type parameter and cannot hold
-    /// one.
+    /// Runs `future` with `self` as the task-local spawner. The consensus engine finds its
+    /// scheduler through this task-local, because it takes its runtime as a type parameter, which
+    /// cannot carry a value.
     pub(crate) async fn scope<F: Future>(&self, future: F) -> F::Output {
         CURRENT.scope(self.clone(), future).await
     }
