@@ -44,8 +44,8 @@ impl<M: Machine> Node<M> {
 }
 
 impl<M: Machine> Handle<M> {
-    /// Returns a log index that covers everything committed before the call, once this node has
-    /// applied it.
+    /// Obtains a log index that covers everything committed before the call, waits until this node
+    /// has applied it, and returns it.
     pub async fn read_index(&self, deadline: Duration) -> Result<u64, Unavailable> {
         let until = Instant::now() + deadline;
         let mut retry = Retry::new(&self.core);
@@ -158,8 +158,8 @@ impl<M: Machine> Handle<M> {
         self.core.is_leader() && self.may_serve()
     }
 
-    /// Waits until this node's Raft term differs from `known`, and returns it. Never returns once
-    /// the node has stopped.
+    /// Waits until this node's Raft term differs from `known`, and returns the new term. Never
+    /// returns once the node has stopped.
     pub async fn term_after(&self, known: u64) -> u64 {
         let mut metrics = self.core.raft.server_metrics();
         if metrics.wait_until(|metrics| metrics.vote.leader_id().term != known).await.is_err() {
@@ -200,8 +200,8 @@ impl<M: Machine> Handle<M> {
         self.core.reasons_not_ready().collect()
     }
 
-    /// Returns why the newest snapshot, local or received, was rejected, or `None` if it replaced
-    /// the previous one.
+    /// Returns why the newest snapshot was rejected, or `None` if it was accepted. This covers both
+    /// snapshots written locally and those received from a peer.
     pub fn snapshot_rejected(&self) -> Option<String> {
         self.core.snapshots.rejected()
     }

@@ -1,7 +1,7 @@
 //! Proposes commands and waits until this node, or every node, has applied them.
 //!
-//! Some errors guarantee that the command was not appended. After any other, the outcome is
-//! unknown.
+//! [`ProposeError::OutcomeUnknown`] means that the command may still take effect. All other errors
+//! guarantee that it was not appended.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -126,8 +126,9 @@ impl<M: Machine> Handle<M> {
                     appended = true;
                     first_reply.get_or_insert(reply);
                 }
-                // A retry can succeed: if there are other voters, one with a better clock takes
-                // over. On a sole voter, `Skewed` clears as soon as the node becomes the leader.
+                // Fail only if a retry cannot help. If there are other voters, one with a better
+                // clock takes over. On a sole voter, `Skewed` clears as soon as the node becomes
+                // the leader.
                 Attempt::Clock(error)
                     if !appended
                         && error != ClockError::Skewed
@@ -140,7 +141,8 @@ impl<M: Machine> Handle<M> {
                     retried |= first_reply.is_none();
                 }
                 Attempt::Unproposable(error) if !appended => return Err(error),
-                // The leader gives no reason for rejecting a command, so check it locally too.
+                // The leader does not say why it did not append a command. Run its check locally,
+                // so that an invalid command fails instead of being retried.
                 Attempt::NotAppended if !appended && !is_checked => {
                     check_command::<M>(&pending.bytes)?;
                     is_checked = true;

@@ -28,7 +28,8 @@ pub struct Gate {
     boottime_end_ns: AtomicU64,
     /// The first `CLOCK_MONOTONIC_RAW` value at which the lease has expired; 0 when closed.
     raw_end_ns: AtomicU64,
-    /// Lower bound on cluster time minus this node's boot time, in milliseconds.
+    /// A lower bound on the offset from this node's `CLOCK_BOOTTIME` to cluster time, in
+    /// milliseconds.
     earliest_ms: AtomicI64,
     /// Upper bound on the same offset.
     latest_ms: AtomicI64,
@@ -57,7 +58,7 @@ pub struct TimeBounds {
     pub latest_ms: u64,
 }
 
-/// Bounds on cluster time minus the holder's boot time, in milliseconds.
+/// Bounds on the offset from the holder's `CLOCK_BOOTTIME` to cluster time, in milliseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Offsets {
     pub earliest_ms: i64,

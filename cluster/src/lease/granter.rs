@@ -84,7 +84,7 @@ pub enum RevokeDecision {
 struct WaitingRequest {
     holder: HolderId,
     nonce: u64,
-    /// The recorded grant. `None` only when the model disables rule 3.
+    /// The recorded grant. `None` only in tests, when the lease model disables rule 3.
     grant: Option<GrantId>,
 }
 
@@ -209,7 +209,8 @@ impl Granter {
         }
     }
 
-    /// Records a request's wall clock, whether or not the node gets a lease.
+    /// Records the wall clock time that a lease request carries, whether or not the lease is
+    /// granted.
     pub fn record_clock(&mut self, from: NodeId, request: &Request, wall_ms: u64) {
         if request.node == from && self.members.contains(&from) {
             self.wall.record(from, request.wall_ms, wall_ms);
@@ -259,6 +260,8 @@ impl Granter {
             if grant.is_none() {
                 return reject(Reason::TooMany);
             }
+            // Report again: if this is the holder's first grant, the table had no entry to update
+            // above.
             epoch.table.report(holder, published);
         }
 
@@ -345,7 +348,8 @@ impl Granter {
         };
         let (holders, mut grants_ns) = epoch.table.blockers(now, index);
 
-        // The leader is exempt: it cannot acknowledge a revocation that it has not applied anyway.
+        // The leader never penalizes itself. Even without a lease, it would have to apply a
+        // revocation before acknowledging it.
         for node in holders.iter().filter(|node| **node != self.node) {
             epoch.penalties.awaited(now, *node, index);
         }
@@ -462,8 +466,8 @@ impl LeaderEpoch {
             .is_some_and(|(_, commit)| published < *commit)
     }
 
-    /// Records a commit index and its time. [`Self::lags`] reads only the most recent mark that has
-    /// reached the lag limit, so earlier ones are dropped.
+    /// Records a commit index and its time. [`Self::lags`] reads only the newest mark that is at
+    /// least as old as the lag limit, so the marks before that one are dropped.
     fn mark(&mut self, now: Reading, commit: u64, params: &Params) {
         let lag_ns = params.lag_max_ns();
         while self.marks.get(1).is_some_and(|(at, _)| now.shortest_since(*at) >= lag_ns) {

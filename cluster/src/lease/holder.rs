@@ -206,10 +206,11 @@ impl Holder {
         Report { node, boot, published, released: closed }
     }
 
-    /// Returns bounds on the offset between cluster time and this node's boot time. The leader read
-    /// its clock at some point between `requested` and `now`. The bounds also allow for drift
-    /// during the lease, which is at most half the difference between the granter's wait and the
-    /// lease length.
+    /// Returns bounds on the offset from this node's `CLOCK_BOOTTIME` to cluster time.
+    ///
+    /// The leader read its clock at some point between `requested` and `now`. The bounds also allow
+    /// for clock drift during the lease. That drift is at most half the difference between the
+    /// granter's wait and the lease length.
     fn offsets(&self, requested: Reading, now: Reading, grant: &LeaseGrant) -> Offsets {
         let error_ms = signed(self.params.drift_ns().div_ceil(1_000_000)) + 1;
         Offsets {
@@ -228,7 +229,7 @@ impl Holder {
     }
 }
 
-/// Returns `time_ms` minus the boot time at `reading`.
+/// Returns `time_ms` minus the `CLOCK_BOOTTIME` value in `reading`.
 fn offset_ms(time_ms: u64, reading: Reading) -> i64 {
     signed(time_ms).saturating_sub(signed(reading.boottime_ns / 1_000_000))
 }

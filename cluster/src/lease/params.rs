@@ -16,16 +16,18 @@ pub const DRIFT_MAX_PPM: u64 = 500_000;
 /// Renewals per lease length. When a leader dies, leases have at least 7/8 of their time left,
 /// which is longer than an election takes.
 pub const RENEWALS_PER_LENGTH: u64 = 8;
-/// Maximum outstanding requests per holder, and maximum granted leases waiting for its view.
+/// Maximum outstanding requests per holder. The same limit applies to granted leases that are
+/// waiting for the holder's view to catch up.
 pub const HOLDER_PENDING_MAX: usize = 8;
 /// Maximum unexpired grants per holder. Further requests are rejected.
 pub const GRANTS_PER_HOLDER_MAX: usize = 256;
-/// Maximum boots per node with unexpired grants. A node that restarts more often has to wait.
+/// Maximum number of a node's boots (process runs) that can have unexpired grants at once. A node
+/// that restarts more often has to wait for old grants to expire.
 pub const BOOTS_PER_NODE_MAX: usize = 16;
 /// Maximum requests waiting for a read-index round.
 pub const WAITING_REQUESTS_MAX: usize = 1_024;
-/// Maximum skew between the leader's wall clock and the voters' median before it transfers
-/// leadership.
+/// How far the leader's wall clock may be from the median of the voters' clocks. If the skew is
+/// larger, the leader transfers leadership.
 pub const WALL_SKEW_MAX_MS: u64 = 5_000;
 
 /// Why lease parameters are invalid.
@@ -59,9 +61,9 @@ pub enum InvalidParams {
     },
 }
 
-/// The lease length L, the renewal interval, and the wait W, which derives from L and the clock
-/// drift ρ. W is the same on every node in a cluster, but a node may use its own leases for less
-/// than L.
+/// Lease timing: the lease length L, the renewal interval, and the time W that the granter waits
+/// for a lease to expire. W is derived from L and the clock drift ρ. It is the same on every node
+/// in a cluster, but a node may use its own leases for less than L.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Params {
     /// The maximum lease length on any node.
@@ -115,8 +117,7 @@ impl Params {
         Params { rules, ..self }
     }
 
-    /// Returns L: how long this node may use a lease, counted from its clock reading for the
-    /// request.
+    /// Returns L: how long this node may use a lease, counted from just before it sent the request.
     #[must_use]
     pub fn length_ns(&self) -> u64 {
         self.length_ns

@@ -67,7 +67,7 @@ impl Penalties {
     }
 
     /// Records a delay for each node that has kept a revocation waiting longer than `wait_max`.
-    /// Call this before a wait ends.
+    /// Call this before removing a wait, or its delay would go uncounted.
     pub(super) fn count_delays(&mut self, now: Reading, voters: &BTreeSet<NodeId>) {
         for (node, wait) in &mut self.waits {
             if !wait.counted && elapsed(now, wait.since) > self.wait_max {

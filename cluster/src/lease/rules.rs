@@ -1,4 +1,5 @@
-//! The guarantee's rules, named so that the lease model can disable them.
+//! The rules behind the revocation guarantee. Each has a name so that the lease model, a test that
+//! simulates the protocol, can disable it.
 //!
 //! Outside tests, every rule is enabled and the checks are compiled out. The model disables one
 //! rule at a time to show that it catches the resulting violation.
@@ -31,15 +32,15 @@ pub enum Rule {
     EveryGrant,
     /// 7: a report counts only for the process that sent it.
     ByBoot,
-    /// 9: the holder uses the clock that ran longer.
+    /// 9: the holder measures time by whichever of its two clocks advanced more.
     HolderTakesLonger,
-    /// 9: the granter uses the clock that ran shorter.
+    /// 9: the granter measures time by whichever of its two clocks advanced less.
     GranterTakesShorter,
     /// 9: the granter's wait covers clock drift.
     DriftCovered,
     /// 10: a holder that has reported the release of its leases does not use them.
     ReleaseCloses,
-    /// 11: a stale response's reported age covers clock drift.
+    /// 11: the age reported with a stale response includes a margin for clock drift.
     StalenessCoversDrift,
     /// 12: a revocation waits for leases granted before a member's penalty.
     WaitsDespitePenalty,

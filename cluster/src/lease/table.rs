@@ -40,7 +40,7 @@ pub struct LeaseStatus {
     pub reported: u64,
     /// The number of unexpired grants.
     pub grants: usize,
-    /// The longest that any of them may remain in use, in nanoseconds.
+    /// The longest that any of these grants may remain in use, in nanoseconds.
     pub left_ns: u64,
 }
 
@@ -114,9 +114,9 @@ impl Table {
         self.held.remove(&holder);
     }
 
-    /// Finds the grants that block the revocation at `index` because their holders may still serve
-    /// a view without it. Returns the nodes that received such grants, and the longest remaining
-    /// time in nanoseconds.
+    /// Finds the grants that block the revocation at `index`. A grant blocks it if the holder may
+    /// still serve a view from before the revocation. Returns the nodes that received such grants,
+    /// and the nanoseconds until the last of the grants expires.
     pub(super) fn blockers(&self, now: Reading, index: u64) -> (Vec<NodeId>, u64) {
         let mut nodes: Vec<NodeId> = Vec::new();
         let mut longest_ns = 0;

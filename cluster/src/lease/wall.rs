@@ -27,9 +27,9 @@ impl WallClocks {
         self.offsets_ms.retain(|node, _| keep(*node));
     }
 
-    /// Returns the median clock of `voters`, including `own`, minus this node's clock. With an even
-    /// count, the lower middle value is used. Returns `None` until a majority of the clocks is
-    /// known.
+    /// Returns the median offset of the voters' clocks from this node's clock. `own` is this node's
+    /// id, and has an offset of 0. With an even count, the lower middle value is used. Returns
+    /// `None` until a majority of the clocks is known.
     pub(super) fn median_offset_ms(&self, own: NodeId, voters: &[NodeId]) -> Option<i64> {
         let mut offsets = Vec::new();
         for voter in voters {

@@ -46,7 +46,8 @@ impl Quota {
     }
 }
 
-/// The budgets of all peers that have sent requests. The number of certificates bounds its size.
+/// The budgets of all peers that have sent requests. Each peer needs a certificate, so the map
+/// cannot grow without bound.
 #[derive(Default)]
 pub(super) struct Budgets(Mutex<BTreeMap<u64, NodeBudget>>);
 
@@ -86,8 +87,9 @@ impl Budgets {
         quota.clone()
     }
 
-    /// Reserves capacity for a request of `message_bytes` from `node`, and for its response. Waits
-    /// briefly for capacity, then returns `None`.
+    /// Reserves capacity for a request of `message_bytes` from `node`, and for its response.
+    /// Returns `None` if the peer has too many requests in flight, or if not enough bytes become
+    /// available in time.
     pub(super) async fn acquire(
         &self,
         node: u64,

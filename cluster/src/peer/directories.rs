@@ -15,7 +15,8 @@ pub(super) const DIRECTORIES: HeaderName = HeaderName::from_static("authrai-dire
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Directories {
     pub from: DirectoryId,
-    /// `None` if the sender does not know it, which is only allowed on first contact.
+    /// The receiver's data directory. `None` if the sender does not know it, which is only allowed
+    /// on first contact.
     pub to: Option<DirectoryId>,
 }
 

@@ -261,8 +261,9 @@ impl Links {
         link.clone()
     }
 
-    /// Returns the open connection for `kind`, or opens one. The attempt outlives a canceled
-    /// request, because the handshakes take longer than a heartbeat or a vote can wait.
+    /// Returns the open connection for `kind`, or opens one. Connecting continues even if the
+    /// request is canceled, because the handshakes can take longer than the timeout of a heartbeat
+    /// or a vote.
     async fn connection(
         &self,
         credentials: &Credentials,
@@ -399,7 +400,8 @@ fn tls_failed(error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("the TLS handshake failed: {error}. {advice}"))
 }
 
-/// In TLS 1.3, a client learns only after the handshake that the server rejected its certificate.
+/// Describes a request that the peer dropped. The message points to the certificate because, in TLS
+/// 1.3, a client learns only after the handshake that the server rejected its certificate.
 fn closed(error: &hyper::Error) -> String {
     let cause = std::error::Error::source(error).unwrap_or(error);
     format!(

@@ -24,15 +24,17 @@ use crate::base::limits::{
 pub(crate) enum PeerRole {
     /// A voter in every membership that may be in effect.
     Voter,
-    /// A voter in only some of them, because this node has not seen a membership change complete.
+    /// A voter in only some of the memberships that may be in effect, because this node has not yet
+    /// seen a membership change complete.
     ChangingVoter,
     /// A member without a vote.
     Learner,
     /// Not a member: the node is awaiting admission, is unknown, or has a different data directory
     /// from the member with its id.
     NonMember,
-    /// Not a known voter, but reported as one or as the leader by a join target or a known voter.
-    /// This happens when this node is joining, or was offline during a membership change.
+    /// Not a voter as far as this node knows, but a join target or a known voter has reported it as
+    /// a voter or as the leader. This happens when this node is joining, or was offline during a
+    /// membership change.
     NamedLeader,
     /// A former member.
     Removed,
@@ -54,7 +56,7 @@ impl PeerRole {
 pub(crate) trait MemberLookup: Send + Sync {
     /// Returns the role of `node`, which uses the data directory `from`.
     fn peer_role(&self, node: u64, from: DirectoryId) -> PeerRole;
-    /// Records that a node not known to be a leader has sent a leader's message.
+    /// Records that a consensus message arrived from a node that is not a known voter or leader.
     fn note_unknown_leader(&self);
     /// Subscribes to the applied cluster state.
     fn watch(&self) -> watch::Receiver<Arc<ClusterState>>;
@@ -113,8 +115,9 @@ impl RequestRule {
         }
     }
 
-    /// Returns the bytes to reserve for a response until its actual size is known. Most state
-    /// machine responses are small, and many are in flight concurrently.
+    /// Returns the bytes to reserve for a response until its actual size is known. Proposals and
+    /// queries reserve far less than their maximum, because their responses are usually small and
+    /// many are in flight at once.
     pub(crate) const fn response_expected_bytes(rpc: Rpc) -> usize {
         match rpc {
             Rpc::Propose | Rpc::Query => PEER_SMALL_MAX_BYTES,

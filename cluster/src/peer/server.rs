@@ -206,7 +206,8 @@ fn source_network(address: SocketAddr) -> IpAddr {
 }
 
 /// Returns whether a connection is using one of the last file descriptors, which are reserved for
-/// the store. The system always assigns the lowest free number.
+/// the store. The system always assigns the lowest free number, so a high number means that few
+/// descriptors are left.
 fn is_reserved(stream: &TcpStream) -> bool {
     let limit = rustix::process::getrlimit(rustix::process::Resource::Nofile);
     let limit = limit.current.unwrap_or(u64::MAX);
@@ -224,6 +225,7 @@ async fn accept<S: Service>(
     let mut connections = JoinSet::new();
 
     loop {
+        // Reap finished tasks, so that `connections.len()` counts only open connections.
         while connections.try_join_next().is_some() {}
         let (stream, source) = match listener.accept().await {
             Ok((stream, address)) => (stream, source_network(address)),

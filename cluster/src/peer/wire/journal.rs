@@ -14,8 +14,9 @@ pub(crate) struct RecordsRequest {
 
 messages!(RecordsRequest);
 
-/// One slice per requested range, up to a size limit: the last slice may be incomplete, and later
-/// ranges are omitted. If a range's start was pruned, its slice begins at the start of the chain.
+/// The response to a [`RecordsRequest`], with one slice per requested range. If the size limit is
+/// reached, the last slice may be incomplete and later ranges are omitted. If a range's start was
+/// pruned, its slice begins at the chain's first remaining record.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Records {
     pub slices: Vec<Slice>,

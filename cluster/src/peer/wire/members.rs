@@ -10,8 +10,8 @@ use crate::base::ids::{DirectoryId, Fingerprint};
 use crate::base::types::Member;
 use crate::lease::Reason;
 
-/// Requests membership, promotion or an address change for the sender, which retries until the
-/// membership matches.
+/// Requests membership, promotion or an address change for the sender. The sender retries until the
+/// membership reflects its request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Join {
     /// The sender's id, which must match its certificate.
@@ -233,7 +233,8 @@ pub(crate) struct VotersRequest {
     pub after: Option<u64>,
 }
 
-/// The voters in the receiver's memberships that are newer than [`VotersRequest::after`].
+/// The voters known to the responding node, taken only from memberships newer than
+/// [`VotersRequest::after`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct VotersResponse {
     pub voters: BTreeMap<u64, Member>,
