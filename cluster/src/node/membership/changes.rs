@@ -110,8 +110,8 @@ impl<M: Machine> Core<M> {
             return Ok(JoinResponse::Learner);
         }
 
-        // A listed node is admitted automatically, but only once. After that, its id always has a
-        // pending admission, belongs to a member, or is retired.
+        // A node listed in the configuration is admitted automatically. This can happen only once:
+        // from then on, its id has a pending admission, belongs to a member, or is retired.
         if let Some(listed) = self.listed.find(join.node, fingerprint)
             && !cluster.admitted.contains_key(&join.node)
         {
@@ -286,14 +286,15 @@ impl<M: Machine> Core<M> {
         }
     }
 
-    /// Commits one change and waits until it is applied locally. `description` is for the log.
+    /// Commits one change and waits until it is applied locally. `description` appears in log
+    /// messages.
     async fn commit(
         &self,
         change: ChangeMembers<u64, Member>,
         description: String,
     ) -> Result<(), ChangeFailed> {
-        // `false` removes the node entirely instead of demoting it to a learner.
-        match timeout(CHANGE_MAX, self.raft.change_membership(change, false)).await {
+        let retain_as_learner = false;
+        match timeout(CHANGE_MAX, self.raft.change_membership(change, retain_as_learner)).await {
             Ok(Ok(_)) => {
                 tracing::info!(change = description, "the membership has changed");
                 return Ok(());
@@ -494,9 +495,9 @@ pub(super) fn has_applied_earlier_terms(metrics: &Metrics) -> bool {
     applied == Some(metrics.current_term)
 }
 
-/// Returns whether `node` can be promoted. It must have replicated the current membership, however
-/// small its lag. Otherwise it would reject every candidate, and its vote may be needed after a
-/// full cluster restart.
+/// Returns whether `node` can be promoted. A small lag is not enough: the node must also have
+/// replicated the current membership. Otherwise it would reject every candidate in an election, and
+/// its vote may be needed after a full cluster restart.
 fn is_promotable(metrics: &Metrics, node: u64) -> bool {
     matched(metrics, node) >= *metrics.membership_config.log_id() && caught_up(metrics, node)
 }

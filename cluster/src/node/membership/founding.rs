@@ -156,7 +156,8 @@ fn next_step(own: u64, polled: &[Polled], now_ms: u64) -> Step {
         }
     }
 
-    // A learner may have the only surviving disk of an earlier cluster.
+    // Before pledging, also wait for any learner that has not confirmed that it is empty. It may
+    // have the only surviving disk of an earlier cluster.
     let missing: Vec<String> = polled
         .iter()
         .filter(|peer| peer.voter || (local.pledge.is_none() && !peer.is_unpledged()))
@@ -182,7 +183,7 @@ fn next_step(own: u64, polled: &[Polled], now_ms: u64) -> Step {
     Step::Pledge(Roster { directories, settings: local.settings, at_ms: now_ms })
 }
 
-/// Explains how the `other` node differs from this node, if it does.
+/// Returns why the `other` node is holding up the founding, or `None` if it agrees with this node.
 fn obstacle(local: &FoundingReport, other: &Polled) -> Option<String> {
     let why = match &other.report {
         Err(cause) => cause,
@@ -249,7 +250,7 @@ async fn initialize<M: Machine>(core: &Core<M>, roster: &Roster) {
 
     match core.raft.initialize(members).await {
         Ok(()) => tracing::info!("all founders have confirmed; starting the cluster"),
-        // Usually, a leader has already sent the log.
+        // This usually fails because a leader has already sent its log to this node.
         Err(error) => tracing::debug!(%error, "did not write the first membership"),
     }
 }

@@ -1,9 +1,9 @@
 //! This node's membership requests: to join, to be promoted, and to change its address.
 //!
-//! The node retries its request against the current leader until the applied membership matches.
-//! The request has no effect until an operator admits the node. Until its first lease, the node
-//! contacts the operator's join targets and follows whichever is the leader, so join targets must
-//! present voters' certificates.
+//! The node keeps sending its request to the current leader until the applied membership reflects
+//! it. The request has no effect until an operator admits the node. Until its first lease, the node
+//! trusts the operator's join targets to tell it who the leader is, so join targets must present
+//! voters' certificates.
 
 use std::sync::Arc;
 
@@ -61,12 +61,13 @@ pub(crate) async fn wait_until_member<M: Machine>(
                 }
             }
             Ok(JoinResponse::Admitted) => last_response = Instant::now(),
-            // `founding` reports what is missing.
+            // The cluster may not exist yet. The `founding` task logs what it is waiting for.
             Ok(JoinResponse::NotLeader(_) | JoinResponse::Busy) | Err(_) if core.may_found() => {}
             failed @ (Ok(JoinResponse::NotLeader(_) | JoinResponse::Busy) | Err(_)) => {
                 let detail = failed.err().unwrap_or_else(|| BUSY.to_owned());
-                // DNS names and peers may come up a little later, for example when containers start
-                // together. Listed nodes may start in any order.
+                // Keep retrying for a while, because DNS names and peers may come up a little
+                // later, for example when containers start together. If the configuration lists the
+                // nodes, never give up, because they may start in any order.
                 if last_response.elapsed() > JOIN_MAX && core.listed.all().next().is_none() {
                     return Err(StartError::NotAdmitted { detail });
                 }
@@ -197,7 +198,7 @@ async fn send_to<M: Machine>(
     if matches!(response, Err(CallError::Removed)) {
         return Ok(JoinResponse::Rejected(Rejection::Removed));
     }
-    // A node with a lease knows the current membership, and needs no reports.
+    // A node with a lease knows the current membership, so it does not record reported leaders.
     if core.has_lease() {
         return response;
     }

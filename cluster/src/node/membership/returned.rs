@@ -52,8 +52,8 @@ async fn withdraw<M: Machine>(core: &Core<M>, node: u64) {
         return;
     }
 
-    // Do not withdraw during an eviction. It would still complete, and with no admission pending,
-    // it would retire the id permanently.
+    // Do not withdraw the admission while the old member is being evicted. The eviction would still
+    // complete, and with no admission pending, the node id would be retired permanently.
     let cluster = core.members.state();
     let is_settled = cluster.membership.log_id() == metrics.membership_config.log_id()
         && cluster.membership.membership().get_joint_config().len() == 1;

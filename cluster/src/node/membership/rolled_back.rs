@@ -1,7 +1,8 @@
 //! Detects members running on an older copy of their data directory.
 //!
-//! Such a member is missing log entries that it acknowledged. So is a member that is being rebuilt
-//! after store corruption, but its status reports the rebuild.
+//! Such a member is missing log entries that it acknowledged. A member that is being rebuilt after
+//! store corruption is also missing entries, but it is not flagged, because its status reports the
+//! rebuild.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -31,8 +32,8 @@ pub(crate) async fn watch_logs<M: Machine>(core: Arc<Core<M>>) {
             (metrics.current_term, metrics.replication.clone())
         };
 
-        // A later leader cannot detect the same loss, so keep reporting it until the member is
-        // removed or replaced.
+        // Lost entries can be detected only in the term in which they were acknowledged. Keep
+        // reporting the member across terms, until it is removed or replaced.
         log_lengths.retain(|node, _| keeps_directory(&previous, &members, *node));
         suspects.retain(|node| keeps_directory(&previous, &members, *node));
         core.rolled_back.send_if_modified(|nodes| {

@@ -111,10 +111,11 @@ impl<M: Machine> Core<M> {
     /// Returns whether adding or removing the voter `node` could let the absent voters form a
     /// quorum with voters that they have never heard of.
     ///
-    /// The absent voters and the voters unknown to them must together be at most half of all
-    /// voters. With an odd voter count they are fewer than half, so any single change is safe. With
-    /// an even count, the only safe change is to remove an absent voter. Replacements do not count,
-    /// because they keep their ids.
+    /// A voter is absent if it lacks the current membership and does not respond. Together, the
+    /// absent voters and the voters unknown to them must make up at most half of all voters. With
+    /// an odd voter count, that group is less than half, so any single change is safe. With an even
+    /// count and any voter absent, the only safe change is to remove an absent voter. Replacements
+    /// do not count, because they keep their ids.
     pub(super) async fn could_strand_a_voter(&self, metrics: &Metrics, node: u64) -> bool {
         let membership = &metrics.membership_config;
         let voters = voters_in(membership);

@@ -9,13 +9,14 @@
 
 use crate::lease::{LENGTH_MAX_NS, TimeBounds, WALL_SKEW_MAX_MS};
 
-/// The largest offset from the wall clock that is corrected by slewing. It equals the maximum skew
-/// between two leaders' clocks. If cluster time is further ahead than this, it pauses. If it is
-/// further behind, it steps forward, which is safe because the other voters or an operator have
-/// confirmed the wall clock.
+/// The largest offset from the wall clock that is corrected by slewing, that is, by running
+/// slightly fast or slow. It equals the maximum skew between two leaders' clocks.
+///
+/// If cluster time is further ahead than this, it pauses. If it is further behind, it steps
+/// forward, which is safe because the other voters or an operator have confirmed the wall clock.
 const SLEW_MAX_NS: u64 = 2 * WALL_SKEW_MAX_MS * 1_000_000;
-/// Slewing changes the rate by 1/N. Over one lease, this plus the clocks' own 1% drift stays within
-/// the error that holders allow for.
+/// Slewing speeds cluster time up or slows it down by 1/N. Even combined with the clocks' own 1%
+/// drift, the error over one lease stays within the margin that holders allow for.
 const SLEW_DIVISOR: u64 = 80;
 /// How long leases from the previous leader may remain in use, allowing for clock drift.
 const HANDOVER_NS: u64 = LENGTH_MAX_NS + LENGTH_MAX_NS / 20;
@@ -24,11 +25,13 @@ const HANDOVER_NS: u64 = LENGTH_MAX_NS + LENGTH_MAX_NS / 20;
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct ClusterTime {
     ns: u64,
-    /// Whether a trusted clock has been seen. The first one sets the time.
+    /// Whether the time has been set from a trusted clock. Until it has, it may step forward
+    /// instead of slewing.
     followed: bool,
     /// How far the previous leader's time may lag behind `ns`.
     uncertainty_ms: u64,
-    /// The time until the previous leader's leases have expired, and the uncertainty ends.
+    /// The time left until the previous leader's leases expire. After that, `uncertainty_ms` no
+    /// longer applies.
     handover_ns: u64,
 }
 
@@ -38,8 +41,8 @@ impl ClusterTime {
         self.ns / 1_000_000
     }
 
-    /// Returns bounds that contain both this leader's time and, while its leases may still be in
-    /// use, the previous leader's.
+    /// Returns bounds that contain this leader's time. While the previous leader's leases may still
+    /// be in use, the bounds also contain that leader's time.
     pub(crate) fn bounds(self) -> TimeBounds {
         let uncertainty_ms = if self.handover_ns > 0 { self.uncertainty_ms } else { 0 };
         TimeBounds { earliest_ms: self.ms().saturating_sub(uncertainty_ms), latest_ms: self.ms() }

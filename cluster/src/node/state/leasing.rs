@@ -20,8 +20,8 @@ pub(crate) enum Acked {
     EpochEnded,
 }
 
-/// Held for each pending peer event. Peer events share a queue with the events that revocations
-/// depend on, so no peer may be able to fill it.
+/// Held for each pending peer event, to limit how many a peer can queue. Revocations depend on
+/// events in the same queue, so a peer must never be able to fill it.
 pub(in crate::node) type Permit = OwnedSemaphorePermit;
 
 pub(crate) enum Event {
@@ -54,7 +54,7 @@ pub(crate) struct Leasing {
     pub(in crate::node) events: mpsc::Sender<Event>,
     /// The gate that every verification must pass.
     pub gate: Arc<Gate>,
-    /// The tag of the last lease request's rejection reason, or 0 after a grant.
+    /// Why the last lease request was rejected, as a [`Reason`] tag, or 0 if it was granted.
     pub(in crate::node) rejected: AtomicU8,
     /// Whether the last lease request got no response.
     pub(in crate::node) no_response: AtomicBool,
@@ -80,8 +80,9 @@ impl Leasing {
         Reason::try_from(self.rejected.load(Ordering::Relaxed)).ok()
     }
 
-    /// Returns whether the last lease request failed to reach a leader with a quorum. The engine
-    /// keeps reporting a failed leader until there is a new one.
+    /// Returns whether the last lease request failed to reach a leader with a quorum. The engine's
+    /// metrics do not show this, because they keep naming a failed leader until a new one is
+    /// elected.
     pub(crate) fn found_no_leader(&self) -> bool {
         matches!(self.rejected(), Some(Reason::NotLeader | Reason::NoQuorum))
             || self.no_response.load(Ordering::Relaxed)

@@ -27,8 +27,8 @@ pub(crate) struct Members {
     named_leaders: Mutex<BTreeSet<NamedLeader>>,
     /// Whether the join targets are trusted.
     trusts_join_targets: AtomicBool,
-    /// The removed nodes as of the last run. A node that is being rebuilt replays the log from an
-    /// index at which they were still members.
+    /// The nodes that had been removed as of the last run. They are tracked separately because a
+    /// rebuild replays the log from an index at which they were still members.
     removed_before: BTreeSet<u64>,
 }
 
@@ -101,7 +101,8 @@ impl AppliedCluster for Members {
         let next = Arc::new(next);
         let before = self.state.send_replace(next.clone());
 
-        // Once a member, a node trusts its membership's voters instead of the reported leaders.
+        // Once this node is a member, it trusts the voters in its membership instead of reported
+        // leaders.
         let mut named_leaders = self.named_leaders();
         if before.member(self.own).is_none() && next.member(self.own).is_some() {
             named_leaders.clear();

@@ -53,7 +53,7 @@ pub enum NotReady {
     Diverged,
     /// The disk has not completed a write for a long time.
     DiskHangs {
-        /// The duration so far.
+        /// How long the write has been pending.
         seconds: u64,
     },
     /// The wall clock seems to be wrong.
@@ -64,7 +64,7 @@ pub enum NotReady {
     Stuck {
         /// The index of the last applied entry.
         applied_index: u64,
-        /// The duration so far.
+        /// How long the node has been stuck.
         seconds: u64,
     },
     /// The node cannot catch up, because it cannot restore the snapshot that it receives.

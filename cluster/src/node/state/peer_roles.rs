@@ -35,7 +35,7 @@ pub(crate) struct PeerRoles {
     members: Arc<Members>,
     /// Set once the engine is running.
     engine: OnceLock<EngineSource>,
-    /// Notified when a node not known to be a leader sends a leader's message.
+    /// Notified when a consensus message arrives from a node that is not a known voter or leader.
     pub unknown_leader: Notify,
     /// Notified when a peer needs a snapshot with this node's current address.
     pub snapshot_request: Notify,
@@ -134,7 +134,8 @@ fn peer_role(
 ) -> PeerRole {
     let member =
         memberships(cluster, newest).find_map(|stored| stored.membership().get_node(&node));
-    // Reported leaders are exempt, because one may have replaced the member with the same id.
+    // A sender with a member's id but a different data directory is not that member. Reported
+    // leaders are exempt from this check, because they may have replaced the member.
     if !named && member.is_some_and(|member| member.directory != from) {
         return PeerRole::NonMember;
     }

@@ -21,7 +21,7 @@ impl Stalls {
         }
     }
 
-    /// Returns the last applied index and the seconds since then, if the node is stuck.
+    /// If the node is stuck, returns its last applied index and how many seconds it has been stuck.
     pub(crate) fn stuck(&self, now: Instant) -> Option<(u64, u64)> {
         let stall = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let (since, applied_index) = stall?;

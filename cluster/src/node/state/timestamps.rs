@@ -33,7 +33,8 @@ struct State {
     may_have_been_off: bool,
     /// Whether most voters' clocks agree with this one. Known only while this node is the leader.
     agreed: bool,
-    /// The log's newest timestamp when the clock was last confirmed despite being behind.
+    /// The log's newest timestamp when the clock was last confirmed. The clock may be behind this
+    /// timestamp without causing an error.
     behind_until_ms: u64,
     leads: bool,
     time: ClusterTime,
@@ -70,8 +71,9 @@ impl State {
     }
 }
 
-/// Returns how far the wall clock moved beyond the time measured by the other clocks, or 0 if
-/// within the allowed skew. Slewing never registers as a jump, because the clocks are read often.
+/// Returns the size of a wall clock jump: the difference between how far the wall clock and the
+/// lease clocks advanced. Returns 0 if the difference is within the allowed skew. Slewing never
+/// registers as a jump, because the clocks are read often.
 fn jump_ms(now: Reading, then: Reading, wall_ms: u64, before_ms: u64) -> i64 {
     let moved = signed(wall_ms).saturating_sub(signed(before_ms));
     let longest = signed(now.longest_since(then) / 1_000_000);

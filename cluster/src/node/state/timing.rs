@@ -63,8 +63,8 @@ impl Timing {
 }
 
 impl Default for Timing {
-    /// Allows for 200 ms round trips. Nearby nodes then elect a new leader within 1.3 s, before the
-    /// old leader's leases expire.
+    /// Allows for 200 ms round trips. With this timing, nodes that are close together elect a new
+    /// leader within 1.3 s, before the old leader's leases expire.
     fn default() -> Timing {
         Timing::new(Duration::from_millis(200))
     }
