@@ -1,4 +1,5 @@
-//! A single write or read attempt, run locally on the leader and forwarded otherwise.
+//! A single attempt to write or read. It runs locally if this node is the leader, and is forwarded
+//! to the leader otherwise.
 //!
 //! Retrying is safe after [`Attempt::NotAppended`], but [`Attempt::Unknown`] leaves the outcome
 //! open. Retries are up to the caller.
@@ -71,8 +72,8 @@ impl<M: Machine> Core<M> {
             return self.forward(&leader, pending).await;
         }
 
-        // No need to wait for a deposed leader: the command is safe to apply twice, and the caller
-        // proposes it again.
+        // If the leader changes, stop waiting for the old leader's response. An `everywhere`
+        // command is safe to apply twice, so the caller can propose it again.
         let mut metrics = self.raft.server_metrics();
         let replaced = metrics
             .wait_until(|metrics| metrics.current_leader.is_some_and(|id| id != leader.node));

@@ -26,15 +26,16 @@ pub struct Config {
     /// The number of log entries between snapshots. With a large state, the node waits longer. Here
     /// and below, each item in a batch counts as an entry.
     pub snapshot_every_entries: u64,
-    /// The command bytes that trigger a snapshot, regardless of the entry count.
+    /// A snapshot is also due after this many bytes of commands, regardless of the entry count.
     pub snapshot_every_bytes: u64,
-    /// The number of log entries retained behind a snapshot, for slightly lagging members.
+    /// How many log entries to keep even though a snapshot covers them. They let a slightly lagging
+    /// member catch up without a snapshot transfer.
     pub log_keep_entries: u64,
-    /// The maximum command bytes that a leader retains behind its snapshot for a member that is
-    /// catching up. If the snapshot is larger than this, its size is used as the limit.
+    /// How many bytes of commands a leader may keep for a member that is catching up, even though a
+    /// snapshot covers them. If the snapshot is larger than this, the snapshot's size is the limit.
     pub log_catch_up_bytes: u64,
-    /// The maximum time that entries are retained behind a snapshot. Their commands may contain
-    /// data from pruned records.
+    /// How long log entries may be kept once a snapshot covers them. The time is limited because
+    /// their commands may contain data from records that have since been pruned.
     pub log_keep_time: Duration,
     /// Unsealed journal records are flushed to a segment once they use this much memory across all
     /// chains.

@@ -97,7 +97,8 @@ pub(crate) struct Core<M: Machine> {
     /// Handles queries from other nodes.
     pub application: Mutex<Option<Application>>,
     pub listed: ListedNodes,
-    /// The roster that this directory is durably pledged to.
+    /// The list of founders that this data directory has durably agreed to. See
+    /// `membership::founding`.
     pub pledge: OnceLock<Roster>,
     /// Nodes awaiting admission by an operator.
     pub waiting: WaitingNodes,
@@ -105,7 +106,7 @@ pub(crate) struct Core<M: Machine> {
     pub changes: tokio::sync::Mutex<()>,
     pub clock_file: ClockFile,
     pub stalls: Stalls,
-    /// The leader and its reason, if it is rejecting writes.
+    /// If the leader is rejecting writes, its id and the name of its reason.
     pub leader_rejects_writes: watch::Sender<Option<(u64, &'static str)>>,
     pub timing: Timing,
     pub round_trips: RoundTrips,

@@ -30,8 +30,8 @@ pub(crate) async fn seal_when_due<M: Machine>(core: Arc<Core<M>>) {
     }
 }
 
-/// Compacts whenever the segments or retention needs change. A failed compaction has no effect and
-/// is retried.
+/// Compacts the journal whenever its segments change, or the set of records that it must retain
+/// changes. A failed compaction has no effect and is retried.
 pub(crate) async fn compact_when_due<M: Machine>(core: Arc<Core<M>>) {
     let mut erase_from = Instant::now();
     loop {

@@ -32,8 +32,9 @@ impl<M: Machine> Core<M> {
         // transfer, and would run the election much later and depose the new leader.
         if self.log.writing.hanging_secs().is_none() {
             tracing::warn!(node, "the node did not take over leadership in time");
+            let pre_vote = false;
             // An error means that the engine has stopped, which `watch_consensus` handles.
-            let _ = self.raft.trigger().elect(false).await;
+            let _ = self.raft.trigger().elect(pre_vote).await;
         }
         false
     }
@@ -48,8 +49,8 @@ impl<M: Machine> Core<M> {
         metrics.state == ServerState::Leader && has_other_voters && !has_quorum
     }
 
-    /// If this node is the leader, transfers leadership to the voter with the longest log, provided
-    /// that it can take over.
+    /// If this node is the leader, transfers leadership to the voter with the longest log. Only
+    /// voters that are responsive and nearly caught up are considered.
     pub(crate) async fn hand_over(&self) {
         let metrics = self.metrics();
         if metrics.state != ServerState::Leader {

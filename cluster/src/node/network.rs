@@ -5,8 +5,9 @@
 //! immediately. A node without peers also returns "unreachable" for pre-votes, because by default
 //! the engine treats a peer that it cannot ask as granting the pre-vote.
 //!
-//! The engine trusts every response, and some responses make it halt. Only responses that a correct
-//! follower could send are passed on; after any other, the peer is treated as unreachable.
+//! The engine trusts every response, and some responses make it halt. A response is therefore
+//! passed on only if a correct follower could have sent it. Otherwise, the peer is treated as
+//! unreachable.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -132,9 +133,9 @@ impl Peer {
         Unreachable::from_string(format!("node {node}: {why}"))
     }
 
-    /// Validates the vote `received` in the response to a message with the vote `sent`. A leader
-    /// steps down when it sees a higher vote, so only a voter may report one, and only with a
-    /// plausible term.
+    /// Validates the vote in a response (`received`) against the vote in the request (`sent`). A
+    /// leader steps down when it sees a higher vote, so only a voter may report one, and only with
+    /// a plausible term.
     fn check_vote(&self, sent: &Vote, received: &Vote) -> Checked {
         if received <= sent {
             return Ok(());
@@ -243,7 +244,8 @@ impl RaftNetworkV2<TypeConfig> for Peer {
             return Err(stream_unreachable("the newest snapshot lacks this node's address".into()));
         }
 
-        // The peer needs this snapshot's records, and then the entries after it.
+        // The peer will need this snapshot's journal records and the log entries after the
+        // snapshot, so keep both from being removed.
         let _records = self.network.journal.needs.hold();
         let next = next_index(snapshot.meta.last_log_id.as_ref());
         self.network.log_retention.sending_snapshot(self.target.node, next);

@@ -1,7 +1,7 @@
 //! Opens and validates a data directory before the node starts.
 //!
-//! Errors identify the corrupt part. Parts that peers have copies of are moved aside and fetched
-//! from them; nothing else is repaired.
+//! Errors identify the corrupt part. If peers have a copy of that part, it is moved aside and
+//! fetched again. Nothing else is repaired.
 
 use std::io;
 use std::sync::Arc;
@@ -41,7 +41,7 @@ pub(crate) struct Opened {
     pub writer: WriterHandle,
     writer_thread: Worker,
     tasks: Tasks,
-    /// Dropped last.
+    /// The data directory lock. It is the last field so that it is released last.
     _lock: Lock,
 }
 

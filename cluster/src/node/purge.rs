@@ -1,13 +1,14 @@
 //! The Raft log's purge policy. Nothing else purges the log.
 //!
-//! Behind the newest snapshot, the log retains:
+//! Of the entries that the newest snapshot already covers, the log retains:
 //!
 //! - a few recent entries, for slightly lagging members;
 //! - on the leader, every entry that a responsive member still needs, up to a size limit. A member
 //!   that is receiving a snapshot needs the entries after it; otherwise a slow transfer would be
 //!   stale on arrival and restart forever.
 //!
-//! Both are subject to the time limit, because commands may contain data from pruned records.
+//! Neither kind is kept longer than `log_keep_time`, because commands may contain data from pruned
+//! records.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -25,9 +26,9 @@ use crate::store::log::state::next_index;
 /// A snapshot that this process has seen.
 #[derive(Debug, Clone, Copy)]
 struct Checkpoint {
-    /// The index after the snapshot.
+    /// The first log index that the snapshot does not cover.
     next: u64,
-    /// The command bytes that this process had applied by then.
+    /// The total bytes of commands that this process had applied when the snapshot was taken.
     applied_bytes: u64,
     seen_at: Instant,
 }
@@ -76,7 +77,8 @@ impl Policy {
             _ => 0,
         };
 
-        // A large state takes longer to transfer, and its snapshots are further apart.
+        // Raise the size limit to the snapshot's size. The larger the state, the longer a transfer
+        // takes and the more entries lie between snapshots.
         let oldest_bytes =
             newest.applied_bytes.saturating_sub(self.catch_up_bytes.max(snapshot_bytes));
         let affordable =

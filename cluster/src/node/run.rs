@@ -274,8 +274,9 @@ impl<M: Machine> Node<M> {
         self.core.fatal.wait().await
     }
 
-    /// Converts the error from [`Node::fatal`] into one that tells the operator what the next
-    /// startup will do. It repairs corruption if there are other voters.
+    /// Converts the error from [`Node::fatal`] into one that tells the operator what to expect. If
+    /// the data is corrupt and there are other voters, the error says that the next startup will
+    /// repair it.
     pub fn failure(&self, fatal: Fatal) -> StartError {
         match fatal {
             Fatal::Damaged { .. } if self.core.has_other_voters() => {
@@ -305,8 +306,8 @@ impl<M: Machine> Node<M> {
             let was_leader = core.is_leader();
             let _ = timeout(HANDOVER_MAX, core.hand_over()).await;
             if was_leader && core.leader_elsewhere().is_some() {
-                // Followers keep forwarding writes here until they hear from the successor, and
-                // need to be told that those were not appended.
+                // Stay up briefly. Followers keep forwarding writes here until they hear from the
+                // new leader, and need to be told that those writes were not appended.
                 tokio::time::sleep(core.timing.heartbeat_timeout()).await;
             }
 
@@ -336,18 +337,25 @@ impl<M: Machine> Node<M> {
         if let Err(e) = core.raft.shutdown().await {
             tracing::warn!(error = %e, "the consensus engine did not stop cleanly");
         }
-        // The query handler may hold references to this node.
+        // Drop the query handler to break a reference cycle, since it may hold references to this
+        // node.
         core.set_application(None);
         if let Some(links) = &core.links {
             links.close();
         }
         core.scrub.stop();
 
-        // The tail can be replayed from the log, but sealing it lets it survive log corruption.
+        // The journal's in-memory tail could be recreated from the log, but once sealed, it also
+        // survives log corruption.
         let sealed = core.with_journal(JournalShared::seal_and_close).await;
-        let closed = self.opened.close().await.and(sealed);
+        let closed = self.opened.close().await;
         self.scrub_thread.join("the journal scrubber").await;
-        core.fatal.get().map_or(closed, Err)
+
+        if let Some(fatal) = core.fatal.get() {
+            return Err(fatal);
+        }
+        closed?;
+        sealed
     }
 }
 
@@ -467,7 +475,8 @@ async fn found_or_elect<M: Machine>(
     let is_replacing =
         members.membership().get_node(&node).is_some_and(|member| member.directory != directory);
     if raft.voter_ids().eq([node]) && !is_replacing {
-        raft.trigger().elect(false).await.map_err(|e| consensus(&e))?;
+        let pre_vote = false;
+        raft.trigger().elect(pre_vote).await.map_err(|e| consensus(&e))?;
     }
     Ok(())
 }

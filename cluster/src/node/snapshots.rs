@@ -32,8 +32,8 @@ pub(crate) async fn write_when_due<M: Machine>(core: Arc<Core<M>>) {
     }
 }
 
-/// Requests snapshots after pruning, because the journal retains whatever the newest snapshot
-/// needs. The larger the state, the longer the interval between them.
+/// Requests snapshots after pruning, because the journal cannot remove records that the newest
+/// snapshot still needs. The larger the state, the longer the interval between these snapshots.
 pub(crate) async fn write_for_removal<M: Machine>(core: Arc<Core<M>>) {
     loop {
         let seconds = core.snapshots.newest_bytes() / REMOVAL_SNAPSHOT_BYTES_PER_SECOND;
@@ -87,8 +87,8 @@ impl<M: Machine> Core<M> {
                 return Err(Unavailable::SnapshotRejected { detail });
             }
 
-            // The engine ignores requests until it learns that its previous snapshot is complete,
-            // and that one may be too old, so keep retrying.
+            // Keep retrying. The engine ignores requests while it considers a snapshot to be in
+            // progress, and that snapshot may end before `target`.
             if let Err(e) = self.raft.trigger().snapshot().await {
                 self.check_running()?;
                 return Err(Unavailable::Fatal(Fatal::Consensus { detail: e.to_string() }));

@@ -26,8 +26,8 @@ impl<M: Machine> Core<M> {
             return ChangeResponse::Done;
         }
 
-        // A wrong clock does not block activation, because the state machine's own time never goes
-        // backward.
+        // If the clock cannot be trusted, use a timestamp of 0 rather than block the activation.
+        // That is safe because the state machine's own time never goes backward.
         let at_ms = self.timestamps.stamp(self.progress.newest_ms()).unwrap_or(0);
         match self.raft.client_write(Proposed::Version { version, at_ms }).await {
             Ok(_) => ChangeResponse::Done,

@@ -1,7 +1,7 @@
 //! Determines whether this node is ready and, if not, the most severe reason.
 //!
-//! A node reports that it rejects writes before any client attempts one. Other components detect
-//! the conditions; this module ranks them.
+//! If a node would reject writes, it reports this without waiting for a client to attempt one.
+//! Other components detect the conditions; this module ranks them.
 
 use std::sync::Arc;
 
@@ -40,8 +40,9 @@ struct Conditions {
 
 /// Returns the reasons implied by `node`'s conditions, most severe first.
 fn reasons(mut node: Conditions) -> impl Iterator<Item = NotReady> {
-    // These conditions only explain a missing lease. In particular, a lease requires a quorum, so
-    // it outweighs one voter's report of a removal.
+    // The following conditions only serve to explain why a node has no lease, so ignore them if it
+    // has one. That includes a single voter's report that this node was removed, because the lease
+    // was confirmed by a quorum.
     if node.has_lease {
         node.removed_by = None;
         node.diverged = false;

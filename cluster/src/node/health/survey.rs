@@ -27,8 +27,8 @@ struct Sample {
     not_ready: u8,
 }
 
-/// Polls every other voter once and records the round-trip times. If another node is the leader and
-/// is rejecting writes, returns its id and reason.
+/// Polls each of the other voters once and records the round-trip times. If another node is the
+/// leader and is rejecting writes, returns its id and reason.
 pub(crate) async fn ask_voters<M: Machine>(core: &Arc<Core<M>>) -> Option<(u64, &'static str)> {
     let mut polls = Vec::new();
     for voter in core.voters() {

@@ -59,8 +59,9 @@ impl<M: Machine> Driver<M> {
         });
     }
 
-    /// Starts a new read-index round, which must begin after it was requested. The timeout is half
-    /// the maximum lease length.
+    /// Starts a read-index round, with a timeout of half the maximum lease length. A round that is
+    /// already in flight cannot be reused, because it must begin after the lease requests that it
+    /// serves.
     fn start_round(&self, round: Round) {
         let raft = self.core.raft.clone();
         let events = self.core.leasing.events.clone();

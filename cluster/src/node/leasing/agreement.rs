@@ -27,7 +27,8 @@ impl Agreement {
         digest: Digest,
         leader_digests: &RecentDigests,
     ) -> bool {
-        // A node reports index 0 both before and after it applies the first entry.
+        // Index 0 is ambiguous, so do not compare its digest: a node reports index 0 both before
+        // and after it applies the first entry.
         let leader_digest = if index > 0 { leader_digests.at(index) } else { None };
 
         match leader_digest {

@@ -132,7 +132,7 @@ impl<M: Machine> Driver<M> {
         let now = self.core.now();
         match event {
             Event::Request { from, request, response, permit } => {
-                // A correct node never reuses a nonce.
+                // Drop duplicate requests. A correct node never reuses a nonce.
                 if let Entry::Vacant(entry) =
                     self.pending.entry((from, request.boot, request.nonce))
                 {
@@ -304,7 +304,8 @@ impl<M: Machine> Driver<M> {
     /// Handles the response to this node's lease request, or `None` if none arrived.
     pub(super) fn handle_response(&mut self, response: Option<LeaseResponse>) {
         let now = self.core.now();
-        // A node that has not applied anything yet does not know the leader's address.
+        // A node that has not applied anything yet does not know the leader's address. It could not
+        // send the request, so the missing response says nothing about the leader.
         let members = self.cluster.membership.membership();
         let knows_leader = self.leader.is_some_and(|leader| members.get_node(&leader).is_some());
         self.core.leasing.no_response.store(knows_leader && response.is_none(), Ordering::Relaxed);
@@ -369,7 +370,8 @@ impl<M: Machine> Driver<M> {
             }
             *first.get_mut() = blocked;
 
-            // Later revocations wait at least as long.
+            // Later revocations must wait at least as long as this one, so there is no need to
+            // check them.
             return wait_ns.map(|wait_ns| Instant::now() + Duration::from_nanos(wait_ns));
         }
         None

@@ -31,8 +31,8 @@ impl<M: Machine> Drop for Reporting<'_, M> {
     }
 }
 
-/// Fetches from `peer` the missing records in `retained_ranges`, which come from the snapshot at
-/// log index `index`.
+/// Fetches the records in `retained_ranges` that this node lacks, using `peer` as the source. The
+/// ranges come from the snapshot at log index `index`.
 pub(crate) async fn backfill<M: Machine>(
     core: &Arc<Core<M>>,
     peer: &Target,

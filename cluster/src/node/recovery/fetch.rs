@@ -129,7 +129,8 @@ fn take_page(ranges: &mut VecDeque<RecordRange>) -> Vec<RecordRange> {
     page
 }
 
-/// Checks that `slices` match `ranges` and make progress. Returns what is still missing.
+/// Checks that the `slices` in a response match the requested `ranges` and contain at least one
+/// record. Returns the ranges that are still missing.
 fn remainder(ranges: Vec<RecordRange>, slices: &[Slice]) -> Result<Vec<RecordRange>, FetchError> {
     if slices.len() > ranges.len() {
         return Err(FetchError::new("the peer sent records that were not requested"));
@@ -192,8 +193,8 @@ pub(crate) fn serve(journal: &JournalShared, from: u64, request: RecordsRequest)
     Records { slices }
 }
 
-/// Reads the retained part of `range`. If there is none, reads the chain's first record, because
-/// the requester needs one to continue from.
+/// Reads the part of `range` that has not been pruned. If the whole range was pruned, reads the
+/// chain's first remaining record instead, because the requester needs a record to continue from.
 fn read_kept(
     journal: &JournalShared,
     mut range: RecordRange,

@@ -17,9 +17,9 @@ use crate::node::core::Core;
 use crate::peer::wire::ReadIndexResponse::Confirmed;
 use crate::store::rebuild;
 
-/// Enables elections once the membership contains this node's data directory. Before that, while it
-/// replays the start of the log, it may appear to be the only member, or be mistaken for the member
-/// that it replaces.
+/// Enables elections once the membership contains this node's data directory. Campaigning earlier
+/// is unsafe: while replaying the start of the log, the node may appear to be the only member, or
+/// be mistaken for the member that it replaces.
 pub(crate) async fn enable_elections<M: Machine>(core: Arc<Core<M>>) {
     if core.is_rebuilding() {
         finish(&core).await;

@@ -32,7 +32,7 @@ use crate::store::rebuild;
 pub(crate) async fn repair<M: Machine>(core: Arc<Core<M>>) {
     let mut damage = core.journal.damage.subscribe();
     let report = damage.wait_for(Option::is_some).await.map(|report| report.clone());
-    // The core owns the journal, and with it the sender.
+    // This cannot fail: the core owns the journal, which keeps the sender alive.
     let Ok(Some(report)) = report else { return };
     let damage = report.damage(core.has_other_voters()).map(|damage| damage.to_string());
     tracing::error!(damage, "found damage in the store");
@@ -99,8 +99,9 @@ pub(crate) async fn check_snapshots<M: Machine>(core: Arc<Core<M>>, pause: Durat
     }
 }
 
-/// Asks each other voter in turn, or repairs locally if there are none. Succeeds once nothing is
-/// missing, or every voter has supplied what it has.
+/// Repairs damaged segments by asking the other voters for the lost records, one voter at a time.
+/// Without other voters, salvages what is readable locally. Succeeds once nothing is missing, or
+/// every voter has supplied what it has.
 async fn repair_segments<M: Machine>(
     core: &Arc<Core<M>>,
     retry_reads_until: Instant,
@@ -113,7 +114,11 @@ async fn repair_segments<M: Machine>(
     let mut result = Ok(());
     for peer in peers {
         for id in incomplete_segments(core).await? {
-            result = result.and(salvage(core, id, peer.as_ref(), retry_reads_until).await);
+            // Keep the first error, but still try the remaining segments and peers.
+            let salvaged = salvage(core, id, peer.as_ref(), retry_reads_until).await;
+            if result.is_ok() {
+                result = salvaged;
+            }
         }
     }
     if incomplete_segments(core).await?.is_empty() { Ok(()) } else { result }
