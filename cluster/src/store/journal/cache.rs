@@ -12,7 +12,8 @@ use crate::base::limits::{JOURNAL_BLOCK_BYTES, JOURNAL_CACHE_BLOCKS};
 /// A segment id and a block number.
 type Key = (u64, usize);
 
-/// An LRU cache. It is bypassed while locked, because the holder may be a low-priority reader.
+/// An LRU cache. If the lock is taken, callers bypass the cache instead of waiting, because the
+/// lock may be held by a low-priority thread.
 #[derive(Default)]
 pub(super) struct BlockCache {
     blocks: Mutex<VecDeque<(Key, Block)>>,
@@ -25,8 +26,8 @@ impl BlockCache {
         BlockCache { blocks: Mutex::default(), segments: segments.into() }
     }
 
-    /// Resizes the cache for the segment count. A scan of all chains has one current block per
-    /// segment.
+    /// Adjusts the capacity to the number of segments. A scan of all chains reads from every
+    /// segment in turn, so it needs room for one block from each.
     pub(super) fn resize(&self, segments: usize) {
         self.segments.store(segments, Ordering::Relaxed);
     }

@@ -108,8 +108,8 @@ impl Run {
 /// tail is sealed, because a restart still needs them.
 #[derive(Clone)]
 pub(crate) struct Chain {
-    /// A log index at or after the chain's creation. If the state at a later index lacks the chain,
-    /// it was deleted.
+    /// A log index at or after the chain's creation. If the state at a later index does not list
+    /// the chain, the chain was deleted.
     pub created_by: u64,
     pub first: u64,
     pub head: u64,
@@ -123,7 +123,8 @@ impl Chain {
         Chain { created_by, first: 1, head: 0, runs: Arc::default(), tail: Vector::new() }
     }
 
-    /// Returns the unsealed records starting at position `seq`, and the position of the first.
+    /// Returns the unsealed records at or after position `seq`, together with the position of the
+    /// first record returned.
     pub(super) fn tail_from(&self, seq: u64) -> (u64, impl Iterator<Item = &SharedRecord>) {
         let first = self.head + 1 - self.tail.len() as u64;
         let skip = seq.saturating_sub(first).min(self.tail.len() as u64);
@@ -144,7 +145,7 @@ impl Chain {
         Some(run)
     }
 
-    /// Returns the runs in the segments with these `orders`.
+    /// Returns the runs in the segments whose [`Segment::order`] is within `orders`.
     pub(super) fn runs_in(&self, orders: &RangeInclusive<u64>) -> &[Run] {
         &self.runs[self.indexes(orders)]
     }
@@ -204,7 +205,8 @@ impl Chain {
         Arc::make_mut(&mut self.runs).push(run);
     }
 
-    /// Replaces the runs in the segments with these `orders` with a `copy` of their records.
+    /// Replaces the runs in a range of segments with `copy`, which holds the same records. `orders`
+    /// selects the segments by [`Segment::order`].
     pub(super) fn replace_runs(&mut self, orders: &RangeInclusive<u64>, mut copy: Run) {
         let indexes = self.indexes(orders);
         // Records may have been removed during the copy.

@@ -37,7 +37,7 @@ impl Chains {
     }
 }
 
-/// The newest snapshot.
+/// Holds the newest snapshot of the chain index.
 pub(super) struct PublishedChains {
     current: ArcSwap<Chains>,
     /// Serializes writers. Never held during I/O.
@@ -62,7 +62,7 @@ impl PublishedChains {
         let result = change(&mut next);
         self.current.store(Arc::new(next));
 
-        // Freeing `previous` may free a whole tail, so unlock first.
+        // Unlock before `previous` is dropped, because freeing a whole tail of records can be slow.
         drop(writing);
         result
     }

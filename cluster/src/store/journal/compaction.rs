@@ -1,4 +1,5 @@
-//! Compaction merges adjacent segments into one and drops their dead records.
+//! Compaction merges adjacent segments into one and drops their dead records, which are those that
+//! no chain references anymore.
 //!
 //! It has three triggers, in priority order:
 //!
@@ -73,7 +74,8 @@ impl Usage {
     }
 }
 
-/// Returns the segments selected by trigger 1 or 2.
+/// Selects the segments to compact next: first those with many dead records (trigger 1), and
+/// otherwise neighbors that are worth merging (trigger 2).
 fn plan(segments: &[Usage], max_weight: u64) -> Option<Range<usize>> {
     if let Some(start) = segments.iter().position(|segment| segment.is_wasteful()) {
         let dead = segments[start..].iter().take_while(|segment| segment.live == 0).count();
@@ -107,7 +109,8 @@ fn mergeable_prefix(segments: &[Usage], max_weight: u64) -> Option<usize> {
 
 impl JournalShared {
     /// Releases the records that are no longer needed, and performs the most urgent compaction.
-    /// Trigger 3 applies only if `may_erase`. This function blocks.
+    /// A segment with only a few dead records (trigger 3) is rewritten only if `may_erase` is set.
+    /// This function blocks.
     pub(crate) fn compact(&self, may_erase: bool) -> Result<Compacted, Fatal> {
         let _compacting = lock(&self.compacting);
         self.check_open()?;
@@ -115,14 +118,15 @@ impl JournalShared {
         // Defer any error, so that it does not block erasing records from segments.
         let pruned = self.prune_evidence();
 
-        // Take the lock, because a seal holds it while counting its live records.
+        // Read the usage under the lock. A seal holds the same lock while it counts the new
+        // segment's live records, so a partial count is never seen.
         let (segments, usage): (Vec<_>, Vec<_>) = lock(&self.segments)
             .iter()
             .map(|segment| (segment.clone(), Usage::of(segment)))
             .unzip();
         let max_weight = (self.tail_max_bytes as u64).saturating_mul(JOURNAL_SEGMENT_MAX_TAILS);
 
-        // Damaged segments wait for their repair.
+        // Damaged segments cannot be compacted until they are repaired, so plan around them.
         let mut start = 0;
         for intact in segments.split(|segment| segment.is_damaged()) {
             if let Some(window) = plan(&usage[start..][..intact.len()], max_weight) {

@@ -24,7 +24,8 @@ impl Digest {
     pub(crate) fn after(self, records: &[Record]) -> Digest {
         let Digest(mut digest) = self;
         for record in records {
-            // Replicas diverge by accident, so a checksum suffices for the bulk of the data.
+            // Divergence is accidental rather than malicious, so a fast checksum is enough for the
+            // payload.
             let checksum = crc32fast::hash(&record.bytes);
             digest = hash(&[
                 &digest.to_le_bytes(),

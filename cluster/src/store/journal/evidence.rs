@@ -6,9 +6,9 @@
 //! damaged-ID.inventory  the chains in it; written last
 //! ```
 //!
-//! A damaged file cannot be rewritten, so its copy is deleted as soon as any of its records is
-//! removed from the journal. The file is copied rather than moved, because readers may still be
-//! using it.
+//! Individual records cannot be erased from a damaged file, so the whole copy is deleted as soon as
+//! any of its records is removed from the journal. The file is copied rather than moved, because
+//! readers may still be using it.
 
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -90,7 +90,8 @@ impl JournalShared {
         let Some(original) = if_exists(self.dir.files.open(from))? else { return Ok(()) };
         let size = original.size()?;
 
-        // In a stopped node's working copy, `to` may be a link into the real data directory.
+        // Remove `to` instead of overwriting it. In a stopped node's working copy, it may be a link
+        // into the real data directory.
         if_exists(self.dir.files.remove_file(to))?;
         let mut copy = self.dir.files.create(to)?;
 

@@ -40,7 +40,8 @@ impl JournalShared {
                 parts.extend(source.run.gaps().map(|gap| source.range(gap)));
             }
         }
-        // The sort is stable, and the segments are in order.
+        // Sorting by chain is enough: the segments are in order and the sort is stable, so each
+        // chain's gaps stay sorted by position.
         parts.sort_by(|left, right| left.chain.cmp(&right.chain));
 
         let mut gaps = Vec::new();

@@ -70,7 +70,7 @@ impl Manifest {
             .map_err(|e| Fatal::codec(DamagedPart::Journal, place, e))
     }
 
-    /// Returns whether a restart might find this manifest, after writing it has failed.
+    /// After a failed write, returns whether this manifest may have reached the disk anyway.
     pub(super) fn may_be_stored(&self, dir: &DataDir) -> bool {
         !matches!(Manifest::read(dir, FILE), Ok(Some(stored)) if stored != *self)
     }
@@ -111,7 +111,8 @@ impl Manifest {
 }
 
 fn delete(dir: &DataDir, paths: &[PathBuf]) -> io::Result<()> {
-    // The previous process may have replaced the manifest without syncing the directory.
+    // Sync before deleting, so that a power loss cannot bring back a manifest that lists these
+    // files. The previous process may have replaced the manifest without syncing the directory.
     dir.files.sync_dir(dir)?;
     for path in paths {
         if_exists(dir.files.remove_file(path))?;

@@ -61,15 +61,15 @@ pub(crate) struct JournalShared {
     sealing: Mutex<()>,
     compacting: Mutex<()>,
     next_id: AtomicU64,
-    /// The weight of the records appended since the last seal began, and the limit that triggers
-    /// one.
+    /// The weight (approximate in-memory size) of the records appended since the last seal began.
     tail_bytes: AtomicUsize,
+    /// The value of `tail_bytes` at which a seal is due.
     tail_max_bytes: usize,
     cache: BlockCache,
     is_closed: AtomicBool,
     /// Signals that the tail has reached its limit.
     pub seal_due: Notify,
-    /// Signals that the segments or retention needs have changed.
+    /// Signals a change to the segments, or to the set of records that must be retained.
     pub compaction_due: Arc<Notify>,
     pub needs: Needs,
     /// The positions of all sealed placeholders, sorted by chain and position.
@@ -106,7 +106,8 @@ impl JournalShared {
         let mut chains = Chains::default();
         let mut segments = Vec::new();
         for (order, id) in (0..).zip(&manifest.segments) {
-            let (segment, entries) = Segment::open(SegmentFile::new(&dir, *id, true), order)?;
+            let is_listed = true;
+            let (segment, entries) = Segment::open(SegmentFile::new(&dir, *id, is_listed), order)?;
             let segment = Arc::new(segment);
             for (entry, run) in Run::all(&segment, entries) {
                 chains.get_or_create(&entry.chain, entry.created_by).add_run(run);
@@ -144,7 +145,7 @@ impl JournalShared {
         Ok(journal)
     }
 
-    /// Sets which parts of a record new segments store twice.
+    /// Sets the function that selects a record's remnant, the part that segments store twice.
     pub(crate) fn with_remnants(self, remnant: Remnant) -> JournalShared {
         JournalShared { remnant, ..self }
     }
@@ -247,6 +248,7 @@ impl JournalShared {
                 let chain = name.escape_ascii().to_string();
                 return Err(Fatal::JournalRewritten { chain, seq });
             }
+            // The record is already stored, for example because the log is being replayed.
             Some(_) => return Ok(()),
             None => chains.get_or_create(&name, index).push(record),
         }
@@ -254,8 +256,8 @@ impl JournalShared {
         Ok(())
     }
 
-    /// Requests a seal if the tail is full. If sealing falls behind, the caller performs the seal
-    /// itself.
+    /// Requests a background seal if the tail is full. If the background task has fallen far
+    /// behind, seals on the calling thread instead.
     fn limit_tail(&self) -> Result<(), Fatal> {
         let bytes = self.tail_bytes.load(Ordering::Relaxed);
         if bytes >= self.tail_max_bytes.saturating_mul(JOURNAL_TAIL_OVERDUE_FACTOR) {

@@ -1,8 +1,8 @@
 //! Tracks which records the journal must retain.
 //!
-//! Startup replays the log from the newest snapshot, so the journal retains what that snapshot's
-//! state needs, even if a later command has pruned it. A [`Hold`] pins whatever was needed when it
-//! was taken.
+//! Startup replays the log from the newest snapshot, so the journal retains the records that this
+//! snapshot's state needs, even if a later command has pruned them. A [`Hold`] pins the records
+//! that were needed when the hold was taken.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -27,14 +27,19 @@ impl Retained {
     /// Returns the first position to retain in a chain that existed at log index `created_by`, or
     /// `None` if the state has deleted the chain.
     pub(super) fn first_of(&self, chain: &[u8], created_by: u64) -> Option<u64> {
+        // The state does not list chains that were created after it. Retain those in full.
         let is_newer = self.index == 0 || created_by > self.index;
-        self.firsts.get(chain).copied().or(is_newer.then_some(1))
+        match self.firsts.get(chain) {
+            Some(first) => Some(*first),
+            None if is_newer => Some(1),
+            None => None,
+        }
     }
 }
 
 /// The records needed by the newest snapshot, and by older ones that are still pinned.
 pub(crate) struct Needs {
-    /// Oldest first. Never empty.
+    /// One generation per snapshot, oldest first. Never empty.
     generations: Mutex<Vec<Arc<Retained>>>,
     /// The last generation that the journal has processed.
     applied: Mutex<Weak<Retained>>,
@@ -50,7 +55,7 @@ pub(crate) struct Hold {
 
 impl Drop for Hold {
     fn drop(&mut self) {
-        // The compactor must not wake until the hold is released.
+        // Release the pin before waking the compactor, or it could still see the records as pinned.
         self.retained.take();
         self.changed.notify_one();
     }
@@ -73,7 +78,8 @@ impl Needs {
     /// Lets the journal remove whatever a durable snapshot does not need.
     pub(crate) fn reduce_to(&self, retained: Retained) {
         let mut generations = self.generations();
-        // A snapshot from the leader may overtake one that this node is writing.
+        // Ignore an outdated snapshot. A newer one from the leader may have been installed while
+        // this node was writing its own.
         if generations.last().is_none_or(|newest| newest.index <= retained.index) {
             generations.push(Arc::new(retained));
             self.changed.notify_one();

@@ -1,7 +1,7 @@
 //! Reads and searches the journal.
 //!
-//! Each step looks up one run in the newest snapshot, so appends never wait for a reader. Seals and
-//! compactions may happen between steps.
+//! A read proceeds one run at a time, and looks each run up in the newest snapshot of the chain
+//! index, so appends never wait for a reader. Seals and compactions may happen between lookups.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -33,7 +33,8 @@ pub enum Direction {
 }
 
 impl Direction {
-    /// Returns the indexes of up to `limit` of `count` ascending items, after skipping `skip`.
+    /// Selects up to `limit` of `count` ascending items, and returns their indexes. The first
+    /// `skip` items in this direction are skipped.
     fn window(self, count: usize, skip: usize, limit: usize) -> Range<usize> {
         let near = skip.min(count);
         let far = skip.saturating_add(limit).min(count);
@@ -47,9 +48,9 @@ impl Direction {
 /// Determines how a read handles damage and measures its size limit.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Purpose {
-    /// Returns only intact records, and counts their bytes.
+    /// Returns only intact records. The size limit applies to their payload bytes.
     Contents,
-    /// Returns placeholders for unreadable records, and counts weights.
+    /// Returns placeholders for unreadable records. The size limit applies to the records' weight.
     Copy,
 }
 
@@ -84,8 +85,8 @@ impl Journal {
     }
 
     /// Returns records of `chain` starting at `from_seq`, up to `max_records` and `max_bytes`, but
-    /// at least one if any exists. The result ends before a corrupt or lost record, and reading
-    /// from one is an error.
+    /// at least one if any exists. The result stops before the first corrupt or lost record. If
+    /// that is the record at `from_seq`, an error is returned.
     pub fn read(
         &self,
         chain: &[u8],
@@ -104,7 +105,7 @@ impl Journal {
         self.shared.gaps()
     }
 
-    /// Returns whether a repair is unfinished. Until every other voter has responded, gaps may
+    /// Returns whether a repair is unfinished. Until all other voters have responded, gaps may
     /// still appear or be filled.
     pub fn is_repairing(&self) -> bool {
         self.shared.repairs.is_pending()
@@ -137,8 +138,9 @@ impl Journal {
         Ok(count as u64)
     }
 
-    /// Returns up to `limit` positions of records of `chain` in `seqs` that have `tag`, in
-    /// `direction`, after skipping `skip` matches. Skipped matches are not read.
+    /// Searches the range `seqs` of `chain` for records that have `tag`, in the given `direction`.
+    /// Skips the first `skip` matches without reading them, and returns the positions of up to
+    /// `limit` more.
     pub fn seqs(
         &self,
         chain: &[u8],
@@ -208,8 +210,8 @@ impl JournalShared {
         }
     }
 
-    /// Takes the next run in `direction`, or the tail, from `seqs`. Returns the run, or the
-    /// positions in the tail that have `tag`.
+    /// Removes the next part in `direction` from the range `seqs`. A part is either a sealed run,
+    /// which is returned as is, or the tail, for which the positions that have `tag` are returned.
     fn take_part(
         &self,
         name: &[u8],
@@ -282,7 +284,7 @@ impl JournalShared {
         }
 
         match result {
-            // The caller may only have been reading ahead.
+            // Return the intact records before the damage, since the caller may not need any more.
             Err(JournalError::Damaged { .. }) if !page.records.is_empty() => Ok(page.records),
             result => result.map(|()| page.records),
         }

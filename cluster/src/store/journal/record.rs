@@ -14,7 +14,7 @@ use crate::base::machine::Record;
 const RECORD_OVERHEAD_BYTES: usize = 128;
 const TAG_OVERHEAD_BYTES: usize = 48;
 
-/// The only tag of a lost record's placeholder.
+/// Marks a record as the placeholder for a lost one. A placeholder has no other tags.
 const LOST_TAG: &[u8] = b"\xfflost";
 
 /// See [`Machine::remnant`](crate::Machine::remnant).
@@ -46,7 +46,7 @@ impl StoredRecord {
     }
 
     /// Returns the approximate size in memory, which exceeds the encoded size. All journal size
-    /// limits use this measure, so empty records and tags are not free.
+    /// limits use this measure, so that even empty records and tags count toward them.
     pub(crate) fn weight(&self) -> usize {
         let tags = self.tags.iter().map(|tag| TAG_OVERHEAD_BYTES + tag.len());
         RECORD_OVERHEAD_BYTES + self.bytes.len() + tags.sum::<usize>()

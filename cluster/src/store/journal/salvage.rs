@@ -1,9 +1,9 @@
 //! Rebuilds a corrupt segment from its readable blocks and from records supplied by a peer.
 //!
-//! Nodes seal and compact independently, so no peer has the same file. The lost records are
-//! collected in a temporary segment, and then both are copied as in a compaction, which also
-//! rebuilds the index. Records that the peer lacks too become placeholders, which a later repair
-//! from another peer may fill.
+//! Nodes seal and compact independently, so no peer has the same file. The peer's copies of the
+//! lost records are collected in a temporary segment. That segment is then merged with the readable
+//! blocks as in a compaction, which also rebuilds the index. If the peer also lacks a record, it
+//! becomes a placeholder, which a later repair from another peer may fill.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -30,13 +30,13 @@ pub(crate) struct Salvage {
     /// The original run of each chain with lost records.
     affected: BTreeMap<Vec<u8>, Source>,
     patch: Option<SegmentWriter>,
-    /// Whether a block failed with an I/O error, so that it may be readable later.
+    /// Whether reading a block failed with an I/O error. Such errors can be transient.
     pub has_read_errors: bool,
 }
 
 impl Salvage {
-    /// Reads every live block of segment `id`. Returns `None` if a compaction has replaced it. This
-    /// and the other methods block.
+    /// Starts a repair by finding out which live records of segment `id` are readable. Returns
+    /// `None` if a compaction has replaced the segment. All methods of this type do blocking I/O.
     pub(crate) fn begin(journal: Arc<JournalShared>, id: u64) -> Result<Option<Salvage>, Fatal> {
         let compacting = lock(&journal.compacting);
         let segment = journal.segments().into_iter().find(|segment| segment.file.id == id);
@@ -248,8 +248,8 @@ fn verify(
             return Err(mismatch(&chain, run.first));
         }
 
-        // The predecessor may be pruned, or corrupt too.
-        let mut previous = journal.record(&chain, run.first - 1).unwrap_or(None);
+        // If the preceding record is pruned or also corrupt, the first link is not checked.
+        let mut previous = journal.record(&chain, run.first - 1).ok().flatten();
         while let Some(part) = run.split_block() {
             let block = part.segment.read_block(part.ordinals.start)?;
             for (seq, record) in (part.first..).zip(part.slice(&block)) {

@@ -61,7 +61,8 @@ impl JournalShared {
 
     pub(super) fn create_segment(&self) -> Result<SegmentWriter, Fatal> {
         let id = self.next_id.fetch_add(1, Ordering::Relaxed);
-        SegmentWriter::create(SegmentFile::new(&self.dir, id, false), self.remnant)
+        let is_listed = false;
+        SegmentWriter::create(SegmentFile::new(&self.dir, id, is_listed), self.remnant)
     }
 
     /// Durably replaces the `segments` list with `next`.

@@ -17,8 +17,8 @@ pub(crate) struct Posting {
     pub ordinal: u32,
 }
 
-/// Returns the index key for `tag`. Lookups are confined to one chain's records, so only a second
-/// preimage within that chain could cause a false match.
+/// Returns the index key for `tag`, a 64-bit hash. Lookups are confined to one chain's records, so
+/// a false match would require another tag in the same chain with the same hash.
 pub(crate) fn key(chain: &[u8], tag: &[u8]) -> u64 {
     hash(&[&[chain.len() as u8], chain, tag])
 }

@@ -42,7 +42,8 @@ pub(crate) struct Segment {
     /// The number of records still referenced by a chain.
     pub live: AtomicU64,
     is_damaged: AtomicBool,
-    /// Loaded only once a block is unreadable.
+    /// The records' remnants, by ordinal. Loaded from the table of contents when a block first
+    /// turns out to be unreadable.
     remnants: OnceLock<BTreeMap<u32, Vec<u8>>>,
 }
 
@@ -59,7 +60,8 @@ impl Segment {
         }
     }
 
-    /// Reads the footer and the directory, from the table of contents if the segment is damaged.
+    /// Reads the segment's footer and directory. If they are damaged, falls back to their copies in
+    /// the table of contents.
     pub(crate) fn open(file: SegmentFile, order: u64) -> Result<(Segment, Vec<Entry>), Fatal> {
         let toc_bytes = file.toc().open().ok().and_then(|toc| toc.size().ok()).unwrap_or(0);
 
@@ -150,7 +152,8 @@ impl Segment {
         let file = self.file.open()?;
         let mut matches = Matches { segment: self, file, page: None, ranks: 0..0 };
 
-        // Look up the start last, because listing the matches needs its page again.
+        // Look up the start last, so that its index page is still cached when the matches are
+        // listed.
         let end = matches.rank(Posting { key, ordinal: ordinals.end })?;
         let start = matches.rank(Posting { key, ordinal: ordinals.start })?;
         matches.ranks = start..end;

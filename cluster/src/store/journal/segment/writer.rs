@@ -72,13 +72,15 @@ impl SegmentWriter {
                 entry.fingerprint = fingerprint;
             }
             _ => {
-                self.keep_remnant(true);
+                let is_last = true;
+                self.keep_remnant(is_last);
                 let chain = chain.to_vec();
                 self.entries.push(Entry { chain, created_by, first, count, fingerprint });
             }
         }
 
-        // Most tags recur, and looking one up is much faster than hashing it.
+        // Cache the index keys. Most tags recur, and a lookup is much faster than computing the
+        // key.
         let mut keys: HashMap<&[u8], u64> = HashMap::new();
         for record in records {
             let ordinal = self.footer.records;
@@ -109,11 +111,13 @@ impl SegmentWriter {
 
         self.footer.records += 1;
         self.footer.weight += weight as u64;
-        self.keep_remnant(false);
+        let is_last = false;
+        self.keep_remnant(is_last);
         Ok(())
     }
 
-    /// Saves the newest record's remnant for the table of contents.
+    /// Saves the newest record's remnant for the table of contents. If the record later turns out
+    /// to be its chain's last in the block, a second call with `is_last` replaces the remnant.
     fn keep_remnant(&mut self, is_last: bool) {
         let Some(record) = self.block.last() else { return };
         let remnant = match record.contents() {
@@ -129,7 +133,8 @@ impl SegmentWriter {
     }
 
     fn write_block(&mut self) -> Result<(), Fatal> {
-        self.keep_remnant(true);
+        let is_last = true;
+        self.keep_remnant(is_last);
         let block = std::mem::take(&mut self.block);
         if block.is_empty() {
             return Ok(());
