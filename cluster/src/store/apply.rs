@@ -116,8 +116,9 @@ impl<M: Machine> Apply<M> {
         Ok(())
     }
 
-    /// Checks that the journal reaches each chain's head in the restored state. The start is not
-    /// checked: a backfill may reflect a committed prune that this state has not applied yet.
+    /// Checks that the journal reaches each chain's head in the restored state. The start of a
+    /// chain is not checked, because a backfill may have skipped records that were pruned by a
+    /// command newer than this state.
     fn check_journal(&self) -> Result<(), Fatal> {
         for (chain, seqs) in self.machine.retained_ranges() {
             let journal_head = self.journal.head(&chain);
@@ -199,7 +200,8 @@ impl<M: Machine> Apply<M> {
         let membership = meta.last_membership.clone();
         self.cluster.replace(ClusterState { membership, removed, version, admitted });
 
-        // The snapshot may include an entry that must be visible everywhere.
+        // The snapshot may include a revocation that the leader is waiting on, so treat the whole
+        // snapshot as an entry that must be visible everywhere.
         let index = meta.last_log_id.map_or(0, |id| id.index());
         self.positions.everywhere = index;
         self.positions.digest = digest;
@@ -225,12 +227,15 @@ impl<M: Machine> Apply<M> {
     /// Applies entries that have no waiting proposer.
     pub(crate) fn apply_entries(&mut self, entries: Vec<Entry>) -> Result<(), Fatal> {
         let applied = self.apply_all(entries.into_iter().map(|entry| (entry, None)).collect());
-        // Write the index now, because there will be no later sync if startup fails.
+        // Write the applied index now, even after an error, because there will be no later sync if
+        // startup fails.
         let written = self.store.write_applied();
-        applied.and(written)
+        applied?;
+        written
     }
 
-    /// Applies the engine's entries without delaying its other tasks.
+    /// Applies committed entries. A single quick command is applied inline. Anything else runs as
+    /// blocking work, so that it does not delay the engine's other tasks.
     fn apply_committed(
         &mut self,
         mut entries: Vec<EntryResponder<TypeConfig>>,
@@ -320,8 +325,8 @@ impl<M: Machine> Apply<M> {
         match entry.payload {
             EntryPayload::Blank | EntryPayload::Normal(Proposed::Command(_)) => {}
             EntryPayload::Membership(membership) => {
-                // A membership change has no timestamp of its own, so use the bootstrap time or
-                // else the last command's.
+                // A membership change has no timestamp of its own, so pass the bootstrap time, or 0
+                // if it is unknown. The state machine raises it to the last command's time.
                 let founded_ms = membership.nodes().map(|(_, member)| member.founded_ms).max();
                 let position = LogPosition { index, at_ms: founded_ms.unwrap_or(0) };
 
@@ -363,7 +368,7 @@ impl<M: Machine> Apply<M> {
             return Ok(Vec::new());
         }
 
-        // If the node crashes before the next sync, the log still has the version.
+        // This write is not synced. If a crash loses it, the log still has the version.
         self.store.put_meta(keys::ACTIVE_VERSION, &version, "writing the active version")?;
         self.machine.activate_version(version);
         self.cluster.replace(ClusterState { version, ..(*self.cluster.state()).clone() });
@@ -444,8 +449,8 @@ impl<M: Machine> Apply<M> {
         blocking(|| self.adopt(meta, &temp))
     }
 
-    /// Restores a received snapshot. It replaces the previous one and the log only if that
-    /// succeeds.
+    /// Restores the state from a received snapshot. The snapshot replaces the previous snapshot and
+    /// the log only if the restore succeeds.
     fn adopt(&mut self, meta: &SnapshotMeta, temp: &Path) -> Result<(), Fatal> {
         let file = self.snapshots.files.open(temp).map_err(|e| file_error(temp, "opening", &e))?;
         self.restore(meta, temp, file)?;

@@ -35,7 +35,8 @@ pub(crate) fn flipped_bit(difference: u32, bytes: usize) -> Option<usize> {
     None
 }
 
-/// Encodes `value` with a checksum that also covers `place`.
+/// Encodes `value` with a checksum. The checksum also covers `place`, which identifies where the
+/// value is stored, so that a misplaced value fails to decode.
 pub(crate) fn encode<T: Serialize>(place: &[u8], value: &T) -> Result<Vec<u8>, CodecError> {
     encode_in(VERSION, place, value)
 }

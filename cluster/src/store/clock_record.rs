@@ -17,7 +17,7 @@ use crate::lease::WALL_SKEW_MAX_MS;
 
 const VERSION: u8 = 1;
 const RECORD_BYTES: usize = 1 + 16 + 3 * 8 + 4;
-/// The elapsed-time clock may drift by 1/N.
+/// `CLOCK_BOOTTIME` is assumed to drift by at most 1/N of the elapsed time.
 const CLOCK_ERROR_DIVISOR: u64 = 40;
 
 /// The machine's boot id. All zeros if the system provides none.
@@ -37,7 +37,7 @@ impl BootId {
         // The kernel always returns a valid id. In the simulation, the string is empty.
         let _ = hex::decode_to_slice(text.trim().replace('-', ""), &mut id);
 
-        // A test clock with a different rate counts as another machine's clock.
+        // Mix the test drift rate into the id, so that changing the rate looks like a reboot.
         #[cfg(feature = "skewed-clock")]
         for (byte, rate) in id
             .iter_mut()
@@ -117,8 +117,8 @@ impl ClockRecord {
     }
 }
 
-/// Returns whether `ms` is a plausible downtime. It is capped because a clock that is off by years
-/// does lasting harm.
+/// Returns whether the machine could plausibly have been off for `ms` milliseconds. There is an
+/// upper limit, because trusting a clock that is years ahead does lasting harm.
 pub(crate) fn is_plausible_downtime(ms: i64) -> bool {
     u64::try_from(ms).is_ok_and(|ms| ms > 0 && u128::from(ms) <= MACHINE_OFF_MAX.as_millis())
 }

@@ -33,9 +33,10 @@ impl Trees {
 /// The store, until it is closed.
 pub(crate) struct Store {
     trees: RwLock<Option<Trees>>,
-    /// A second handle to sled's file. sled's flush only starts page write-back
+    /// A second handle to sled's file, used to fsync it. sled's flush only starts page write-back
     /// (`sync_file_range`), which survives a process crash but not a power loss. A failed
-    /// write-back is reported to every open handle, so an fsync by sled cannot swallow the error.
+    /// write-back is reported to every open handle, so this handle sees the error even if sled saw
+    /// it first.
     file: File,
     /// The index of the last applied command, or 0 if it is already written.
     unwritten_applied: AtomicU64,
@@ -182,7 +183,7 @@ fn open_sled(data_dir: &DataDir, config: &sled::Config) -> Result<Box<dyn Db>, S
         match opened.map_err(|panic| unopenable(&dir, &panic_message(&*panic)))? {
             Ok(db) => return Ok(db),
             // This process holds the directory lock, so sled's lock can only belong to an earlier
-            // node in this process.
+            // node in this process. Wait for that node to release it.
             Err(sled::Error::Io(e))
                 if e.to_string().contains("could not acquire lock") && Instant::now() < until =>
             {

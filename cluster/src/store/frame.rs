@@ -143,7 +143,7 @@ pub(crate) fn records<'a>(
     };
 
     std::iter::from_fn(move || {
-        // A corrupt key may hold the maximum number.
+        // Wrap instead of overflowing, because `first` comes from a key that may be corrupt.
         let number = first.wrapping_add(nth);
         let result = match &count {
             Err(error) => Err((first, error.clone())),
@@ -156,7 +156,7 @@ pub(crate) fn records<'a>(
 
         nth += 1;
         if result.is_err() {
-            // After an error, even the start of the next record is unknown.
+            // End the iteration, because the start of the next record is unknown after an error.
             count = Ok(nth);
             rest = &[];
         }

@@ -35,7 +35,7 @@ pub(crate) struct Identity {
     pub joined: bool,
 }
 
-/// The identity for a directory that has none.
+/// The identity that a data directory is expected to have, or is given if it has none.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct NewIdentity {
     pub node: u64,

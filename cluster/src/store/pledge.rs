@@ -10,7 +10,7 @@ use crate::base::roster::Roster;
 pub(crate) const FILE: &str = "pledge";
 
 /// Returns the roster that `dir` is pledged to. An unreadable file is treated as a pledge to an
-/// unknown cluster, so that damage never lets the directory found a second one.
+/// unknown cluster, so that damage never allows the directory to bootstrap a second cluster.
 pub(crate) fn read(dir: &DataDir) -> Option<Roster> {
     match if_exists(dir.files.read(&dir.join(FILE))) {
         Ok(None) => None,

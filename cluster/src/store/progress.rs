@@ -63,8 +63,8 @@ impl Progress {
 pub(crate) struct PublishedPositions {
     /// The last published index.
     pub published: u64,
-    /// The last published index of an entry whose reply waits until no node can serve an older
-    /// state.
+    /// The index of the last published entry that must be visible everywhere, such as a revocation.
+    /// Its proposer waits until no node can serve an older state.
     pub everywhere: u64,
     /// The newest barrier.
     pub barrier: Option<Barrier>,

@@ -120,8 +120,8 @@ pub(crate) fn begin(data_dir: &DataDir, why: &str) -> io::Result<bool> {
         if !to.exists() {
             fs::rename(&from, &to)?;
         } else if from.is_dir() {
-            // The files from an earlier rebuild may be the only complete ones. The current files
-            // are newer but less complete.
+            // An earlier, unfinished rebuild already moved files aside, and they may be the only
+            // complete copy. Keep them, and delete the newer but partial files.
             fs::remove_dir_all(&from)?;
         } else {
             fs::remove_file(&from)?;

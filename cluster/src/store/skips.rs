@@ -139,8 +139,8 @@ fn damaged(error: CodecError) -> Fatal {
     Fatal::codec(DamagedPart::Mark, PLACE, error)
 }
 
-/// Returns the entries in the file. If it is missing, the node halts at the entry and needs a new
-/// request.
+/// Reads the file's copy of the skipped entries. A missing or unreadable file counts as empty. If
+/// the store has lost an entry too, the node halts there until an operator requests the skip again.
 fn read_copy(data_dir: &DataDir) -> BTreeMap<u64, [u8; 32]> {
     let path = data_dir.join(FILE);
     let entries = match if_exists(data_dir.files.read(&path)) {

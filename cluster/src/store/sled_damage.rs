@@ -145,7 +145,7 @@ fn keep_original(dir: &DataDir) -> io::Result<()> {
     let unfinished = dir.join("store/db.tmp");
     let copied = copy(&dir.files, &dir.join(FILE), &unfinished);
     if let Err(error) = copied.and_then(|()| dir.files.open(&unfinished)?.sync_all()) {
-        // On a full disk, the partial copy would consume the last free space.
+        // Remove the partial copy. On a full disk, it would take up the last free space.
         let _ = dir.files.remove_file(&unfinished);
         return Err(error);
     }

@@ -27,7 +27,7 @@ pub(crate) struct CorruptSpot {
     pub kind: CorruptionKind,
     /// The offset of `patch`.
     pub at: u64,
-    /// The bytes that let sled keep reading. Empty if there are none.
+    /// The bytes to write at `at` so that sled keeps reading. Empty if no patch is possible.
     pub patch: Vec<u8>,
 }
 
@@ -89,7 +89,8 @@ fn segment_number(bytes: &[u8]) -> Option<u64> {
     Some(position / STORE_SEGMENT_BYTES as u64)
 }
 
-/// Flips whichever of `bits` makes `bytes` intact, and returns that byte's offset.
+/// Tries flipping each of `bits` until `is_intact` accepts the result. Keeps that flip, and returns
+/// the offset of the corrected byte.
 fn correct(
     bytes: &mut [u8],
     bits: impl Iterator<Item = usize>,
@@ -134,8 +135,8 @@ impl Segment<'_> {
         }
     }
 
-    /// Corrects a single flipped bit in the message at `at`, either in its header or where its
-    /// checksum indicates.
+    /// Corrects a single flipped bit in the message at `at`. Tries the bit that the checksum
+    /// mismatch points to, and then every bit in the header.
     fn correct_bit(&mut self, at: usize) -> Option<CorruptSpot> {
         let number = self.number;
         let in_body = parse(self.bytes, number, at).and_then(|message| {

@@ -19,7 +19,7 @@ impl SyncedInSteps {
         SyncedInSteps { file, unsynced: 0 }
     }
 
-    /// Syncs the rest.
+    /// Syncs the remaining data and the file's metadata.
     pub(crate) fn finish(self) -> io::Result<()> {
         self.file.sync_all()
     }

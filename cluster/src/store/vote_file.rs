@@ -53,7 +53,7 @@ pub(crate) fn read(data_dir: &DataDir) -> io::Result<Option<VoteRecord>> {
 }
 
 impl VoteFile {
-    /// Opens the file, given the store's vote `in_store`, and returns the newer of the two votes.
+    /// Opens the file, and returns it with the newer of its own vote and the store's, `in_store`.
     /// The file is one vote ahead after a crash between the two writes. The store is ahead only if
     /// the file is corrupt or was never written.
     pub(crate) fn open(

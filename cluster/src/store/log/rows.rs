@@ -19,8 +19,8 @@ use crate::store::{frame, stored};
 
 const FINGERPRINT_BYTES: usize = 4;
 
-/// A point between two log entries. Logs with the same position have identical entries before it
-/// (Raft's Log Matching property).
+/// A point between two log entries. If two logs contain the same position, all their entries before
+/// that position are identical (Raft's Log Matching property).
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Position {
     /// The index of the following entry.

@@ -144,7 +144,8 @@ impl LogShared {
             .unwrap_or(0);
         let mark_error = match mark.check(mark_min) {
             Ok(()) => None,
-            // A sole voter cannot fetch the log from another node, and the log may still be intact.
+            // Let a sole voter start anyway: it cannot fetch the log from another node, and its log
+            // may still be intact.
             Err(fatal) if vote_file.others().is_empty() => Some(fatal),
             Err(fatal) => return Err(StartError::fatal(data_dir, fatal)),
         };
@@ -227,7 +228,8 @@ impl LogShared {
             }
 
             let entries = read?;
-            // A log without purged entries may start at any index.
+            // If nothing has been purged, the log may start at any index. Otherwise, a late start
+            // means that entries are missing.
             let first = entries.first().map_or(stored.end, |entry| entry.log_id.index());
             if first > stored.start && state.purged.is_some() {
                 return Err(missing(stored.start));

@@ -1,8 +1,9 @@
 //! The sync mark: a high-water mark for the synced log, kept in a file outside the store.
 //!
-//! If the store finds corruption near its end, it silently drops everything after it, because
-//! corruption looks like a torn write. The sync mark tells the two apart. It includes the last
-//! entry's leader, because truncated entries can reappear in place of the dropped ones.
+//! If the store finds corruption near its end, it silently drops everything from there on, because
+//! corruption looks like a torn write. The sync mark tells the two apart. The mark also identifies
+//! the last entry's leader, because previously truncated entries can reappear in place of the
+//! dropped ones.
 //!
 //! The mark is written after each store sync, and is never ahead of the durable log. The file
 //! itself is synced only occasionally, so it may lag after a power loss, which is harmless.

@@ -90,7 +90,8 @@ impl LogTree<'_> {
             return Ok(index);
         };
 
-        // If the header is corrupt, reading the row reports it.
+        // If the row's header is corrupt, assume that the row contains the entry. Reading the row
+        // then reports the corruption.
         let count = head.value.get(COUNT_BYTES..).and_then(rows::count);
         let contains_index = count.is_none_or(|count| count > index - head.first);
         Ok(if contains_index { head.first } else { index })

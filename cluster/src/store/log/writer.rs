@@ -8,8 +8,8 @@
 //! After a crash, the store recovers a prefix of its writes, so once a job is done, everything
 //! written before it is durable.
 //!
-//! A purge only stores its log id. The writer deletes the purged rows in small steps between
-//! passes, so no write has to wait for all of them.
+//! A purge job only stores the last purged log id. The writer deletes the purged rows in small
+//! steps between passes, so no write has to wait for the whole deletion.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -155,8 +155,8 @@ impl Writer {
         }
     }
 
-    /// Runs `write` unless the writer has failed, and stops the node if it fails. Catches panics,
-    /// because sled panics on some disk errors.
+    /// Runs `write`, unless an earlier write has failed. An error from `write` stops the node.
+    /// Panics are treated as errors, because sled panics on some disk failures.
     fn guarded(
         &mut self,
         write: impl FnOnce(&mut Writer) -> Result<(), Fatal>,
@@ -186,7 +186,7 @@ impl Writer {
                 continue;
             }
 
-            // All other jobs keep their order relative to the entries.
+            // Write the pending entries first, so that all jobs take effect in queue order.
             self.append(&mut appended)?;
             match job {
                 Job::Vote { vote, .. } => {
@@ -208,7 +208,8 @@ impl Writer {
         self.metadata.mark.advance(self.end)?;
         self.log.set_persisted(self.end.next);
 
-        // A new store's mark is 0, because no entry has been synced.
+        // Record the mark once per process. In a new store, wait for the first synced entry,
+        // because the mark is 0 until then.
         if !self.is_mark_recorded && self.end.next > 0 {
             self.record_mark()?;
             self.is_mark_recorded = true;
@@ -291,8 +292,8 @@ impl Writer {
         Ok(())
     }
 
-    /// Deletes a batch of purged rows. The batch is larger than what was written since the last
-    /// one, so deletion keeps up with writing.
+    /// Deletes a batch of purged rows. Each batch deletes more parts than were written since the
+    /// previous batch, so deletion keeps up with writing.
     fn remove_purged(&mut self) -> Result<(), Fatal> {
         let max_parts = LOG_PURGE_STEP_PARTS + std::mem::take(&mut self.parts_written);
         self.log.store.with(|trees| LogTree(&trees.log).purge(&mut self.purged, max_parts))

@@ -124,7 +124,7 @@ impl<W: Write> Write for Writer<W> {
 fn write_block(out: &mut impl Write, data: &[u8], total: &mut Hasher) -> io::Result<()> {
     let checksum = crc32fast::hash(data).to_le_bytes();
     total.update(&checksum);
-    // Header and chunk lengths are bounded.
+    // The cast cannot truncate, because header and chunk lengths are bounded.
     out.write_all(&(data.len() as u32).to_le_bytes())?;
     out.write_all(&checksum)?;
     out.write_all(data)

@@ -282,7 +282,8 @@ impl Snapshots {
         written.or_else(|| self.rejected_received())
     }
 
-    /// Returns why the last written snapshot was rejected, until a retry is allowed.
+    /// Returns why the last locally written snapshot was rejected, or `None` once enough time has
+    /// passed for a retry.
     pub(crate) fn recently_rejected(&self) -> Option<String> {
         let rejected = self.rejected.borrow();
         let (detail, at) = rejected.as_ref()?;
@@ -343,8 +344,9 @@ impl Snapshots {
         file.sync_all()
     }
 
-    /// Renames the finished file `temp` into place and deletes the previous snapshot, unless a
-    /// newer one exists by now. All of the state's journal records must be durable.
+    /// Renames the finished file `temp` into place and deletes the previous snapshot. If a newer
+    /// snapshot was installed in the meantime, deletes `temp` instead. All of the state's journal
+    /// records must already be durable.
     pub(crate) fn finalize(&self, temp: &Path, meta: &SnapshotMeta) -> Result<(), Fatal> {
         self.replace_current(temp, meta)
             .map_err(|e| Fatal::disk(format!("renaming {}", temp.display()), &e))
@@ -474,8 +476,8 @@ impl<M: Machine> RaftSnapshotBuilder<TypeConfig> for Builder<M> {
 
         let (meta, file) = match newest {
             Some((_, _, file)) if built => (self.meta.clone(), file),
-            // The engine ignores a snapshot that is not newer than the last one, and purges
-            // nothing.
+            // No new snapshot was built, so return the previous one. The engine ignores a snapshot
+            // that it already has, and purges nothing.
             Some((meta, _, file)) => (meta, file),
             None if built => return Err(io::Error::other("the new snapshot is missing")),
             None => (SnapshotMeta::default(), self.fatal.check(self.snapshots.empty_file())?),

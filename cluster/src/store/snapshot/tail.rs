@@ -14,7 +14,7 @@ use crate::base::limits::{TAIL_LONG_ITEMS, TAIL_LONG_STATE_PART, TAIL_MAX_STATE_
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Size {
     pub entries: u64,
-    /// The items in all batches, plus one for every other entry.
+    /// The number of items. A batch counts each of its items, and any other entry counts as one.
     pub items: u64,
     /// The size of the commands.
     pub bytes: u64,
@@ -85,8 +85,8 @@ impl Tail {
         self.due.notified().await;
     }
 
-    /// Returns whether replaying the tail takes long enough to justify a snapshot of
-    /// `snapshot_bytes` while the node is idle.
+    /// Returns whether the tail is long enough for an idle node to write a snapshot.
+    /// `snapshot_bytes` is the newest snapshot's size, which indicates the cost of writing another.
     pub(crate) fn is_long(&self, snapshot_bytes: u64) -> bool {
         self.items() >= TAIL_LONG_ITEMS
             && self.bytes.load(Ordering::Relaxed) >= snapshot_bytes / TAIL_LONG_STATE_PART
