@@ -23,7 +23,7 @@ pub fn check<M: Machine>(from: impl Read, machine: &mut M) -> Result<Contents, B
 /// arrived intact, not that the state and the journal match.
 pub fn check_frames(from: impl Read) -> Result<Contents, BackupError> {
     let mut reader = Reader::new(from)?;
-    let origin = header(&mut reader)?;
+    let origin = read_header(&mut reader)?;
 
     let mut chains = BTreeSet::new();
     let mut records = 0;
@@ -45,7 +45,7 @@ pub fn check_frames(from: impl Read) -> Result<Contents, BackupError> {
     }
 }
 
-fn header<R: Read>(reader: &mut Reader<R>) -> Result<BackupHeader, BackupError> {
+fn read_header<R: Read>(reader: &mut Reader<R>) -> Result<BackupHeader, BackupError> {
     match reader.next()? {
         Frame::Header(origin) => Ok(origin),
         _ => Err(reader.damaged("the header is missing")),
@@ -59,7 +59,7 @@ pub(super) fn read_checked<M: Machine, E: From<BackupError>>(
     mut take: impl FnMut(Slice) -> Result<(), E>,
 ) -> Result<Contents, E> {
     let mut reader = Reader::new(from)?;
-    let origin = header(&mut reader)?;
+    let origin = read_header(&mut reader)?;
     let newest = machine.newest_version();
     if origin.version > newest {
         return Err(BackupError::MachineVersion { found: origin.version, newest }.into());

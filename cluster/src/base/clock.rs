@@ -112,19 +112,19 @@ mod skewed {
             text.parse().unwrap_or(0)
         });
         let Reading { boottime_ns, raw_ns } = reading;
-        Reading { boottime_ns: scaled(boottime_ns, ppm), raw_ns: scaled(raw_ns, ppm) }
+        Reading { boottime_ns: apply_drift(boottime_ns, ppm), raw_ns: apply_drift(raw_ns, ppm) }
     }
 
-    pub(super) fn scaled(ns: u64, ppm: i64) -> u64 {
+    pub(super) fn apply_drift(ns: u64, ppm: i64) -> u64 {
         let error = i128::from(ns) * i128::from(ppm) / 1_000_000;
         u64::try_from(i128::from(ns) + error).unwrap_or(0)
     }
 
     #[test]
     fn a_skewed_clock_has_the_configured_rate() {
-        assert_eq!(scaled(2_000_000_000, 10_000), 2_020_000_000);
-        assert_eq!(scaled(2_000_000_000, -10_000), 1_980_000_000);
-        assert_eq!(scaled(7, 0), 7);
+        assert_eq!(apply_drift(2_000_000_000, 10_000), 2_020_000_000);
+        assert_eq!(apply_drift(2_000_000_000, -10_000), 1_980_000_000);
+        assert_eq!(apply_drift(7, 0), 7);
     }
 }
 

@@ -242,7 +242,7 @@ impl Granter {
         let holder = (node, boot);
         epoch.table.report(holder, published);
         epoch.penalties.count_delays(now, &self.voters);
-        epoch.penalties.reported(node, published);
+        epoch.penalties.record_report(node, published);
 
         if epoch.keeps_penalty(now, node, &self.voters) {
             return reject(Reason::Slow);
@@ -312,10 +312,10 @@ impl Granter {
         epoch.penalties.count_delays(now, &self.voters);
         if report.released {
             epoch.table.release(holder);
-            epoch.penalties.reported(from, u64::MAX);
+            epoch.penalties.record_report(from, u64::MAX);
         } else {
             epoch.table.report(holder, report.published);
-            epoch.penalties.reported(from, report.published);
+            epoch.penalties.record_report(from, report.published);
         }
     }
 
@@ -351,7 +351,7 @@ impl Granter {
         // The leader never penalizes itself. Even without a lease, it would have to apply a
         // revocation before acknowledging it.
         for node in holders.iter().filter(|node| **node != self.node) {
-            epoch.penalties.awaited(now, *node, index);
+            epoch.penalties.record_wait(now, *node, index);
         }
         epoch.penalties.count_delays(now, &self.voters);
         if !self.rules.keep(Rule::WaitsDespitePenalty)
@@ -362,7 +362,7 @@ impl Granter {
 
         match earlier_epochs_ns.max(grants_ns) {
             0 => {
-                epoch.penalties.acknowledged(index);
+                epoch.penalties.record_acknowledgment(index);
                 RevokeDecision::Ready
             }
             left_ns => RevokeDecision::WaitUntil { left_ns: Some(left_ns), holders },

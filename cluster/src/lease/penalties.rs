@@ -62,7 +62,7 @@ impl Penalties {
     }
 
     /// Records that the revocation at `index` is waiting for `node`.
-    pub(super) fn awaited(&mut self, now: Reading, node: NodeId, index: u64) {
+    pub(super) fn record_wait(&mut self, now: Reading, node: NodeId, index: u64) {
         self.waits.entry(node).or_insert(Wait { index, since: now, counted: false });
     }
 
@@ -79,14 +79,14 @@ impl Penalties {
     }
 
     /// Records that `node` has applied every entry up to `index`.
-    pub(super) fn reported(&mut self, node: NodeId, index: u64) {
+    pub(super) fn record_report(&mut self, node: NodeId, index: u64) {
         if self.waits.get(&node).is_some_and(|wait| wait.index <= index) {
             self.waits.remove(&node);
         }
     }
 
     /// Records that the revocation at `index` is no longer waiting.
-    pub(super) fn acknowledged(&mut self, index: u64) {
+    pub(super) fn record_acknowledgment(&mut self, index: u64) {
         self.waits.retain(|_, wait| wait.counted || wait.index > index);
     }
 
@@ -166,17 +166,17 @@ mod tests {
 
         /// Makes the revocation at `index` wait `ms` for `node`, without a report.
         fn wait(&mut self, node: NodeId, index: u64, ms: u64) {
-            self.penalties.awaited(self.now(), node, index);
+            self.penalties.record_wait(self.now(), node, index);
             self.ms += ms;
             self.penalties.count_delays(self.now(), &BTreeSet::from([1, VOTER, 3]));
-            self.penalties.acknowledged(index);
+            self.penalties.record_acknowledgment(index);
         }
 
         /// Has `node` report a revocation after `ms`. Waits out its penalty and returns the length
         /// in seconds.
         fn penalty_after(&mut self, node: NodeId, ms: u64) -> u64 {
             self.wait(node, 7, ms);
-            self.penalties.reported(node, 7);
+            self.penalties.record_report(node, 7);
             let begun = self.ms;
             while self.penalties.has_penalty(self.now(), node) {
                 self.ms += 1_000;
@@ -220,10 +220,10 @@ mod tests {
     fn stall_counts_once_however_many_revocations_it_blocks() {
         let mut timed = Timed::new();
         timed.wait(VOTER, 7, 2_100);
-        timed.penalties.reported(VOTER, 6);
+        timed.penalties.record_report(VOTER, 6);
         timed.wait(VOTER, 8, 1_200);
         assert!(!timed.penalties.has_penalty(timed.now(), VOTER));
-        timed.penalties.reported(VOTER, 8);
+        timed.penalties.record_report(VOTER, 8);
         timed.wait(VOTER, 9, 1_200);
         assert!(timed.penalties.has_penalty(timed.now(), VOTER));
         assert!(!timed.penalties.has_penalty(timed.now(), 3), "another voter is not affected");

@@ -124,7 +124,7 @@ impl Table {
             if held.reported >= index {
                 continue;
             }
-            for grant in held.grants.iter().filter(|grant| self.delays(grant, index)) {
+            for grant in held.grants.iter().filter(|grant| self.blocks_revocation(grant, index)) {
                 let left_ns = self.left_ns(now, grant.at);
                 longest_ns = longest_ns.max(left_ns);
                 // A grant is sent only once its commit index is known. Before that, its holder has
@@ -177,7 +177,7 @@ impl Table {
         leases
     }
 
-    fn delays(&self, grant: &Granted, index: u64) -> bool {
+    fn blocks_revocation(&self, grant: &Granted, index: u64) -> bool {
         match grant.commit {
             None => self.rules.keep(Rule::WaitsForUnknown),
             Some(commit) => commit < index && self.rules.keep(Rule::WaitsForBelow),

@@ -106,7 +106,7 @@ pub(crate) async fn hand_over_while_unfit<M: Machine>(core: Arc<Core<M>>) {
 }
 
 /// Returns whether `node` is responsive and nearly caught up, as far as the leader knows.
-pub(in crate::node) fn caught_up(metrics: &Metrics, node: u64) -> bool {
+pub(in crate::node) fn is_caught_up(metrics: &Metrics, node: u64) -> bool {
     let is_close = lag(metrics, node) <= limits::PROMOTE_LAG_MAX_ENTRIES;
     node == metrics.id || (is_close && is_responsive(metrics, node))
 }
@@ -114,12 +114,12 @@ pub(in crate::node) fn caught_up(metrics: &Metrics, node: u64) -> bool {
 /// Returns how many entries `node` lags behind, as far as the leader knows.
 fn lag(metrics: &Metrics, node: u64) -> u64 {
     let next = metrics.last_log_index.map_or(0, |last| last + 1);
-    let next_on_node = matched(metrics, node).map_or(0, |id| id.index() + 1);
+    let next_on_node = last_replicated(metrics, node).map_or(0, |id| id.index() + 1);
     next.saturating_sub(next_on_node)
 }
 
 /// Returns the last entry known to be replicated to `node`.
-pub(in crate::node) fn matched(metrics: &Metrics, node: u64) -> Option<LogId> {
+pub(in crate::node) fn last_replicated(metrics: &Metrics, node: u64) -> Option<LogId> {
     *metrics.replication.as_ref()?.get(&node)?
 }
 
@@ -145,5 +145,5 @@ pub(in crate::node) fn is_responsive(metrics: &Metrics, node: u64) -> bool {
 
 pub(in crate::node) fn can_lead(metrics: &Metrics, node: u64) -> bool {
     let is_voter = metrics.membership_config.membership().voter_ids().any(|voter| voter == node);
-    is_voter && caught_up(metrics, node)
+    is_voter && is_caught_up(metrics, node)
 }

@@ -251,7 +251,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         self.network.log_retention.sending_snapshot(self.target.node, next);
 
         let head = SnapshotHead { vote, meta: snapshot.meta };
-        let body = snapshot::outgoing(&self.network.tasks, &head, snapshot.snapshot)
+        let body = snapshot::build_body(&self.network.tasks, &head, snapshot.snapshot)
             .map_err(|e| StreamingError::Network(NetworkError::new(&e)))?;
         let target = self.current_target();
         let kind = ConnectionKind::Snapshot;

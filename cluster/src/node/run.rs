@@ -359,7 +359,7 @@ impl<M: Machine> Node<M> {
     }
 }
 
-fn consensus(error: &dyn fmt::Display) -> StartError {
+fn consensus_error(error: &dyn fmt::Display) -> StartError {
     StartError::Fatal(Fatal::Consensus { detail: error.to_string() })
 }
 
@@ -377,7 +377,7 @@ async fn open_in_background<M: Machine>(
     tasks
         .spawn_blocking(move || open(&config, &environment, machine, new_directory))
         .await
-        .map_err(|e| consensus(&format!("panicked while opening the store: {e}")))?
+        .map_err(|e| consensus_error(&format!("panicked while opening the store: {e}")))?
 }
 
 /// Spawns the tasks that run until a shutdown aborts them.
@@ -431,12 +431,12 @@ async fn start_raft<M: Machine>(
     // See `rebuild::enable_elections`.
     let settings = openraft::Config { enable_elect: false, ..config.raft() };
     metrics::register(Reason::ALL.map(Reason::as_str));
-    let settings = settings.validate().map_err(|e| consensus(&e))?;
+    let settings = settings.validate().map_err(|e| consensus_error(&e))?;
 
     let tasks = network.tasks.clone();
     let peer_roles = network.peer_roles.clone();
     let starting = Raft::new(identity.node, Arc::new(settings), network, log, apply);
-    let raft = tasks.scope(starting).await.map_err(|e| consensus(&e))?;
+    let raft = tasks.scope(starting).await.map_err(|e| consensus_error(&e))?;
 
     let metrics = raft.server_metrics();
     peer_roles.read_engine(move || {
@@ -460,14 +460,14 @@ async fn found_or_elect<M: Machine>(
     founder: Option<Member>,
     dir: &Path,
 ) -> Result<(), StartError> {
-    let initialized = raft.is_initialized().await.map_err(|e| consensus(&e))?;
+    let initialized = raft.is_initialized().await.map_err(|e| consensus_error(&e))?;
     if rebuilding || (joined && !initialized) {
         // The leader sends the log to this node.
         return Ok(());
     }
     if !initialized {
         let member = founder.ok_or_else(|| StartError::NotInitialized { dir: dir.into() })?;
-        raft.initialize(BTreeMap::from([(node, member)])).await.map_err(|e| consensus(&e))?;
+        raft.initialize(BTreeMap::from([(node, member)])).await.map_err(|e| consensus_error(&e))?;
     }
 
     // A sole voter need not wait for an election timeout.
@@ -476,7 +476,7 @@ async fn found_or_elect<M: Machine>(
         members.membership().get_node(&node).is_some_and(|member| member.directory != directory);
     if raft.voter_ids().eq([node]) && !is_replacing {
         let pre_vote = false;
-        raft.trigger().elect(pre_vote).await.map_err(|e| consensus(&e))?;
+        raft.trigger().elect(pre_vote).await.map_err(|e| consensus_error(&e))?;
     }
     Ok(())
 }

@@ -229,7 +229,7 @@ impl Links {
             }
         };
         let mut sender = self.connection(credentials, target, kind).await?;
-        sender.ready().await.map_err(|e| CallError::NotSent(closed(&e)))?;
+        sender.ready().await.map_err(|e| CallError::NotSent(describe_dropped_request(&e)))?;
 
         sent.store(true, Ordering::Relaxed);
         if let Some(count) = self.0.sent.get(rpc as usize) {
@@ -237,7 +237,7 @@ impl Links {
         }
         let response = sender.try_send_request(request).await.map_err(|mut e| {
             let unsent = e.take_message().is_some();
-            let why = closed(&e.into_error());
+            let why = describe_dropped_request(&e.into_error());
             if unsent { CallError::NotSent(why) } else { CallError::NoResponse(why) }
         })?;
         if response.status() == REMOVED {
@@ -338,7 +338,7 @@ pub(super) async fn connect(
         .initial_connection_window_size(limits::PEER_WINDOW_BYTES)
         .handshake(TokioIo::new(stream))
         .await
-        .map_err(|e| io::Error::other(closed(&e)))?;
+        .map_err(|e| io::Error::other(describe_dropped_request(&e)))?;
 
     let node = target.node;
     tokio::spawn(async move {
@@ -402,7 +402,7 @@ fn tls_failed(error: &io::Error) -> io::Error {
 
 /// Describes a request that the peer dropped. The message points to the certificate because, in TLS
 /// 1.3, a client learns only after the handshake that the server rejected its certificate.
-fn closed(error: &hyper::Error) -> String {
+fn describe_dropped_request(error: &hyper::Error) -> String {
     let cause = std::error::Error::source(error).unwrap_or(error);
     format!(
         "the peer dropped the request: {cause}. If this persists, check that this node has a \

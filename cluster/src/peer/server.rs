@@ -34,7 +34,7 @@ use super::response::{ResponseBody, UnsentResponses};
 use super::snapshot;
 use super::tls::{Certified, Credentials};
 use super::wire::raft::SnapshotHead;
-use super::wire::{REMOVED, Rpc, overloaded};
+use super::wire::{REMOVED, Rpc, overload_response};
 use crate::base::environment::files::{File, Files};
 use crate::base::environment::network::{Body, Network};
 use crate::base::environment::tasks::{Task, Tasks};
@@ -402,7 +402,7 @@ impl<S: Service> RunningServer<S> {
         }
 
         let Some(permit) = self.budgets.acquire(from.node, rpc, size).await else {
-            let response = overloaded(rpc).ok_or(Rejected)?;
+            let response = overload_response(rpc).ok_or(Rejected)?;
             return Ok(Response::new(ResponseBody::new(response, None)));
         };
 
@@ -428,7 +428,7 @@ impl<S: Service> RunningServer<S> {
         let _permit = self.receiving.try_acquire().map_err(|_| Rejected)?;
 
         let Server { tasks, files, incoming, .. } = &self.server;
-        let received = snapshot::incoming(tasks, files, body, incoming, |head| {
+        let received = snapshot::receive_body(tasks, files, body, incoming, |head| {
             head.vote.leader_id().node_id == from.node
         })
         .await;

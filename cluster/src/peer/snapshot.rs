@@ -25,7 +25,7 @@ use crate::base::limits;
 const LENGTH_BYTES: usize = 4;
 
 /// Creates the body that contains `head` and `file`.
-pub(crate) fn outgoing(tasks: &Tasks, head: &SnapshotHead, mut file: File) -> io::Result<Body> {
+pub(crate) fn build_body(tasks: &Tasks, head: &SnapshotHead, mut file: File) -> io::Result<Body> {
     file.rewind()?;
     let head = head.to_wire().map_err(io::Error::other)?;
     // The codec limits the length, so the cast cannot truncate.
@@ -60,8 +60,8 @@ async fn blocking<T: Send + 'static>(
     tasks.spawn_blocking(work).await.unwrap_or_else(|e| Err(io::Error::other(e.to_string())))
 }
 
-/// Receives a body created by [`outgoing`] into an unlinked file in the directory of `path`.
-pub(super) async fn incoming(
+/// Receives a body created by [`build_body`] into an unlinked file in the directory of `path`.
+pub(super) async fn receive_body(
     tasks: &Tasks,
     files: &Files,
     mut body: Body,
@@ -148,9 +148,10 @@ mod tests {
             let last_membership = StoredMembership::default();
             let meta = SnapshotMeta { last_log_id: None, last_membership };
             let head = SnapshotHead { vote: Vote::new_committed(1, 1), meta };
-            let body = outgoing(&tasks, &head, files.open(&from).expect("opened")).expect("a body");
+            let body =
+                build_body(&tasks, &head, files.open(&from).expect("opened")).expect("a body");
             let received =
-                incoming(&tasks, &files, body, &dir.path().join("incoming"), |_| true).await;
+                receive_body(&tasks, &files, body, &dir.path().join("incoming"), |_| true).await;
             received.expect("received").1
         };
         let mut first = receive("first").await;

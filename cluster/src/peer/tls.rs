@@ -102,7 +102,7 @@ impl Certified {
 
 /// Returns whether the node certificate in the PEM file at `path` is a voter's.
 pub fn is_voter_certificate(path: &Path) -> Result<bool, StartError> {
-    Ok(Certified::of_file(path, &certificates(path)?)?.voter)
+    Ok(Certified::of_file(path, &read_certificates(path)?)?.voter)
 }
 
 /// Checks that the certificate at `path` has the role configured in `setting`.
@@ -139,10 +139,10 @@ impl Credentials {
     /// Loads the files in `config` and checks that the certificate identifies `node`.
     pub(crate) fn of_node(config: &PeerConfig, node: u64) -> Result<Credentials, StartError> {
         let mut roots = RootCertStore::empty();
-        for certificate in certificates(&config.ca)? {
+        for certificate in read_certificates(&config.ca)? {
             roots.add(certificate).map_err(|e| unusable(&config.ca, &e))?;
         }
-        let chain = certificates(&config.certificate)?;
+        let chain = read_certificates(&config.certificate)?;
         let key =
             PrivateKeyDer::from_pem_file(&config.key).map_err(|e| unusable(&config.key, &e))?;
         let Certified { cluster, node: named, fingerprint, .. } =
@@ -193,7 +193,7 @@ impl Credentials {
     pub(crate) fn with_listed(self, listed: &[ListedNode]) -> Result<Credentials, StartError> {
         let mut fingerprints = BTreeMap::new();
         for ListedNode { id, certificate: path, voter, .. } in listed {
-            let certified = Certified::of_file(path, &certificates(path)?)?;
+            let certified = Certified::of_file(path, &read_certificates(path)?)?;
             if certified.cluster != self.cluster || certified.node != *id {
                 let name = certificate_name(&self.cluster, *id);
                 let detail = format!("it is listed for node {id}, but lacks {name}");
@@ -207,7 +207,7 @@ impl Credentials {
     }
 }
 
-fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, StartError> {
+fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, StartError> {
     let chain: Vec<_> = CertificateDer::pem_file_iter(path)
         .and_then(Iterator::collect)
         .map_err(|e| unusable(path, &e))?;

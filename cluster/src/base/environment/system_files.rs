@@ -53,21 +53,25 @@ impl OpenFile for OsFile {
     }
 }
 
-fn boxed(open: impl FnMut() -> io::Result<OsFile>) -> io::Result<File> {
+fn open_boxed(open: impl FnMut() -> io::Result<OsFile>) -> io::Result<File> {
     Ok(Box::new(open_with_reserve(open)?))
 }
 
 impl FileSystem for System {
     fn open(&self, path: &Path) -> io::Result<File> {
-        boxed(|| OsFile::open(path))
+        open_boxed(|| OsFile::open(path))
     }
 
     fn create(&self, path: &Path) -> io::Result<File> {
-        boxed(|| OsFile::options().read(true).write(true).create(true).truncate(true).open(path))
+        open_boxed(|| {
+            OsFile::options().read(true).write(true).create(true).truncate(true).open(path)
+        })
     }
 
     fn open_to_change(&self, path: &Path) -> io::Result<File> {
-        boxed(|| OsFile::options().read(true).write(true).create(true).truncate(false).open(path))
+        open_boxed(|| {
+            OsFile::options().read(true).write(true).create(true).truncate(false).open(path)
+        })
     }
 
     fn read(&self, path: &Path) -> io::Result<Vec<u8>> {

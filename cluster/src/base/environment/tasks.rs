@@ -71,7 +71,9 @@ impl Tasks {
         match self {
             Tasks::Current => Task::Tokio(tokio::spawn(future)),
             Tasks::Dedicated(runtime) => Task::Tokio(runtime.handle.spawn(future)),
-            Tasks::Custom(scheduler) => self.scheduled(future, |task| scheduler.spawn(task)),
+            Tasks::Custom(scheduler) => {
+                self.spawn_on_scheduler(future, |task| scheduler.spawn(task))
+            }
         }
     }
 
@@ -120,7 +122,7 @@ impl Tasks {
                 Worker::Thread(thread::spawn(move || block_on(work)))
             }
             Tasks::Custom(scheduler) => {
-                Worker::Task(self.scheduled(work, |task| scheduler.spawn_worker(task)))
+                Worker::Task(self.spawn_on_scheduler(work, |task| scheduler.spawn_worker(task)))
             }
         }
     }
@@ -151,7 +153,11 @@ impl Tasks {
         CURRENT.scope(self.clone(), future).await
     }
 
-    fn scheduled<F>(&self, future: F, spawn: impl FnOnce(Boxed) -> Abort) -> Task<F::Output>
+    fn spawn_on_scheduler<F>(
+        &self,
+        future: F,
+        spawn: impl FnOnce(Boxed) -> Abort,
+    ) -> Task<F::Output>
     where
         F: Future + Send + 'static,
         F::Output: Send + 'static,

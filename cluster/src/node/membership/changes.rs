@@ -28,7 +28,7 @@ use crate::base::limits::{
 use crate::base::machine::Machine;
 use crate::base::types::{Admit, Admitted, Member, Metrics, Proposed};
 use crate::node::core::Core;
-use crate::node::leadership::{can_lead, caught_up, is_responsive, matched};
+use crate::node::leadership::{can_lead, is_caught_up, is_responsive, last_replicated};
 use crate::peer::link::Target;
 use crate::peer::wire::members::{
     Admission, AdmitRequest, Change, ChangeResponse, Join, JoinResponse, Rejection, WaitingNode,
@@ -499,7 +499,8 @@ pub(super) fn has_applied_earlier_terms(metrics: &Metrics) -> bool {
 /// replicated the current membership. Otherwise it would reject every candidate in an election, and
 /// its vote may be needed after a full cluster restart.
 fn is_promotable(metrics: &Metrics, node: u64) -> bool {
-    matched(metrics, node) >= *metrics.membership_config.log_id() && caught_up(metrics, node)
+    last_replicated(metrics, node) >= *metrics.membership_config.log_id()
+        && is_caught_up(metrics, node)
 }
 
 #[cfg(test)]

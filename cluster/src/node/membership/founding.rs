@@ -161,7 +161,7 @@ fn next_step(own: u64, polled: &[Polled], now_ms: u64) -> Step {
     let missing: Vec<String> = polled
         .iter()
         .filter(|peer| peer.voter || (local.pledge.is_none() && !peer.is_unpledged()))
-        .filter_map(|peer| obstacle(local, peer))
+        .filter_map(|peer| describe_obstacle(local, peer))
         .collect();
     if !missing.is_empty() {
         return Step::Wait(missing.join("; "));
@@ -184,7 +184,7 @@ fn next_step(own: u64, polled: &[Polled], now_ms: u64) -> Step {
 }
 
 /// Returns why the `other` node is holding up the founding, or `None` if it agrees with this node.
-fn obstacle(local: &FoundingReport, other: &Polled) -> Option<String> {
+fn describe_obstacle(local: &FoundingReport, other: &Polled) -> Option<String> {
     let why = match &other.report {
         Err(cause) => cause,
         Ok(_) if !other.voter => NOT_EMPTY,
@@ -199,10 +199,10 @@ fn obstacle(local: &FoundingReport, other: &Polled) -> Option<String> {
 /// Returns advice for the operator when this node is empty and its existing cluster has no leader.
 pub(super) async fn advise<M: Machine>(core: &Core<M>) -> String {
     let voters = core.listed.all().filter(|node| node.voter);
-    advice(&join_all(voters.map(|node| poll(core, node))).await)
+    format_advice(&join_all(voters.map(|node| poll(core, node))).await)
 }
 
-fn advice(voters: &[Polled]) -> String {
+fn format_advice(voters: &[Polled]) -> String {
     let empty: Vec<u64> =
         voters.iter().filter(|voter| voter.is_empty()).map(|voter| voter.node).collect();
 

@@ -69,7 +69,7 @@ fn an_empty_node_says_whether_to_wait_recover_or_start_over() {
             voter: true,
             report: report.ok_or_else(String::new),
         });
-        let advice = advice(&polled.collect::<Vec<_>>());
+        let advice = format_advice(&polled.collect::<Vec<_>>());
         assert!(advice.contains(expected), "{advice}");
     }
 }

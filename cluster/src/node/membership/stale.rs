@@ -19,7 +19,7 @@ use crate::base::limits::{LEADER_QUERY_PAUSE, STATUS_TIMEOUT};
 use crate::base::machine::Machine;
 use crate::base::types::{LogId, Member, Metrics, StoredMembership};
 use crate::node::core::Core;
-use crate::node::leadership::matched;
+use crate::node::leadership::last_replicated;
 use crate::peer::link::Target;
 use crate::peer::wire::Rpc;
 use crate::peer::wire::members::{VotersRequest, VotersResponse};
@@ -125,7 +125,8 @@ impl<M: Machine> Core<M> {
 
         let mut absent = BTreeSet::new();
         for (id, member) in voters {
-            let is_current = id == metrics.id || matched(metrics, id) >= *membership.log_id();
+            let is_current =
+                id == metrics.id || last_replicated(metrics, id) >= *membership.log_id();
             if !is_current && self.ask_status(&Target::member(id, &member)).await.is_err() {
                 absent.insert(id);
             }

@@ -39,7 +39,7 @@ pub(crate) async fn backfill<M: Machine>(
     index: u64,
     retained_ranges: Vec<RetainedRange>,
 ) -> Result<(), FetchError> {
-    let mut fetch = Fetch::new(core, peer, missing(&core.journal, retained_ranges));
+    let mut fetch = Fetch::new(core, peer, find_missing_ranges(&core.journal, retained_ranges));
     let total = fetch.remaining();
     let begun = Instant::now();
     let _reporting = Reporting(core);
@@ -65,7 +65,10 @@ pub(crate) async fn backfill<M: Machine>(
 
 /// Returns the parts of `retained_ranges` missing from `journal`, sorted by chain to match the
 /// peer's segments.
-fn missing(journal: &JournalShared, mut retained_ranges: Vec<RetainedRange>) -> Vec<RecordRange> {
+fn find_missing_ranges(
+    journal: &JournalShared,
+    mut retained_ranges: Vec<RetainedRange>,
+) -> Vec<RecordRange> {
     retained_ranges.sort_unstable_by(|(left, _), (right, _)| left.cmp(right));
     retained_ranges
         .into_iter()

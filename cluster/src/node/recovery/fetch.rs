@@ -84,7 +84,7 @@ impl<M: Machine> Fetch<M> {
         let Records { slices } =
             response.await.map_err(FetchError::new)?.map_err(FetchError::new)?;
 
-        let rest = remainder(ranges, &slices)?;
+        let rest = remaining_ranges(ranges, &slices)?;
         if !rest.is_empty() {
             self.in_flight.push_front(self.send(rest));
         }
@@ -131,7 +131,10 @@ fn take_page(ranges: &mut VecDeque<RecordRange>) -> Vec<RecordRange> {
 
 /// Checks that the `slices` in a response match the requested `ranges` and contain at least one
 /// record. Returns the ranges that are still missing.
-fn remainder(ranges: Vec<RecordRange>, slices: &[Slice]) -> Result<Vec<RecordRange>, FetchError> {
+fn remaining_ranges(
+    ranges: Vec<RecordRange>,
+    slices: &[Slice],
+) -> Result<Vec<RecordRange>, FetchError> {
     if slices.len() > ranges.len() {
         return Err(FetchError::new("the peer sent records that were not requested"));
     }
@@ -251,7 +254,7 @@ mod tests {
             (vec![slice(1, 5, 1), slice(2, 1, 3)], None),
             (vec![slice(1, 5, 4), slice(2, 1, 3), slice(3, 1, 1)], None),
         ] {
-            let rest = remainder(vec![range(1, 5, 8), second()], &slices);
+            let rest = remaining_ranges(vec![range(1, 5, 8), second()], &slices);
             assert_eq!(rest.ok(), expected, "{slices:?}");
         }
     }

@@ -71,7 +71,7 @@ impl PeerRoles {
         }
         let cluster = self.members.state();
         let newest = self.newest();
-        configs(&cluster, newest.as_ref()).any(|voters| voters.contains(&node))
+        voter_sets(&cluster, newest.as_ref()).any(|voters| voters.contains(&node))
     }
 
     /// Returns the address of `node` in the newest membership that contains the node.
@@ -118,7 +118,7 @@ fn memberships<'a>(
     newest.into_iter().flatten().map(Arc::as_ref).chain([&cluster.membership])
 }
 
-fn configs<'a>(
+fn voter_sets<'a>(
     cluster: &'a ClusterState,
     newest: Option<&'a EngineMemberships>,
 ) -> impl Iterator<Item = &'a BTreeSet<u64>> {
@@ -148,7 +148,7 @@ fn peer_role(
             (named || is_sender) && membership.voter_ids().any(|voter| voter == node)
         });
     if has_vote {
-        let settled = configs(cluster, newest).all(|voters| voters.contains(&node));
+        let settled = voter_sets(cluster, newest).all(|voters| voters.contains(&node));
         return if settled { PeerRole::Voter } else { PeerRole::ChangingVoter };
     }
 

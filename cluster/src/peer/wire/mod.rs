@@ -98,7 +98,7 @@ stored_record! {
 
 /// Returns the response to a request that exceeds the sender's budget. Only proposals get one,
 /// because a proposer must learn that its proposal had no effect.
-pub(super) fn overloaded(rpc: Rpc) -> Option<Vec<u8>> {
+pub(super) fn overload_response(rpc: Rpc) -> Option<Vec<u8>> {
     if rpc == Rpc::Propose { ProposeResponse::Overloaded.to_wire().ok() } else { None }
 }
 
