@@ -116,7 +116,7 @@ pub(crate) fn open<M: Machine>(
     }
 
     let move_error = |e: io::Error| StartError::io(&dir, &dir, "moving damaged files aside in", &e);
-    if let Some(why) = rebuild::due(&dir).map_err(move_error)? {
+    if let Some(why) = rebuild::pending_reason(&dir).map_err(move_error)? {
         rebuild::begin(&dir, &why).map_err(move_error)?;
     }
 

@@ -459,7 +459,7 @@ impl<M: Machine> Apply<M> {
 
         self.snapshots.finalize(temp, meta)?;
         self.journal.needs.reduce_to(self.retained());
-        self.snapshots.installed();
+        self.snapshots.clear_received_rejection();
         Ok(())
     }
 }

@@ -39,7 +39,7 @@ pub(crate) fn is_in_progress(data_dir: &DataDir) -> bool {
 
 /// Returns whether the node in `data_dir` can be rebuilt: its identity and vote must be known, and
 /// there must be other voters.
-fn possible(data_dir: &DataDir) -> io::Result<bool> {
+fn can_rebuild(data_dir: &DataDir) -> io::Result<bool> {
     let has_other_voters =
         vote_file::read(data_dir)?.is_some_and(|record| !record.others.is_empty());
     Ok(has_other_voters && identity::read_file(data_dir).is_ok_and(|identity| identity.is_some()))
@@ -51,7 +51,7 @@ pub(crate) fn request(data_dir: &DataDir, fatal: &Fatal) -> bool {
     let Fatal::Damaged { lasting, .. } = fatal else { return false };
     let file = if *lasting { REQUEST } else { REQUEST_IF_UNREADABLE };
 
-    let requested = possible(data_dir).and_then(|possible| {
+    let requested = can_rebuild(data_dir).and_then(|possible| {
         if possible {
             data_dir.replace(file, fatal.to_string().as_bytes())?;
         }
@@ -65,7 +65,7 @@ pub(crate) fn request(data_dir: &DataDir, fatal: &Fatal) -> bool {
 
 /// Returns the reason for a requested or interrupted rebuild. Reads the whole store if part of it
 /// was previously unreadable.
-pub(crate) fn due(data_dir: &DataDir) -> io::Result<Option<String>> {
+pub(crate) fn pending_reason(data_dir: &DataDir) -> io::Result<Option<String>> {
     if let Some(marker) = if_exists(data_dir.files.read(&data_dir.join(MARKER)))?
         && let [MOVING, reason @ ..] = marker.as_slice()
     {
@@ -95,7 +95,7 @@ pub(crate) fn begin(data_dir: &DataDir, why: &str) -> io::Result<bool> {
     if !data_dir.files.moves_directories() {
         return Ok(false);
     }
-    if !possible(data_dir)? {
+    if !can_rebuild(data_dir)? {
         // Remove the request, or it would trigger a needless rebuild later, once there are other
         // voters.
         remove_requests(data_dir)?;
@@ -199,29 +199,29 @@ mod tests {
         fs::create_dir(dir.join("store")).expect("creates");
         fs::write(&log, b"whole").expect("writes");
         assert!(request(dir, &unread));
-        assert_eq!(due(dir).expect("reads"), None);
+        assert_eq!(pending_reason(dir).expect("reads"), None);
         fs::remove_file(&log).expect("removes");
         // Every read of this file fails.
         std::os::unix::fs::symlink("/proc/self/mem", &log).expect("links");
-        assert_eq!(due(dir).expect("reads"), None, "the request is gone");
+        assert_eq!(pending_reason(dir).expect("reads"), None, "the request is gone");
         assert!(request(dir, &unread));
-        let why = due(dir).expect("reads").expect("still due");
+        let why = pending_reason(dir).expect("reads").expect("still due");
         assert!(begin(dir, &why).expect("begins"));
-        assert_eq!(due(dir).expect("reads"), None);
+        assert_eq!(pending_reason(dir).expect("reads"), None);
     }
 
     #[test]
     fn a_node_without_other_voters_requests_no_rebuild() {
         let (_temp, alone) = &node(Vec::new());
         assert!(!request(alone, &damage()));
-        assert_eq!(due(alone).expect("reads"), None);
+        assert_eq!(pending_reason(alone).expect("reads"), None);
         // The node wrote this request while it had other voters.
         fs::write(alone.join(REQUEST), b"old").expect("writes");
         assert!(!begin(alone, "old").expect("declines"));
-        assert_eq!(due(alone).expect("reads"), None);
+        assert_eq!(pending_reason(alone).expect("reads"), None);
         assert!(!request(&node(vec![(1, "a:1".into())]).1, &Fatal::Closed), "no damage");
         let (_others, among_others) = &node(vec![(1, "a:1".into())]);
         assert!(request(among_others, &damage()));
-        assert_eq!(due(among_others).expect("reads"), Some(damage().to_string()));
+        assert_eq!(pending_reason(among_others).expect("reads"), Some(damage().to_string()));
     }
 }

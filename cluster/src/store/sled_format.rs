@@ -62,7 +62,8 @@ pub(crate) fn examine(bytes: &mut [u8]) -> (Option<u64>, Vec<CorruptSpot>) {
 
     if segment_number(bytes).is_none() {
         let header_bits = 0..SEGMENT_HEADER_BYTES * 8;
-        let corrected = correct(bytes, header_bits, |bytes| segment_number(bytes).is_some());
+        let corrected =
+            find_and_flip_bit(bytes, header_bits, |bytes| segment_number(bytes).is_some());
         spots.push(match corrected {
             Some(at) => {
                 CorruptSpot { kind: CorruptionKind::Bit, at: at as u64, patch: vec![bytes[at]] }
@@ -91,7 +92,7 @@ fn segment_number(bytes: &[u8]) -> Option<u64> {
 
 /// Tries flipping each of `bits` until `is_intact` accepts the result. Keeps that flip, and returns
 /// the offset of the corrected byte.
-fn correct(
+fn find_and_flip_bit(
     bytes: &mut [u8],
     bits: impl Iterator<Item = usize>,
     is_intact: impl Fn(&[u8]) -> bool,
@@ -115,7 +116,7 @@ impl Segment<'_> {
     fn find_corruption(&mut self, spots: &mut Vec<CorruptSpot>) {
         let mut at = SEGMENT_HEADER_BYTES;
         while at + HEADER_MAX_BYTES <= STORE_SEGMENT_BYTES {
-            if let Some(message) = intact(self.bytes, self.number, at) {
+            if let Some(message) = parse_intact(self.bytes, self.number, at) {
                 if message.kind == CAP {
                     return;
                 }
@@ -126,7 +127,7 @@ impl Segment<'_> {
                 spots.push(CorruptSpot {
                     kind: CorruptionKind::Gap,
                     at: at as u64,
-                    patch: self.bridge(at, next),
+                    patch: self.bridge_gap(at, next),
                 });
                 at = next;
             } else {
@@ -148,10 +149,12 @@ impl Segment<'_> {
 
         let length = self.bytes.len();
         let candidates = in_body.into_iter().chain(in_header).filter(|bit| bit / 8 < length);
-        let byte = correct(self.bytes, candidates, |bytes| intact(bytes, number, at).is_some())?;
+        let byte = find_and_flip_bit(self.bytes, candidates, |bytes| {
+            parse_intact(bytes, number, at).is_some()
+        })?;
 
-        let corrected = intact(self.bytes, number, at)?;
-        let is_last = intact(self.bytes, number, corrected.end).is_none();
+        let corrected = parse_intact(self.bytes, number, at)?;
+        let is_last = parse_intact(self.bytes, number, corrected.end).is_none();
         let kind = if is_last { CorruptionKind::LastBit } else { CorruptionKind::Bit };
         Some(CorruptSpot { kind, at: byte as u64, patch: vec![self.bytes[byte]] })
     }
@@ -163,11 +166,11 @@ impl Segment<'_> {
         let last_used_block =
             self.bytes.chunks(ZEROS.len()).rposition(|block| !ZEROS.starts_with(block))?;
         let end = (last_used_block + 1) * ZEROS.len();
-        (after + 1..end).find(|at| intact(self.bytes, self.number, *at).is_some())
+        (after + 1..end).find(|at| parse_intact(self.bytes, self.number, *at).is_some())
     }
 
     /// Returns the bytes to write at `at` so that sled reaches the message at `next`.
-    fn bridge(&self, at: usize, next: usize) -> Vec<u8> {
+    fn bridge_gap(&self, at: usize, next: usize) -> Vec<u8> {
         /// The first byte of a number whose value is in the next four bytes.
         const FOUR_BYTES: [u8; 1] = [251];
         /// The header of the canceled message: checksum, kind, two such numbers, and page 0.
@@ -189,7 +192,7 @@ impl Segment<'_> {
     }
 }
 
-fn intact(bytes: &[u8], segment: u64, at: usize) -> Option<Message> {
+fn parse_intact(bytes: &[u8], segment: u64, at: usize) -> Option<Message> {
     parse(bytes, segment, at).filter(|message| Some(message.checksum) == stored_checksum(bytes, at))
 }
 

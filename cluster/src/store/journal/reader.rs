@@ -182,7 +182,7 @@ impl Journal {
 
 /// Returns the positions of the `records` that have `tag`. `seqs` is the range of positions that
 /// `records` covers.
-fn tagged<'a>(
+fn find_tagged<'a>(
     seqs: Range<u64>,
     records: impl Iterator<Item = &'a SharedRecord>,
     tag: &[u8],
@@ -230,7 +230,7 @@ impl JournalShared {
                 Some(run) => (run.first..run.end(), Part::Sealed(run)),
                 None => {
                     let (first, tail) = chain.tail_from(seqs.start);
-                    (first.min(next)..seqs.end, Part::Tail(tagged(first..seqs.end, tail, tag)))
+                    (first.min(next)..seqs.end, Part::Tail(find_tagged(first..seqs.end, tail, tag)))
                 }
             };
 

@@ -212,7 +212,7 @@ impl LogShared {
                     .skip(start.saturating_sub(first) as usize)
                     .take_while(|entry| entry.log_id.index() < end)
                     .cloned();
-                (start..end.min(first), limit(newest, max_bytes), state.removals)
+                (start..end.min(first), take_up_to_bytes(newest, max_bytes), state.removals)
             };
             if stored.is_empty() {
                 return Ok(newest);
@@ -235,13 +235,13 @@ impl LogShared {
                 return Err(missing(stored.start));
             }
             drop(state);
-            return Ok(limit(entries.into_iter().chain(newest), max_bytes));
+            return Ok(take_up_to_bytes(entries.into_iter().chain(newest), max_bytes));
         }
     }
 }
 
 /// Returns the first entries up to a total of `max_bytes`, but at least one.
-fn limit(entries: impl Iterator<Item = Entry>, max_bytes: usize) -> Vec<Entry> {
+fn take_up_to_bytes(entries: impl Iterator<Item = Entry>, max_bytes: usize) -> Vec<Entry> {
     let mut taken = Vec::new();
     let mut bytes = 0;
     for entry in entries {

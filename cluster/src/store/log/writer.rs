@@ -136,7 +136,7 @@ impl Writer {
             let stop = matches!(jobs.last(), Some(Job::Stop));
 
             let syncs = sync_spans(&jobs);
-            let result = self.guarded(|writer| writer.write(&jobs));
+            let result = self.run_guarded(|writer| writer.write(&jobs));
             drop(syncs);
 
             for job in jobs {
@@ -146,7 +146,7 @@ impl Writer {
                 return;
             }
 
-            while !self.purged.is_empty() && self.guarded(Writer::remove_purged).is_ok() {
+            while !self.purged.is_empty() && self.run_guarded(Writer::remove_purged).is_ok() {
                 if !queue.is_empty() {
                     break;
                 }
@@ -157,7 +157,7 @@ impl Writer {
 
     /// Runs `write`, unless an earlier write has failed. An error from `write` stops the node.
     /// Panics are treated as errors, because sled panics on some disk failures.
-    fn guarded(
+    fn run_guarded(
         &mut self,
         write: impl FnOnce(&mut Writer) -> Result<(), Fatal>,
     ) -> Result<(), Fatal> {

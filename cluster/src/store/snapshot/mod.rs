@@ -268,7 +268,7 @@ impl Snapshots {
     }
 
     /// Clears the rejection of a received snapshot, because another one was installed.
-    pub(crate) fn installed(&self) {
+    pub(crate) fn clear_received_rejection(&self) {
         self.received_rejected.send_replace(None);
     }
 

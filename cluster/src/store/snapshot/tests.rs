@@ -305,11 +305,11 @@ async fn a_received_snapshot_is_checked_before_it_is_used() {
     // The checksums are valid, but the state is not.
     machine.machine.state.ids.insert(crate::toy::UNREADABLE_ID);
     let unreadable = fs::read(write_unchecked(&machine, &good.meta)).expect("reads");
-    machine.snapshots.installed();
+    machine.snapshots.clear_received_rejection();
     assert!(!is_restorable(&machine, &unreadable));
     let rejected = machine.snapshots.rejected().expect("the alarm is raised");
     assert!(rejected.contains("node 2") && rejected.contains("cannot be read back"), "{rejected}");
-    machine.snapshots.installed();
+    machine.snapshots.clear_received_rejection();
     assert_eq!(machine.snapshots.rejected(), None);
     store.close();
 }
