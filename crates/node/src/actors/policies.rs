@@ -110,7 +110,8 @@ impl ResolvedRequest {
         Self { request, tenant, view, parties, origin, at: None, normal_target, resource, baseline }
     }
 
-    /// Rejects a target longer than the maximum assumed by condition cost estimates.
+    /// Rejects the request if its normalized target is too long. The cost estimates for conditions
+    /// assume a maximum target length.
     fn checked(self) -> Result<Self, CommandError> {
         let max_bytes = size_of::<char>() * authrai_core::limits::TARGET_SERVICE_MAX_CHARS;
         if self.normal_target.as_ref().is_some_and(|normal| normal.len() > max_bytes) {
@@ -203,7 +204,7 @@ pub struct Policies {
     limiter: Limiter<OrgId>,
     /// Limits concurrent replays.
     replays: Limiter<OrgId>,
-    /// Conditions can be slow, so expensive ones never run on request threads.
+    /// The policy threads. Expensive conditions run here so that they never block request threads.
     lanes: Lanes,
     /// Serializes the writes that require a policy check.
     pub write_turns: turns::WriteTurns,
@@ -239,7 +240,10 @@ impl Policies {
         let resolved = self.resolve(request)?;
         let result = match self.evaluate_inline(&resolved) {
             Some(result) => result,
-            None => Box::pin(self.request_evaluation(resolved.clone(), false)).await?.result,
+            None => {
+                let lists_rules = false;
+                Box::pin(self.request_evaluation(resolved.clone(), lists_rules)).await?.result
+            }
         };
 
         // Timestamp the result now, so that time spent queued does not count toward its age. This
@@ -278,7 +282,9 @@ impl Policies {
         let explained = if changes.0.is_empty() {
             let view = Arc::clone(&resolved.view);
             let agent = Arc::clone(&resolved.parties.agent);
-            Explained { explanation: self.request_evaluation(resolved, true).await?, view, agent }
+            let lists_rules = true;
+            let explanation = self.request_evaluation(resolved, lists_rules).await?;
+            Explained { explanation, view, agent }
         } else {
             self.explain_draft(resolved, changes).await?
         };
@@ -337,7 +343,8 @@ type LatestPolicies = Arc<Mutex<Option<Arc<CompiledPolicies>>>>;
 #[derive(Debug, Clone)]
 struct CacheEntry {
     epoch: u64,
-    /// The cost of all rules, for arguments of the nominal size.
+    /// The steps needed to evaluate all rules, assuming that a call's arguments have the nominal
+    /// size.
     steps: u64,
     latest: LatestPolicies,
 }
@@ -499,7 +506,7 @@ fn compiled(latest: &LatestPolicies, view: &View, tenant: Tenant) -> Arc<Compile
 }
 
 impl CompiledPolicies {
-    /// Compiles the active policies, reusing those unchanged since `older`.
+    /// Compiles the active policies. A policy that has not changed is reused from `older`.
     fn new<'a>(
         epoch: u64,
         policies: impl Iterator<Item = &'a Arc<Policy>>,
@@ -508,6 +515,8 @@ impl CompiledPolicies {
         let active: Vec<_> = policies.filter(|policy| policy.is_active).collect();
         let compile_all =
             || active.iter().map(|policy| (policy.id, reuse_or_compile(policy, older))).collect();
+        // Share one parser thread among all the conditions. If that fails, compile from this
+        // thread.
         let by_id: BTreeMap<_, _> =
             authrai_policy::on_parser_stack(compile_all).unwrap_or_else(compile_all);
 

@@ -3,8 +3,8 @@
 //!
 //! Clients tend to retry as soon as they are rejected, so a node could spend all its time on
 //! rejections. Each rejection is therefore delayed, which slows the client at no cost to the node.
-//! The delay grows with the number of delayed rejections, so that by Little's law they leave at a
-//! fixed rate, however many clients there are.
+//! The more rejections are waiting, the longer the delay. By Little's law, the node then sends
+//! rejections at a fixed rate, however many clients there are.
 //!
 //! This state is shared by the handlers and the actor, and survives actor restarts.
 
@@ -95,7 +95,8 @@ impl Admission {
         result
     }
 
-    /// Delays the rejection of a request that has already `waited`.
+    /// Waits before a rejection is sent. `waited` is the time that the request has already spent in
+    /// the queue, and is subtracted from the delay.
     pub(super) async fn delay(&self, org: OrgId, waited: Duration) {
         let Ok(_delayed) = self.rejections.enter(org) else { return };
         let per_second = worker_threads() * limits::TOKEN_REJECTIONS_PER_THREAD_SECOND;
@@ -111,7 +112,7 @@ impl Admission {
         }
     }
 
-    /// Returns whether the node has verified a token since the last call.
+    /// Returns whether the node has verified a token since this method was last called.
     pub(super) fn take_has_verified(&self) -> bool {
         self.has_verified.swap(false, Ordering::Relaxed)
     }

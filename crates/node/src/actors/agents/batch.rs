@@ -36,7 +36,8 @@ pub(in crate::actors) struct Evaluated {
     pub(super) request: Request,
     pub(super) evaluation: Evaluation,
     pub(super) parties: Parties,
-    /// The name behind [`Evaluation::has_unlisted_name`]. It is not written to the log.
+    /// The undeclared argument name, if [`Evaluation::has_unlisted_name`] is set. The name is not
+    /// written to the log.
     pub(super) unlisted: Option<UnlistedName>,
 }
 
@@ -64,23 +65,26 @@ impl Evaluated {
         let tenant = parties.agent.tenant;
         let request = request.to_ref();
 
-        // This state may be newer than the evaluation's. If the resource has changed in between, so
-        // has the policy epoch, and the core rejects the evaluation.
+        // This state may be newer than the one that the policies were evaluated against. That is
+        // safe: a change to the resource also changes the policy epoch, so the core would reject
+        // the evaluation as stale.
         let unlisted = request.unlisted_name(state, tenant);
         if unlisted.is_some() {
             evaluation.deny_unlisted_name();
         }
 
-        let mut logged = request.for_log(state, tenant, false);
+        let opens_approval = false;
+        let mut logged = request.for_log(state, tenant, opens_approval);
 
         let needs_approval =
             matches!(evaluation.result.decision, PolicyDecision::RequireApproval(_));
         if needs_approval && request.approval().is_none() {
             let approval = logged.to_ref().settled_approval(state, now_ms(), &evaluation);
             match (approval, &mut logged) {
+                // The request opens a new approval, which has to store all of the arguments.
                 (None, _) => logged = request.for_log(state, tenant, true),
-                // The core picks a call's approval itself. If a concurrent call consumes it first,
-                // this call can then open a new one.
+                // For a call, the core picks the approval itself. That way, if a concurrent call
+                // consumes the approval first, this call can open a new one.
                 (Some(_), Request::Call(_)) => {}
                 // A caller retrying its request does not have to specify the approval.
                 (Some(_), Request::Token(logged)) => Arc::make_mut(logged).approval = approval,
@@ -90,7 +94,8 @@ impl Evaluated {
         Self { request: logged, evaluation, parties, unlisted }
     }
 
-    /// Returns the result if it has evaluation errors, which the core's reply omits.
+    /// Returns the policy result if any rule failed to evaluate. The core's reply omits those
+    /// errors, so the caller has to keep them.
     pub(super) fn failed_result(&self) -> Option<PolicyResult> {
         let result = &self.evaluation.result;
         result.errors().next().is_some().then(|| result.clone())
@@ -134,8 +139,8 @@ pub(super) async fn issue(node: &NodeContext, keys: &Keys, batch: Vec<PendingReq
 
     let mut proposals = Vec::with_capacity(batch.len());
     let mut handlers = Vec::with_capacity(batch.len());
-    // Generate the ids in one go: contiguous ids fill the state's tree leaves instead of splitting
-    // them.
+    // Generate all ids at once so that they are contiguous. Contiguous ids fill the leaves of the
+    // state's B-trees instead of splitting them.
     let ids: Vec<_> = batch.iter().map(|_| ApprovalId::from_ulid(mint::ulid())).collect();
     let entropy = Zeroizing::new(mint::entropy(batch.len()));
 

@@ -1,8 +1,9 @@
 //! Submits the calls of one request together, so that they share log entries.
 //!
-//! The calls belong to different callers but share one response, so none may wait for anything but
-//! the log. These functions return `None` wherever an unbatched call would wait or retry. Such a
-//! call has no effect, and must be resubmitted on its own.
+//! The calls belong to different callers but share one response, so a call that waited for anything
+//! other than the log would delay all the others. These functions therefore return `None` wherever
+//! an unbatched call would wait or retry. Such a call has no effect, and must be resubmitted on its
+//! own.
 
 use std::{sync::Arc, time::Instant};
 

@@ -1,8 +1,9 @@
 //! Keeps token requests from taking the CPU time that verifications need.
 //!
 //! While a node serves verifications, it throttles token requests to keep its request threads at
-//! most [`THREADS_BUSY_MAX_PERCENT`] busy, but never below [`TOKENS_PER_THREAD_SECOND_MIN`]. The
-//! limit is a rate, so it does not depend on commit latency.
+//! most [`THREADS_BUSY_MAX_PERCENT`] busy. It always allows at least
+//! [`TOKENS_PER_THREAD_SECOND_MIN`]. The limit applies to the request rate rather than to
+//! concurrency, so it does not depend on commit latency.
 
 use std::time::{Duration, Instant};
 

@@ -71,14 +71,15 @@ pub(in crate::actors) struct AgentsState {
     backlog_since: Option<Instant>,
     in_flight: Arc<InFlight>,
     last_batch_at: Instant,
-    /// `None` while requests do not have to wait.
+    /// The current load measurement, or `None` while requests do not have to wait.
     interval: Option<Interval>,
 }
 
 /// Request counts for the current load measurement interval.
 struct Interval {
     started: usize,
-    /// `None` if the node serves no verifications.
+    /// How many requests may start in this interval. `None` means no limit, because the node is not
+    /// serving verifications.
     allowed: Option<usize>,
 }
 
@@ -125,11 +126,14 @@ impl Actor for AgentsActor {
             }
         }
 
-        // Set before reading the counts, so that a batch that ends in between sends a message.
+        // Set the flag before reading the in-flight counts. Otherwise a batch could end between the
+        // two steps without waking the actor.
         state.in_flight.is_awaited.store(true, SeqCst);
-        while !state.queue.is_empty()
-            && let max_requests @ 1.. = state.batch_size()
-        {
+        while !state.queue.is_empty() {
+            let max_requests = state.batch_size();
+            if max_requests == 0 {
+                break;
+            }
             state.start_batch(myself.clone(), max_requests);
         }
 
@@ -197,8 +201,10 @@ impl AgentsState {
         }
     }
 
-    /// Rejects requests that have waited too long. As in CoDel (Nichols and Jacobson, 2012), a burst
-    /// may wait, but a backlog that never drains only adds latency.
+    /// Rejects requests that have waited too long.
+    ///
+    /// As in CoDel (Nichols and Jacobson, 2012), requests may wait longer during a short burst.
+    /// Once a backlog persists, waiting only adds latency, so a shorter timeout applies.
     fn shed(&mut self) {
         let now = Instant::now();
         if self.queue.len() > limits::TOKEN_BATCH_MAX_REQUESTS {

@@ -7,8 +7,8 @@
 //!    policies actor.
 //! 2. The actor puts it in a single round-robin queue, and sheds it if it waits too long
 //!    (`mailbox`).
-//! 3. The actor drains the queue into a batch. A lone request is dispatched immediately, but a
-//!    flood leaves room for verifications (`cpu_share`).
+//! 3. The actor drains the queue into a batch. A lone request is dispatched immediately. Under
+//!    heavy load, requests are throttled to leave CPU time for verifications (`cpu_share`).
 //! 4. A task signs the tokens, proposes the batch as one log entry, and replies to each handler
 //!    (`batch`). The core makes the final decision, so a token leaves the node only after it is
 //!    committed.
@@ -64,7 +64,7 @@ struct Decided {
     reply: TokenReply,
     token: Option<ReplySecret>,
     unlisted: Option<UnlistedName>,
-    /// The proposed result, if it has evaluation errors. The reply only names the rule.
+    /// The policy result, if any rule failed to evaluate. `reply` names the rule but not the error.
     failed: Option<PolicyResult>,
 }
 
@@ -78,8 +78,8 @@ pub struct Agents {
 }
 
 impl Agents {
-    /// Checks, before the body is read, that a token request from `org` would be admitted. Does not
-    /// acquire a permit, since slow uploads could then hold them all.
+    /// Checks that a token request from `org` would be admitted. This runs before the request body
+    /// is read, so it does not acquire a permit: slow uploads could otherwise hold all the permits.
     ///
     /// # Errors
     ///
@@ -116,8 +116,8 @@ impl Agents {
         })
     }
 
-    /// Decides a call made with an access token. `caller` is the id of the person or agent whose
-    /// share of the queue it uses.
+    /// Decides a call made with an access token. `caller` is the id of a person or an agent, and
+    /// the call counts toward their share of the queue.
     ///
     /// # Errors
     ///
@@ -146,7 +146,8 @@ impl Agents {
     ) {
         let view = self.node.views.load_full();
         let Some(agent) = view.state.agents.get(&request.agent()) else { return };
-        let request = request.for_log(&view.state, agent.tenant, false);
+        let opens_approval = false;
+        let request = request.for_log(&view.state, agent.tenant, opens_approval);
         drop(view);
 
         let rejection = RecordRejection { id: mint::ulid().to_be_bytes(), request, reason };
@@ -155,8 +156,8 @@ impl Agents {
         }
     }
 
-    /// Retries if the policies or the signing key change in the meantime, or if a short-lived token
-    /// expires before it is committed.
+    /// Admits and submits a request. Retries if the policies or the signing key change before the
+    /// request is committed, or if a short-lived token expires in that time.
     async fn decide(&self, context: &RequestContext, request: &Request) -> ProposalResult<Decided> {
         let permit = self.admission.enter(context.org).await?;
         let mut attempts = 1;

@@ -25,9 +25,10 @@ fn cost_of_deciding(changes: &ApplyPolicies) -> u64 {
 }
 
 impl Policies {
-    /// Runs `work`, which validates new rules. `effort` is its estimated cost. Cheap checks run
-    /// inline, so an agent that floods the policy threads cannot delay a simple rule meant to block
-    /// it.
+    /// Runs `work`, which validates new rules. `effort` is its estimated cost.
+    ///
+    /// Cheap checks run inline. If an agent floods the policy threads, a simple rule that blocks
+    /// the agent can therefore still be added without delay.
     ///
     /// # Errors
     ///
@@ -99,8 +100,8 @@ impl Policies {
         .map_err(CommandError::Rejected)
     }
 
-    /// Returns a function that compiles `tenant`'s policies in `view`, bypassing the cache. It must
-    /// run on a policy thread.
+    /// Returns a function that compiles `tenant`'s policies in `view` without storing the result in
+    /// the cache. The function must run on a policy thread.
     pub(super) fn compiler(
         &self,
         view: Arc<View>,

@@ -1,8 +1,8 @@
 //! Predicts the outcome of retrying a request that is held for approval.
 //!
-//! An approval does not store what its request costs, and policies can change while it waits. So
-//! the request is rebuilt and evaluated again. Nothing is decided here: the core checks everything
-//! when the approval is used.
+//! An approval does not store how much its request would charge to budgets, and policies can change
+//! while the approval is pending. So the request is rebuilt and evaluated again. Nothing is decided
+//! here: the core checks everything when the approval is used.
 
 use std::sync::{Arc, PoisonError};
 
@@ -32,7 +32,7 @@ pub enum Forecast {
         requirements: Vec<Requirement>,
         charges: Vec<BudgetCharge>,
     },
-    /// Other rules require approval now, or none do.
+    /// The request now needs approval under different rules, or no longer needs approval.
     RulesChanged,
     Denied,
     /// The request was not evaluated, or could not be rebuilt exactly.
@@ -55,7 +55,8 @@ impl Policies {
             return conclude(&resolved, approval, &result, at);
         }
 
-        match Box::pin(self.request_evaluation(resolved.clone(), false)).await {
+        let lists_rules = false;
+        match Box::pin(self.request_evaluation(resolved.clone(), lists_rules)).await {
             Ok(explanation) => conclude(&resolved, approval, &explanation.result, at),
             Err(_) => Forecast::Unknown,
         }
@@ -110,7 +111,8 @@ impl Forecaster {
             return None;
         }
 
-        let explanation = attempt(&policies.set, resolved, false, LISTED_FORECAST_STEPS_MAX)?;
+        let lists_rules = false;
+        let explanation = attempt(&policies.set, resolved, lists_rules, LISTED_FORECAST_STEPS_MAX)?;
         Some(explanation.result)
     }
 }
@@ -133,7 +135,9 @@ fn conclude(
         return Forecast::Unchanged { requirements, charges };
     }
 
-    // Token rules can read how the client authenticated, which is only a guess here.
+    // Token rules can depend on how the client authenticated, which the rebuilt request only
+    // guesses. If the approval's rules are still in place, a wrong guess may explain the different
+    // result.
     if approval.is_for_token() && state.unmoved_requirements(approval).is_some() {
         return Forecast::Unknown;
     }
@@ -164,7 +168,8 @@ fn request_of(state: &State, approval: &Approval) -> Option<Request> {
 
     let Some(ttl_s) = approval.ttl_s else {
         let request = CallRequest {
-            // An undelegated token is not stored, and adds nothing that rules can read.
+            // The approval stores the bearer token's id only if the token was delegated. Otherwise
+            // a placeholder will do, because the token adds nothing that rules can read.
             bearer: parent.unwrap_or_default(),
             agent: approval.agent,
             target_service: approval.target_service.clone(),

@@ -29,7 +29,8 @@ pub(super) struct Lanes {
 impl Lanes {
     /// Fails if [`Threads::new`] does.
     pub(super) fn new() -> io::Result<Self> {
-        // With two or more CPUs, one organization cannot occupy them all with either kind of work.
+        // Limit each organization to half the CPUs, so that it cannot occupy all of them unless the
+        // machine has only one.
         let ordinary = limits::POLICY_THREADS.per_key_at_most(half_the_cpus());
         Ok(Self {
             ordinary: Threads::new("policies", ordinary)?,

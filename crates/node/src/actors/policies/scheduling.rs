@@ -2,8 +2,8 @@
 //!
 //! The cost of token rules is known in advance, but the cost of call rules depends on the arguments
 //! and spans five orders of magnitude. So a call is first attempted with a small step budget, and
-//! retried with a larger one if it runs out. Each operation is charged before it runs, so an
-//! attempt never exceeds its budget, which is also its cost in the fair queue.
+//! retried with a larger one if the budget runs out. Each operation is charged before it runs, so
+//! an attempt never exceeds its budget. The fair queue uses that budget as the attempt's cost.
 //!
 //! The first attempt runs inline, and the last in a dedicated pool. Huge arguments therefore delay
 //! neither the request threads nor the organization's ordinary calls. Each caller is also throttled
@@ -20,7 +20,8 @@ use super::{
 };
 use crate::{actors::CommandError, limits};
 
-/// The pool and the call rule step budget for each attempt after the inline one.
+/// The attempts that follow the inline one. Each has a thread pool and a step budget for call
+/// rules.
 const ATTEMPTS: [(Lane, u64); 3] =
     [(Lane::Ordinary, 20_000), (Lane::Ordinary, 150_000), (Lane::Heavy, u64::MAX)];
 
@@ -40,7 +41,9 @@ impl Policies {
             return None;
         }
 
-        let explanation = attempt(&policies.set, resolved, false, limits::INLINE_CALL_STEPS_MAX)?;
+        let lists_rules = false;
+        let explanation =
+            attempt(&policies.set, resolved, lists_rules, limits::INLINE_CALL_STEPS_MAX)?;
         Some(explanation.result)
     }
 

@@ -46,13 +46,14 @@ impl Policies {
                 .collect());
         }
 
+        let lists_rules = false;
         let mut decisions = Vec::with_capacity(request.scope.len());
         for scope in &request.scope {
             let resolved =
                 resolve(TokenRequest { scope: vec![scope.clone()], ..without_scope.clone() })?;
             let result = match self.evaluate_inline(&resolved) {
                 Some(result) => result,
-                None => self.request_evaluation(resolved, false).await?.result,
+                None => self.request_evaluation(resolved, lists_rules).await?.result,
             };
             decisions.push((scope.clone(), result));
             tokio::task::yield_now().await;
@@ -60,8 +61,8 @@ impl Policies {
         Ok(decisions)
     }
 
-    /// Returns the tools covered by `request`'s scopes that may require approval when these parties
-    /// call them, even if the scope is allowed.
+    /// Returns the tools that may require approval when these parties call them, even though the
+    /// tool's scope is allowed. Only considers tools that `request`'s scopes cover.
     ///
     /// # Errors
     ///

@@ -1,8 +1,10 @@
-//! Serializes each tenant's checked writes on this node.
+//! Serializes each tenant's checked writes on this node. A checked write is one that must pass a
+//! policy check before it is proposed.
 //!
-//! Each such write invalidates the checks of all concurrent ones, so a burst of unserialized writes
-//! would need a quadratic number of retries. Each [`Writer`] has at most one write in the tenant's
-//! queue, so deleting a resource or hiding a tool never waits behind someone else's backlog.
+//! Committing such a write invalidates the checks of all concurrent writes, so without
+//! serialization a burst would need a quadratic number of retries. Each [`Writer`] has at most one
+//! write in the tenant's queue, so deleting a resource or hiding a tool never waits behind someone
+//! else's backlog.
 
 use authrai_core::id::Tenant;
 use authrai_sys::fair::{Capacity, FairQueue, Slot};

@@ -1,6 +1,7 @@
 //! Evaluates one past request under both the current and the proposed policies.
 //!
-//! A client with a grant gets every scope that the policies allow, so one request can take up to 65
+//! The two sets of policies are called sides. A client with a grant gets every scope that the
+//! policies allow, so each scope is evaluated separately, and one request can take up to 65
 //! evaluations per side. A [`Comparison`] runs one evaluation per side in each step, so no request
 //! holds a thread for long.
 
@@ -53,7 +54,7 @@ pub struct Outcome {
 /// The outcomes under the current and proposed policies.
 pub struct Compared {
     pub outcomes: [Outcome; 2],
-    /// Whether the unrecorded part of the target could change the outcomes.
+    /// Whether the outcomes could depend on a part of the target that the audit event omits.
     pub is_uncertain: bool,
 }
 
@@ -121,8 +122,8 @@ impl Comparison {
         Self { resolved, is_target_shortened, by_scope: Vec::new() }
     }
 
-    /// Runs one evaluation per side. Returns the result after the last step, and adds the changed
-    /// rules that it could not evaluate to `skipped`.
+    /// Runs one evaluation per side. Returns `None` until the last step, which returns the result.
+    /// If a changed rule cannot be evaluated, it is added to `skipped`.
     pub fn step(
         &mut self,
         sides: &[Side; 2],
@@ -185,7 +186,8 @@ impl Comparison {
         }))
     }
 
-    /// Splits the scopes for the side at `index`. Empty unless they were evaluated individually.
+    /// Splits the scopes into those that the side at `index` grants and those that it withholds.
+    /// Both lists are empty unless the scopes were evaluated individually.
     fn split_scopes(&self, index: usize) -> ScopeSplit {
         let scopes = self.resolved.request.to_ref().scope();
         let mut split = ScopeSplit::default();

@@ -144,7 +144,8 @@ impl Policies {
                 self.run(tenant.org, cost, move || replay.turn().map(|elapsed| (replay, elapsed)));
             let (resumed, elapsed) = turn.await??;
             replay = resumed;
-            // Charge each turn for the time used by the previous one.
+            // A turn's duration is not known in advance, so charge the next turn for the time that
+            // this one took.
             cost = 1 + (TURN_COST as f64 * elapsed.div_duration_f64(TURN)) as u64;
         }
 

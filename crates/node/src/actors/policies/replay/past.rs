@@ -92,8 +92,8 @@ pub enum Recorded {
     Request(Box<PastRequest>),
     /// A number of denials whose requests were not recorded.
     Summary(u64),
-    /// A request that no policy decided, or one already counted through its `approval.requested`
-    /// event.
+    /// The event is ignored. Either no policy decided the request, or the request is already
+    /// counted through its `approval.requested` event.
     Nothing,
 }
 
@@ -158,7 +158,7 @@ impl PastRequest {
                 source,
             }
             .into(),
-            // Policies see neither the token nor the attempt.
+            // Policies cannot read `bearer` or `attempt`, so placeholders will do.
             None => CallRequest {
                 bearer: TokenId::default(),
                 agent,
@@ -215,7 +215,9 @@ impl PastRequest {
         })
     }
 
-    /// The token endpoint drops scopes outside `allowed_scope`, whereas the API rejects them.
+    /// Applies the agent's current restrictions to the request. As with a live request, scopes
+    /// outside `allowed_scope` are dropped if it came through the OAuth token endpoint, and cause a
+    /// rejection if it came through the API.
     fn restrict(&mut self, agent: &Agent) -> Result<(), Ineligible> {
         let request = self.request.to_ref();
         if agent.require_signature && request.token().is_some_and(|token| token.signed.is_none()) {

@@ -1,7 +1,7 @@
 //! Collects the rules that a replay cannot evaluate.
 //!
-//! "Nothing would have changed" is true only if every changed rule was evaluated. The report lists
-//! any that were not, so that nobody assumes they have no effect.
+//! A replay can only claim that nothing would have changed if it evaluated every changed rule. The
+//! report lists the rules that were skipped, so that nobody assumes they have no effect.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -81,8 +81,8 @@ impl Skipped {
         }
     }
 
-    /// Skips the rules whose effect on a request differs even if its decision does not: throttles
-    /// and approval requirements that apply on only one side.
+    /// Marks a throttle or an approval requirement as skipped if it applies to a request on only
+    /// one side. Such a rule affects the request even if both sides reach the same decision.
     pub fn compare(&mut self, states: [&State; 2], results: &[PolicyResult; 2]) {
         let is_denied =
             results.iter().any(|result| matches!(result.decision, PolicyDecision::Deny(_)));

@@ -15,7 +15,7 @@ use crate::limits::{REPLAY_GROUP_MAX_EXAMPLES, REPLAY_GROUP_TEXTS_MAX_BYTES, REP
 pub struct Tally {
     /// Requests evaluated under both sets of policies.
     pub examined: u64,
-    /// Examined requests whose shortened target could change the outcome.
+    /// Examined requests whose outcome could depend on a part of the target that was not recorded.
     pub uncertain: u64,
     /// Calls whose outcome depends on an argument that was not recorded. They are not examined.
     pub unjudged: u64,
@@ -119,8 +119,8 @@ impl Tally {
         self.group(change, example, is_uncertain);
     }
 
-    /// Adds a request to its group. A group is either tracked from its first request or never, so
-    /// its count is exact.
+    /// Adds a request to its group. Once the limits are reached, no new groups are created, but
+    /// existing groups keep counting. Every group's count is therefore exact.
     fn group(&mut self, change: Change, example: Example, is_uncertain: bool) {
         let has_room = self.text_bytes < REPLAY_GROUP_TEXTS_MAX_BYTES;
         if !self.groups.contains_key(&change) {
