@@ -15,8 +15,8 @@ use authrai_sys::{
 pub struct RequestContext {
     /// The caller, whose permissions apply.
     pub actor: Actor,
-    /// The organization whose share of this node's limits is used: the caller's, or
-    /// [`OrgId::SYSTEM`] for operators and nodes.
+    /// The organization that the command counts against in this node's limits. This is the caller's
+    /// organization, or [`OrgId::SYSTEM`] for operators and nodes.
     pub org: OrgId,
     /// The part of the organization's share that the command uses.
     pub lane: Lane,
@@ -125,7 +125,8 @@ pub enum CommandError {
         /// The log's size limit.
         limit: usize,
     },
-    /// The command has too many elements. Each counts as several bytes toward the size limit.
+    /// The command has too many elements. Each element counts as several bytes toward the size
+    /// limit, however small its encoding is.
     #[error(
         "the command has too many elements: their decoded size exceeds the limit of {limit} bytes"
     )]

@@ -13,8 +13,8 @@ const PATH: &str = "/.well-known/openid-configuration";
 #[derive(Debug, Clone, Default, thiserror::Error)]
 #[error("{detail}")]
 pub struct FetchFailure {
-    /// The cause, as a clause. Contains no URL or response content, so it is safe to show to any
-    /// client.
+    /// The cause, worded to fit into a longer sentence. Contains no URL or response content, so it
+    /// is safe to show to any client.
     pub cause: &'static str,
     /// Details for the tenant: which document, what is wrong with it, and the fix.
     pub detail: String,

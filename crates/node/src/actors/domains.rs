@@ -1,9 +1,9 @@
 //! DNS TXT lookups for domain verification.
 //!
-//! The rechecks actor makes the leader periodically recheck verified domains, least recently
-//! checked first. The core interprets each result, and rejects one that a later lookup has
-//! superseded. A lookup that gets no response records nothing, so a DNS outage never invalidates a
-//! domain.
+//! On the leader, the rechecks actor periodically looks up verified domains again, starting with
+//! the least recently checked. The core interprets each result, and rejects it if a later lookup
+//! has already been recorded. A lookup that gets no response records nothing, so a DNS outage never
+//! invalidates a domain.
 
 use std::{sync::Arc, time::Duration};
 

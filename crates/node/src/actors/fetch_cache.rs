@@ -40,8 +40,8 @@ pub enum OnFailure {
     /// Keep the old copy, cache the failure, and fetch at most once per [`limits::FETCH_AGAIN_S`].
     /// Use this if unauthenticated clients can trigger fetches.
     Pause,
-    /// Fetch again on the next request, so the caller must rate-limit. The old copy is kept only if
-    /// the failure is transient.
+    /// Fetch again on the next request. The caller must rate-limit those requests. The old copy is
+    /// kept only if the failure is transient.
     Retry,
 }
 
@@ -91,8 +91,8 @@ impl<T: Send + Sync + 'static> FetchCache<T> {
         Self { on_failure, waiting: Limiter::new(limits::FETCHES), entries: Arc::default() }
     }
 
-    /// Returns the document at `url`. Calls `fetch` unless a fresh cached copy satisfies
-    /// `suffices`.
+    /// Returns the document at `url`. Uses the cached copy if it is fresh and `suffices` returns
+    /// `true` for it. Otherwise calls `fetch`.
     ///
     /// # Errors
     ///
@@ -113,7 +113,7 @@ impl<T: Send + Sync + 'static> FetchCache<T> {
         slot.cached().result()
     }
 
-    /// Calls `fetch` regardless of what is cached, so the caller must rate-limit.
+    /// Calls `fetch` regardless of what is cached. The caller is responsible for rate limiting.
     ///
     /// # Errors
     ///

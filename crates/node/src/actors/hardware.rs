@@ -39,9 +39,11 @@ fn current(host: &HostStatus, previous: Option<Hardware>, state_bytes: u64) -> O
         return None;
     }
 
-    // Cap the reserve at 5% of the disk, so that the alert at 10% free space fires first.
+    // Cap the reserve at 5% of the disk. Operators are alerted at 10% free space, so they get a
+    // warning before the disk is reported as low.
     let mut reserve = (DISK_RESERVE_BYTES + state_bytes).min(disk_bytes / 20);
     if previous.is_some_and(|previous| previous.is_disk_low) {
+        // Require extra space to leave the low state, so that the flag does not flap.
         reserve += reserve / 4;
     }
     let is_disk_low = host.disk_free_bytes < reserve;

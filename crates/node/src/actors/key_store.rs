@@ -6,9 +6,9 @@
 //! once replaced.
 //!
 //! A checksum next to each file distinguishes corruption from a wrong `secrets.key_file`. A file
-//! that fails its checksum is treated as missing, since the node can generate a new key. A file
-//! that passes but cannot be decrypted belongs to a different `secrets.key_file`, which an operator
-//! must fix.
+//! that fails its checksum is treated as missing, since the node can generate a new key. If the
+//! checksum is valid but decryption fails, the file was encrypted with a different
+//! `secrets.key_file`, and an operator must intervene.
 
 use std::{
     fs,

@@ -27,15 +27,15 @@ use super::{
 /// How often the actor checks its key's age and status.
 const INSPECTION_EVERY: Duration = Duration::from_secs(1);
 
-/// How often a starting node checks whether it can serve. Kept short, because it needs a signing
-/// key as soon as it can.
+/// How often a starting node checks whether it can serve requests. The interval is short because
+/// the node needs a signing key as soon as it starts serving.
 const START_CHECKED_EVERY: Duration = Duration::from_millis(20);
 
 /// This node's token signing key.
 pub(super) struct NodeSigner {
     pub(super) id: SigningKeyId,
     pub(super) signer: authrai_token::Signer,
-    /// The version of the key that encrypts it on disk.
+    /// The version of the key file's key that encrypts this signing key on disk.
     pub(super) key_version: u32,
 }
 
@@ -110,7 +110,8 @@ impl Actor for KeysActor {
         match message {
             KeysMessage::Inspect => {
                 let can_serve = self.node.can_serve();
-                // This comes first, so that the capacity is known before the first token is signed.
+                // Report the hardware first, so that the cluster's capacity is known before the
+                // first token is signed.
                 if can_serve && let Err(error) = hardware::report(&self.node).await {
                     warn!(%error, "failed to report this node's hardware; retrying in a second");
                 }

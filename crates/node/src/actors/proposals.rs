@@ -1,9 +1,11 @@
 //! Proposes commands to the cluster. This is the only way a node changes the state.
 //!
-//! A limiter and a fair queue bound concurrent commands, with a separate pair for urgent commands.
-//! Token requests are limited by the agents actor instead, and arrive in batches. For a request
-//! with an `Idempotency-Key`, the reply is stored, with any secret encrypted, and returned for
-//! every retry.
+//! A limiter and a fair queue bound the number of concurrent commands. Urgent commands have their
+//! own limiter and queue. Token requests are limited by the agents actor instead, and arrive in
+//! batches.
+//!
+//! If a request has an `Idempotency-Key`, its reply is stored and returned for every retry. Any
+//! secret in the stored reply is encrypted.
 
 use std::time::Duration;
 
@@ -171,7 +173,7 @@ impl Proposals {
         typed(Box::pin(self.commit(self.admit(context, action, secret)?)).await?)
     }
 
-    /// Admits a command if its share has capacity.
+    /// Admits a command, unless its organization and lane already have too many in flight.
     pub(super) fn admit(
         &self,
         context: RequestContext,
@@ -187,11 +189,12 @@ impl Proposals {
     /// Waits in the queue, then proposes the command as its own log entry.
     pub(super) async fn commit(&self, Admitted { proposal, permit }: Admitted) -> UntypedResult {
         let Proposal { command, reader } = proposal;
-        let share @ (_, lane) = *permit.key();
+        let (org, lane) = *permit.key();
 
         // A command that times out in the queue is never proposed, so it has no effect.
         let wait_max = Duration::from_secs(limits::REQUEST_TIMEOUT_S);
-        let slot = timeout(wait_max, self.queue_of(lane).queue.take(share, cost_of(&command)));
+        let slot =
+            timeout(wait_max, self.queue_of(lane).queue.take((org, lane), cost_of(&command)));
         let _slot = slot.await.map_err(|_| CommandError::Overloaded)?;
 
         let visible = command.action.visible();
@@ -293,9 +296,9 @@ impl ReplyReader {
     fn read(self, Committed { index, reply, retried }: Committed<CommandResult>) -> UntypedResult {
         match reply {
             Ok(Outcome::Replayed(stored)) => {
-                // A command retried after an unknown outcome may find its own stored reply, which
-                // does not count as a replay. Ciphertexts are unique, so comparing them detects
-                // this.
+                // If this node retried the command after an unknown outcome, the stored reply may
+                // come from its own first attempt. That does not count as a replay. Ciphertexts are
+                // unique, so an identical ciphertext identifies this case.
                 let replayed = stored.sealed.is_empty() || stored.sealed != self.sealed;
                 Ok(Completed {
                     index,
@@ -303,8 +306,8 @@ impl ReplyReader {
                     replayed,
                 })
             }
-            // A retry may be rejected only because the first attempt succeeded, so the outcome is
-            // unknown.
+            // The retry may have been rejected because the first attempt had already succeeded, so
+            // the outcome is unknown.
             Ok(Outcome::Rejected(_)) | Err(_) if retried => Err(CommandError::OutcomeUnknown),
             Ok(Outcome::Rejected(rejection)) | Err(rejection) => {
                 Err(CommandError::Rejected(rejection))
@@ -324,7 +327,8 @@ pub(super) fn typed<R: Reply>(
     })
 }
 
-/// Returns a command's cost in the proposal queue. Large commands take longer to apply.
+/// Returns a command's cost in the proposal queue. The cost grows with the command's size, as does
+/// the time needed to apply it.
 fn cost_of(command: &Command) -> u64 {
     1 + (codec::encoded_len(command) / limits::COMMAND_BYTES_PER_COST_UNIT) as u64
 }

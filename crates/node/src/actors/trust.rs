@@ -1,7 +1,7 @@
 //! Caches the public keys of external token issuers, and identity providers' discovery documents.
 //!
-//! Issuer records are replicated, but each node fetches keys itself. If it has none, it fails
-//! closed.
+//! Issuer records are replicated, but each node fetches the keys itself. If a node cannot get an
+//! issuer's keys, it rejects that issuer's tokens.
 
 use std::sync::Arc;
 
@@ -33,7 +33,8 @@ pub struct TrustedKeys {
 /// Where an issuer's keys come from.
 #[derive(Debug, Clone, Copy)]
 pub enum KeySource<'a> {
-    /// Inline in the issuer's record, along with the keys skipped when it was saved.
+    /// The keys are stored in the issuer's record. The second field lists the keys that were
+    /// skipped when the record was saved.
     Record(&'a [NamedKey], &'a [SkippedKey]),
     /// A JWKS URL that the organization trusts.
     Url(OrgId, &'a str),
@@ -77,7 +78,8 @@ impl TrustedKeys {
         &self.fetcher
     }
 
-    /// Acquires a permit for a request from `org` to wait on an identity provider.
+    /// Acquires a permit, which a request from `org` must hold while it waits for an identity
+    /// provider.
     ///
     /// # Errors
     ///
@@ -91,7 +93,8 @@ impl TrustedKeys {
         self.fetcher.private_hosts()
     }
 
-    /// Returns a source's keys, including the one with this `kid` if it exists.
+    /// Returns a source's keys. If the cached set has no key with `key_id`, the set is fetched
+    /// again, subject to the cache's rate limit.
     ///
     /// # Errors
     ///

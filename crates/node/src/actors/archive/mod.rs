@@ -79,7 +79,7 @@ impl Actor for ArchiveActor {
         uploaded?;
         pruned?;
 
-        // A report visits every chain, so produce only one per full scan.
+        // Building a report reads every chain, so build only one per full scan.
         state.rounds = state.rounds.wrapping_add(1);
         if state.rounds.is_multiple_of(scan::rounds_per_scan(&state.node.views.load().state)) {
             state.reports.publish(state.report());

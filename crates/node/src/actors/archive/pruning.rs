@@ -1,9 +1,11 @@
 //! Prunes a chain's events once their retention period has passed.
 //!
 //! Pruning itself appends an `audit.pruned` event, which could keep an idle chain in an endless
-//! cycle of pruning and uploading. So runs are spaced apart, and `audit.pruned` events are only
-//! pruned along with other events. A deleted organization's last events are removed by the tick
-//! that removes the organization.
+//! cycle of pruning and uploading. To prevent that, pruning runs are spaced apart, and
+//! `audit.pruned` events are only pruned along with other events.
+//!
+//! A deleted organization's last events are not pruned here. They are removed by the same `Tick`
+//! command that removes the organization.
 
 use authrai_core::{
     Millis, State,
@@ -36,7 +38,8 @@ pub(super) struct Pruning;
 pub(super) struct ChainProgress {
     /// All retained events up to this position are `audit.pruned`.
     searched: u64,
-    /// The timestamp of the next event, once it is known not to be `audit.pruned`.
+    /// The timestamp of the event after `searched`. Set once that event is known to be something
+    /// other than `audit.pruned`.
     next_at: Option<Millis>,
     /// When the chain was last pruned.
     pruned_at: Millis,
@@ -100,7 +103,8 @@ impl LeaderJob for Pruning {
             node.audit.first_seq_at(tenant, now.saturating_sub(retention_ms) + 1).await?;
         let mut last = prunable.min(first_retained - 1);
         if last != chain.head.seq {
-            // The tree's edge cannot be computed inside a gap.
+            // Pruning needs the Merkle tree's right edge at `last`, which cannot be computed inside
+            // a gap of lost events. If `last` is in a gap, stop before the gap.
             let provable = Gap::around(&node.audit.unprovable(tenant), 1..=last);
             last = provable.last().map_or(0, |seqs| *seqs.end());
         }

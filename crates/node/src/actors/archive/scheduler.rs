@@ -1,8 +1,9 @@
 //! Schedules the leader's jobs round-robin across audit chains.
 //!
-//! A turn is a bounded unit of work, and a few run concurrently. After its turn, a chain goes to
-//! the back of the queue, and backs off if the turn failed. So neither a huge chain nor a failing
-//! one can starve the others. Each round scans a bounded number of chains for new work.
+//! Chains take turns. A turn is a bounded unit of work on one chain, and a few turns run
+//! concurrently. After its turn, a chain goes to the back of the queue, and backs off if the turn
+//! failed. So neither a huge chain nor a failing one can starve the others. Each round scans a
+//! bounded number of chains for new work.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -200,7 +201,8 @@ impl<J: LeaderJob> JobScheduler<J> {
         let mut progress = chain.progress;
         self.running.spawn(async move {
             let result = job.turn(&node, tenant, &mut progress).await;
-            // Bounds the retry rate when thousands of chains are failing.
+            // Hold the slot for a moment after a failure. This bounds the overall retry rate when
+            // thousands of chains are failing.
             if result.is_err() {
                 sleep(pause_after(1)).await;
             }

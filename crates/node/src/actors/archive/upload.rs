@@ -1,12 +1,12 @@
 //! Uploads a chain's next archive object.
 //!
 //! The object's range is committed before the upload, so a new leader retries the same object.
-//! Existing files are never overwritten. Instead, the files are read back, and the upload succeeds
-//! if they contain this node's events under a checkpoint signed by the cluster, no matter who wrote
-//! them.
+//! Existing files are never overwritten. Instead, the files are read back. If they contain the same
+//! events as this node's log, under a checkpoint signed by the cluster, the upload counts as
+//! successful no matter which node wrote them.
 //!
-//! Events that were lost to disk damage are left out, along with the neighbors whose proofs need
-//! them. Verifying the archive reports the gap.
+//! Events that were lost to disk damage are left out, as are neighboring events that cannot be
+//! proven without them. Anyone who verifies the archive is told about the gap.
 
 use std::{io, ops::RangeInclusive};
 
@@ -84,6 +84,8 @@ impl LeaderJob for Upload {
             return Ok(());
         }
         if progress.waits_since(&chain).is_none() {
+            // `is_due` needs the oldest event's timestamp but must not read from disk, so this turn
+            // only looks it up.
             progress.oldest_at = node.audit.time_of(tenant, first).await?;
             progress.oldest_seq = first;
             return Ok(());
@@ -134,7 +136,8 @@ impl Upload {
         if chain.uploading.is_none() {
             return match parts.first() {
                 Some(seqs) if *seqs.start() == first => {
-                    let (lines, last) = compress(node, tenant, seqs.clone(), false).await?;
+                    let is_committed = false;
+                    let (lines, last) = compress(node, tenant, seqs.clone(), is_committed).await?;
                     Ok((vec![with_proof(node, tenant, first, last, lines).await?], last))
                 }
                 Some(later) => Ok((Vec::new(), later.start() - 1)),
@@ -152,9 +155,10 @@ impl Upload {
             }
         }
 
+        let is_committed = true;
         let mut objects = Vec::new();
         for seqs in parts {
-            let (lines, last) = compress(node, tenant, seqs.clone(), true).await?;
+            let (lines, last) = compress(node, tenant, seqs.clone(), is_committed).await?;
             objects.push(with_proof(node, tenant, *seqs.start(), last, lines).await?);
         }
         Ok((objects, end))
@@ -197,8 +201,8 @@ async fn check(node: &NodeContext, object: Object) -> Result<Head, TurnError> {
     Ok(checked.head)
 }
 
-/// Returns an object's compressed lines and its last sequence number. The object covers all of
-/// `seqs` if that range is committed; otherwise it also ends when it is full.
+/// Returns an object's compressed lines and its last sequence number. If the range is already
+/// committed, the object covers all of `seqs`. Otherwise the object ends early once it is full.
 async fn compress(
     node: &NodeContext,
     tenant: Tenant,

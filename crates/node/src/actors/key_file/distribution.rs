@@ -1,8 +1,8 @@
 //! Distributes a new key to the voters.
 //!
-//! Keys are only sent over mutual TLS between peers. They never enter the log, where the old key
-//! file or a learner could expose them. The receiver always pulls, so the sender can audit every
-//! transfer.
+//! Keys are only sent over mutual TLS between peers. They never enter the log, because a learner or
+//! anyone with the old key file could read them there. The receiver always requests the key, so the
+//! sender can audit every transfer.
 
 use std::{sync::Arc, time::Duration};
 
@@ -62,8 +62,8 @@ async fn fetch(node: &NodeContext, version: u32, voters: Vec<u64>) -> Result<(),
         return Ok(());
     }
 
-    // Check first: each fetch is audited, so a node with a read-only key file would add an event on
-    // every retry.
+    // Check that the key can be stored before fetching it. Each fetch is audited, so a node with a
+    // read-only key file would otherwise add an audit event on every retry.
     with_file(node, KeyFile::check_writable).await?;
     for voter in voters {
         if let Ok(text) = node.handle.query_node(voter, message(KEY_FILE, version), TIMEOUT).await {

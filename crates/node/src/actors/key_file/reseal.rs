@@ -37,7 +37,8 @@ fn batch_len(secrets: &[Resealed]) -> usize {
     (PROPOSED_MAX_BYTES / 2 / largest.unwrap_or(1)).clamp(1, RESEAL_BATCH_MAX)
 }
 
-/// Returns `None` if the secret is up to date, or its key was lost before a restore.
+/// Re-encrypts `secret` with the active key. Returns `None` if the secret is up to date, or if it
+/// cannot be decrypted because the cluster was restored without its key.
 fn reseal(file: &KeyFile, active: &Key, secret: StoredSecret) -> Option<Resealed> {
     if key_version_of(&secret.sealed)? >= active.version() {
         return None;
@@ -62,8 +63,11 @@ pub(in crate::actors) struct ResealProgress {
 }
 
 impl ResealProgress {
-    /// On the leader, runs one pass after a rotation in case the request was interrupted, then a
-    /// final pass to catch in-flight writes.
+    /// Finishes re-encryption after a rotation. Only the leader does this, in two passes.
+    ///
+    /// The first pass runs immediately, in case the operator's request was interrupted. The final
+    /// pass runs after the request timeout, to catch writes that were in flight during the
+    /// rotation.
     pub(in crate::actors) async fn resume(
         &mut self,
         node: &NodeContext,

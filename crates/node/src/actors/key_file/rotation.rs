@@ -1,8 +1,8 @@
 //! Runs a key file rotation.
 //!
-//! A single log entry activates the new key, and only after a majority of voters has it on disk, so
-//! every quorum can supply the key. A crash before that entry leaves only an unused key behind.
-//! After it, the keys actors complete the rotation.
+//! A single log entry activates the new key. It is proposed only after a majority of voters has the
+//! key on disk, so every quorum can supply the key. A crash before that entry is committed leaves
+//! only an unused key behind. After a later crash, the keys actors complete the rotation.
 
 use std::{sync::Arc, time::Duration};
 
@@ -93,7 +93,8 @@ async fn reserve(node: &NodeContext, context: RequestContext) -> Result<u32, Com
     let above = node.key_file.newest().version();
     let reserved = node.proposals.propose(context, ReserveKeyVersion { above }).await?;
     wait_applied(node, reserved.index).await?;
-    // A file containing the new key must also contain every previously active key.
+    // Fail if this node lacks the active key. A file that contains the new key must also contain
+    // every previously active key.
     node.key_file.active()?;
     Ok(reserved.value.reserved)
 }
@@ -142,7 +143,7 @@ async fn retire_signing_keys(
             .iter()
             .any(|key| rotation.voters.updated.contains(&key.node))
     });
-    // A slower voter replaces its key once it sees that it was retired.
+    // A timeout is harmless: a slow voter replaces its key once it sees that the key was retired.
     let _ = tokio::time::timeout(STEP_TIMEOUT, replaced).await;
 
     for key in old_signing_keys(node, rotation) {

@@ -56,7 +56,8 @@ pub(super) fn register_metrics() {
 
 /// The outcome of one message.
 pub(super) struct Sent {
-    /// The result to record for each of its events. Other planned events were not attempted.
+    /// The result to record for each event in the message. A planned event that is missing here was
+    /// not attempted.
     pub(super) attempts: Vec<DeliveryAttempt>,
     /// The delay from the endpoint's `Retry-After` header.
     pub(super) retry_after: Option<Duration>,
@@ -73,12 +74,13 @@ pub(super) async fn make(
     let webhook = node.views.load().state.webhooks.get(&id).cloned().ok_or(NotSent::NotAllowed)?;
     let _slot = context.attempt_slots.take(webhook.tenant.org, is_struggling).await;
 
-    // Load the message only now, so that queued attempts hold none in memory.
+    // Build the message only after getting a slot, so that queued attempts do not hold messages in
+    // memory.
     let Some((events, body)) = compose(node, &webhook, planned).await else {
         return fail_lost(node, &webhook, planned).await;
     };
 
-    // Load after all waiting is done, to use the endpoint's current URL and secrets.
+    // Reload the endpoint, because its URL or secrets may have changed while this attempt waited.
     let view = node.views.load_full();
     let webhook = view
         .state
@@ -198,7 +200,7 @@ async fn compose(
     Some((events, body))
 }
 
-/// Returns an event's standard message and its text.
+/// Reads an event. Returns its message in the standard webhook format, and the event's raw JSON.
 async fn read(
     node: &NodeContext,
     id: WebhookId,

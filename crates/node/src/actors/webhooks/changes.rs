@@ -36,7 +36,8 @@ impl Changes {
     }
 }
 
-/// Skips subtrees shared by both maps, so the cost is proportional to the changes.
+/// Returns the keys that were added, removed or updated. Subtrees shared by both maps are skipped,
+/// so the cost is proportional to the number of changes.
 fn changed_keys<K: Ord + Copy, V: PartialEq>(
     old: &OrdMap<K, V>,
     new: &OrdMap<K, V>,

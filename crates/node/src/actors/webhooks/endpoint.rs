@@ -59,11 +59,11 @@ pub(super) struct EndpointState {
     attempts: JoinSet<()>,
     /// Whether the last attempt failed or was slow.
     is_struggling: bool,
-    /// The last reported position.
+    /// The position in the audit chain that was last reported to the recorder.
     reported: u64,
-    /// When it was reported, or 0 before the first report.
+    /// When that position was reported, or 0 before the first report.
     reported_at: Millis,
-    /// Whether a report with no attempt is awaiting commit.
+    /// Whether a progress report, which contains no delivery attempt, is waiting to be committed.
     is_reporting: bool,
     timer: Option<AbortOnDropHandle<Result<(), MessagingErr<EndpointMessage>>>>,
     /// No event is read or sent before this time.
@@ -133,6 +133,7 @@ impl EndpointState {
         &mut self,
         myself: &ActorRef<EndpointMessage>,
     ) -> Result<(), ActorProcessingErr> {
+        // Reap finished tasks. Their results arrive separately, as messages.
         while self.attempts.try_join_next().is_some() {}
 
         // The webhooks actor will stop this actor if the endpoint was deleted or disabled.
@@ -168,7 +169,8 @@ impl EndpointState {
         ];
         if let Some(due_at) = due.into_iter().flatten().min() {
             let wait = Duration::from_millis(due_at.saturating_sub(clock::now_ms()));
-            // A due retry that found no free slot starts when another attempt finishes.
+            // Wait at least `PAUSE` even if a retry is overdue. Such a retry is waiting for a free
+            // slot, and starts as soon as another attempt finishes.
             self.set_timer(myself, wait.clamp(PAUSE, TIMER_MAX));
         }
         Ok(())
@@ -185,8 +187,11 @@ impl EndpointState {
         Some(last.map_or(0, |last| last.at.saturating_add(every_ms)))
     }
 
-    /// Returns when to report the position if it has only skipped events that don't match the
-    /// filter. Those events cannot be pruned until it is reported. Without a retention period,
+    /// Returns when to report progress that no delivery has reported, or `None` if there is no
+    /// need.
+    ///
+    /// The position also advances past events that don't match the endpoint's filter, and those
+    /// events cannot be pruned until the new position is reported. Without a retention period,
     /// reporting merely saves the next leader some reads.
     fn position_due_at(&self, view: &EndpointView) -> Option<Millis> {
         let unreported = self.queue.position().saturating_sub(self.reported);
@@ -225,7 +230,8 @@ impl EndpointState {
         let entries = match audit.few_after(webhook.tenant, after, records, bytes).await {
             Ok(entries) => entries,
             Err(AuditError::Lost(gap)) if !self.context.node.handle.journal().is_repairing() => {
-                // Record a single failed delivery for the whole gap.
+                // Queue the first lost event and skip the rest, so that the whole gap is recorded
+                // as a single failed delivery.
                 self.queue.add(outbox, after + 1, true);
                 self.queue.add(outbox, gap.last, false);
                 Vec::new()
@@ -303,13 +309,14 @@ impl EndpointState {
             }
         }
 
-        // Report each result before finishing the next event. The core would ignore an event that
-        // an earlier report's position has already passed.
+        // Report each result before marking the next event as finished. Otherwise the reported
+        // position could move past that event, and the core would then ignore its result.
         for attempt in attempts {
             let has_failed = matches!(attempt.result, AttemptResult::Failed(_));
             self.is_struggling = has_failed || attempt.latency_ms >= limits::WEBHOOK_SLOW_MS;
             self.queue.end(attempt.seq, has_failed);
-            self.report(myself, Some((attempt, in_progress.clone())), false).await?;
+            let wants_checkpoint = false;
+            self.report(myself, Some((attempt, in_progress.clone())), wants_checkpoint).await?;
         }
         Ok(())
     }

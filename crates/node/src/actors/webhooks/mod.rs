@@ -1,9 +1,9 @@
 //! The webhooks actor, which manages this node's deliveries with one child actor per endpoint.
 //!
 //! Each endpoint actor keeps its own schedule, so a slow or failing endpoint does not delay others.
-//! The webhooks actor starts one for each enabled endpoint, notifies it of changes, and stops it
-//! when the endpoint is deleted or disabled or this node can no longer deliver. Each endpoint's
-//! progress is replicated, so any node can take over from another.
+//! The webhooks actor starts a child for each enabled endpoint and notifies it of changes. It stops
+//! the child when the endpoint is deleted or disabled, or when this node can no longer deliver.
+//! Each endpoint's progress is replicated, so any node can take over from another.
 
 mod attempt;
 mod changes;
@@ -197,9 +197,13 @@ impl WebhooksState {
         id: WebhookId,
         view: Option<EndpointView>,
     ) {
-        let Some(view) = view else { return self.stop(id) };
+        let Some(view) = view else {
+            self.stop(id);
+            return;
+        };
         if !self.can_deliver {
-            // During shutdown, the node still records the results of in-flight attempts.
+            // During shutdown, keep the actor running so that it can record the results of
+            // in-flight attempts.
             if !self.context.draining.is_cancelled() {
                 self.stop(id);
             }

@@ -99,7 +99,8 @@ impl DeliveryQueue {
         while self.has_slot(self.first_attempts.len()) && self.has_room_for_failures(outbox) {
             let Some(&seq) = self.waiting.first() else { break };
             let last = self.position().saturating_add(limits::WEBHOOK_AHEAD_MAX);
-            // Batched events finish in order, so they need no limit on running ahead.
+            // Limit how far deliveries can get ahead of the oldest unfinished event. Events that
+            // share a message finish in order, so they need no such limit.
             if !self.combines && seq > last {
                 break;
             }

@@ -1,8 +1,8 @@
 //! The recorder briefly buffers results from all endpoints and commits them in one command.
 //!
-//! With one command per delivery, webhooks would cost as much as tokens. The buffer is bounded, and
-//! a fair queue limits each organization to one command's worth of results. Failed commands are
-//! retried, which is safe because the core counts each result only once.
+//! With one command per delivery, each delivery would cost the log as much as issuing a token. The
+//! buffer is bounded, and a fair queue limits each organization to one command's worth of results.
+//! Failed commands are retried, which is safe because the core counts each result only once.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
