@@ -1,9 +1,9 @@
 //! Incrementally verifies a chain's events against its state.
 //!
-//! Starting from the last pruned event, the check recomputes each record from its JSON: its hash,
-//! and the roots of the subtrees it completes. The result must match the head in the state, which
-//! is stored outside the journal. So a chain whose tail was rewritten with consistent hashes also
-//! fails.
+//! Starting from the last pruned event, the check recomputes each record's hash and Merkle subtree
+//! roots from the event's JSON. The result must match the head in the state, which is stored
+//! outside the journal. So even a chain whose tail was rewritten with consistent hashes fails the
+//! check.
 
 use authrai_audit::record::Entry;
 use authrai_core::{Hash, Head, audit::chain};

@@ -16,8 +16,8 @@ pub struct Expired {
 }
 
 impl AuditLog {
-    /// Counts the stored events of `chains` that are older than `cutoff`, with one binary search
-    /// each.
+    /// Counts the stored events of `chains` that are older than `cutoff`. Runs one binary search
+    /// per chain.
     pub async fn count_before(&self, chains: &[Tenant], cutoff: Millis) -> Expired {
         let deadline = Instant::now() + Duration::from_secs(AUDIT_EXPIRY_COUNT_MAX_S);
         let mut events = 0;

@@ -2,7 +2,7 @@
 //!
 //! An export covers the events that existed when it started. Each event includes its `prev_hash`
 //! and `hash`, so a full export can be verified offline (see [`authrai_audit::offline`]). The JSON
-//! has no whitespace between values, so changing any byte changes the meaning.
+//! has no whitespace between values, so no byte can be changed without changing the data.
 
 use std::sync::Arc;
 
@@ -99,7 +99,8 @@ impl Export {
         if ended {
             self.progress = Progress::Done;
         } else if !entries.is_empty() || self.format != Format::Json {
-            // A JSON array is opened only together with its first event.
+            // JSON's opening `[` is written with the first event, so a JSON export stays at `Start`
+            // until there is one.
             self.progress = Progress::Rows;
         }
         Ok(Some(piece))

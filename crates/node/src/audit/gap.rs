@@ -36,7 +36,8 @@ impl Gap {
         after.max(self.first - 1) < last.min(self.last)
     }
 
-    /// Widens the gap by up to 15 events per side, to include those whose proofs need a lost hash.
+    /// Widens the gap to include neighboring events that cannot be proven without a lost hash. This
+    /// adds up to 15 events on each side.
     pub(super) const fn unprovable(self) -> Self {
         let subtree = 1 << STORED_LEVEL;
         let first = (self.first - 1) / subtree * subtree + 1;

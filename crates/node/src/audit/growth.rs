@@ -52,7 +52,7 @@ fn period_s(system: &Chain, now: Millis) -> Result<u64, AuditError> {
         return Ok(AUDIT_GROWTH_PERIOD_MAX_S);
     }
 
-    // Bootstrap events have no timestamp.
+    // Find the first event with a nonzero timestamp, since bootstrap events have none.
     let first = first_seq_at(system, 1)?;
     Ok(age_s(system, first, now)?.clamp(AUDIT_GROWTH_PERIOD_MIN_S, AUDIT_GROWTH_PERIOD_MAX_S))
 }
@@ -67,12 +67,14 @@ fn growth(
     event_bytes: u64,
 ) -> Result<Growth, AuditError> {
     let retention_s = state.retention(chain.tenant.org).seconds();
-    // Older events may have been pruned.
+    // Look back no further than the retention period, since older events may have been pruned.
     let period_s = retention_s.map_or(period_s, |retention_s| retention_s.clamp(1, period_s));
     let head = chain.state.head.seq;
     let recent = head + 1 - first_seq_at(chain, now.saturating_sub(period_s * 1_000))?;
     let events_per_s = recent as f64 / period_s as f64;
 
+    // Find the oldest event that the archive or a webhook still needs. If it is long overdue,
+    // pruning is blocked and the chain keeps growing.
     let needed = state.prunable_seq(chain.tenant).max(chain.state.pruned.seq) + 1;
     let needed_age_s = if needed <= head { age_s(chain, needed, now)? } else { 0 };
     let lasts_s = match retention_s {

@@ -1,8 +1,8 @@
 //! Finds a token's events, since tokens are not indexed in the journal.
 //!
-//! A token id embeds its request time, so its `token.issued` event is near that point in the chain.
-//! That event identifies the agent, which narrows the search to that agent's calls and a few rare
-//! events.
+//! A token id embeds the time of the request, so the token's `token.issued` event is near that time
+//! in the chain. That event identifies the agent. The search for the token's remaining events can
+//! then be limited to that agent's calls and a few rare event types.
 
 use std::ops::Range;
 
@@ -32,12 +32,13 @@ const OTHER_EVENTS: [&str; 8] = [
     "token.revoked",
 ];
 
-/// Returns conditions that match all of `token`'s events and some others. The result is empty if
-/// its `token.issued` event is not among the [`AUDIT_ISSUANCE_MAX_RECORDS`] events around position
-/// `near`.
+/// Returns conditions that match all of `token`'s events, and possibly unrelated events too.
+/// Returns no conditions if the token's `token.issued` event is not among the
+/// [`AUDIT_ISSUANCE_MAX_RECORDS`] events around position `near`.
 pub fn conditions(chain: &Chain, token: TokenId, near: u64) -> Result<Vec<Vec<Key>>, AuditError> {
     let id = token.to_string();
     let step = AUDIT_CHUNK_MAX_RECORDS as u64;
+    // Search outward from `near`, alternating between later and earlier events.
     let windows = (0..AUDIT_ISSUANCE_MAX_RECORDS / 2 / step).flat_map(|nth| {
         let later = near + nth * step;
         let earlier = near.saturating_sub(nth * step);
@@ -61,8 +62,9 @@ pub fn conditions(chain: &Chain, token: TokenId, near: u64) -> Result<Vec<Vec<Ke
     Ok(Vec::new())
 }
 
-/// Returns the events in `window` that contain `id`. Their hashes are not checked: if damage hides
-/// the token, the caller falls back to a scan, which reports it.
+/// Returns the events in `window` that contain `id`. Their hashes are not checked. If the token is
+/// missed because a record is damaged, the caller falls back to a full scan, which reports the
+/// damage.
 fn mentions(chain: &Chain, window: Range<u64>, id: &str) -> Result<Vec<u64>, AuditError> {
     let end = window.end.min(chain.state.head.seq + 1);
     let mut next = window.start.max(chain.state.first_seq());

@@ -167,7 +167,7 @@ impl AuditLog {
         }
     }
 
-    /// Checks `tenant`'s chain. Restarts if pruning overtakes the check.
+    /// Verifies `tenant`'s chain. Restarts if events are pruned before the check reaches them.
     pub async fn check(&self, tenant: Tenant) -> Result<Verdict, AuditError> {
         let mut check = ChainCheck::new(self.chain(tenant));
         loop {
@@ -236,9 +236,11 @@ impl AuditLog {
         self.read(tenant, cost(0), move |chain| query::first_seq_at(&chain, at_ms)).await
     }
 
-    /// [Runs](Self::run) `work` on `tenant`'s chain, and retries if it fails while the chain is
-    /// being pruned. So a pruning error means that `work` really needs a pruned event, and it
-    /// reports the current `first_seq`.
+    /// [Runs](Self::run) `work` on `tenant`'s chain. If `work` fails and the chain was pruned in
+    /// the meantime, retries with the new bounds.
+    ///
+    /// [`AuditError::Pruned`] therefore means that `work` really needs a pruned event, and the
+    /// error's `first_seq` is up to date.
     pub(super) async fn read<T: Send + 'static, E: From<AuditError> + Send + 'static>(
         &self,
         tenant: Tenant,
@@ -265,8 +267,9 @@ impl AuditLog {
         (is_removed || chain.state.first_seq() > earlier.state.first_seq()).then_some(chain)
     }
 
-    /// Cleans up after reading summaries of `earlier`. If the chain was pruned meanwhile, that may
-    /// have recreated a summary that the summarizer had just removed.
+    /// Cleans up after reading the summaries of `earlier`. Reading rebuilds any missing summary, so
+    /// if the chain was pruned meanwhile, the read may have recreated a file that the summarizer
+    /// had just removed.
     pub(super) fn remove_recreated_summaries(&self, earlier: &Chain) {
         if let Some(chain) = self.pruned_since(earlier) {
             self.summaries.remove_pruned(&chain);

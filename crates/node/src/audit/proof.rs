@@ -1,8 +1,8 @@
 //! Builds Merkle proofs for a chain from the hashes in the state and the journal.
 //!
 //! A proof reads at most two records per tree level, plus a few neighbors at each end. Every result
-//! is verified against the root in the state before it leaves the node, so a damaged journal yields
-//! an error, never a checkpoint for a different tree.
+//! is verified against the root in the state before it leaves the node. A damaged journal therefore
+//! causes an error, and cannot make the node sign a checkpoint for the wrong tree.
 
 use std::collections::BTreeMap;
 
@@ -83,6 +83,7 @@ impl Prover {
             return Err(self.chain.damaged(seq, "it is missing"));
         }
 
+        // The tree's right edge has one complete subtree for each bit that is set in `seq`.
         let edge = (0..u64::BITS)
             .rev()
             .filter(|level| (seq >> level) % 2 == 1)
@@ -90,8 +91,8 @@ impl Prover {
             .collect::<Result<_, _>>()?;
         let head = Head { seq, edge, hash: self.event_hash(seq)? };
 
-        // The last event's inclusion path covers its hash, and the consistency proof covers the
-        // edge.
+        // Verify the head before returning it. The inclusion proof checks the last event's hash,
+        // and the consistency proof checks the edge against the head in the state.
         let path = tree::inclusion_proof(seq - 1, seq, |subtree| self.subtree(subtree))?;
         let is_last =
             tree::proves_inclusion(tree::leaf(&head.hash), seq - 1, seq, &path, &head.root());
@@ -169,8 +170,8 @@ impl Prover {
         Ok(root)
     }
 
-    /// Returns the hash of event `seq`. Also caches the later hashes in the smallest stored subtree
-    /// that contains it.
+    /// Returns the hash of event `seq`. Also reads ahead and caches the hashes of the following
+    /// events, up to the end of the smallest stored subtree that contains `seq`.
     fn event_hash(&mut self, seq: u64) -> Result<Hash, AuditError> {
         if let Some(gap) = self.chain.gap_at(seq) {
             return chain::stored_hash(&self.chain.remnant(seq)?).ok_or(AuditError::Lost(gap));

@@ -1,14 +1,16 @@
 //! Paginated audit log queries, in ascending or descending order.
 //!
-//! `from`, `to` and `token` narrow the range, since `at` never decreases within a chain. All other
-//! filters use posting lists. Only `token` queries read events that might not match.
+//! `from`, `to` and `token` narrow the range of positions, since timestamps never decrease within a
+//! chain. All other filters use the journal's posting lists, which give the positions of the events
+//! with each tag. Only `token` queries read events that might not match.
 //!
 //! Each page has a scan budget of [`AUDIT_SCAN_MAX_RECORDS`]. A page that ends early returns
 //! [`Page::next_seq`], and a client that continues from there sees every match exactly once. An
 //! offset beyond the budget is rejected. Queries cover retained events only, and fail if they refer
 //! to a pruned position.
 //!
-//! A lost event might match any filter. So a page ends before a gap, and the next page fails.
+//! A lost event might match any filter, so gaps are never skipped silently. A page ends before a
+//! gap, and the request for the next page fails.
 
 use authrai_audit::record::Entry;
 use authrai_core::{
@@ -55,7 +57,7 @@ pub struct Filter {
     pub from_ms: Option<u64>,
     /// End of the time range (exclusive), in milliseconds since the Unix epoch.
     pub to_ms: Option<u64>,
-    /// Only events after this sequence number. None of them may have been pruned.
+    /// Matches events after this sequence number. The query fails if any of them was pruned.
     pub after_seq: Option<u64>,
 }
 
@@ -150,8 +152,8 @@ pub fn page(
     if let Some(cursor) = span.after {
         chain.check_kept_after(cursor)?;
         if order == Order::Ascending {
-            // Clients resend `after_seq` with each page. It may have been pruned by now, which is
-            // harmless because the cursor is past it.
+            // Clients resend `after_seq` with each page. That position may have been pruned since
+            // the first page, which is harmless because the cursor is already past it.
             filter.after_seq = filter.after_seq.map(|after| after.max(first_seq - 1));
         }
     }
@@ -200,7 +202,7 @@ pub struct Search {
     pub(super) gap: Option<Gap>,
     /// How many selected events to read per batch.
     read_together: usize,
-    /// Events read but not yet examined. The next one is last.
+    /// Events read but not yet examined, in reverse order so that `pop` returns the next one.
     unexamined: Vec<Entry>,
     token: Option<String>,
     /// Sequence number of the last examined event.
@@ -251,7 +253,8 @@ impl Search {
             Total::Selected
         };
 
-        // Only an unfiltered query can skip a gap by offset, since each lost event must be a match.
+        // Only an unfiltered query can use its offset to skip a gap. With a filter, there is no way
+        // to know how many of the lost events would have matched.
         let skipped = if is_unfiltered { span.offset as u64 } else { 0 };
         let gap = match order {
             Order::Ascending => {
@@ -302,8 +305,8 @@ impl Search {
         }
     }
 
-    /// Reads the next selected events. If the budget runs out before any is found, returns the
-    /// position scanned up to.
+    /// Reads the next selected events into `unexamined`. Returns `None`, unless the budget runs out
+    /// before any event is found. In that case, returns the last position that was scanned.
     fn read(&mut self, budget: &mut u64) -> Result<Option<u64>, AuditError> {
         let mut seqs = Vec::new();
         while seqs.len() < self.read_together {
@@ -323,7 +326,8 @@ impl Search {
     }
 
     /// Returns up to `records_max` matches, stopping once `bytes_max` is reached. If the search
-    /// stopped earlier, also returns the step that stopped it. Fails if a gap comes next.
+    /// stopped before either limit, also returns the step that stopped it. Fails if the search
+    /// reaches a gap without finding a match.
     pub fn take(
         &mut self,
         records_max: usize,
@@ -359,7 +363,7 @@ impl Search {
         Ok(!matches!(self.next(budget)?, SearchStep::End))
     }
 
-    /// Skips `matches` matches. Returns false if the budget runs out first.
+    /// Skips the given number of matches. Returns false if the budget runs out first.
     fn skip(&mut self, matches: u64, budget: &mut u64) -> Result<bool, AuditError> {
         if self.token.is_none() {
             return self.selection.skip(matches, budget);

@@ -73,7 +73,7 @@ impl AuditLog {
 
 impl ReverseScan {
     fn step(mut self, chain: Chain) -> Result<(Vec<Entry>, Self), AuditError> {
-        // Pruning can overtake a scan.
+        // Part of the range may have been pruned since the previous step.
         if chain.state.pruned.seq > self.after {
             self.after = chain.state.pruned.seq;
             self.pruned = kept_from(&chain)?;
@@ -97,8 +97,8 @@ impl ReverseScan {
     }
 }
 
-/// Returns the first retained event of a pruned chain. One always exists, because pruning appends
-/// an event.
+/// Returns the first retained event, or `None` if the chain was never pruned. A pruned chain is
+/// never empty, because pruning appends an event.
 fn kept_from(chain: &Chain) -> Result<Option<RetainedFrom>, AuditError> {
     if chain.state.pruned.seq == 0 {
         return Ok(None);

@@ -1,9 +1,9 @@
 //! Selects a chain's candidate events for a filter, using only the posting lists.
 //!
-//! With no conditions, the selection is a plain range. A condition matches any of its keys.
-//! Multiple conditions are intersected with a leapfrog join, in which each skips ahead to the
-//! others' next position. Two long lists may still have little overlap, so every read is charged to
-//! a budget.
+//! With no conditions, the selection is a plain range. A condition is a list of keys, and matches a
+//! position if any of its keys does. Multiple conditions are intersected with a leapfrog join: each
+//! condition skips ahead to the next position that the others might match. Two long lists with
+//! little overlap can still take many reads, so every read is charged to a budget.
 
 use std::collections::VecDeque;
 
@@ -137,7 +137,7 @@ impl Range {
 #[derive(Clone)]
 struct Cursor {
     key: Key,
-    /// In the order of the range.
+    /// The positions that were read ahead, in the order in which the range is consumed.
     ahead: VecDeque<u64>,
     /// Whether `ahead` holds all remaining positions.
     is_drained: bool,
@@ -187,7 +187,8 @@ pub enum Step {
 #[derive(Clone)]
 pub struct Selection {
     range: Range,
-    /// The initial size of the rarest condition, or of the whole range if there are no conditions.
+    /// How many positions the most selective condition matched at the start. Without conditions,
+    /// this is the size of the range.
     rarest: u64,
     /// Sorted rarest first. Keys with no positions are omitted.
     conditions: Vec<Vec<Cursor>>,
@@ -263,8 +264,8 @@ impl Selection {
         Ok(None)
     }
 
-    /// Skips `positions` positions, without reading them if the index allows. Returns false if the
-    /// budget runs out.
+    /// Skips the given number of positions, without reading them if the index allows. Returns false
+    /// if the budget runs out.
     pub fn skip(&mut self, positions: u64, budget: &mut u64) -> Result<bool, AuditError> {
         match self.conditions.as_slice() {
             _ if positions == 0 || self.range.is_empty() => {}

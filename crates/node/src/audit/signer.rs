@@ -1,8 +1,8 @@
 //! Signs checkpoints with the log keys, whose private keys are stored in the state, encrypted with
 //! the key file.
 //!
-//! Heads come from a published view, so a node signs only committed sizes. Ed25519 is
-//! deterministic, so all nodes produce the same note for the same tree.
+//! Heads come from a published view, so a node only signs trees whose events are all committed.
+//! Ed25519 is deterministic, so all nodes produce the same note for the same tree.
 
 use std::sync::Arc;
 
@@ -42,8 +42,8 @@ impl Signer {
     }
 
     /// Returns the checkpoint for `tenant`'s chain at `head`, as a signed note (C2SP
-    /// `tlog-checkpoint`). Rotated-out keys also sign until their overlap period ends, by the log's
-    /// clock.
+    /// `tlog-checkpoint`). A key that has been replaced also signs until its overlap period ends,
+    /// as measured by the log's clock.
     pub fn checkpoint(
         &self,
         state: &State,
@@ -62,8 +62,9 @@ impl Signer {
         Ok(checkpoint.sign(&state.log_keys.name, &keys))
     }
 
-    /// Returns whether the cluster needs a log key, because it has none or was restored without its
-    /// backup's key file. Any other decryption failure is a problem with this node.
+    /// Returns whether the cluster needs a new log key, either because it has none or because it
+    /// was restored without the backup's key file. If decryption fails for any other reason, the
+    /// problem is with this node, and the key is not replaced.
     pub fn needs_key(&self, state: &State) -> bool {
         let Some(key) = state.log_keys.keys.first() else { return true };
         let Some(restore) = &state.restored else { return false };

@@ -2,7 +2,8 @@
 //!
 //! [`EventReader`] turns records into verified entries and reads ahead during sequential access.
 //! All reads go through it, so a damaged record always causes an error and is never skipped. A
-//! [`Chain`] is bounded by one view, although the journal may hold earlier and later records.
+//! [`Chain`] takes its first and last position from one view of the state, although the journal may
+//! hold earlier and later records.
 
 use std::{collections::VecDeque, ops::Range, sync::Arc};
 
@@ -297,8 +298,8 @@ impl Chain {
     }
 }
 
-/// The longest gap to read through rather than seek over. The journal stores many records per row,
-/// so nearby records cost no extra read.
+/// If the requested event is at most this many records ahead, the reader keeps reading instead of
+/// seeking. The journal stores many records per row, so nearby records cost no extra read.
 const READ_THROUGH_MAX_RECORDS: u64 = 32;
 
 /// Reads one chain's events. Fastest in ascending order.
@@ -307,8 +308,8 @@ pub struct EventReader {
     /// Records that were read ahead, starting at `next`.
     ahead: VecDeque<(u64, Vec<u8>)>,
     next: u64,
-    /// The hash of the event before `next`. Meaningless right after a seek, when event `next` is
-    /// read but not returned.
+    /// The hash of the event before `next`. It may be wrong right after a seek. That is harmless,
+    /// because event `next` is then read only for its hash and is not returned.
     previous: Hash,
     /// How many records to read next. Doubles while access is sequential.
     batch: usize,
@@ -367,8 +368,9 @@ impl EventReader {
         }
     }
 
-    /// Seeks to the event before `seq`, whose hash `seq` must link to. If that event was pruned,
-    /// its hash comes from the state. If it was lost, the hash comes from its remnant.
+    /// Seeks to the event before `seq`, because its hash is needed to verify `seq`. If that event
+    /// was pruned, its hash comes from the state. If it was lost, the hash comes from the part of
+    /// the record that survived.
     fn seek(&mut self, seq: u64) -> Result<(), AuditError> {
         self.ahead.clear();
         self.next = seq.saturating_sub(1).max(self.chain.state.first_seq());

@@ -1,5 +1,8 @@
-//! Previews the `token.denied` and `call.denied` events that will later record coalesced denials.
-//! This lets statistics and replays include a denial as soon as its response is sent.
+//! Previews of events that are not in the chain yet.
+//!
+//! Repeated denials are coalesced into a series, which is written later as one `token.denied` or
+//! `call.denied` event. A preview of that event lets statistics and replays include a denial as
+//! soon as its response is sent.
 
 use std::ops::Range;
 

@@ -29,7 +29,8 @@ pub enum ApprovalEnd {
         reason: Option<String>,
     },
     Canceled,
-    /// Expiry is not recorded, so it is assumed for any closed approval without a closing event.
+    /// No event is written when an approval expires. A closed approval is therefore assumed to have
+    /// expired if no event says otherwise.
     Expired {
         was_approved: bool,
     },

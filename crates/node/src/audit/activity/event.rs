@@ -63,11 +63,11 @@ impl Decision {
 pub struct CallEvent {
     /// The event's ID. It is provisional for coalesced denials that are not in the chain yet.
     pub id: EventId,
-    /// The event's position. Coalesced denials that are not in the chain yet use the first denial's
-    /// position, or 0 if they were summarized.
+    /// The event's position. For coalesced denials that are not in the chain yet, this is the
+    /// position of the first denial, or 0 if no denial was recorded individually.
     pub seq: u64,
     pub at: Millis,
-    /// The decision at the time.
+    /// The decision when the event was written. A held call may have been decided since.
     pub decision: Decision,
     /// The number of identical calls.
     pub count: u64,

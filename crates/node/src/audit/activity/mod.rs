@@ -1,8 +1,9 @@
 //! Activity: the tool calls in the audit log, whichever entry point they used.
 //!
-//! A `scan` of the summary files selects a page and computes the totals in one pass, so the two
-//! always agree. Only the page's events are read from the journal. The `reader` then adds each
-//! call's `approval` outcome, and the version of the `rules` that decided it.
+//! The `scan` module selects a page from the summary files and computes the totals in the same
+//! pass, so the page and the totals always agree. The `reader` module reads only that page's events
+//! from the journal. For each call, it adds how the approval ended (`approval`) and the deciding
+//! rule as it was at the time (`rules`).
 
 mod approval;
 mod event;
@@ -27,7 +28,8 @@ pub use reader::RecordedCall;
 pub use rules::{DecidingRule, RuleText};
 pub use scan::{Activity, ActivityError, CallFilter, Totals};
 
-/// The fair queue cost of reading a page of calls. Equal to an audit query with several filters.
+/// The fair queue cost of reading a page of calls. An audit query with several filters costs the
+/// same.
 const READ_COST: u64 = 1 + AUDIT_SCAN_MAX_RECORDS / AUDIT_CHUNK_MAX_RECORDS as u64;
 
 impl AuditLog {

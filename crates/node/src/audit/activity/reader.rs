@@ -33,7 +33,8 @@ pub struct RecordedCall {
     pub event: CallEvent,
     /// The call's current outcome. For a held call, this may differ from the event's decision.
     pub decision: Decision,
-    /// `None` if there is no approval, or if a retry failed to use it for an unknown reason.
+    /// The state of the call's approval. `None` if the call has no approval, or if the call was a
+    /// denied retry and the log does not show why its approval was unusable.
     pub approval: Option<ApprovalOutcome>,
     pub rule: Option<DecidingRule>,
 }
@@ -181,8 +182,8 @@ impl CallReader {
             (Decision::Pending | Decision::Allowed, _) => {
                 end_of(&mut self.events, id, event.seq..end)?
             }
-            // Only earlier events can explain a denial. If none closed the approval, don't assume
-            // that it expired, since it may have been invalidated instead.
+            // Only earlier events can explain a denial. If none of them closed the approval, don't
+            // report the approval as expired, since it may have been invalidated instead.
             (Decision::Denied | Decision::Throttled, _) => {
                 let before = event.data.repeat_of.unwrap_or(event.seq).max(first);
                 let ended = end_of(&mut self.events, id, first..before)?;

@@ -1,8 +1,8 @@
 //! Recovers a rule as it was when it decided a call.
 //!
 //! Events refer to a rule by position, and the policy may have changed since. The next event that
-//! updates or deletes the policy's rules records their old version. It is newer than the call, so
-//! it is never pruned first.
+//! updates or deletes the policy's rules records their old version. That event is newer than the
+//! call, so it is retained for at least as long as the call.
 
 use std::collections::BTreeMap;
 
@@ -85,7 +85,8 @@ struct RulesChange {
 pub(super) struct RuleHistory {
     reader: EventReader,
     policies: Policies,
-    /// The events read so far, by position. `None` if one did not change the rules.
+    /// The policy events read so far, by position. The value is `None` if the event did not change
+    /// the rules.
     read: BTreeMap<u64, Option<Replaced>>,
     deleted_names: BTreeMap<PolicyId, Option<String>>,
     /// The remaining record budget, which also bounds the size of `read`.

@@ -1,8 +1,9 @@
 //! Selects a page of calls and counts all of them, one summary at a time, oldest first.
 //!
-//! A held call has several events but is listed only once: at the time it was allowed, or failing
-//! that, the time it was held. It stays unsettled until the scan reaches its outcome, which may lie
-//! beyond the requested period.
+//! A held call has several events but is listed only once. If it was eventually allowed, it is
+//! listed at that time, and otherwise at the time it was held. The scan tracks such a call as
+//! "unsettled" until it reaches the event with the outcome, which may lie beyond the requested
+//! period.
 
 use std::collections::BTreeMap;
 
@@ -45,14 +46,14 @@ pub struct CallFilter {
     pub tool: Option<String>,
     /// The policy with the deciding rule.
     pub policy: Option<PolicyId>,
-    /// Does not apply to [`Totals`].
+    /// Filters the listed calls only. [`Totals`] still counts calls with any decision.
     pub decision: Option<Decision>,
     pub from: Option<Millis>,
     /// Exclusive.
     pub to: Option<Millis>,
 }
 
-/// The number of calls per decision, counting each coalesced denial.
+/// The number of calls per decision. Coalesced denials are counted individually.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Totals {
     pub allowed: u64,
@@ -70,7 +71,8 @@ pub struct Activity {
     /// The number of entries on all pages. Coalesced denials count as one entry.
     pub total: u64,
     pub totals: Totals,
-    /// Where the results begin, if earlier events were pruned or exceed the scan limit.
+    /// The time from which the results are complete. Set if earlier events were pruned or were left
+    /// out because of the scan limit.
     pub complete_from: Option<Millis>,
 }
 
@@ -114,9 +116,9 @@ enum Source {
 /// A call with an approval, whose decision a later event may change.
 struct Unsettled {
     place: Place,
-    /// The decision if no such event follows.
+    /// The decision to list if no later event changes it.
     decision: Decision,
-    /// The deadline for such an event.
+    /// The time after which no event can change the decision.
     until: Millis,
 }
 
@@ -155,7 +157,7 @@ impl Listing {
 
     /// Sorts the calls, newest first, and drops those beyond the limit.
     fn keep_newest(&mut self) {
-        // The calls arrive almost in order, which this sort exploits.
+        // Use the stable sort, which is fast here because the calls arrive almost in order.
         self.newest.sort();
         self.newest.reverse();
         self.newest.truncate(self.limit);
@@ -262,7 +264,8 @@ impl Scan {
                 continue;
             };
             if let Some(id) = approval {
-                // This event supersedes the one that held the call, or issued an earlier token.
+                // This event replaces any earlier one for the same approval, whether that event
+                // held the call or issued a token for it.
                 self.unsettled.remove(&id);
             }
 
@@ -295,6 +298,7 @@ impl Scan {
             Some(ApprovalStatus::Expired | ApprovalStatus::Canceled) => {
                 self.listing.add(place, Decision::Denied, 1);
             }
+            // The call is listed under the later event that consumed the approval.
             Some(ApprovalStatus::Consumed) => {}
             Some(ApprovalStatus::Denied) | None => {
                 let until = place.at + APPROVAL_TTL_MAX_S * 1000;
@@ -303,7 +307,8 @@ impl Scan {
         }
     }
 
-    /// Returns each filtered column, and which of its keys in `summary` the filter accepts.
+    /// Returns each filtered column with a lookup table. The table says, for each of the column's
+    /// keys in `summary`, whether the filter accepts that key.
     fn conditions(&self, summary: &Summary) -> Vec<(Column, Vec<bool>)> {
         let mut conditions = Vec::new();
         for (column, expected) in &self.keys {
@@ -369,7 +374,8 @@ impl Scan {
     }
 }
 
-/// Returns the first position to scan, and its time if that is later than the period's start.
+/// Returns the first position to scan. If pruning or the scan limit cuts off the start of the
+/// period, also returns the timestamp at that position.
 fn start_of(chain: &Chain, filter: &CallFilter) -> Result<(u64, Option<Millis>), AuditError> {
     let requested = match filter.from {
         Some(from) => first_seq_at(chain, from)?,

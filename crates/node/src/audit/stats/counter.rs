@@ -31,7 +31,7 @@ pub struct StatsQuery {
     pub agent: Option<AgentId>,
     /// Count only requests for this resource, as it appears in events.
     pub target: Option<String>,
-    /// Count only requests denied, and calls held, by this policy.
+    /// Count only the requests that this policy denied and the calls that it held for approval.
     pub policy: Option<PolicyId>,
     /// Count only calls to this tool.
     pub tool: Option<String>,
@@ -71,7 +71,8 @@ pub struct Counter {
     next: u64,
     is_first_pass: bool,
     series: Vec<Counts>,
-    /// The groups by agent, followed by the query's groups if it uses another dimension.
+    /// The groups for each dimension. The first entry always groups by agent, to count the active
+    /// agents. A second entry follows if the query groups by another dimension.
     groups: Vec<(Dimension, Groups)>,
     complete_from: Option<Millis>,
 }
@@ -211,8 +212,8 @@ impl Counter {
         Some(rows)
     }
 
-    /// Adds events in the period to their buckets. Timestamps are ascending, which avoids a
-    /// division per event.
+    /// Adds events in the period to their buckets. Timestamps are ascending, so the bucket index
+    /// only needs recomputing when an event falls past the end of the current bucket.
     fn fill_series(&mut self, events: impl Iterator<Item = Tally>) {
         let StatsQuery { from, interval_ms, .. } = self.query;
         let mut bucket = 0;

@@ -124,7 +124,8 @@ impl Groups {
     /// Adds `tally` to this key's group, if the key is in the current pass.
     pub fn add(&mut self, key: &[u8], tally: Tally) {
         if let Some(group) = self.open.get_mut(key) {
-            return group.add(tally);
+            group.add(tally);
+            return;
         }
         let Some((first, mut last)) = self.range else { return };
         if !(first..=last).contains(&self.hasher.hash_one(key)) {
@@ -144,6 +145,7 @@ impl Groups {
     /// Finishes a pass and keeps the `limit` largest groups. Ties are broken by key.
     pub fn finish_pass(&mut self, ranking: Ranking, limit: usize) {
         let Some((first, last)) = self.range else { return };
+        // The next pass covers the adjacent hash range of the same width.
         self.range = last.checked_add(1).map(|next| (next, next.saturating_add(last - first)));
 
         self.total += self.open.len() as u64;

@@ -28,9 +28,10 @@ pub struct Summarizer {
     due: VecDeque<Tenant>,
     /// The number of removed organizations as of the latest sweep.
     removed: u64,
-    /// Set while a sweep is due.
+    /// Set while a sweep is due. A sweep deletes the summaries of removed organizations.
     sweep: Option<Organizations>,
-    /// The chains as of the last time no work was due, so that an idle node does not rescan them.
+    /// A snapshot of the chains, taken when no work was due. As long as they are unchanged, they
+    /// need not be scanned again.
     settled: OrdMap<Tenant, Arc<ChainState>>,
 }
 

@@ -17,7 +17,8 @@ pub struct Counts {
     pub issued: u64,
     /// The sum of `count` over `token.denied` events.
     pub denied: u64,
-    /// The number of `token.revoked` events, plus the tokens counted by agent revocations.
+    /// The number of `token.revoked` events, plus the `tokens_invalidated` count of each event that
+    /// revoked all of an agent's tokens.
     pub revoked: u64,
     /// The number of admitted calls.
     pub calls_allowed: u64,
@@ -155,8 +156,8 @@ pub enum Column {
     Dimension(Dimension),
     /// The key is the 16-byte id of the person for whom a call was made.
     Person,
-    /// The key is the 16-byte id of the approval that a call opened or consumed, or that a reviewer
-    /// denied.
+    /// The key is the 16-byte id of an approval. It is set if a call opened or consumed the
+    /// approval, or if a reviewer denied it.
     Approval,
 }
 
@@ -214,7 +215,7 @@ struct Data<'a> {
     scope: Vec<String>,
     #[serde(borrow)]
     target_service: Cow<'a, str>,
-    /// Tool names need no JSON escapes.
+    /// Can be borrowed from the JSON, because tool names never contain escapes.
     tool: &'a str,
     subject: &'a str,
     approval_id: &'a str,
@@ -282,6 +283,7 @@ impl<'a> Counted<'a> {
     }
 }
 
+/// Returns whether `text` is a type of event that adds nothing to statistics, whatever its data.
 fn is_never_counted(text: &str) -> bool {
     let full = Data { tool: "any", tokens_invalidated: 1, ..Data::default() };
     from_str::<Event<IgnoredAny>>(text)
@@ -305,7 +307,7 @@ fn counts_of(event: &str, data: &Data) -> Counts {
         counts.evaluation_errors = count;
     }
 
-    // A summary of denied calls has no tool.
+    // Check the event name too, because an event that summarizes denied calls has no tool.
     if !data.tool.is_empty() || event.starts_with("call.") {
         let is_throttled = data.reason.as_deref() == Some("policy_throttled");
         match event {

@@ -34,6 +34,9 @@ const POSITION: usize = COLUMNS;
 const _: () = assert!(SUMMARY_STRETCH_RECORDS <= 1 << 16, "row fields must fit in two bytes");
 
 /// Returns the first position of the stretch that contains position `seq`.
+///
+/// A chain is divided into stretches of [`SUMMARY_STRETCH_RECORDS`] events. A summary never spans
+/// two stretches.
 pub const fn stretch_of(seq: u64) -> u64 {
     seq.saturating_sub(1) / SUMMARY_STRETCH_RECORDS * SUMMARY_STRETCH_RECORDS + 1
 }
@@ -141,7 +144,8 @@ impl Summary {
             self.keys.each_ref().map(|keys| frames(keys).map(Vec::from).zip(0..).collect());
         let mut reader = EventReader::new(chain.clone());
         while self.can_extend(chain) {
-            // Queries reject a period that contains a gap.
+            // Skip lost events. This cannot skew a result, because queries reject any period that
+            // contains a gap.
             if chain.gap_at(self.bounds.last + 1).is_some() {
                 self.bounds.last += 1;
                 self.bounds.is_complete = self.is_full();

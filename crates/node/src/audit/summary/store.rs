@@ -1,9 +1,9 @@
 //! Stores a node's summaries as files named `<chain>/<first position>`, both in hex.
 //!
-//! The files are a cache of the journal. One that is missing, damaged or from a different history
-//! is rebuilt, so they are not fsynced, and a node that cannot write them is merely slower. Each
-//! file is self-contained and created by an atomic rename, so no locking is needed. All functions
-//! block.
+//! The files are a cache of the journal. A file is rebuilt if it is missing or damaged, or does not
+//! match the chain's hashes. So the files are not fsynced, and a node that cannot write them still
+//! returns correct results, only more slowly. Each file is self-contained and created by an atomic
+//! rename, so no locking is needed. All functions block.
 
 use std::{
     fs,
@@ -41,7 +41,7 @@ impl Summaries {
             || summary.bounds.last - last >= SUMMARY_BEHIND_MAX_RECORDS;
         // Don't store a summary with a gap: it would be incomplete once a peer repairs the gap.
         let is_intact = chain.check_intact(first - 1, summary.bounds.last).is_ok();
-        // `remove_pruned` may delete the temporary file before it is renamed.
+        // Ignore `NotFound`: `remove_pruned` may delete the temporary file before it is renamed.
         if is_new
             && is_intact
             && let Err(error) = self.store(chain, &summary)
