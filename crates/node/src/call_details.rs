@@ -1,4 +1,4 @@
-//! Reads a stored call's arguments, and the defaults that its tool declares for the omitted ones.
+//! Reads a stored call's arguments, and the tool's default values for arguments that it omits.
 
 use authrai_core::{
     call::Call,

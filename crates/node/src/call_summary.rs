@@ -76,7 +76,8 @@ pub fn summary(state: &State, approval: &Approval) -> Option<Vec<SummaryPart>> {
     Some(parts)
 }
 
-/// Fills in the tool's template. Also returns the part that counts the other arguments.
+/// Fills in the tool's template. If the template leaves out some arguments, also returns a part
+/// that says how many.
 fn action(call: &Call, tool: Option<&Tool>) -> (Vec<SummaryPart>, Option<SummaryPart>) {
     let arguments = parse_arguments(call);
     let mut parts = Vec::new();
@@ -127,7 +128,8 @@ fn missing(tool: &Tool, path: &str, defaults: &Defaults<'_>) -> SummaryPart {
     })
 }
 
-/// Counts the members of `object` that are not `shown`, including those of partly shown members.
+/// Counts the members of `object` whose paths are not in `shown`. If a nested object is partly
+/// shown, each of its remaining members is counted.
 fn count_others(object: &Verbatim<'_>, shown: &[&str]) -> usize {
     let mut count = 0;
     for (name, member) in object.members() {
@@ -147,7 +149,8 @@ fn count_others(object: &Verbatim<'_>, shown: &[&str]) -> usize {
     count
 }
 
-/// Names the resource. The agent chooses the target, so it may imitate a resource's name.
+/// Names the resource. An unregistered target is labeled as such, because the agent chooses the
+/// target and could make it look like a registered resource's name.
 fn place(resource: Option<&ProtectedResource>, target: &str) -> [SummaryPart; 2] {
     match resource {
         Some(resource) => [

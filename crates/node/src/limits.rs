@@ -99,7 +99,8 @@ pub const FREED_INLINE_MAX_TOKENS: u64 = 20_000;
 pub const POLICY_STEPS_PER_COST_UNIT: u64 = 1_000;
 /// Maximum steps that call rules may take on a request thread.
 pub const INLINE_CALL_STEPS_MAX: u64 = 2_000;
-/// Bytes of a call's arguments per cost unit in that queue. Smaller calls are handled inline.
+/// Bytes of a call's arguments per cost unit in the policy thread queue. A call with fewer bytes is
+/// handled inline.
 pub const ARGUMENT_BYTES_PER_COST_UNIT: u64 = 16 * 1024;
 /// The compiled policy cache's capacity, in steps. A step takes about 100 bytes of memory.
 pub const COMPILED_POLICIES_MAX_STEPS: u64 = 5_000_000;
@@ -119,25 +120,26 @@ pub const HOST_MEASURED_EVERY_S: u64 = 10;
 pub const MEMORY_ASSUMED_BYTES: u64 = 4 * 1024 * 1024 * 1024;
 /// Disk space reserved for the log and for revocations, in addition to room for a snapshot.
 pub const DISK_RESERVE_BYTES: u64 = 1024 * 1024 * 1024;
-/// The pause between disk growth measurements, multiplied by the number of audit chains. About 100
-/// times as long as measuring one chain takes.
+/// The pause between disk growth measurements is this value times the number of audit chains.
+/// Measuring one chain takes about 1% of this time.
 pub const GROWTH_PAUSE_PER_CHAIN_MS: u64 = 300;
 
 /// A chain with this many unarchived events is uploaded without waiting for `audit.archive_every`.
 pub const UPLOAD_DUE_EVENTS: u64 = 50_000;
 /// Events per journal read during an upload.
 pub const UPLOAD_CHUNK_MAX_RECORDS: usize = 2_048;
-/// Maximum chains that the leader uploads concurrently. It may prune the same number in addition.
+/// Maximum chains that the leader uploads concurrently. Pruning has a separate limit of the same
+/// size.
 pub const CHAINS_AT_ONCE_MAX: usize = 8;
-/// Chains that the leader checks for a due upload or pruning per round, which takes half a second.
+/// Maximum chains that the leader checks for upload or pruning work in each half-second round.
 pub const CHAINS_SCANNED_PER_ROUND_MAX: usize = 2_048;
 /// Maximum backoff after archive failures. Backoff starts at one second and doubles each time.
 pub const ARCHIVE_PAUSE_MAX_S: u64 = 16;
 /// How often each voter probes a healthy archive.
 pub const ARCHIVE_PROBE_EVERY_S: u64 = 300;
 
-/// A chain is pruned at most this many times per retention period, or hourly if that is more
-/// frequent.
+/// The interval between pruning runs on a chain is the retention period divided by this number,
+/// capped at [`PRUNING_PAUSE_MAX_S`].
 pub const PRUNINGS_PER_RETENTION_MAX: u64 = 10;
 /// The maximum time a prunable event waits to be batched with others.
 pub const PRUNING_PAUSE_MAX_S: u64 = 3_600;
@@ -169,16 +171,18 @@ pub const AUDIT_CHUNK_MAX_BYTES: usize = 1024 * 1024;
 pub const AUDIT_WINDOW_RECORDS: usize = 512;
 /// Records that a full chain check reads before yielding its thread to other readers.
 pub const AUDIT_VERIFY_TURN_RECORDS: u64 = 16_384;
-/// How far a token's event timestamps may fall outside its lifetime, which runs from its id's
-/// timestamp to its latest possible expiry.
+/// The margin on each side of the time range that is searched for a token's events. That range runs
+/// from the timestamp in the token's id to its latest possible expiry.
 pub const AUDIT_TOKEN_SLACK_S: u64 = 3_600;
 /// The window for measuring audit log growth: one day, to cover both peak and off-peak hours.
 pub const AUDIT_GROWTH_PERIOD_MAX_S: u64 = 86_400;
 /// The minimum window, used for a newly created cluster.
 pub const AUDIT_GROWTH_PERIOD_MIN_S: u64 = 60;
-/// Sealed events required before the forecast uses their measured size.
+/// How many events the journal's sealed segments must hold before the disk forecast uses their
+/// measured size.
 pub const AUDIT_GROWTH_SAMPLE_MIN_EVENTS: u64 = 1_000;
-/// The event size assumed until then: a `token.issued` event plus its index entries.
+/// The event size that is assumed until there are enough events to measure. It is the size of a
+/// `token.issued` event plus its index entries.
 pub const AUDIT_EVENT_USUAL_BYTES: u64 = 130;
 /// The size of an event's row in the statistics summaries.
 pub const AUDIT_EVENT_SUMMARY_BYTES: u64 = 22;
@@ -199,7 +203,7 @@ pub const FETCHED_KEYS_MAX: usize = 100;
 pub const FETCHED_KEPT_MIN_S: u64 = 60;
 /// Maximum cache lifetime for fetched keys.
 pub const FETCHED_KEPT_MAX_S: u64 = 86_400;
-/// How much longer stale keys may be used while refetching them fails.
+/// How long expired keys may still be used if they cannot be fetched again.
 pub const FETCHED_STALE_MAX_S: u64 = 86_400;
 /// Minimum interval between attempts to fetch one issuer's keys.
 pub const FETCH_AGAIN_S: u64 = 30;
@@ -235,10 +239,10 @@ pub const SUMMARY_STRETCH_RECORDS: u64 = 65_536;
 pub const SUMMARY_KEYS_MAX_BYTES: usize = 1024 * 1024;
 /// A summary ends early once its events' JSON reaches this size.
 pub const SUMMARY_EVENTS_MAX_BYTES: u64 = 64 * 1024 * 1024;
-/// A summary is rewritten once it is this many events behind. Until then, queries read them from
-/// the journal.
+/// A summary is rewritten once it is this many events behind. Until then, queries read the newer
+/// events from the journal.
 pub const SUMMARY_BEHIND_MAX_RECORDS: u64 = 2_048;
-/// How often a node checks for summaries that have fallen that far behind.
+/// How often a node checks for summaries that are [`SUMMARY_BEHIND_MAX_RECORDS`] events behind.
 pub const SUMMARY_LOOK_EVERY_MS: u64 = 500;
 
 /// How long a token request may wait on an overloaded node before it gets a 503.
@@ -248,13 +252,14 @@ pub const TOKEN_WAIT_MAX_MS: u64 = 250;
 pub const TOKEN_REJECTIONS_PER_THREAD_SECOND: u64 = 500;
 /// Maximum delay for a rejection. Must stay below the gateway's 5 s timeout.
 pub const TOKEN_REJECTION_DELAY_MAX_MS: u64 = 4_000;
-/// How long a token request may wait during a burst or a stall. A node whose backlog lasts longer is
-/// overloaded.
+/// How long a token request may wait during a burst or a stall. If a backlog lasts longer than
+/// this, the node counts as overloaded.
 pub const TOKEN_BURST_MAX_MS: u64 = 3_000;
 /// Maximum token requests per batch. Each batch is one log entry.
 pub const TOKEN_BATCH_MAX_REQUESTS: usize = 128;
-/// After this long, the next batch is dispatched without waiting for in-flight batches. Otherwise
-/// requests would pay the latency of a distant node or slow disk twice.
+/// The longest that a batch waits for in-flight batches to finish. Without this limit, a request
+/// would pay the latency of a distant node or slow disk twice: once for the previous batch, and
+/// once for its own.
 pub const TOKEN_BATCH_GAP_MAX_MS: u64 = 10;
 /// With this many batches in flight, new requests wait and form a larger batch.
 pub const TOKEN_BATCHES_IN_FLIGHT: usize = 2;
@@ -292,8 +297,8 @@ pub const WEBHOOK_QUEUE_MAX_RECORDS: usize = 256;
 pub const WEBHOOK_QUEUE_MAX_BYTES: usize = 256 * 1024;
 /// How many events an endpoint may skip before its new position is recorded.
 pub const WEBHOOK_UNREPORTED_EVENTS_MAX: u64 = 4_096;
-/// How long a new position may go unrecorded if a retention period is set, since pruning waits for
-/// it.
+/// How long an endpoint's new position may go unrecorded if a retention period is set. Events
+/// cannot be pruned until the recorded position has passed them.
 pub const WEBHOOK_UNREPORTED_MAX_S: u64 = 60;
 /// How long an endpoint waits when the node cannot start another attempt.
 pub const WEBHOOK_PAUSE_MS: u64 = 200;
@@ -340,13 +345,14 @@ pub const ARGUMENT_PATH_MAX_BYTES: usize = 160;
 pub const ARGUMENT_LIST_SHORT_MAX: usize = 10;
 /// Maximum rows for a call's values. A call with more is shown as an excerpt, and as JSON.
 pub const ARGUMENT_ROWS_MAX: usize = 500;
-/// Maximum rows of such an excerpt.
+/// Maximum rows in the excerpt of a call that exceeds [`ARGUMENT_ROWS_MAX`].
 pub const ARGUMENT_EXCERPT_ROWS: usize = 50;
-/// Maximum size of such an excerpt.
+/// Maximum size of the excerpt of a call that exceeds [`ARGUMENT_ROWS_MAX`].
 pub const ARGUMENT_EXCERPT_MAX_BYTES: usize = 64 * 1024;
 /// A request can be approved in a batch only if its arguments or scopes fit in this many lines.
 pub const BATCHED_LINES_MAX: usize = 20;
-/// The step budget per rule stage when forecasting an approval for a list.
+/// The step budget for forecasting one approval in a list. It applies separately to token rules and
+/// to call rules.
 pub const LISTED_FORECAST_STEPS_MAX: u64 = 20_000;
 
 // The core stores every URL that the outbound guard accepts.

@@ -1,7 +1,7 @@
 //! Named objects, and which of them a caller can read.
 //!
-//! A page's `names`, the search endpoint and chat messages all look up objects here, so none reveals
-//! more than the corresponding list endpoint.
+//! The `names` field of list responses, the search endpoint and chat messages all look up objects
+//! here. This ensures that none of them reveals more than the object's own list endpoint would.
 
 use std::{borrow::Cow, fmt::Display, str::FromStr};
 

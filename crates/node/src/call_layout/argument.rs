@@ -10,7 +10,7 @@ use crate::limits;
 /// One row of the layout.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Argument {
-    /// Such as `items[2].sku`, escaped.
+    /// The argument's escaped path, such as `items[2].sku`.
     pub path: String,
     /// The whole value, escaped. Only long text has line breaks.
     pub text: String,

@@ -54,8 +54,9 @@ pub struct Rank {
     /// How many long lists the argument is in.
     pub long_lists: usize,
     pub tier: Tier,
-    /// For each step of the path: a member's size and position, or an item's index. So scalars
-    /// precede containers, and a small object precedes one that is stuffed with decoys.
+    /// Breaks ties within a tier. Each step of the path adds an object member's size and position,
+    /// or a list item's index. As a result, scalars sort before containers, and a small object
+    /// sorts before one that is padded with decoy members.
     steps: Vec<usize>,
 }
 
@@ -139,6 +140,8 @@ impl<'a> Flattened<'a> {
             self.objects.push(Nested { path: place.path, members });
         }
 
+        // Keep a small object's rows together by giving them all the rank of the most important
+        // one.
         let leaves = &mut self.leaves[first..];
         let chars: usize = leaves.iter().map(|leaf| leaf.argument.width()).sum();
         if chars <= SMALL_OBJECT_MAX_CHARS
@@ -177,7 +180,8 @@ impl<'a> Flattened<'a> {
             return Tier::Featured;
         }
         if TELLING_NAMES.iter().any(|telling| telling.eq_ignore_ascii_case(name)) {
-            // Check the parent's declaration, or an agent could flood this tier with `to.to.cc…`.
+            // Require a declared parent. Otherwise an agent could flood the `Telling` tier with
+            // nested names such as `to.to.cc`.
             let is_declared = parent.path.is_empty() || !matches!(parent.property.ty(), Type::Dyn);
             return if is_declared { Tier::Telling } else { Tier::UndeclaredTelling };
         }

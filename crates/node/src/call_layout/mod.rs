@@ -1,9 +1,10 @@
 //! Lays out a call's arguments for its reviewers. The API, the approval page, the dashboard and the
 //! CLI all display this layout unchanged.
 //!
-//! The agent controls every name and value, and may pad them to hide one. So the arguments are
-//! flattened into rows, and sorted: short before long, and declared before undeclared. Nothing is
-//! left out, different calls never get the same rows, and the rows grow only linearly with the call.
+//! The agent controls every name and value, and may add padding to hide an important argument. So
+//! the arguments are flattened into rows, and sorted: short before long, and declared before
+//! undeclared. Nothing is left out, and different calls never get the same rows. The size of the
+//! layout is linear in the size of the call.
 
 mod argument;
 mod leaves;
@@ -38,10 +39,14 @@ pub struct Layout {
 /// The sections of a layout, in order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Section {
+    /// The most important short rows.
     Leading,
-    /// Important long values, such as a padded recipient, that many short rows must not bury.
+    /// Important long values, such as a padded recipient. They come before `Crowd` so that a large
+    /// number of short rows cannot bury them.
     LongTelling,
+    /// The remaining short rows.
     Crowd,
+    /// The remaining long rows.
     Long,
 }
 

@@ -8,7 +8,7 @@ use authrai_token::verbatim::Verbatim;
 
 use crate::{call_summary::string_argument, limits::ARGUMENT_LINE_MAX_CHARS};
 
-/// In a run of spaces, one in this many is escaped so that the run stays visible.
+/// In a long run of spaces, one space is escaped at this interval so that the run stays visible.
 const SPACE_RUN_MAX: usize = 32;
 /// Consecutive line breaks beyond this many are escaped.
 const LINE_BREAK_RUN_MAX: usize = 2;
@@ -118,7 +118,8 @@ fn is_word_char(c: char) -> bool {
     c.is_alphanumeric() || resembles_latin(c)
 }
 
-/// Combining accents, Greek, Cyrillic, Armenian, Cherokee, letterlike symbols, Roman numerals and
+/// Returns whether `c` could be mistaken for a Latin letter or part of one. Covers combining
+/// accents, Greek, Cyrillic, Armenian, Cherokee, letterlike symbols, Roman numerals and
 /// mathematical letters.
 const fn resembles_latin(c: char) -> bool {
     matches!(

@@ -171,11 +171,12 @@ impl Layers {
         let text = match std::fs::read_to_string(path) {
             Ok(text) => text,
             Err(error) => {
-                return self.problems.push(format!(
+                self.problems.push(format!(
                     "cannot read the configuration file {}: {error}. Check the path, or omit \
                      --config to use defaults and environment variables",
                     path.display()
                 ));
+                return;
             }
         };
 
@@ -303,7 +304,7 @@ impl Layers {
             Profile::Serve => self.reject_dev_keys(),
         }
 
-        // `read` reports an invalid `listen`.
+        // An invalid `listen` can be ignored here, because `read` reports it later.
         let listen = SocketAddr::parse(self.text("listen"));
         let has_tls = !self.text("tls.certificate_file").is_empty();
         let url = listen.map_or_else(|| "http://".to_owned(), |listen| local_url(listen, has_tls));
@@ -420,7 +421,7 @@ fn is_section(name: &str) -> bool {
     KEYS.iter().any(|key| key.name.split_once('.').is_some_and(|(section, _)| section == name))
 }
 
-/// Returns a value as a string, or describes it if it has the wrong TOML type.
+/// Converts a TOML value to a string. If it has the wrong type, the error describes the value.
 fn toml_text(key: &Key, value: &Spanned<DeValue<'_>>) -> Result<String, String> {
     match value.get_ref() {
         DeValue::String(text) if key.quoted => Ok(text.as_ref().to_owned()),

@@ -1,8 +1,8 @@
 //! Node configuration.
 //!
 //! Flags override environment variables, which override the TOML file, which overrides the
-//! defaults. `docs/configuration.md` is generated from `schema`. We don't use figment or config
-//! because they stop at the first invalid value and don't report its line number.
+//! defaults. `docs/configuration.md` is generated from `schema`. We don't use the `figment` or
+//! `config` crates because they stop at the first invalid value and don't report its line number.
 
 mod addresses;
 mod audit;

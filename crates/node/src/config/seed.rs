@@ -18,6 +18,7 @@ impl Config {
     /// Returns a command that extends a restored cluster's retention period, if the configured one
     /// is longer. Otherwise an old backup's events would be pruned before an operator could act.
     pub fn longer_retention(&self, state: &State) -> Option<SetAuditSettings> {
+        // Only an explicitly configured retention counts, not the default.
         self.origin("audit.retention")?;
         let retention = Some(self.audit.retention);
         let is_longer = state.audit.retention.is_shorter_than(self.audit.retention);

@@ -42,7 +42,8 @@ pub struct OutgoingMessage<'a> {
     pub id: &'a str,
     /// The `webhook-timestamp`: when this attempt started, in seconds since the Unix epoch.
     pub timestamp_s: u64,
-    /// The signing secrets: one, two during a rotation, or none if the URL is the secret.
+    /// The signing secrets. There is normally one, and two during a rotation. A chat webhook has
+    /// none, because its URL is the secret.
     pub secrets: &'a [SigningSecret],
     /// The JSON payload.
     pub body: Vec<u8>,
@@ -74,7 +75,7 @@ impl Destination {
     ///
     /// # Errors
     ///
-    /// If the key file cannot decrypt it.
+    /// Fails if the key file cannot decrypt the URL or a secret.
     pub fn open(keys: &KeyFile, webhook: &Webhook, at: Millis) -> Result<Self, OpenError> {
         let url = open_url(keys, webhook)?;
 
@@ -217,7 +218,8 @@ impl Deliverer {
         &self,
         message: OutgoingMessage<'_>,
     ) -> Result<(u16, String, Option<Duration>), DeliveryError> {
-        // IP literals are never resolved, so the guard would not see them.
+        // Check the URL here, because the SSRF guard runs during DNS resolution and never sees a
+        // host that is an IP literal.
         let url =
             check_url(message.url, &self.private_hosts).map_err(|_| DeliveryError::Forbidden)?;
         let keep = self.kept.keep(url.origin().ascii_serialization());
@@ -263,8 +265,9 @@ fn retry_after(response: &Response) -> Option<Duration> {
     Some(Duration::from_secs(seconds.min(limits::CHAT_RETRY_AFTER_MAX_S)))
 }
 
-/// Removes a URL's secret path and query from a response. Error pages echo them, in any encoding,
-/// so each long run of letters and digits is removed too.
+/// Removes a URL's secret path and query from a response, since error pages often echo them. The
+/// page may encode them differently, so each long alphanumeric part of the secret is also removed
+/// on its own.
 fn redacted(body: &str, secret: &str) -> String {
     let runs = secret.split(|c: char| !c.is_ascii_alphanumeric());
     let parts = std::iter::once(secret).chain(runs).filter(|part| part.len() > 5);

@@ -68,7 +68,8 @@ pub fn is_for(
 }
 
 impl Event {
-    /// Looks up the approval that the event cancels, since the event has little more than its ID.
+    /// Looks up the approval that the event cancels. The event itself contains little more than the
+    /// approval's ID.
     fn canceled<'a>(&self, state: &'a State, tenant: Tenant) -> Option<&'a Approval> {
         if self.event != "approval.canceled" {
             return None;
@@ -118,8 +119,8 @@ impl Event {
             return Some(current.into_iter().collect());
         };
 
-        // The target may have moved to another resource since the event. If both happened in the
-        // same millisecond, the event could concern either resource.
+        // The target may have been reassigned to another resource since the event. If the event and
+        // the reassignment have the same timestamp, the event could concern either resource.
         let at = rfc3339::parse_ms(&self.at)?;
         let mut resources = Vec::new();
         if at <= change.at {

@@ -63,8 +63,10 @@ pub const CERTIFICATES: [&str; 2] = ["api", "peers"];
 pub struct Host(Arc<ArcSwap<HostStatus>>);
 
 impl Host {
-    /// Measures once, then periodically on a dedicated thread. That thread also calls `growths`,
-    /// which may be slow and returns each audit chain's growth if it can be measured.
+    /// Measures the host once, then periodically on a dedicated thread.
+    ///
+    /// `growths` returns each audit chain's growth, or `None` if it cannot be measured. It is only
+    /// called on that thread, so it may be slow.
     #[must_use]
     pub fn watch(
         config: &Config,

@@ -54,7 +54,8 @@ impl AuthMachine {
     fn run(&mut self, at: Millis, command: &Command, records: &mut Vec<Record>) -> CommandResult {
         let decision = self.state.decide(at, command)?;
         for event in &decision.events {
-            // Check first, so that the event that turns the setting off still has the address.
+            // Read the setting before applying the event, so that the event that disables address
+            // recording still includes the client's address.
             let records_address = command.client_address.is_some()
                 && self.state.organizations.settings(event.chain).record_client_address;
             let address = if records_address { command.client_address } else { None };
@@ -259,8 +260,8 @@ impl Machine for AuthMachine {
         }
     }
 
-    /// Rebuilds the tree from the pruned edge. It must reproduce each record's inner hashes and,
-    /// finally, the edge in the state.
+    /// Returns a checker that rebuilds the Merkle tree, starting from the last pruned event. Each
+    /// record's stored hashes must match the rebuilt ones, and the final head must match the state.
     fn checker(&self, key: &[u8]) -> Checker {
         let ends = self.chain(key);
         let mut head = ends.pruned.clone();

@@ -1,8 +1,9 @@
 //! Compile-time checks of the relationships between limits.
 //!
-//! An item accepted by one limit must also fit every downstream limit. Equal limits would conflict:
-//! an event is larger than its command, a reply contains the resource, and escaping makes strings
-//! longer. The cluster crate's `limits` module checks its own relationships.
+//! An item accepted by one limit must also fit every downstream limit. Making the limits equal is
+//! not enough, because data grows along the way: an event is larger than its command, a reply wraps
+//! the resource, and escaping lengthens strings. The cluster crate's `limits` module checks its own
+//! relationships.
 
 use authrai_audit::limits::AUDIT_ROW_MAX_BYTES;
 use authrai_cluster::limits::{
@@ -29,7 +30,7 @@ const _: () = assert!(STORED_ITEM_MAX_BYTES > 2 * 2 * PROPOSED_MAX_BYTES);
 // A reply contains an item, or a stored reply with its encrypted secret.
 const _: () = assert!(STORED_ITEM_MAX_BYTES + HEAD_MAX_BYTES < REPLY_MAX_BYTES);
 const _: () = assert!(4 * IDEMPOTENCY_REPLY_MAX_BYTES as usize <= STORED_ITEM_MAX_BYTES);
-// A non-voter forwards every request that a voter accepts, and returns the response.
+// A non-voter must be able to forward any request that a voter accepts, and its response.
 const _: () = assert!(CONFIGURATION_MAX_BYTES + HEAD_MAX_BYTES < QUERY_MAX_BYTES);
 const _: () = assert!(CALL_BODY_MAX_BYTES + HEAD_MAX_BYTES < QUERY_MAX_BYTES);
 const _: () = assert!(FORWARDED_RESPONSE_MAX_BYTES + HEAD_MAX_BYTES < QUERY_MAX_BYTES);
@@ -46,6 +47,7 @@ const _: () = assert!(2 * ITEM_MAX_BYTES < REPLY_MAX_BYTES);
 // A policy update event contains both the old and new rules, with worst-case escaping.
 const _: () = assert!(2 * 6 * POLICY_MAX_BYTES < EVENT_MAX_BYTES);
 const _: () = assert!(2 * POLICY_MAX_BYTES < ITEM_MAX_BYTES);
-// A stored reply fits in an item with the rest of its record, and holds a resource with all its tools.
+// A stored reply must fit in one item together with the rest of its idempotency record. It must
+// also have room for a resource with all its tools.
 const _: () = assert!(IDEMPOTENCY_REPLY_MAX_BYTES as usize + 1024 <= ITEM_MAX_BYTES);
 const _: () = assert!(TOOLS_MAX_BYTES + 32 * 1024 <= IDEMPOTENCY_REPLY_MAX_BYTES as usize);

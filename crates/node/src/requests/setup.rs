@@ -1,7 +1,8 @@
 //! Sets up a new cluster's first keys and initial settings. Also replaces a lost operator key.
 //!
 //! No caller can authenticate before the first key exists, so the node proposes these commands
-//! itself. The core accepts such keys only while the cluster has nothing to take over.
+//! itself. To prevent a takeover, the core accepts such keys only while the cluster has nothing
+//! that they could give access to.
 
 use std::time::Duration;
 
@@ -188,8 +189,8 @@ pub async fn development_key(
 const DEV_ADMINISTRATOR: &str = "Development administrator";
 
 /// Returns the secret of a new sign-in link for a development node's local administrator. If that
-/// person was erased, suspended or lost the role, a new person is created instead: the node never
-/// undoes such a change.
+/// person was erased or suspended, or is no longer an administrator, a new person is created
+/// instead. The node never undoes such a change.
 pub async fn development_link(requests: &Requests, org: OrgId) -> Result<Secret, CommandError> {
     let view = requests.views().load_full();
     let existing = view.state.people.list(&(org, PersonStatus::Active)).find(|person| {

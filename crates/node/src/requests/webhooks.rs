@@ -46,8 +46,8 @@ impl Requests {
         outbound::check_url(url, self.actors.node.deliverer.private_hosts()).map(|_| ())
     }
 
-    /// Returns the command that creates an endpoint, and its signing secret unless it is a chat.
-    /// The URL must have passed [`Requests::check_webhook_url`].
+    /// Returns the command that creates an endpoint, and the endpoint's signing secret. A chat
+    /// webhook has no signing secret. The URL must have passed [`Requests::check_webhook_url`].
     ///
     /// # Errors
     ///
@@ -99,7 +99,7 @@ impl Requests {
             return Ok(UpdateWebhook { url: Some(url), ..no_change });
         }
 
-        // Compare hashes, so that the time taken reveals nothing about the secret.
+        // A chat's URL is a secret. Compare hashes, so that timing reveals nothing about it.
         if open_url(keys, webhook).is_ok_and(|old| Sha256::digest(&*old) == Sha256::digest(&url)) {
             return Ok(no_change);
         }
@@ -109,7 +109,8 @@ impl Requests {
         Ok(UpdateWebhook { url: Some(origin_only(&url)), sealed_url: Some(sealed), ..no_change })
     }
 
-    /// Creates an endpoint, and returns it with its signing secret unless it is a chat.
+    /// Creates an endpoint and returns it with its signing secret. A chat webhook has no signing
+    /// secret.
     ///
     /// # Errors
     ///
@@ -178,6 +179,7 @@ impl Requests {
 
         let at = clock::now_ms();
         let key_file = &self.actors.node.key_file;
+        // If this node missed a key rotation, report that rather than a decryption failure.
         key_file.active()?;
         let destination = Destination::open(key_file, webhook, at)
             .map_err(|error| CommandError::Failed(error.to_string()))?;

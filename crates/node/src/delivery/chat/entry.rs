@@ -23,7 +23,8 @@ use crate::{
     objects::{Object, Reader},
 };
 
-/// One event in a message. Only the link may be trusted.
+/// One event in a message. Its text and details may contain input from agents, so only the link is
+/// trusted.
 #[derive(Debug, Clone, Default)]
 pub struct Entry {
     /// The event's name.
@@ -57,7 +58,8 @@ impl Entry {
         let approval = id.and_then(|id| state.approvals.find(webhook.tenant, id));
         let waiting = if name == APPROVAL_REQUESTED { approval } else { None };
 
-        // A waiting approval lists its arguments in the details.
+        // Keep the arguments out of the sentence if the webhook excludes them, or if they are
+        // listed in the details, as they are for a pending approval.
         if let Some(data) = event["data"].as_object_mut()
             && (!webhook.include_arguments || waiting.is_some())
         {
@@ -112,7 +114,8 @@ fn details(
 ) -> Vec<String> {
     let mut facts =
         vec![format!("Expires {}", minute(&rfc3339::seconds(approval.expires_at / 1000)))];
-    // The agent chooses the target, so it may imitate a resource's name.
+    // Flag an unregistered target, because the agent could make it look like a registered
+    // resource's name.
     let target = &approval.target_service;
     if target != ANY_TARGET && state.resources.at(approval.tenant, target).is_none() {
         facts.push("Not a registered resource".to_owned());

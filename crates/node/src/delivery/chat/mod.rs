@@ -1,7 +1,8 @@
 //! Messages for Slack and Microsoft Teams.
 //!
-//! Agents choose much of the text, so all of it goes into elements that the service does not parse,
-//! and is defanged as well. Only links that AuthRAI builds are markup.
+//! Agents choose much of the text, so all text goes into elements that the service does not parse
+//! as markup. Anything that looks like a mention or a link is also broken up. The only markup is
+//! the links that AuthRAI builds itself.
 
 mod entry;
 mod payload;
@@ -21,8 +22,8 @@ pub use rejection::explain_rejection;
 use self::entry::Link;
 use crate::limits::{CHAT_ENTRIES_MAX, CHAT_LINES_MAX};
 
-/// Returns the body of one message with all `entries`. Waiting approvals come first, and entries
-/// beyond [`CHAT_ENTRIES_MAX`] are only counted.
+/// Returns the body of one message with all `entries`. If there are more than [`CHAT_ENTRIES_MAX`],
+/// approval requests take priority, and the entries that do not fit are summarized as counts.
 pub fn message(webhook: &Webhook, public_url: &str, mut entries: Vec<Entry>) -> Vec<u8> {
     let is_test = webhook.tenant.environment == Environment::Test;
     if entries.len() > CHAT_ENTRIES_MAX {

@@ -28,7 +28,7 @@ pub(super) fn slack(entries: &[Entry]) -> Value {
             "text": {"type": "plain_text", "text": text, "emoji": false},
         }));
 
-        // A button would show a warning unless the Slack app also handles interactions.
+        // Use a text link. Slack shows a warning on a button unless the app handles interactions.
         if let Some(Link { label, url }) = &entry.link {
             let link = format!("<{}|{label}>", escaped(url));
             blocks.push(json!({
@@ -63,16 +63,16 @@ fn plain_text(entries: &[Entry]) -> String {
     lines.join("\n")
 }
 
-/// Returns what a client shows if it cannot render the card. Teams may parse it, so it has only the
-/// links, and nothing that an agent wrote.
+/// Returns the text that a client shows if it cannot render the card. Teams may parse this text as
+/// markup, so it contains only the links, and nothing that an agent wrote.
 fn fallback_text(entries: &[Entry]) -> String {
     let links = entries.iter().filter_map(|entry| entry.link.as_ref());
     let lines: Vec<_> = links.map(|link| format!("{}: {}", link.label, link.url)).collect();
     if lines.is_empty() { "A message from AuthRAI".to_owned() } else { lines.join("\n") }
 }
 
-/// Returns a payload for the workflow trigger "When a Teams webhook request is received". Unlike a
-/// `TextBlock`, a `TextRun` is not Markdown.
+/// Returns a payload for the workflow trigger "When a Teams webhook request is received". Text goes
+/// into `TextRun` elements, because a `TextBlock` would be parsed as Markdown.
 pub(super) fn teams(entries: &[Entry]) -> Value {
     let mut body = Vec::new();
     for entry in entries {
