@@ -1,5 +1,5 @@
-//! The audit log outside a node: export formats, archive objects, offline verification,
-//! OCSF and sentences.
+//! The parts of the audit log that work without a node: export formats, archive objects, offline
+//! verification, OCSF conversion, and rendering events as sentences.
 
 pub mod archive;
 pub mod format;

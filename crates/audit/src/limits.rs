@@ -4,8 +4,8 @@
 
 /// The uncompressed size at which an object is considered full.
 pub const OBJECT_FULL_BYTES: u64 = 32 * 1024 * 1024;
-/// Maximum size of an object file to read, before or after decompression. Leaves room for the event
-/// that fills the object.
+/// Maximum size of an object file to read, before or after decompression. It is larger than
+/// [`OBJECT_FULL_BYTES`] because an object's last event can overshoot that size.
 pub const OBJECT_MAX_BYTES: u64 = 2 * OBJECT_FULL_BYTES;
 /// The zstd level. Higher levels gain little, because lines are largely hashes and ids.
 pub const OBJECT_COMPRESSION_LEVEL: i32 = 3;

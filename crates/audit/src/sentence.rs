@@ -31,7 +31,7 @@ impl Look {
     }
 }
 
-/// Spans of one line, with hidden characters escaped.
+/// One line of text as a list of styled spans, with invisible characters escaped.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Text(pub Vec<(Look, String)>);
 
@@ -62,8 +62,8 @@ impl fmt::Display for Text {
     }
 }
 
-/// Fills in a template's placeholders, replacing each `[a|b]` with its first complete alternative.
-/// `names` maps ids and resource URLs to display names.
+/// Fills in a template's placeholders. Each `[a|b]` is replaced with the first alternative whose
+/// placeholders all have values. `names` maps ids and resource URLs to display names.
 pub fn fill(template: &str, event: &Value, names: &Value) -> Text {
     // Even parts are outside brackets, and odd parts are inside.
     let parts = template.split(['[', ']']).enumerate().filter_map(|(index, part)| {

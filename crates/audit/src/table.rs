@@ -91,8 +91,8 @@ fn escape_formula(cell: &str) -> String {
     escaped
 }
 
-/// Escapes the first character of each formula inside JSON strings as `\uXXXX`. Outside strings,
-/// `-` can only start a number.
+/// Escapes the first character of each formula inside JSON strings as `\uXXXX`. Nothing outside a
+/// string needs escaping, because the only formula character there is a number's minus sign.
 fn escape_formulas_in_json(text: &str) -> String {
     let mut scanner = FormulaScanner { at_cell_start: true };
     let mut escaped = String::with_capacity(text.len());

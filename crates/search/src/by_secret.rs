@@ -24,7 +24,7 @@ use crate::query::BARE_TOKEN;
 /// The status of a secret that has been rotated.
 const REPLACED: &str = "replaced";
 
-/// What the state knows about a secret.
+/// The result of looking up a secret in the state.
 pub enum SecretMatch {
     /// The secret belongs to this object.
     Found(SearchResult),
@@ -44,8 +44,8 @@ pub fn find(app: &App, view: &View, caller: CallerView<'_>, secret: &str) -> Sec
         Err(_) if secret.starts_with(REFRESH_PREFIX) => of_refresh_token(app, caller, secret),
         Err(_) if secret.starts_with(SIGNING_SECRET_PREFIX) => of_webhook(app, caller, secret),
         Err(_) if secret.starts_with(BARE_TOKEN) => {
-            // The token endpoint issues plain JWTs, and logs may contain a prefixed token's bare
-            // JWT.
+            // Try the JWT with and without the prefix. The token endpoint issues tokens without
+            // one, and a prefixed token may have lost its prefix in a log.
             let prefix = caller.reader.tenant.environment.prefix().as_str();
             of_token(app, view, caller, secret)
                 .or_else(|| of_token(app, view, caller, &format!("{prefix}{secret}")))
@@ -78,8 +78,8 @@ fn of_key(caller: CallerView<'_>, kind: KeyKind, hash: &Hash) -> Option<SecretMa
 }
 
 fn of_agent(caller: CallerView<'_>, hash: &Hash) -> Option<SecretMatch> {
-    // Check first, because `Uncertain` would reveal the number of agents to a caller who cannot
-    // list them.
+    // Check the permission first. Otherwise `Uncertain` would tell a caller who cannot list agents
+    // that there are more of them than the scan limit.
     if !caller.can_list(SearchKind::Agent) {
         return None;
     }
@@ -140,8 +140,8 @@ fn of_token(app: &App, view: &View, caller: CallerView<'_>, text: &str) -> Optio
         return (record.hash == hash).then_some(SecretMatch::Found(result));
     }
 
-    // A signing key is removed after its last token expires, so a very old token is matched only by
-    // ID.
+    // A signing key is removed after its last token expires. A very old token's signature can
+    // therefore no longer be checked, and the token is matched only by its ID.
     match verify::decide(view, &app.issuer, caller.at, &VerifyRequest::of(text)) {
         Verdict::Invalid(Reason::Malformed | Reason::BadSignature) => None,
         _ => Some(SecretMatch::Gone(id.to_string())),

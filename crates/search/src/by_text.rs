@@ -1,8 +1,8 @@
 //! Finds objects by part of their name, address or ID, ranked by relevance.
 //!
-//! There is no index, since every write would pay for it. A search scans the newest
-//! [`SEARCHED_MAX_ITEMS`] objects in each list, and 10,000 take a few milliseconds. Tokens have no
-//! searchable text, so they cost nothing.
+//! There is no index, since maintaining one would slow down every write. A search scans the newest
+//! [`SEARCHED_MAX_ITEMS`] objects in each list. Scanning 10,000 objects takes a few milliseconds.
+//! Tokens have no searchable text, so a text search does not scan them.
 
 use std::cmp::Reverse;
 
@@ -94,7 +94,7 @@ pub fn find(
     for listed in SearchKind::ALL {
         let is_selected = match (kind, listed) {
             (Some(kind), _) => kind == listed,
-            // These would crowd out everything else.
+            // Tokens and approvals are so numerous that they would crowd out all other results.
             (None, SearchKind::Token | SearchKind::Approval) => false,
             (None, SearchKind::Tool) => !text.is_empty(),
             (None, _) => true,
@@ -303,7 +303,8 @@ impl<'a> Matches<'a> {
             return Some(quality);
         }
 
-        // The resource's name can narrow a search, but on its own would match all of its tools.
+        // Some of the words may match the resource's name, but not all of them. Otherwise a search
+        // for a resource would return every one of its tools.
         let has_words = self.terms.are_in(names.chain([resource.name.as_str()]))
             && !self.terms.are_in([resource.name.as_str()]);
         has_words.then_some(MatchQuality::AllWords)
@@ -311,7 +312,8 @@ impl<'a> Matches<'a> {
 
     fn match_text(&self, text: &str) -> Option<MatchQuality> {
         let text = text.to_lowercase();
-        // Substring search preprocesses the needle even when the haystack is too short.
+        // Return early, because `match_indices` preprocesses the query even if the text is too
+        // short to contain it.
         if text.len() < self.query.len() {
             return None;
         }

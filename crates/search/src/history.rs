@@ -1,4 +1,5 @@
-//! Searches the audit log for what is not in the state: events, expired tokens and deleted objects.
+//! Searches the audit log for items that the state does not hold: events, expired tokens and
+//! deleted objects.
 
 use authrai_core::{
     collections::Span,
@@ -17,7 +18,7 @@ use serde_json::Value;
 use super::results::CallerView;
 use crate::limits::SEARCH_LOG_MAX_RECORDS;
 
-/// Deletable kinds, by ID prefix.
+/// The kinds of objects that can be deleted, with their ID prefixes.
 const DELETABLE: [(&str, SearchKind); 11] = [
     ("agent", SearchKind::Agent),
     ("usr", SearchKind::Person),
@@ -120,7 +121,7 @@ impl<'a> History<'a> {
             Some((event, agent))
         });
         let Some((issued, agent)) = issued else {
-            // Only a miss requires a scan, so charge the budget here.
+            // A token that is not found causes a long scan, so charge the budget for it.
             self.budget = self.budget.saturating_sub(AUDIT_ISSUANCE_MAX_RECORDS);
             return Ok(None);
         };
@@ -171,7 +172,8 @@ impl<'a> History<'a> {
         let (last, _) = self.page(filter, Order::Descending, Span::new(0, 1)).await?;
         let Some(event) = last.first() else { return Ok(None) };
 
-        // A key's history also includes what it did to other keys.
+        // Check that the event is about this object. An API key's history also includes the changes
+        // that it made to other keys.
         let member = format!("{noun}_id");
         if event[&member] != id && event["data"][&member] != id {
             return Ok(None);

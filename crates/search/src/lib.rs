@@ -105,7 +105,8 @@ impl Search {
         self.app.pages.permit(self.reader.tenant.org).await
     }
 
-    /// Rejects a kind that the caller cannot see, rather than returning a misleading empty result.
+    /// Returns an error if the caller cannot list `kind`, since an empty result would be
+    /// misleading.
     fn check_kind(&self, kind: Option<SearchKind>) -> ApiResult<()> {
         let Some(kind) = kind else { return Ok(()) };
         let Some(permission) = kind.permission() else { return Ok(()) };
@@ -144,7 +145,7 @@ impl Search {
         kind: Option<SearchKind>,
         limit: usize,
     ) -> ApiResult<Response> {
-        // Clients choose request IDs, so any word may be one.
+        // Clients can choose their own request IDs, so any word could be a request ID.
         let events = match kind {
             None => self.by_request(&text, limit).await?,
             Some(_) => SearchResults::default(),

@@ -78,8 +78,9 @@ fn words<'a>(text: &'a str, symbols: &'static str) -> impl Iterator<Item = &'a s
     text.split(move |c: char| !c.is_ascii_alphanumeric() && !symbols.contains(c))
 }
 
-/// Returns the first node-generated request ID in `text`. It takes precedence over the other IDs in
-/// a pasted error body or log line, because the request's events link to them.
+/// Returns the first node-generated request ID in `text`. If a pasted error body or log line also
+/// contains other IDs, the request ID takes precedence, because the request's events lead to those
+/// objects anyway.
 fn generated_request_id(text: &str) -> Option<&str> {
     words(text, "-").find(|word| {
         let Some(digits) = word.strip_prefix("req-") else { return false };

@@ -4,8 +4,8 @@
 //!
 //! - `{origin}/{first:020}-{last:020}.jsonl.zst`: one full event per line, compressed with zstd;
 //! - `{origin}/{first:020}-{last:020}.tlog-proof`: the first event's receipt under the checkpoint
-//!   of size `last`. Its inclusion path gives the tree's right edge before the object, so each
-//!   object can be verified on its own.
+//!   of size `last`. The receipt's inclusion path gives the Merkle tree's right edge as it was
+//!   before the first event, so each object can be verified on its own.
 
 mod error;
 mod object;

@@ -113,9 +113,10 @@ pub struct Checked {
 }
 
 impl Object {
-    /// Verifies that one of `keys` signed the checkpoint, and that the lines are exactly that
-    /// tree's events in the object's range. Calls `each` for every event in order; do not trust the
-    /// events until this function succeeds.
+    /// Verifies that one of `keys` signed the checkpoint, and that the lines are exactly the events
+    /// that the checkpoint covers in the object's range.
+    ///
+    /// Calls `each` for every event in order. Do not trust the events until this function succeeds.
     ///
     /// # Errors
     ///

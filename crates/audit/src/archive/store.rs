@@ -23,8 +23,8 @@ use crate::limits::{
 
 type AnyError = Box<dyn Error + Send + Sync>;
 
-/// An operation on a hung mount cannot be canceled. It keeps its permit, so hung operations can
-/// never exhaust the blocking thread pool.
+/// Limits concurrent operations. An operation on a hung mount cannot be canceled, so it keeps its
+/// permit even after timing out. Hung operations therefore cannot exhaust the blocking thread pool.
 static OPERATIONS: Semaphore = Semaphore::const_new(ARCHIVE_OPERATIONS_MAX);
 
 /// An archive. Clones share its connections.
@@ -111,7 +111,8 @@ impl Archive {
                     .map_err(|error| self.failed(&error))?;
                 folders.extend(listing.common_prefixes);
             }
-            // Other directories, such as `lost+found`, may be unreadable.
+            // Only descend into directories named after a cluster id. Others, such as `lost+found`,
+            // may be unreadable.
             folders.retain(|folder| {
                 folder.parts().next().is_some_and(|id| hex::decode(id.as_ref()).is_ok())
             });
@@ -132,7 +133,8 @@ impl Archive {
         while let Some(file) = files.try_next().await.map_err(|error| self.failed(&error))? {
             let file_name = file.location.filename().unwrap_or_default();
             let name = ObjectName::of_file(origin, file_name);
-            // A tool that reads every file with this extension would mistake its lines for events.
+            // Report a stray events file. A tool that reads every file with this extension would
+            // mistake its lines for verified events.
             if name.is_none() && file_name.ends_with(".jsonl.zst") {
                 let what =
                     "nodes never write a file with this name, so no checkpoint covers it".into();
@@ -195,7 +197,7 @@ impl Archive {
         }
     }
 
-    /// Runs a bounded operation with a timeout.
+    /// Runs an operation with a timeout, once the concurrency limit allows.
     async fn run<F: Future<Output: Send> + Send + 'static>(
         &self,
         operation: impl FnOnce(Arc<dyn ObjectStore>) -> F,
@@ -206,7 +208,8 @@ impl Archive {
             let permit = OPERATIONS.acquire().await;
             tokio::spawn(async move {
                 let _permit = permit;
-                // A write would create the directory, possibly masking a missing mount.
+                // Check that the directory exists. A write would otherwise create it, which could
+                // hide a missing mount.
                 if let Some(directory) = directory {
                     tokio::task::spawn_blocking(|| std::fs::read_dir(directory).map(drop))
                         .await??;

@@ -1,8 +1,9 @@
 //! Reads one archived chain, either to verify all its objects or to build a proof from a few of
 //! them.
 //!
-//! Each object includes the tree's right edge before it. So a receipt needs one object, and a
-//! consistency proof at most one per tree level. Only one object is held in memory at a time.
+//! Each object includes the Merkle tree's right edge as it was before the object's first event. So
+//! a receipt needs only one object, and a consistency proof needs at most one object per tree
+//! level. Only one object is held in memory at a time.
 
 use std::{collections::BTreeMap, convert::Infallible};
 
@@ -169,8 +170,9 @@ impl ArchivedChain {
         Ok(())
     }
 
-    /// Verifies every object from event `first_seq` on, and that the archive matches the checkpoint
-    /// `against`. Returns all problems found, and fails only if the store does.
+    /// Verifies every object from event `first_seq` on. If `against` is set, also checks that the
+    /// archive matches that checkpoint. Returns a list of all problems found, and returns `Err`
+    /// only if the store itself fails.
     pub async fn check(
         &self,
         first_seq: u64,

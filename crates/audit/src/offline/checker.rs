@@ -25,7 +25,8 @@ pub struct Row<'a> {
     pub hash: &'a str,
 }
 
-/// What the verifier already knows about the chain. By default, only that it starts at event 1.
+/// Known facts about the chain, to check an export against. The default only expects the export to
+/// start at event 1.
 #[derive(Debug, Clone, Default)]
 pub struct Expected {
     /// The first row is the event after this one.
@@ -81,8 +82,8 @@ impl ChainChecker {
 
     /// Checks that `row` is the next row and returns its hash.
     ///
-    /// A row that does not match its own hash was modified. One that matches but does not link is
-    /// misplaced or forged.
+    /// If a row does not match its own hash, it was modified. If it matches its hash but does not
+    /// link to the previous row, it is misplaced or forged.
     pub fn check_row(&self, row: &Row<'_>) -> Result<Hash, RowError> {
         let claimed = hash_from_hex(row.hash).ok_or(RowError::HashMismatch)?;
         let previous = hash_from_hex(row.prev_hash);
@@ -121,7 +122,8 @@ impl ChainChecker {
     /// Checks the current position against the expected edge, head and checkpoint.
     fn compare(&mut self) {
         // Anyone can forge an edge that yields the checkpoint's root. So require at least one row
-        // after the edge: that row's hash authenticates all earlier rows.
+        // between the edge and the checkpoint. That row's hash is then part of the signed root, and
+        // authenticates all earlier rows through the hash chain.
         let is_at_checkpoint =
             self.expected.checkpoint.as_ref().is_some_and(|checkpoint| checkpoint.size == self.seq);
         if self.tree.is_none() && !(is_at_checkpoint && self.seq > self.expected.after_seq) {

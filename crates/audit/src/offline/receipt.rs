@@ -1,7 +1,7 @@
 //! Verifies receipts. A receipt proves that an origin's signed tree contains an event at its `seq`.
 //!
-//! The event in a receipt is not itself signed, and one key signs for all tenants. So verification
-//! recomputes the event's hash and requires the expected origin.
+//! The event in a receipt is not itself signed, so verification recomputes its hash. One key signs
+//! for all tenants, so verification also checks that the receipt has the expected origin.
 
 use authrai_core::{
     Head,
