@@ -90,7 +90,7 @@ pub(super) async fn document(
 
     let claimed = text(&fetched.document, "issuer")?;
     if claimed != issuer {
-        return Err(other_issuer(claimed, issuer));
+        return Err(issuer_mismatch(claimed, issuer));
     }
     Ok(fetched)
 }
@@ -103,7 +103,7 @@ pub(super) fn text<'a>(document: &'a Value, name: &str) -> Result<&'a str, Fetch
     })
 }
 
-fn other_issuer(claimed: &str, trusted: &str) -> FetchFailure {
+fn issuer_mismatch(claimed: &str, trusted: &str) -> FetchFailure {
     let hint = if claimed.trim_end_matches('/') == trusted.trim_end_matches('/') {
         " (they differ by a trailing slash)"
     } else if claimed.eq_ignore_ascii_case(trusted) {

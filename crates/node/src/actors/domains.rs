@@ -130,7 +130,7 @@ impl RechecksState {
         let now = clock::now_ms();
         let interval_ms =
             u64::try_from(self.node.recheck_domains_every.as_millis()).unwrap_or(u64::MAX);
-        let domains = self.next(now.saturating_sub(interval_ms));
+        let domains = self.next_due_domains(now.saturating_sub(interval_ms));
 
         let pass_ms = now.saturating_sub(self.pass_started_at);
         if domains.is_empty() && pass_ms >= interval_ms / PASSES_PER_INTERVAL {
@@ -142,7 +142,7 @@ impl RechecksState {
     }
 
     /// Returns the next few domains last checked at or before `checked_by`.
-    fn next(&mut self, checked_by: Millis) -> Vec<Arc<DnsDomain>> {
+    fn next_due_domains(&mut self, checked_by: Millis) -> Vec<Arc<DnsDomain>> {
         let view = self.node.views.load();
         let due: Vec<_> = view
             .state

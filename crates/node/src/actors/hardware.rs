@@ -24,7 +24,7 @@ fn due_report(node: &NodeContext) -> Option<ReportHardware> {
     let voters = &view.state.capacity.voters;
     let previous = voters.get(&node.id).copied();
 
-    let hardware = current(&node.host.status(), previous, view.state.memory_used())?;
+    let hardware = hardware_to_report(&node.host.status(), previous, view.state.memory_used())?;
     let departed = voters.keys().copied().find(|id| !node.handle.is_voter(*id));
     let is_outdated = previous != Some(hardware) || departed.is_some();
     is_outdated.then_some(ReportHardware { hardware, departed })
@@ -32,7 +32,11 @@ fn due_report(node: &NodeContext) -> Option<ReportHardware> {
 
 /// Returns the hardware to report, or `None` if the measurement failed. Ignores small differences
 /// from the `previous` report, because sizes fluctuate on ZFS and with memory ballooning.
-fn current(host: &HostStatus, previous: Option<Hardware>, state_bytes: u64) -> Option<Hardware> {
+fn hardware_to_report(
+    host: &HostStatus,
+    previous: Option<Hardware>,
+    state_bytes: u64,
+) -> Option<Hardware> {
     let memory_bytes = host.memory_bytes?;
     let mut disk_bytes = host.disk_total_bytes;
     if disk_bytes == 0 {
@@ -55,14 +59,17 @@ fn current(host: &HostStatus, previous: Option<Hardware>, state_bytes: u64) -> O
     }
 
     Some(Hardware {
-        memory_bytes: steady(memory_bytes, previous.map(|previous| previous.memory_bytes)),
-        disk_bytes: steady(disk_bytes, previous.map(|previous| previous.disk_bytes)),
+        memory_bytes: ignore_small_change(
+            memory_bytes,
+            previous.map(|previous| previous.memory_bytes),
+        ),
+        disk_bytes: ignore_small_change(disk_bytes, previous.map(|previous| previous.disk_bytes)),
         is_disk_low,
     })
 }
 
 /// Returns `previous` if `measured` is within about 3% of it, and `measured` otherwise.
-fn steady(measured: u64, previous: Option<u64>) -> u64 {
+fn ignore_small_change(measured: u64, previous: Option<u64>) -> u64 {
     previous.filter(|previous| previous.abs_diff(measured) < previous / 32).unwrap_or(measured)
 }
 
@@ -86,9 +93,9 @@ mod tests {
                 memory_bytes: Some(1),
                 ..HostStatus::default()
             };
-            known = current(&host, known, 0);
+            known = hardware_to_report(&host, known, 0);
             assert_eq!(known.map(|known| (known.disk_bytes, known.is_disk_low)), Some(expected));
         }
-        assert_eq!(current(&HostStatus::default(), known, 0), None);
+        assert_eq!(hardware_to_report(&HostStatus::default(), known, 0), None);
     }
 }

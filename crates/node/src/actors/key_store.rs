@@ -65,7 +65,7 @@ impl KeyStore {
             .recursive(true)
             .mode(0o700)
             .create(&folder)
-            .map_err(|source| failed("create", &folder, source))?;
+            .map_err(|source| io_error("create", &folder, source))?;
         Ok(Self { folder, node, key_file })
     }
 
@@ -76,12 +76,12 @@ impl KeyStore {
         let sealed = match fs::read(&path) {
             Ok(sealed) => sealed,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-            Err(source) => return Err(failed("read", &path, source)),
+            Err(source) => return Err(io_error("read", &path, source)),
         };
 
         let seed = self
             .key_file
-            .open(&self.binding(id), &sealed)
+            .open(&self.associated_data(id), &sealed)
             .ok()
             .and_then(|opened| <[u8; 32]>::try_from(opened.as_slice()).ok());
         let is_retired =
@@ -129,14 +129,15 @@ impl KeyStore {
     ) -> Result<(), KeyStoreError> {
         let path = self.path(id);
         let temporary = path.with_extension("new");
-        let sealed = sealed_by.seal(&self.binding(id), seed);
+        let sealed = sealed_by.seal(&self.associated_data(id), seed);
         let sum = path.with_extension(SUM);
 
-        write_synced(&sum, &checksum(&sealed)).map_err(|source| failed("write", &sum, source))?;
-        write_synced(&temporary, &sealed).map_err(|source| failed("write", &temporary, source))?;
+        write_synced(&sum, &checksum(&sealed)).map_err(|source| io_error("write", &sum, source))?;
+        write_synced(&temporary, &sealed)
+            .map_err(|source| io_error("write", &temporary, source))?;
         fs::rename(&temporary, &path)
             .and_then(|()| sync_folder(&self.folder))
-            .map_err(|source| failed("write", &path, source))
+            .map_err(|source| io_error("write", &path, source))
     }
 
     /// Deletes the files of all keys except `kept`.
@@ -144,16 +145,16 @@ impl KeyStore {
         let kept = [self.path(kept), self.path(kept).with_extension(SUM)];
         for path in self.files()? {
             if !kept.contains(&path) {
-                fs::remove_file(&path).map_err(|source| failed("delete", &path, source))?;
+                fs::remove_file(&path).map_err(|source| io_error("delete", &path, source))?;
             }
         }
-        sync_folder(&self.folder).map_err(|source| failed("sync", &self.folder, source))
+        sync_folder(&self.folder).map_err(|source| io_error("sync", &self.folder, source))
     }
 
     fn files(&self) -> Result<Vec<PathBuf>, KeyStoreError> {
         fs::read_dir(&self.folder)
             .and_then(|listing| listing.map(|entry| entry.map(|entry| entry.path())).collect())
-            .map_err(|source| failed("list", &self.folder, source))
+            .map_err(|source| io_error("list", &self.folder, source))
     }
 
     fn path(&self, id: SigningKeyId) -> PathBuf {
@@ -161,7 +162,7 @@ impl KeyStore {
     }
 
     /// Returns the AEAD associated data: the node id and the key id.
-    fn binding(&self, id: SigningKeyId) -> Vec<u8> {
+    fn associated_data(&self, id: SigningKeyId) -> Vec<u8> {
         let mut binding = b"authrai signing key v1".to_vec();
         binding.extend(self.node.to_be_bytes());
         binding.extend(id.0);
@@ -173,7 +174,7 @@ fn checksum(sealed: &[u8]) -> [u8; 4] {
     crc32fast::hash(sealed).to_le_bytes()
 }
 
-fn failed(action: &'static str, path: &Path, source: io::Error) -> KeyStoreError {
+fn io_error(action: &'static str, path: &Path, source: io::Error) -> KeyStoreError {
     KeyStoreError::Io { action, path: path.to_owned(), source }
 }
 

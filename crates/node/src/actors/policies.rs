@@ -112,7 +112,7 @@ impl ResolvedRequest {
 
     /// Rejects the request if its normalized target is too long. The cost estimates for conditions
     /// assume a maximum target length.
-    fn checked(self) -> Result<Self, CommandError> {
+    fn check_target_length(self) -> Result<Self, CommandError> {
         let max_bytes = size_of::<char>() * authrai_core::limits::TARGET_SERVICE_MAX_CHARS;
         if self.normal_target.as_ref().is_some_and(|normal| normal.len() > max_bytes) {
             let message = "is too long when percent-encoded; use a shorter URL".into();
@@ -276,7 +276,8 @@ impl Policies {
         changes: ApplyPolicies,
         show: impl FnOnce(&Explained) -> T + Send + 'static,
     ) -> Result<T, CommandError> {
-        let resolved = ResolvedRequest::new(self.views.load_full(), request, parties).checked()?;
+        let resolved =
+            ResolvedRequest::new(self.views.load_full(), request, parties).check_target_length()?;
         let org = resolved.tenant.org;
 
         let explained = if changes.0.is_empty() {
@@ -298,7 +299,7 @@ impl Policies {
     fn resolve(&self, request: Request) -> Result<ResolvedRequest, CommandError> {
         let view = self.views.load_full();
         let parties = request.to_ref().parties(&view.state).map_err(CommandError::Rejected)?;
-        ResolvedRequest::new(view, request, parties).checked()
+        ResolvedRequest::new(view, request, parties).check_target_length()
     }
 
     /// Runs `work` on an ordinary policy thread. Fails if `work` panics.
@@ -492,7 +493,7 @@ impl PoliciesState {
 
 /// Returns the tenant's policies in `view`, compiling them if the cached ones differ. Only one
 /// thread compiles a tenant's policies at a time; the others wait for its result.
-fn compiled(latest: &LatestPolicies, view: &View, tenant: Tenant) -> Arc<CompiledPolicies> {
+fn get_or_compile(latest: &LatestPolicies, view: &View, tenant: Tenant) -> Arc<CompiledPolicies> {
     let epoch = view.state.policies.epoch(tenant);
     let mut latest = latest.lock().unwrap_or_else(PoisonError::into_inner);
     if let Some(cached) = &*latest

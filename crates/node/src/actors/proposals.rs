@@ -170,7 +170,7 @@ impl Proposals {
         secret: Option<ReplySecret>,
     ) -> ProposalResult<(R, Option<ReplySecret>)> {
         // Boxed to keep this large future out of every caller's future.
-        typed(Box::pin(self.commit(self.admit(context, action, secret)?)).await?)
+        into_typed_reply(Box::pin(self.commit(self.admit(context, action, secret)?)).await?)
     }
 
     /// Admits a command, unless its organization and lane already have too many in flight.
@@ -318,7 +318,7 @@ impl ReplyReader {
 }
 
 /// Converts a command's outcome to its typed reply.
-pub(super) fn typed<R: Reply>(
+pub(super) fn into_typed_reply<R: Reply>(
     committed: Completed<(Outcome, Option<ReplySecret>)>,
 ) -> ProposalResult<(R, Option<ReplySecret>)> {
     committed.try_map(|(outcome, secret)| match R::read(outcome) {

@@ -140,7 +140,7 @@ impl Sandbox {
         credential: Option<Credential>,
         command: C,
     ) -> Result<C::Reply, CommandError> {
-        typed(self.commit(actor, credential, command.into()))
+        into_typed_reply(self.commit(actor, credential, command.into()))
     }
 
     /// Decides a token request or a call from `actor`.
@@ -190,7 +190,7 @@ impl Sandbox {
         let builder = CommandBuilder { signer: Some(&self.signer), state, now_ms, public_url };
         let (action, token) = builder.command(evaluated, id, &id.0)?;
 
-        let reply = typed(self.commit(actor, None, action))?;
+        let reply = into_typed_reply(self.commit(actor, None, action))?;
         let is_issued = matches!(reply, TokenReply::Issued(_));
         let token = if is_issued { token.map(|token| token.to_string()) } else { None };
         Ok(SandboxDecision { reply, token, explanation, failed_allow })
@@ -220,7 +220,7 @@ impl Sandbox {
     }
 }
 
-fn typed<R: Reply>(committed: Result<Outcome, Rejection>) -> Result<R, CommandError> {
+fn into_typed_reply<R: Reply>(committed: Result<Outcome, Rejection>) -> Result<R, CommandError> {
     let outcome = committed.map_err(CommandError::Rejected)?;
     R::read(outcome)
         .ok_or_else(|| CommandError::Failed("the core returned a reply of the wrong type".into()))

@@ -114,12 +114,14 @@ impl TrustedKeys {
             }
             KeySource::Url(org, url) => {
                 self.at_urls
-                    .get(org, url, has_key, || keys_at(self.fetcher.clone(), url.to_owned()))
+                    .get(org, url, has_key, || fetch_key_set(self.fetcher.clone(), url.to_owned()))
                     .await
             }
             KeySource::Issuer(org, issuer) => {
                 self.of_issuers
-                    .get(org, issuer, has_key, || keys_of(self.fetcher.clone(), issuer.to_owned()))
+                    .get(org, issuer, has_key, || {
+                        discover_key_set(self.fetcher.clone(), issuer.to_owned())
+                    })
                     .await
             }
         }
@@ -159,7 +161,7 @@ impl TrustedKeys {
     ) -> Result<Arc<ProviderMetadata>, CacheError> {
         let IdentityProvider { org, issuer, .. } = provider;
         self.providers
-            .get(*org, issuer, |_| true, || metadata_of(self.fetcher.clone(), issuer.clone()))
+            .get(*org, issuer, |_| true, || fetch_metadata(self.fetcher.clone(), issuer.clone()))
             .await
     }
 
@@ -174,7 +176,7 @@ impl TrustedKeys {
     ) -> Result<Arc<ProviderMetadata>, CacheError> {
         let IdentityProvider { org, issuer, .. } = provider;
         self.providers
-            .refresh(*org, issuer, || metadata_of(self.fetcher.clone(), issuer.clone()))
+            .refresh(*org, issuer, || fetch_metadata(self.fetcher.clone(), issuer.clone()))
             .await
     }
 
@@ -195,7 +197,7 @@ impl TrustedKeys {
 
         let url = discovery::text(&fetched.document, "jwks_uri")?;
         let url = if url.contains('?') { url.to_owned() } else { format!("{url}{query}") };
-        let (keys, _max_age_s) = keys_at(self.fetcher.clone(), url).await?;
+        let (keys, _max_age_s) = fetch_key_set(self.fetcher.clone(), url).await?;
         Ok(Arc::new(keys))
     }
 
@@ -210,24 +212,24 @@ impl TrustedKeys {
     ) -> Result<Arc<KeySet>, CacheError> {
         let IdentityProvider { org, issuer, .. } = provider;
         self.of_issuers
-            .refresh(*org, issuer, || keys_of(self.fetcher.clone(), issuer.clone()))
+            .refresh(*org, issuer, || discover_key_set(self.fetcher.clone(), issuer.clone()))
             .await
     }
 }
 
-async fn keys_at(fetcher: Fetcher, url: String) -> FetchResult<KeySet> {
+async fn fetch_key_set(fetcher: Fetcher, url: String) -> FetchResult<KeySet> {
     let fetched =
         fetcher.get(&url).await.map_err(|error| FetchFailure::of("the key set", &error))?;
     let keys = discovery::keys_of(&fetched.document)?;
     Ok((KeySet::read(keys, limits::FETCHED_KEYS_MAX), fetched.max_age_s))
 }
 
-async fn keys_of(fetcher: Fetcher, issuer: String) -> FetchResult<KeySet> {
+async fn discover_key_set(fetcher: Fetcher, issuer: String) -> FetchResult<KeySet> {
     let fetched = discovery::document(&fetcher, &issuer, "").await?;
-    keys_at(fetcher, discovery::text(&fetched.document, "jwks_uri")?.to_owned()).await
+    fetch_key_set(fetcher, discovery::text(&fetched.document, "jwks_uri")?.to_owned()).await
 }
 
-async fn metadata_of(fetcher: Fetcher, issuer: String) -> FetchResult<ProviderMetadata> {
+async fn fetch_metadata(fetcher: Fetcher, issuer: String) -> FetchResult<ProviderMetadata> {
     let fetched = discovery::document(&fetcher, &issuer, "").await?;
     Ok((ProviderMetadata::read(&fetched.document), fetched.max_age_s))
 }

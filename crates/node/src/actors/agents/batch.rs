@@ -25,7 +25,7 @@ use super::admission::TokenPermit;
 use crate::actors::{
     CommandError, Keys, NodeContext, ProposalResult, RequestContext,
     keys::NodeSigner,
-    proposals::{Proposal, ReplySecret, typed},
+    proposals::{Proposal, ReplySecret, into_typed_reply},
 };
 
 /// The core's reply, and the token if one was issued.
@@ -163,7 +163,7 @@ pub(super) async fn issue(node: &NodeContext, keys: &Keys, batch: Vec<PendingReq
     for ((permit, reply), result) in handlers.into_iter().zip(results) {
         drop(permit);
         // Fails if the client has disconnected. The command took effect regardless.
-        let _ = reply.send(result.and_then(typed));
+        let _ = reply.send(result.and_then(into_typed_reply));
     }
 }
 

@@ -24,7 +24,7 @@ use super::{
 };
 use crate::actors::{
     CommandError, ProposalResult, RequestContext,
-    proposals::{ReplySecret, typed},
+    proposals::{ReplySecret, into_typed_reply},
     slot::call,
 };
 
@@ -150,7 +150,7 @@ impl Agents {
             Err(_) => Box::pin(proposals.commit(proposals.admit(context, action, secret)?)).await?,
         };
 
-        typed(completed)?.try_map(|(reply, secret)| {
+        into_typed_reply(completed)?.try_map(|(reply, secret)| {
             let secret = secret
                 .map(|text| Secret::read(&text))
                 .transpose()

@@ -63,11 +63,12 @@ impl<T> RequestOutcome<T> {
                 Self::Granted(grant)
             }
             TokenReply::Pending(approval) => Self::Pending(approval),
-            TokenReply::Denied(rule) => error_behind(failed, DenialReason::Policy(rule))
+            TokenReply::Denied(rule) => find_evaluation_error(failed, DenialReason::Policy(rule))
                 .map_or(Self::Denied(rule), Self::Unevaluated),
-            TokenReply::Throttled(throttle) => {
-                Self::Throttled(throttle, error_behind(failed, DenialReason::Throttled(throttle)))
-            }
+            TokenReply::Throttled(throttle) => Self::Throttled(
+                throttle,
+                find_evaluation_error(failed, DenialReason::Throttled(throttle)),
+            ),
             TokenReply::NotAllowed(Rejected::ArgumentName) if let Some(name) = unlisted => {
                 Self::Unlisted(name)
             }
@@ -90,7 +91,7 @@ impl CallOutcome {
     }
 }
 
-fn error_behind(
+fn find_evaluation_error(
     failed: Option<&PolicyResult>,
     reason: DenialReason,
 ) -> Option<Arc<EvaluationError>> {

@@ -92,10 +92,10 @@ impl LeaderJob for Pruning {
         drop(view);
 
         let Some(retention_ms) = retention_ms else {
-            return search(node, tenant, &chain, progress).await;
+            return find_oldest_prunable(node, tenant, &chain, progress).await;
         };
         let Some((oldest, _)) = progress.oldest(&chain) else {
-            return search(node, tenant, &chain, progress).await;
+            return find_oldest_prunable(node, tenant, &chain, progress).await;
         };
 
         let now = node.proposals.now_ms();
@@ -125,7 +125,7 @@ impl LeaderJob for Pruning {
 }
 
 /// Continues the search for the oldest event that is not `audit.pruned`.
-async fn search(
+async fn find_oldest_prunable(
     node: &NodeContext,
     tenant: Tenant,
     chain: &ChainState,

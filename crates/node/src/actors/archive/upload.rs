@@ -138,7 +138,7 @@ impl Upload {
                 Some(seqs) if *seqs.start() == first => {
                     let is_committed = false;
                     let (lines, last) = compress(node, tenant, seqs.clone(), is_committed).await?;
-                    Ok((vec![with_proof(node, tenant, first, last, lines).await?], last))
+                    Ok((vec![build_object(node, tenant, first, last, lines).await?], last))
                 }
                 Some(later) => Ok((Vec::new(), later.start() - 1)),
                 None => Ok((Vec::new(), end)),
@@ -149,7 +149,7 @@ impl Upload {
             // The whole object may have been uploaded before the damage.
             let origin = audit::origin(&node.handle.status().cluster_id, tenant);
             match self.archive.fetch(&ObjectName { origin, first, last: end }).await {
-                Ok(object) => return check(node, object).await.map(|_| (Vec::new(), end)),
+                Ok(object) => return verify_object(node, object).await.map(|_| (Vec::new(), end)),
                 Err(ArchiveError::Missing { .. }) => {}
                 Err(error) => return Err(error.into()),
             }
@@ -159,7 +159,7 @@ impl Upload {
         let mut objects = Vec::new();
         for seqs in parts {
             let (lines, last) = compress(node, tenant, seqs.clone(), is_committed).await?;
-            objects.push(with_proof(node, tenant, *seqs.start(), last, lines).await?);
+            objects.push(build_object(node, tenant, *seqs.start(), last, lines).await?);
         }
         Ok((objects, end))
     }
@@ -172,7 +172,7 @@ impl Upload {
         head: &Head,
     ) -> Result<(), TurnError> {
         let object = self.archive.fetch(name).await?;
-        if check(node, object).await? == *head {
+        if verify_object(node, object).await? == *head {
             return Ok(());
         }
 
@@ -193,11 +193,11 @@ impl JobScheduler<Upload> {
 }
 
 /// Verifies an object against the cluster's log keys, and returns the head that it ends at.
-async fn check(node: &NodeContext, object: Object) -> Result<Head, TurnError> {
+async fn verify_object(node: &NodeContext, object: Object) -> Result<Head, TurnError> {
     let log = node.views.load().state.log_keys.clone();
     let keys: Vec<_> =
         log.keys.iter().map(|key| VerifierKey::new(&log.name, key.public_key)).collect();
-    let checked = blocking(move || Ok(object.check(&keys, |_| {}))).await??;
+    let checked = run_blocking(move || Ok(object.check(&keys, |_| {}))).await??;
     Ok(checked.head)
 }
 
@@ -211,7 +211,7 @@ async fn compress(
 ) -> Result<(Vec<u8>, u64), TurnError> {
     let (first, end) = seqs.into_inner();
     let has_room = move |lines: &Lines, last: u64| last < end && (is_committed || !lines.is_full());
-    let mut lines = blocking(Lines::new).await?;
+    let mut lines = run_blocking(Lines::new).await?;
     let mut last = first - 1;
 
     while has_room(&lines, last) {
@@ -219,7 +219,7 @@ async fn compress(
             .audit
             .few_after(tenant, last, UPLOAD_CHUNK_MAX_RECORDS, AUDIT_CHUNK_MAX_BYTES)
             .await?;
-        (lines, last) = blocking(move || {
+        (lines, last) = run_blocking(move || {
             for entry in entries {
                 if has_room(&lines, last) {
                     lines.push(&entry)?;
@@ -231,11 +231,11 @@ async fn compress(
         .await?;
     }
 
-    Ok((blocking(|| lines.finish()).await?, last))
+    Ok((run_blocking(|| lines.finish()).await?, last))
 }
 
 /// Builds the object from these lines, and returns it with the head that its checkpoint signs.
-async fn with_proof(
+async fn build_object(
     node: &NodeContext,
     tenant: Tenant,
     first: u64,
@@ -252,7 +252,7 @@ async fn with_proof(
     Ok((Object { name, lines, proof: receipt.to_string().into_bytes() }, head))
 }
 
-async fn blocking<T: Send + 'static>(
+async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> Result<T, TurnError> {
     let result = spawn_blocking(work).await.unwrap_or_else(|error| Err(error.into()));

@@ -33,7 +33,7 @@ pub(in crate::actors) enum FetchError {
     File(#[from] KeyFileError),
 }
 
-fn message(kind: u8, version: u32) -> Vec<u8> {
+fn encode_message(kind: u8, version: u32) -> Vec<u8> {
     [[kind].as_slice(), &version.to_be_bytes()].concat()
 }
 
@@ -66,7 +66,9 @@ async fn fetch(node: &NodeContext, version: u32, voters: Vec<u64>) -> Result<(),
     // read-only key file would otherwise add an audit event on every retry.
     with_file(node, KeyFile::check_writable).await?;
     for voter in voters {
-        if let Ok(text) = node.handle.query_node(voter, message(KEY_FILE, version), TIMEOUT).await {
+        if let Ok(text) =
+            node.handle.query_node(voter, encode_message(KEY_FILE, version), TIMEOUT).await
+        {
             let text = Zeroizing::new(text);
             with_file(node, move |file| file.merge(&text)).await?;
             tracing::info!(version, voter, "stored a new key in the key file");
@@ -86,7 +88,7 @@ async fn fetch(node: &NodeContext, version: u32, voters: Vec<u64>) -> Result<(),
 ///
 /// Returns the voter's reason if it cannot store the key.
 pub(super) async fn offer(node: &NodeContext, voter: u64, version: u32) -> Result<bool, String> {
-    match node.handle.query_node(voter, message(FETCH_KEY, version), TIMEOUT).await {
+    match node.handle.query_node(voter, encode_message(FETCH_KEY, version), TIMEOUT).await {
         Ok(cause) if cause.is_empty() => Ok(true),
         Ok(cause) => Err(String::from_utf8_lossy(&cause).into_owned()),
         Err(_) => Ok(false),

@@ -41,7 +41,8 @@ impl FixedPolicies {
         at: Millis,
     ) -> Result<FixedEvaluation, CommandError> {
         let parties = request.to_ref().parties(&view.state).map_err(CommandError::Rejected)?;
-        let mut resolved = ResolvedRequest::new(Arc::new(view), request, parties).checked()?;
+        let mut resolved =
+            ResolvedRequest::new(Arc::new(view), request, parties).check_target_length()?;
         resolved.at = Some(at);
 
         let explanation = resolved.explain(&self.0.set);

@@ -52,12 +52,12 @@ impl Policies {
             return Forecast::Unknown;
         };
         if let Some(result) = self.evaluate_inline(&resolved) {
-            return conclude(&resolved, approval, &result, at);
+            return to_forecast(&resolved, approval, &result, at);
         }
 
         let lists_rules = false;
         match Box::pin(self.request_evaluation(resolved.clone(), lists_rules)).await {
-            Ok(explanation) => conclude(&resolved, approval, &explanation.result, at),
+            Ok(explanation) => to_forecast(&resolved, approval, &explanation.result, at),
             Err(_) => Forecast::Unknown,
         }
     }
@@ -98,7 +98,7 @@ impl Forecaster {
         }
 
         match self.evaluate(&resolved) {
-            Some(result) => conclude(&resolved, approval, &result, at),
+            Some(result) => to_forecast(&resolved, approval, &result, at),
             None => Forecast::Unknown,
         }
     }
@@ -117,7 +117,7 @@ impl Forecaster {
     }
 }
 
-fn conclude(
+fn to_forecast(
     resolved: &ResolvedRequest,
     approval: &Approval,
     result: &PolicyResult,
@@ -153,13 +153,13 @@ fn resolve(view: Arc<View>, approval: &Approval, at: Millis) -> Option<ResolvedR
         return None;
     }
 
-    let request = request_of(&view.state, approval)?;
+    let request = rebuild_request(&view.state, approval)?;
     let parties = parties_of(&view.state, approval, &request)?;
-    let resolved = ResolvedRequest::new(view, request, parties).checked().ok()?;
+    let resolved = ResolvedRequest::new(view, request, parties).check_target_length().ok()?;
     Some(ResolvedRequest { at: Some(at), ..resolved })
 }
 
-fn request_of(state: &State, approval: &Approval) -> Option<Request> {
+fn rebuild_request(state: &State, approval: &Approval) -> Option<Request> {
     let call = match &approval.call {
         Some(call) => Some(with_visible_arguments(call)?),
         None => None,

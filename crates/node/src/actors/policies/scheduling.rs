@@ -16,7 +16,7 @@ use authrai_policy::{Explanation, PolicySet};
 use authrai_sys::fair::MeteredSlot;
 
 use super::{
-    CacheEntry, ExplanationResult, Policies, ResolvedRequest, compiled, cost_of, lanes::Lane,
+    CacheEntry, ExplanationResult, Policies, ResolvedRequest, cost_of, get_or_compile, lanes::Lane,
 };
 use crate::{actors::CommandError, limits};
 
@@ -72,7 +72,7 @@ impl Policies {
             let resolved = Arc::clone(&resolved);
             let turn = turn.clone();
             let job = self.lanes.run(lane, org, cost, move || {
-                let policies = compiled(&latest, &resolved.view, resolved.tenant);
+                let policies = get_or_compile(&latest, &resolved.view, resolved.tenant);
                 let evaluate = || attempt(&policies.set, &resolved, lists_rules, call_steps);
                 match turn {
                     Some(turn) => turn.run(evaluate),

@@ -33,7 +33,8 @@ impl Policies {
         let has_policies = policies.list(&tenant).any(|policy| policy.is_active);
         let without_scope = TokenRequest { scope: Vec::new(), ..request.clone() };
         let resolve = |request: TokenRequest| {
-            ResolvedRequest::new(Arc::clone(&view), request.into(), parties.clone()).checked()
+            ResolvedRequest::new(Arc::clone(&view), request.into(), parties.clone())
+                .check_target_length()
         };
 
         if !has_policies {
@@ -73,8 +74,8 @@ impl Policies {
         parties: &Parties,
     ) -> Result<BTreeSet<String>, CommandError> {
         let view = self.views.load_full();
-        let resolved =
-            ResolvedRequest::new(view, request.clone().into(), parties.clone()).checked()?;
+        let resolved = ResolvedRequest::new(view, request.clone().into(), parties.clone())
+            .check_target_length()?;
         let tenant = resolved.tenant;
 
         let tools = resolved.resource.as_ref().and_then(|resource| resource.tools.as_ref());

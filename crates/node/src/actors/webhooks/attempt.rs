@@ -76,7 +76,7 @@ pub(super) async fn make(
 
     // Build the message only after getting a slot, so that queued attempts do not hold messages in
     // memory.
-    let Some((events, body)) = compose(node, &webhook, planned).await else {
+    let Some((events, body)) = compose_message(node, &webhook, planned).await else {
         return fail_lost(node, &webhook, planned).await;
     };
 
@@ -91,7 +91,8 @@ pub(super) async fn make(
         })
         .ok_or(NotSent::NotAllowed)?;
     let at = clock::now_ms();
-    let destination = open(node, webhook, at.max(view.state.clock)).ok_or(NotSent::Unreadable)?;
+    let destination =
+        open_destination(node, webhook, at.max(view.state.clock)).ok_or(NotSent::Unreadable)?;
     if !context.can_deliver() {
         return Err(NotSent::NotAllowed);
     }
@@ -119,7 +120,7 @@ pub(super) async fn make(
             at,
             latency_ms: response.latency_ms,
             retry_at,
-            result: result(response.clone()),
+            result: to_attempt_result(response.clone()),
         });
     }
 
@@ -173,7 +174,7 @@ async fn fail_lost(
 }
 
 /// Returns the id and name of each planned event, and the message's body.
-async fn compose(
+async fn compose_message(
     node: &NodeContext,
     webhook: &Webhook,
     planned: &[PlannedAttempt],
@@ -185,7 +186,7 @@ async fn compose(
     for &PlannedAttempt { seq, .. } in planned {
         let (message, text) = match seq {
             CHECKPOINT_SEQ => (sign_checkpoint(node, webhook.id, webhook.tenant)?, String::new()),
-            seq => read(node, webhook.id, webhook.tenant, seq).await?,
+            seq => read_event(node, webhook.id, webhook.tenant, seq).await?,
         };
         if webhook.format.is_chat() {
             entries.push(Entry::of_event(&node.views.load().state, webhook, &text));
@@ -201,7 +202,7 @@ async fn compose(
 }
 
 /// Reads an event. Returns its message in the standard webhook format, and the event's raw JSON.
-async fn read(
+async fn read_event(
     node: &NodeContext,
     id: WebhookId,
     tenant: Tenant,
@@ -250,7 +251,7 @@ fn sign_checkpoint(node: &NodeContext, id: WebhookId, tenant: Tenant) -> Option<
     }
 }
 
-fn open(node: &NodeContext, webhook: &Webhook, at: Millis) -> Option<Destination> {
+fn open_destination(node: &NodeContext, webhook: &Webhook, at: Millis) -> Option<Destination> {
     Destination::open(&node.key_file, webhook, at)
         .inspect_err(|error| {
             log_limited!(
@@ -263,7 +264,7 @@ fn open(node: &NodeContext, webhook: &Webhook, at: Millis) -> Option<Destination
         .ok()
 }
 
-fn result(response: DeliveryResult) -> AttemptResult {
+fn to_attempt_result(response: DeliveryResult) -> AttemptResult {
     match (response.fault, response.status) {
         (None, Some(status)) => AttemptResult::Delivered(status),
         (fault, status) => AttemptResult::Failed(FailedAttempt {

@@ -48,7 +48,7 @@ pub(super) async fn run(node: Arc<NodeContext>, mut received: mpsc::Receiver<Rep
             reports.push(report);
         }
 
-        let command = command(&reports);
+        let command = build_command(&reports);
         while let Err(error) = node.propose(command.clone()).await {
             warn!(%error, "failed to record webhook results; retrying");
             sleep(PAUSE_AFTER_FAILURE).await;
@@ -60,7 +60,7 @@ pub(super) async fn run(node: Arc<NodeContext>, mut received: mpsc::Receiver<Rep
     }
 }
 
-fn command(reports: &[Report]) -> RecordDeliveries {
+fn build_command(reports: &[Report]) -> RecordDeliveries {
     let mut endpoints = BTreeMap::new();
     for Report { webhook, position, attempt, wants_checkpoint, .. } in reports {
         let progress = endpoints.entry(*webhook).or_insert_with(|| EndpointProgress {

@@ -120,7 +120,8 @@ impl Policies {
             audit.backwards(tenant, past::EVENTS, (bounds.from, bounds.to)).await?;
         let current = self.views.load_full();
         let proposed = self.preview(Arc::clone(&current), tenant, changes).await?;
-        let sides = [self.side(current, tenant).await?, self.side(proposed, tenant).await?];
+        let sides =
+            [self.compile_side(current, tenant).await?, self.compile_side(proposed, tenant).await?];
 
         let mut replay = self
             .run(tenant.org, TURN_COST, move || {
@@ -152,7 +153,7 @@ impl Policies {
         Ok(replay.finish(scan.pruned))
     }
 
-    async fn side(&self, view: Arc<View>, tenant: Tenant) -> Result<Side, CommandError> {
+    async fn compile_side(&self, view: Arc<View>, tenant: Tenant) -> Result<Side, CommandError> {
         let cost = cost_of_rules(&view, tenant);
         let set = self.run(tenant.org, cost, self.compiler(Arc::clone(&view), tenant)).await?;
         Ok(Side::new(view, set))

@@ -102,8 +102,10 @@ impl Skipped {
             }
 
             let others: Vec<&Effect> =
-                applied(states[1 - side], &results[1 - side]).map(|(_, effect)| effect).collect();
-            for (rule_ref, effect) in applied(states[side], result) {
+                throttles_and_approvals(states[1 - side], &results[1 - side])
+                    .map(|(_, effect)| effect)
+                    .collect();
+            for (rule_ref, effect) in throttles_and_approvals(states[side], result) {
                 match effect {
                     _ if others.contains(&effect) => {}
                     Effect::Throttle(_) => self.add(side, rule_ref, SkipReason::Throttle),
@@ -162,7 +164,7 @@ fn covers_changing_resource(
 }
 
 /// Returns the throttles and approval rules in `result`, with their effects.
-fn applied<'a>(
+fn throttles_and_approvals<'a>(
     state: &'a State,
     result: &'a PolicyResult,
 ) -> impl Iterator<Item = (RuleRef, &'a Effect)> {
