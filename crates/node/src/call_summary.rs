@@ -70,15 +70,15 @@ pub fn summary(state: &State, approval: &Approval) -> Option<Vec<SummaryPart>> {
     let resource = state.resources.at(approval.tenant, target).map(AsRef::as_ref);
     let tool = resource.and_then(|resource| resource.tool(&call.tool));
 
-    let (mut parts, omitted) = action(call, tool);
-    parts.extend(place(resource, target));
+    let (mut parts, omitted) = describe_action(call, tool);
+    parts.extend(describe_resource(resource, target));
     parts.extend(omitted);
     Some(parts)
 }
 
 /// Fills in the tool's template. If the template leaves out some arguments, also returns a part
 /// that says how many.
-fn action(call: &Call, tool: Option<&Tool>) -> (Vec<SummaryPart>, Option<SummaryPart>) {
+fn describe_action(call: &Call, tool: Option<&Tool>) -> (Vec<SummaryPart>, Option<SummaryPart>) {
     let arguments = parse_arguments(call);
     let mut parts = Vec::new();
     let mut shown = Vec::new();
@@ -93,9 +93,9 @@ fn action(call: &Call, tool: Option<&Tool>) -> (Vec<SummaryPart>, Option<Summary
                 TemplatePart::Argument(path) => match argument_at(&arguments, path) {
                     Some(sent) => {
                         shown.push(path);
-                        SummaryPartKind::Value.with(argument(tool, path, sent))
+                        SummaryPartKind::Value.with(format_argument(tool, path, sent))
                     }
-                    None => missing(tool, path, &defaults),
+                    None => describe_missing(tool, path, &defaults),
                 },
             });
         }
@@ -113,17 +113,17 @@ fn action(call: &Call, tool: Option<&Tool>) -> (Vec<SummaryPart>, Option<Summary
 }
 
 /// Formats an argument with its unit, if it has one.
-fn argument(tool: &Tool, path: &str, argument: &Verbatim<'_>) -> String {
+fn format_argument(tool: &Tool, path: &str, argument: &Verbatim<'_>) -> String {
     match (tool.units.get(path), argument) {
-        (Some(unit), Verbatim::Number(amount)) => truncated(&line(&unit.format(amount))),
-        (Some(_), _) => format!("{} (not a number)", value(argument)),
-        (None, _) => value(argument),
+        (Some(unit), Verbatim::Number(amount)) => truncate(&line(&unit.format(amount))),
+        (Some(_), _) => format!("{} (not a number)", format_value(argument)),
+        (None, _) => format_value(argument),
     }
 }
 
-fn missing(tool: &Tool, path: &str, defaults: &Defaults<'_>) -> SummaryPart {
+fn describe_missing(tool: &Tool, path: &str, defaults: &Defaults<'_>) -> SummaryPart {
     SummaryPartKind::Missing.with(match defaults.at(path) {
-        Some(default) => format!("({}, assumed)", argument(tool, path, default)),
+        Some(default) => format!("({}, assumed)", format_argument(tool, path, default)),
         None => format!("(no {})", line(path)),
     })
 }
@@ -151,7 +151,7 @@ fn count_others(object: &Verbatim<'_>, shown: &[&str]) -> usize {
 
 /// Names the resource. An unregistered target is labeled as such, because the agent chooses the
 /// target and could make it look like a registered resource's name.
-fn place(resource: Option<&ProtectedResource>, target: &str) -> [SummaryPart; 2] {
+fn describe_resource(resource: Option<&ProtectedResource>, target: &str) -> [SummaryPart; 2] {
     match resource {
         Some(resource) => [
             SummaryPartKind::Text.with(" at "),
@@ -159,7 +159,7 @@ fn place(resource: Option<&ProtectedResource>, target: &str) -> [SummaryPart; 2]
         ],
         None => [
             SummaryPartKind::Text.with(" at the unregistered resource "),
-            SummaryPartKind::Value.with(truncated(&address(target))),
+            SummaryPartKind::Value.with(truncate(&address(target))),
         ],
     }
 }
@@ -175,9 +175,9 @@ pub fn string_argument(text: &str) -> String {
     if is_ambiguous { quoted(text) } else { word(text) }
 }
 
-fn value(argument: &Verbatim<'_>) -> String {
+fn format_value(argument: &Verbatim<'_>) -> String {
     if let Verbatim::String(text) = argument {
-        return truncated(&string_argument(&start(text)));
+        return truncate(&string_argument(&take_prefix(text)));
     }
 
     let json = argument.to_string();
@@ -185,15 +185,15 @@ fn value(argument: &Verbatim<'_>) -> String {
         // Truncating could hide the exponent, so that 1.000…e9 would look like 1.
         return format!("a number of {} characters", json.len());
     }
-    truncated(&line(&start(&json)))
+    truncate(&line(&take_prefix(&json)))
 }
 
 /// Truncates `text` early, to avoid the cost of escaping characters that would be cut anyway.
-fn start(text: &str) -> String {
+fn take_prefix(text: &str) -> String {
     text.chars().take(CALL_SUMMARY_VALUE_MAX_CHARS + 1).collect()
 }
 
-fn truncated(text: &str) -> String {
+fn truncate(text: &str) -> String {
     match text.char_indices().nth(CALL_SUMMARY_VALUE_MAX_CHARS) {
         Some((end, _)) => format!("{}…", &text[..end]),
         None => text.to_owned(),
@@ -224,7 +224,7 @@ mod tests {
     fn headline_of(tool: &Tool, arguments: &Value) -> String {
         let arguments = Some(arguments.to_string().into());
         let call = Call { tool: tool.name.clone(), arguments, ..Call::default() };
-        let (parts, omitted) = action(&call, Some(tool));
+        let (parts, omitted) = describe_action(&call, Some(tool));
         joined(parts.into_iter().chain(omitted))
     }
 
@@ -298,13 +298,13 @@ mod tests {
             ("https://pay.example@evil.example", "https://evil.example"),
         ] {
             let expected = format!(" at the unregistered resource [{shown}]");
-            assert_eq!(joined(place(None, target)), expected);
+            assert_eq!(joined(describe_resource(None, target)), expected);
         }
     }
 
     #[test]
     fn a_number_is_neither_rounded_nor_cut_before_its_exponent() {
-        let shown = |json: &str| value(&Verbatim::parse(json).unwrap());
+        let shown = |json: &str| format_value(&Verbatim::parse(json).unwrap());
 
         assert_eq!(shown("18446744073709551617"), "18446744073709551617");
         assert_eq!(shown(&format!("1.{}e9", "0".repeat(70))), "a number of 74 characters");

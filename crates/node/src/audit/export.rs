@@ -90,10 +90,10 @@ impl Export {
             self.search.take(AUDIT_CHUNK_MAX_RECORDS, AUDIT_CHUNK_MAX_BYTES, &mut budget)?;
         let ended = matches!(stopped, Some(SearchStep::End));
         let piece = match self.format {
-            Format::Json => self.json(&entries, ended),
-            Format::Jsonl => lines(entries.iter().map(Entry::json)),
-            Format::Ocsf => self.ocsf(&entries)?,
-            Format::Csv => self.csv(&entries)?,
+            Format::Json => self.encode_json(&entries, ended),
+            Format::Jsonl => join_lines(entries.iter().map(Entry::json)),
+            Format::Ocsf => self.encode_ocsf(&entries)?,
+            Format::Csv => self.encode_csv(&entries)?,
         };
 
         if ended {
@@ -107,7 +107,7 @@ impl Export {
     }
 
     /// Writes `[` before the first event, `,` before each later one, and `]` after the last.
-    fn json(&self, entries: &[Entry], ended: bool) -> Vec<u8> {
+    fn encode_json(&self, entries: &[Entry], ended: bool) -> Vec<u8> {
         let mut out = Vec::new();
         for (index, entry) in entries.iter().enumerate() {
             let first = index == 0 && self.progress == Progress::Start;
@@ -124,7 +124,7 @@ impl Export {
         out
     }
 
-    fn ocsf(&self, entries: &[Entry]) -> Result<Vec<u8>, AuditError> {
+    fn encode_ocsf(&self, entries: &[Entry]) -> Result<Vec<u8>, AuditError> {
         let chain = &self.search.reader.chain;
         let mut objects = Vec::new();
         for entry in entries {
@@ -132,10 +132,10 @@ impl Export {
                 .map_err(|what| chain.damaged(entry.seq, what))?;
             objects.push(object.to_string());
         }
-        Ok(lines(objects))
+        Ok(join_lines(objects))
     }
 
-    fn csv(&self, entries: &[Entry]) -> Result<Vec<u8>, AuditError> {
+    fn encode_csv(&self, entries: &[Entry]) -> Result<Vec<u8>, AuditError> {
         let chain = &self.search.reader.chain;
         let mut out = table::writer();
         if self.progress == Progress::Start {
@@ -158,6 +158,6 @@ fn csv_error(error: impl std::fmt::Display) -> AuditError {
 }
 
 /// Terminates each string with a newline.
-fn lines(texts: impl IntoIterator<Item = String>) -> Vec<u8> {
+fn join_lines(texts: impl IntoIterator<Item = String>) -> Vec<u8> {
     texts.into_iter().map(|text| text + "\n").collect::<String>().into_bytes()
 }

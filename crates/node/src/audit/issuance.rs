@@ -47,7 +47,7 @@ pub fn conditions(chain: &Chain, token: TokenId, near: u64) -> Result<Vec<Vec<Ke
 
     let mut reader = EventReader::new(chain.clone());
     for window in windows {
-        for seq in mentions(chain, window, &id)? {
+        for seq in find_mentions(chain, window, &id)? {
             let fields = reader.entry(seq)?.fields().map_err(|what| chain.damaged(seq, what))?;
             if fields.event == "token.issued" && fields.token_id.as_ref() == Some(&id) {
                 let events = OTHER_EVENTS.map(|name| Key::Tag(name_tag(name)));
@@ -65,7 +65,7 @@ pub fn conditions(chain: &Chain, token: TokenId, near: u64) -> Result<Vec<Vec<Ke
 /// Returns the events in `window` that contain `id`. Their hashes are not checked. If the token is
 /// missed because a record is damaged, the caller falls back to a full scan, which reports the
 /// damage.
-fn mentions(chain: &Chain, window: Range<u64>, id: &str) -> Result<Vec<u64>, AuditError> {
+fn find_mentions(chain: &Chain, window: Range<u64>, id: &str) -> Result<Vec<u64>, AuditError> {
     let end = window.end.min(chain.state.head.seq + 1);
     let mut next = window.start.max(chain.state.first_seq());
     let mut seqs = Vec::new();

@@ -79,20 +79,20 @@ impl Signer {
         RegisterLogKey {
             cluster: self.cluster,
             public_key,
-            sealed: sealed_by.seal(&binding(&public_key), seed.as_slice()),
+            sealed: sealed_by.seal(&associated_data(&public_key), seed.as_slice()),
             replaces: state.log_keys.keys.first().map(|key| key.public_key),
         }
     }
 
     fn open(&self, key: &LogKey) -> Option<SigningKey> {
-        let seed = self.key_file.open(&binding(&key.public_key), &key.sealed).ok()?;
+        let seed = self.key_file.open(&associated_data(&key.public_key), &key.sealed).ok()?;
         SigningKey::try_from(seed.as_slice()).ok()
     }
 }
 
 /// Returns the associated data for an encrypted key, so that no other secret can be substituted for
 /// it.
-fn binding(public_key: &[u8; 32]) -> Vec<u8> {
+fn associated_data(public_key: &[u8; 32]) -> Vec<u8> {
     SecretOwner::LogKey(*public_key).associated_data()
 }
 

@@ -238,7 +238,7 @@ impl Chain {
 
     /// See [`Records::count`].
     pub fn count(&self, tag: &[u8], seqs: Range<u64>) -> Result<u64, AuditError> {
-        self.complete(seqs.clone(), self.records.count(&self.key, tag, seqs))
+        self.check_index_read(seqs.clone(), self.records.count(&self.key, tag, seqs))
     }
 
     /// See [`Records::seqs`].
@@ -250,12 +250,15 @@ impl Chain {
         skip: u64,
         limit: usize,
     ) -> Result<Vec<u64>, AuditError> {
-        self.complete(seqs.clone(), self.records.seqs(&self.key, tag, seqs, direction, skip, limit))
+        self.check_index_read(
+            seqs.clone(),
+            self.records.seqs(&self.key, tag, seqs, direction, skip, limit),
+        )
     }
 
     /// Returns the result of a posting list `read` of `seqs`, or an error if the journal removed or
     /// lost part of that range concurrently.
-    fn complete<T>(
+    fn check_index_read<T>(
         &self,
         seqs: Range<u64>,
         read: Result<T, JournalError>,

@@ -73,7 +73,7 @@ impl Layout {
             (excerpt(rows), vec![Argument { kind: ArgumentKind::Note, ..whole }])
         };
 
-        for default in tool.map(|tool| assumed(call, tool)).unwrap_or_default() {
+        for default in tool.map(|tool| default_rows(call, tool)).unwrap_or_default() {
             let last_short = arguments.iter().rposition(|argument| !argument.is_long());
             let after_short = last_short.map_or(0, |index| index + 1);
             let position = if default.is_long() { arguments.len() } else { after_short };
@@ -169,7 +169,7 @@ fn order_notes(objects: &[Nested<'_>], order: &[usize]) -> Vec<Argument> {
 }
 
 /// Returns a row for each default that applies, and for each amount nested in such a default.
-fn assumed(call: &Call, tool: &Tool) -> Vec<Argument> {
+fn default_rows(call: &Call, tool: &Tool) -> Vec<Argument> {
     let defaults = Defaults::new(tool, call);
     let mut rows = Vec::new();
     for (path, value) in defaults.iter() {

@@ -28,7 +28,7 @@ enum Notation {
 /// quoted, so `a.b` differs from `["a.b"]`.
 pub fn member_path(parent: &str, name: &str) -> String {
     if !is_plain_name(name) {
-        format!("{parent}[{}]", quoted(name))
+        format!("{parent}[{}]", quote(name))
     } else if parent.is_empty() {
         name.to_owned()
     } else {
@@ -38,7 +38,7 @@ pub fn member_path(parent: &str, name: &str) -> String {
 
 /// Formats a member name, quoting it if necessary.
 pub fn name(name: &str) -> String {
-    if is_plain_name(name) { name.to_owned() } else { quoted(name) }
+    if is_plain_name(name) { name.to_owned() } else { quote(name) }
 }
 
 fn is_plain_name(name: &str) -> bool {
@@ -47,30 +47,30 @@ fn is_plain_name(name: &str) -> bool {
 
 /// Formats a value. Only long strings may span several lines. Other types are compact JSON.
 pub fn value(value: &Verbatim<'_>) -> String {
-    let Verbatim::String(text) = value else { return escaped(&value.to_string(), Notation::Raw) };
+    let Verbatim::String(text) = value else { return escape(&value.to_string(), Notation::Raw) };
 
     if text.contains('\n') {
-        let one_line = quoted(text);
+        let one_line = quote(text);
         if one_line.chars().count() <= ARGUMENT_LINE_MAX_CHARS {
             return one_line;
         }
 
         // A block without a line break could be mistaken for an unquoted string with backslashes.
-        let block = escaped(text, Notation::Block);
+        let block = escape(text, Notation::Block);
         return if block.contains('\n') { block } else { one_line };
     }
 
-    let is_plain = escaped(text, Notation::Raw) == **text && string_argument(text) == **text;
-    if is_plain { text.to_string() } else { quoted(text) }
+    let is_plain = escape(text, Notation::Raw) == **text && string_argument(text) == **text;
+    if is_plain { text.to_string() } else { quote(text) }
 }
 
-fn quoted(text: &str) -> String {
-    format!("\"{}\"", escaped(text, Notation::Quoted))
+fn quote(text: &str) -> String {
+    format!("\"{}\"", escape(text, Notation::Quoted))
 }
 
-fn escaped(text: &str, notation: Notation) -> String {
+fn escape(text: &str, notation: Notation) -> String {
     let chars: Vec<char> = text.chars().collect();
-    let is_disguised = disguised(&chars);
+    let is_disguised = flag_homoglyphs(&chars);
     let content_start = chars.iter().position(|c| *c != '\n').unwrap_or(chars.len());
     let content_end = chars.iter().rposition(|c| *c != '\n').unwrap_or(0);
 
@@ -105,7 +105,7 @@ fn push_escape(out: &mut String, c: char) {
 }
 
 /// Flags homoglyphs: characters that resemble Latin letters, in words that also have ASCII letters.
-fn disguised(chars: &[char]) -> Vec<bool> {
+fn flag_homoglyphs(chars: &[char]) -> Vec<bool> {
     let mut marks = Vec::with_capacity(chars.len());
     for word in chars.chunk_by(|&left, &right| is_word_char(left) && is_word_char(right)) {
         let has_latin = word.iter().any(char::is_ascii_alphabetic);

@@ -97,15 +97,15 @@ impl Sources {
     pub fn resolve(self) -> Result<Resolved, ConfigError> {
         let mut values = Layers::defaults();
         if let Some(path) = &self.file {
-            values.file(path);
+            values.merge_file(path);
         }
         for (name, value) in &self.env {
-            values.env(name, value);
+            values.merge_env(name, value);
         }
         for flag in self.flags {
-            values.flag(flag);
+            values.merge_flag(flag);
         }
-        values.derive(self.profile);
+        values.derive_defaults(self.profile);
 
         let config = Config::read(&mut values);
         if let Some(config) = &config {
@@ -167,7 +167,7 @@ impl Layers {
         self.given.insert(key.name, LayeredValue { text: text.to_owned(), origin });
     }
 
-    fn file(&mut self, path: &Path) {
+    fn merge_file(&mut self, path: &Path) {
         let text = match std::fs::read_to_string(path) {
             Ok(text) => text,
             Err(error) => {
@@ -182,7 +182,7 @@ impl Layers {
 
         let origin_at = |offset: usize| Origin::File(path.to_owned(), line_of(&text, offset));
         match DeTable::parse(&text) {
-            Ok(table) => self.table("", table.get_ref(), &origin_at),
+            Ok(table) => self.merge_table("", table.get_ref(), &origin_at),
             Err(error) => {
                 let origin = origin_at(error.span().map_or(0, |span| span.start));
                 let message = error.message();
@@ -191,28 +191,33 @@ impl Layers {
         }
     }
 
-    fn table(&mut self, section: &str, table: &DeTable<'_>, origin_at: &dyn Fn(usize) -> Origin) {
+    fn merge_table(
+        &mut self,
+        section: &str,
+        table: &DeTable<'_>,
+        origin_at: &dyn Fn(usize) -> Origin,
+    ) {
         for (name, value) in table {
             let origin = origin_at(name.span().start);
             let full = format!("{section}{}", name.get_ref());
             let Some(key) = find(&full) else {
                 match value.get_ref() {
                     DeValue::Table(inner) if section.is_empty() && is_section(&full) => {
-                        self.table(&format!("{full}."), inner, origin_at);
+                        self.merge_table(&format!("{full}."), inner, origin_at);
                     }
-                    _ => self.unknown_key(&full, &origin, nearest_key(&full)),
+                    _ => self.report_unknown_key(&full, &origin, nearest_key(&full)),
                 }
                 continue;
             };
 
             match toml_text(key, value) {
                 Ok(text) => self.set(key, &text, origin),
-                Err(actual) => self.bad_value(key, &origin, &actual),
+                Err(actual) => self.report_bad_value(key, &origin, &actual),
             }
         }
     }
 
-    fn env(&mut self, name: &str, value: &str) {
+    fn merge_env(&mut self, name: &str, value: &str) {
         if !(name.starts_with("AUTHRAI_") && name.contains("__")) {
             return;
         }
@@ -222,20 +227,24 @@ impl Layers {
             Some(key) => self.set(key, value, origin),
             None => {
                 let names: Vec<String> = KEYS.iter().map(Key::env_name).collect();
-                self.unknown_key(name, &origin, nearest(name, names.iter().map(String::as_str)));
+                self.report_unknown_key(
+                    name,
+                    &origin,
+                    nearest(name, names.iter().map(String::as_str)),
+                );
             }
         }
     }
 
-    fn flag(&mut self, flag: Flag) {
+    fn merge_flag(&mut self, flag: Flag) {
         let origin = Origin::Flag(flag.flag);
         match find(&flag.key) {
             Some(key) => self.set(key, &flag.value, origin),
-            None => self.unknown_key(&flag.key, &origin, nearest_key(&flag.key)),
+            None => self.report_unknown_key(&flag.key, &origin, nearest_key(&flag.key)),
         }
     }
 
-    fn unknown_key(&mut self, name: &str, origin: &Origin, nearest: Option<&str>) {
+    fn report_unknown_key(&mut self, name: &str, origin: &Origin, nearest: Option<&str>) {
         let hint = match nearest {
             Some(suggestion) => format!("did you mean `{suggestion}`?"),
             None => "`authrai config reference` lists them all".to_owned(),
@@ -244,7 +253,7 @@ impl Layers {
     }
 
     /// Records an error for the invalid value `actual`, redacting it if it may be secret.
-    fn bad_value(&mut self, key: &Key, origin: &Origin, actual: &str) {
+    fn report_bad_value(&mut self, key: &Key, origin: &Origin, actual: &str) {
         let has_user = actual.split_once("://").is_some_and(|(_, rest)| rest.contains('@'));
         let actual = if key.secret || has_user { "set to something else" } else { actual };
         let name = key.name;
@@ -298,7 +307,7 @@ impl Layers {
     }
 
     /// Sets the defaults that depend on the command or on other keys.
-    fn derive(&mut self, profile: Profile) {
+    fn derive_defaults(&mut self, profile: Profile) {
         match profile {
             Profile::Dev | Profile::Demo => self.set_dev_defaults(profile),
             Profile::Serve => self.reject_dev_keys(),
@@ -374,7 +383,7 @@ impl Layers {
         if let Some(key) = find(key_name)
             && let Some(given) = self.given.get(key_name)
         {
-            self.bad_value(key, &given.origin.clone(), &format!("{name:?}"));
+            self.report_bad_value(key, &given.origin.clone(), &format!("{name:?}"));
         }
     }
 }
@@ -390,7 +399,7 @@ impl Values for Layers {
         let value = if in_range { T::parse(&given.text) } else { None };
 
         if value.is_none() {
-            self.bad_value(key, &given.origin.clone(), &format!("{:?}", given.text));
+            self.report_bad_value(key, &given.origin.clone(), &format!("{:?}", given.text));
         }
         value
     }

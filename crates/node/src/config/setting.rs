@@ -28,7 +28,11 @@ pub trait Setting: Sized {
 }
 
 /// Parses a comma-separated list of up to `max_items` items.
-fn list<T>(text: &str, max_items: usize, parse: impl Fn(&str) -> Option<T>) -> Option<Vec<T>> {
+fn parse_list<T>(
+    text: &str,
+    max_items: usize,
+    parse: impl Fn(&str) -> Option<T>,
+) -> Option<Vec<T>> {
     if text.is_empty() {
         return Some(Vec::new());
     }
@@ -64,7 +68,7 @@ impl Setting for RetrySchedule {
         "up to 32 whole numbers of seconds, 30 days at most, separated by commas, such as `5,300`";
 
     fn parse(text: &str) -> Option<Self> {
-        let delays = list(text.trim(), WEBHOOK_RETRY_STEPS_MAX, |step| {
+        let delays = parse_list(text.trim(), WEBHOOK_RETRY_STEPS_MAX, |step| {
             step.parse().ok().filter(|delay_s| *delay_s <= WEBHOOK_RETRY_STEP_MAX_S)
         })?;
         Some(Self(delays))
@@ -146,7 +150,7 @@ impl Setting for DnsServers {
         "up to 8 DNS servers as host:port, separated by commas, such as 9.9.9.9:53,1.1.1.1:53";
 
     fn parse(text: &str) -> Option<Self> {
-        list(text, DNS_SERVERS_MAX, DnsServer::parse).map(Self)
+        parse_list(text, DNS_SERVERS_MAX, DnsServer::parse).map(Self)
     }
 }
 
@@ -159,7 +163,7 @@ impl Setting for Networks {
                                     10.0.0.0/8,192.0.2.7";
 
     fn parse(text: &str) -> Option<Self> {
-        let networks = list(text.trim(), TRUSTED_PROXIES_MAX, |item| {
+        let networks = parse_list(text.trim(), TRUSTED_PROXIES_MAX, |item| {
             item.parse().ok().or_else(|| item.parse::<IpAddr>().ok().map(IpNet::from))
         })?;
         Some(Self(networks))

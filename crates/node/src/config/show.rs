@@ -25,7 +25,7 @@ pub fn as_toml(resolved: &Resolved) -> String {
 
         let line = match text.as_str() {
             "" => format!("# {name} is not set"),
-            text => format!("{name} = {}", literal(key, text)),
+            text => format!("{name} = {}", to_toml_literal(key, text)),
         };
         let _ = writeln!(out, "{line:<48} # {origin}");
     }
@@ -61,7 +61,7 @@ pub fn reference() -> String {
 
         let initial = match key.initial {
             KeyDefault::Text("") => "not set".to_owned(),
-            KeyDefault::Text(text) => format!("`{}`", literal(key, text)),
+            KeyDefault::Text(text) => format!("`{}`", to_toml_literal(key, text)),
             KeyDefault::From(how) => format!("from {how}"),
         };
         let _ = write!(
@@ -105,7 +105,7 @@ format = \"json\"
 ## Keys
 ";
 
-fn literal(key: &Key, text: &str) -> String {
+fn to_toml_literal(key: &Key, text: &str) -> String {
     if key.secret {
         toml::Value::from(HIDDEN).to_string()
     } else if key.quoted {

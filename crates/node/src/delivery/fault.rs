@@ -12,7 +12,7 @@ macro_rules! convert {
         }
 
         /// Returns the HTTP client's form of a stored `fault`, or `None` for a lost event.
-        fn reported(fault: DeliveryError) -> Option<TransportError> {
+        fn to_transport_error(fault: DeliveryError) -> Option<TransportError> {
             match fault {
                 $(DeliveryError::$variant => Some(TransportError::$variant),)*
                 DeliveryError::EventLost => None,
@@ -29,12 +29,12 @@ convert! {
 
 /// Describes a stored `fault` in a few words.
 pub fn cause(fault: DeliveryError) -> &'static str {
-    reported(fault).map_or("the event was lost to disk damage", fault::cause)
+    to_transport_error(fault).map_or("the event was lost to disk damage", fault::cause)
 }
 
 /// Describes a stored `fault` and how to fix it.
 pub fn explain(fault: DeliveryError) -> String {
     let lost = "This event, and possibly later ones, were lost to disk damage and cannot be sent. \
                 `GET /v1/audit` reports the range when it reaches them.";
-    reported(fault).map_or_else(|| lost.to_owned(), fault::explain)
+    to_transport_error(fault).map_or_else(|| lost.to_owned(), fault::explain)
 }

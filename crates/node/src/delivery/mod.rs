@@ -245,7 +245,8 @@ impl Deliverer {
         let body_deadline = Instant::now() + Duration::from_millis(limits::WEBHOOK_BODY_WAIT_MS);
         let mut body = read_body_prefix(response, deadline.min(body_deadline)).await;
         if message.secrets.is_empty() {
-            body = redacted(&String::from_utf8_lossy(&body), &url[Position::BeforePath..]).into();
+            body =
+                redact_secret(&String::from_utf8_lossy(&body), &url[Position::BeforePath..]).into();
         }
         Ok((status, excerpt(&body), retry_after))
     }
@@ -268,7 +269,7 @@ fn retry_after(response: &Response) -> Option<Duration> {
 /// Removes a URL's secret path and query from a response, since error pages often echo them. The
 /// page may encode them differently, so each long alphanumeric part of the secret is also removed
 /// on its own.
-fn redacted(body: &str, secret: &str) -> String {
+fn redact_secret(body: &str, secret: &str) -> String {
     let runs = secret.split(|c: char| !c.is_ascii_alphanumeric());
     let parts = std::iter::once(secret).chain(runs).filter(|part| part.len() > 5);
     parts.fold(body.to_owned(), |body, part| body.replace(part, "…"))

@@ -70,7 +70,7 @@ pub fn is_for(
 impl Event {
     /// Looks up the approval that the event cancels. The event itself contains little more than the
     /// approval's ID.
-    fn canceled<'a>(&self, state: &'a State, tenant: Tenant) -> Option<&'a Approval> {
+    fn canceled_approval<'a>(&self, state: &'a State, tenant: Tenant) -> Option<&'a Approval> {
         if self.event != "approval.canceled" {
             return None;
         }
@@ -89,7 +89,7 @@ impl Event {
                 groups.extend(approvers.groups.iter().cloned());
             }
         } else {
-            for requirement in &self.canceled(state, tenant)?.requirements {
+            for requirement in &self.canceled_approval(state, tenant)?.requirements {
                 if let Approvers::Reviewers(reviewers) = &requirement.approvers {
                     needs_reviewer = true;
                     groups.extend(reviewers.groups.iter().flatten().cloned());
@@ -107,7 +107,7 @@ impl Event {
 
         let target = match &self.data.target_service {
             Some(target) => target,
-            None => &self.canceled(state, tenant)?.target_service,
+            None => &self.canceled_approval(state, tenant)?.target_service,
         };
         // A token for `any` is valid at every resource, and a summary of denials has no target.
         if target == ANY_TARGET || target.is_empty() {

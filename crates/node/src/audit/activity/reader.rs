@@ -79,18 +79,18 @@ impl CallReader {
         let Some(event) = CallEvent::read(self.chain(), entry)? else {
             return Err(self.chain().damaged(entry.seq, "it is not a call"));
         };
-        self.complete(event)
+        self.add_approval_and_rule(event)
     }
 
     /// Looks up a call by its current ID or an earlier one.
     pub fn find(&mut self, id: EventId) -> Result<Option<RecordedCall>, AuditError> {
-        let event = match self.written(id)? {
-            None => self.repeats(id)?,
+        let event = match self.find_written(id)? {
+            None => self.find_coalesced_denials(id)?,
             written => written,
         };
         let Some(event) = event else { return Ok(None) };
 
-        let call = self.complete(event)?;
+        let call = self.add_approval_and_rule(event)?;
         match call.approval {
             Some(ApprovalOutcome::Ended(ApprovalEnd::Consumed(seq)))
                 if call.event.decision == Decision::Pending =>
@@ -102,7 +102,7 @@ impl CallReader {
     }
 
     /// Returns the call event with this ID. The timestamp in the ID narrows the search.
-    pub fn written(&mut self, id: EventId) -> Result<Option<CallEvent>, AuditError> {
+    pub fn find_written(&mut self, id: EventId) -> Result<Option<CallEvent>, AuditError> {
         let at = id.minted_at_ms();
         let first = first_seq_at(self.chain(), at)?;
         let end = first_seq_at(self.chain(), at + 1)?.min(first + AUDIT_SCAN_MAX_RECORDS);
@@ -121,7 +121,7 @@ impl CallReader {
     }
 
     /// Looks up coalesced denials by their provisional ID, even if they have since been written.
-    fn repeats(&mut self, id: EventId) -> Result<Option<CallEvent>, AuditError> {
+    fn find_coalesced_denials(&mut self, id: EventId) -> Result<Option<CallEvent>, AuditError> {
         let chain = self.chain().clone();
         let at = id.minted_at_ms();
         for entry in chain.unwritten(at..Millis::MAX) {
@@ -150,7 +150,7 @@ impl CallReader {
         Ok(None)
     }
 
-    fn complete(&mut self, event: CallEvent) -> Result<RecordedCall, AuditError> {
+    fn add_approval_and_rule(&mut self, event: CallEvent) -> Result<RecordedCall, AuditError> {
         let approval = match event.approval() {
             Some(id) => self.outcome(&event, id)?,
             None => None,

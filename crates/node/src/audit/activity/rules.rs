@@ -138,7 +138,8 @@ impl RuleHistory {
             Some(first_at) => first_seq_at(&self.reader.chain, first_at)? - 1,
             None => event.seq,
         };
-        let mut changes = self.events(policy, &["policy.updated", "policy.deleted"], after)?;
+        let mut changes =
+            self.select_events(policy, &["policy.updated", "policy.deleted"], after)?;
 
         // Collect every version of the rule that may have applied to one of the calls.
         let mut versions = Vec::new();
@@ -181,16 +182,17 @@ impl RuleHistory {
         }
 
         let first = self.reader.chain.state.pruned.seq;
-        let name = match self.events(policy, &["policy.deleted"], first)?.next(&mut self.budget)? {
-            Step::At(seq) if self.budget > 0 => Some(self.event_at(seq)?.data.name),
-            Step::At(_) | Step::Paused(_) | Step::End => None,
-        };
+        let name =
+            match self.select_events(policy, &["policy.deleted"], first)?.next(&mut self.budget)? {
+                Step::At(seq) if self.budget > 0 => Some(self.event_at(seq)?.data.name),
+                Step::At(_) | Step::Paused(_) | Step::End => None,
+            };
         self.deleted_names.insert(policy, name.clone());
         Ok(name)
     }
 
     /// Selects the policy's events with these names after position `after`, oldest first.
-    fn events(
+    fn select_events(
         &self,
         policy: PolicyId,
         names: &[&str],

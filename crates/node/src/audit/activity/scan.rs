@@ -400,7 +400,7 @@ fn start_of(chain: &Chain, filter: &CallFilter) -> Result<(u64, Option<Millis>),
 
 /// Returns a cursor's place in the list. An ID that matches no event is assumed to be provisional.
 fn place_of(reader: &mut CallReader, id: EventId) -> Result<Place, AuditError> {
-    let source = match reader.written(id)? {
+    let source = match reader.find_written(id)? {
         Some(event) => Source::Event(event.seq),
         None => Source::Unwritten(id),
     };

@@ -140,7 +140,7 @@ impl Counter {
     }
 
     fn count(&mut self, summary: &Summary) {
-        let Some(rows) = self.matching(summary) else { return };
+        let Some(rows) = self.matching_rows(summary) else { return };
         let counts = summary.counts();
         let tally = |row: &Row| {
             let at = summary.time(row);
@@ -195,7 +195,7 @@ impl Counter {
 
     /// Returns the rows in the period that match the filters, or `None` if a filter's key is absent
     /// from the summary.
-    fn matching<'a>(&self, summary: &'a Summary) -> Option<Cow<'a, [Row]>> {
+    fn matching_rows<'a>(&self, summary: &'a Summary) -> Option<Cow<'a, [Row]>> {
         let period = self.query.from..self.query.to;
         let mut rows = Cow::from(summary.rows_in(period, self.chain.state.head.seq));
         let counts = summary.counts();

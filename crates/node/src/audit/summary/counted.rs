@@ -257,7 +257,7 @@ impl<'a> Counted<'a> {
             person: if is_call { data.subject.parse().ok() } else { None },
             approval: if is_call { data.approval_id.parse().ok() } else { None },
             agent: Some(agent_id.parse().map_err(|_| "it has no agent")?),
-            scopes: joined(data.scope),
+            scopes: join_scopes(data.scope),
             target: data.target_service,
             policy: policy_id,
             tool: data.tool,
@@ -323,7 +323,7 @@ fn counts_of(event: &str, data: &Data) -> Counts {
 }
 
 /// Returns a canonical key for a set of scopes.
-fn joined(mut scopes: Vec<String>) -> String {
+fn join_scopes(mut scopes: Vec<String>) -> String {
     scopes.sort_unstable();
     scopes.dedup();
     scopes.join(" ")

@@ -63,15 +63,15 @@ pub type Row = [u8; 4 + 2 * (COLUMNS + 1)];
 
 /// Returns the index of the row's key in [`Summary::keys`].
 pub fn key_of(row: &Row, column: impl Into<Column>) -> usize {
-    number(row, column.into().index())
+    read_field(row, column.into().index())
 }
 
 /// Returns the index of the row's counts in [`Summary::counts`].
 pub fn counts_of(row: &Row) -> usize {
-    number(row, COUNTS)
+    read_field(row, COUNTS)
 }
 
-fn number(row: &Row, column: usize) -> usize {
+fn read_field(row: &Row, column: usize) -> usize {
     u16::from_le_bytes([row[4 + 2 * column], row[5 + 2 * column]]).into()
 }
 
@@ -116,7 +116,7 @@ impl Summary {
 
     /// Returns the position of a row's event.
     pub fn position(&self, row: &Row) -> u64 {
-        self.bounds.first + number(row, POSITION) as u64
+        self.bounds.first + read_field(row, POSITION) as u64
     }
 
     /// Returns the distinct keys in one column.

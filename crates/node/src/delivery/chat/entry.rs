@@ -76,7 +76,9 @@ impl Entry {
         Self {
             text: sentence::fill(template, &event, &names.into()).to_string(),
             details: waiting
-                .map(|approval| details(state, approval, &event, webhook.include_arguments))
+                .map(|approval| {
+                    describe_approval(state, approval, &event, webhook.include_arguments)
+                })
                 .unwrap_or_default(),
             link: approval.map(|approval| Link { label, url: approval.url.clone() }),
             event: name,
@@ -106,7 +108,7 @@ fn collect_names(state: &State, reader: &Reader, value: &Value, names: &mut Map<
     }
 }
 
-fn details(
+fn describe_approval(
     state: &State,
     approval: &Approval,
     event: &Value,
@@ -129,7 +131,7 @@ fn details(
         lines.push(format!("Needs {}", shortened(&line(missing), DESCRIPTION_MAX_CHARS)));
     }
     if include_arguments && let Some(parts) = summary(state, approval) {
-        lines.push(headline(parts));
+        lines.push(format_headline(parts));
     }
     if let Some(intent) = &approval.intent {
         lines.push(format!("The agent says: {}", quoted(intent)));
@@ -138,13 +140,13 @@ fn details(
         && let Some(call) = &approval.call
         && let Some(json) = &call.arguments
     {
-        lines.extend(arguments(json));
+        lines.extend(format_arguments(json));
     }
     lines
 }
 
 /// Joins a call's headline, marking the values that the agent chose.
-fn headline(parts: Vec<SummaryPart>) -> String {
+fn format_headline(parts: Vec<SummaryPart>) -> String {
     parts
         .into_iter()
         .map(|SummaryPart { kind, text }| match kind {
@@ -159,7 +161,7 @@ fn headline(parts: Vec<SummaryPart>) -> String {
 }
 
 /// Returns a line per top-level argument, with the value as JSON.
-fn arguments(json: &str) -> Vec<String> {
+fn format_arguments(json: &str) -> Vec<String> {
     let arguments = Verbatim::parse(json).unwrap_or(Verbatim::Null);
     let members = arguments.members();
 

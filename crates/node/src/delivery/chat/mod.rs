@@ -29,7 +29,7 @@ pub fn message(webhook: &Webhook, public_url: &str, mut entries: Vec<Entry>) -> 
     if entries.len() > CHAT_ENTRIES_MAX {
         entries.sort_by_key(|entry| entry.event != APPROVAL_REQUESTED);
         let rest = entries.split_off(CHAT_ENTRIES_MAX);
-        entries.push(remainder(&rest, public_url, is_test));
+        entries.push(summarize_remainder(&rest, public_url, is_test));
     }
 
     let detailed = entries.iter().filter(|entry| !entry.details.is_empty()).count();
@@ -49,7 +49,7 @@ pub fn message(webhook: &Webhook, public_url: &str, mut entries: Vec<Entry>) -> 
 }
 
 /// Summarizes `rest` as counts per event name, with a link to the dashboard.
-fn remainder(rest: &[Entry], public_url: &str, is_test: bool) -> Entry {
+fn summarize_remainder(rest: &[Entry], public_url: &str, is_test: bool) -> Entry {
     let mut counts = BTreeMap::<&str, usize>::new();
     for entry in rest {
         *counts.entry(&entry.event).or_default() += 1;

@@ -20,7 +20,7 @@ pub(super) fn slack(entries: &[Entry]) -> Value {
     for entry in entries {
         let lines: Vec<_> = std::iter::once(&entry.text)
             .chain(&entry.details)
-            .map(|line| cut(escaped(&defanged(line)), CHAT_LINE_MAX_BYTES))
+            .map(|line| cut(escape_for_slack(&defang(line)), CHAT_LINE_MAX_BYTES))
             .collect();
         let text = cut(lines.join("\n"), SECTION_MAX_BYTES);
         blocks.push(json!({
@@ -30,7 +30,7 @@ pub(super) fn slack(entries: &[Entry]) -> Value {
 
         // Use a text link. Slack shows a warning on a button unless the app handles interactions.
         if let Some(Link { label, url }) = &entry.link {
-            let link = format!("<{}|{label}>", escaped(url));
+            let link = format!("<{}|{label}>", escape_for_slack(url));
             blocks.push(json!({
                 "type": "section",
                 "text": {"type": "mrkdwn", "text": link, "verbatim": true},
@@ -54,10 +54,10 @@ fn plain_text(entries: &[Entry]) -> String {
 
     let mut lines = Vec::new();
     for entry in entries {
-        let url = entry.link.as_ref().map(|link| escaped(&link.url));
+        let url = entry.link.as_ref().map(|link| escape_for_slack(&link.url));
         let room = share.saturating_sub(url.as_ref().map_or(0, String::len) + "\n\n".len());
         let max_bytes = room.clamp(SENTENCE_MIN_BYTES, CHAT_LINE_MAX_BYTES);
-        lines.push(cut(escaped(&defanged(&entry.text)), max_bytes));
+        lines.push(cut(escape_for_slack(&defang(&entry.text)), max_bytes));
         lines.extend(url);
     }
     lines.join("\n")
@@ -102,7 +102,7 @@ pub(super) fn teams(entries: &[Entry]) -> Value {
 fn teams_text_block(text: &str, is_first: bool) -> Value {
     let run = json!({
         "type": "TextRun",
-        "text": cut_as_json(defanged(text)),
+        "text": cut_as_json(defang(text)),
         "isSubtle": !is_first,
     });
     let spacing = if is_first { "Medium" } else { "None" };
@@ -110,7 +110,7 @@ fn teams_text_block(text: &str, is_first: bool) -> Value {
 }
 
 /// Breaks up everything that a client could turn into a mention, a link or a template function.
-fn defanged(text: &str) -> String {
+fn defang(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for (index, c) in text.char_indices() {
         out.push(c);
@@ -122,7 +122,7 @@ fn defanged(text: &str) -> String {
 }
 
 /// Escapes Slack's three control characters.
-fn escaped(text: &str) -> String {
+fn escape_for_slack(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }
 
