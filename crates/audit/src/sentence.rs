@@ -90,14 +90,14 @@ fn substitute(text: &str, event: &Value, names: &Value) -> (Text, bool) {
         let (path, kind) = part.split_once(':').unwrap_or((part, ""));
         let value = path.split('.').fold(event, |value, name| &value[name]);
         is_complete &= match kind.split_once(' ').unwrap_or((kind, "")) {
-            ("is", expected) => plain(value) == expected,
+            ("is", expected) => to_literal(value) == expected,
             ("named", _) => is_named(value, names),
             ("other", _) => is_truthy(value) && *value != event["actor"]["id"],
             _ => is_truthy(value),
         };
 
         let rendered = match path {
-            "actor" => actor(value, names),
+            "actor" => render_actor(value, names),
             "data.target_service" if value == "any" => Text::from("any resource"),
             _ => render(value, kind, names),
         };
@@ -108,10 +108,10 @@ fn substitute(text: &str, event: &Value, names: &Value) -> (Text, bool) {
 }
 
 /// Formats a value for comparison with the literal in `{path:is literal}`.
-fn plain(value: &Value) -> String {
+fn to_literal(value: &Value) -> String {
     match value {
         Value::String(text) => text.clone(),
-        Value::Array(items) => items.iter().map(plain).collect::<Vec<_>>().join(","),
+        Value::Array(items) => items.iter().map(to_literal).collect::<Vec<_>>().join(","),
         other => other.to_string(),
     }
 }
@@ -131,7 +131,7 @@ fn is_truthy(value: &Value) -> bool {
     }
 }
 
-fn actor(actor: &Value, names: &Value) -> Text {
+fn render_actor(actor: &Value, names: &Value) -> Text {
     match actor["type"].as_str() {
         Some("setup") => "The setup".into(),
         Some("node") => Text::from("Node ") + render(&actor["id"], "", names),
@@ -150,17 +150,21 @@ fn render(value: &Value, kind: &str, names: &Value) -> Text {
         ("if", _) | (_, Value::Null) => Text::default(),
         _ if kind.starts_with("is ") => Text::default(),
         ("cel", Value::String(condition)) => Look::Code.of(condition),
-        ("patterns", Value::Array(items)) => either(items, Look::Code, &Value::Null),
-        ("either", Value::Array(items)) => either(items, Look::Strong, names),
+        ("patterns", Value::Array(items)) => join_with_or(items, Look::Code, &Value::Null),
+        ("either", Value::Array(items)) => join_with_or(items, Look::Strong, names),
         ("number", _) => units::number(number).into(),
-        ("pairs", Value::Object(members)) => Text::join(members.iter().map(pair), ", "),
+        ("pairs", Value::Object(members)) => Text::join(members.iter().map(render_pair), ", "),
         ("seconds", _) => units::duration(number).into(),
         ("time", Value::String(time)) => units::minute(time).into(),
-        ("fields", Value::Object(changes)) => listed(changes.keys().map(|field| words(field))),
-        (_, Value::Array(items)) => listed(items.iter().map(|item| render(item, kind, names))),
+        ("fields", Value::Object(changes)) => {
+            join_with_and(changes.keys().map(|field| snake_case_to_words(field)))
+        }
+        (_, Value::Array(items)) => {
+            join_with_and(items.iter().map(|item| render(item, kind, names)))
+        }
         ("quote", Value::String(text)) => untrusted::quoted(&shorten(text)).into(),
         ("name", Value::String(name)) => Look::Strong.of(untrusted::word(&shorten(name))),
-        ("words", Value::String(text)) => words(text),
+        ("words", Value::String(text)) => snake_case_to_words(text),
         ("code", Value::String(text)) => Look::Code.of(untrusted::word(&shorten(text))),
         (_, Value::String(text)) => {
             Look::Strong.of(untrusted::word(&shorten(names[text].as_str().unwrap_or(text))))
@@ -175,13 +179,13 @@ fn shorten(text: &str) -> String {
 
 /// Formats a pair such as `cents 4900`. Strings are quoted, so that they cannot be mistaken for a
 /// number or another pair.
-fn pair((name, value): (&String, &Value)) -> Text {
+fn render_pair((name, value): (&String, &Value)) -> Text {
     let value = if value.is_null() { "null".into() } else { render(value, "quote", &Value::Null) };
     Text::from(untrusted::word(name)) + " " + value
 }
 
 /// Returns "a or b or c". Nothing is truncated, because that would misrepresent a rule.
-fn either(patterns: &[Value], look: Look, names: &Value) -> Text {
+fn join_with_or(patterns: &[Value], look: Look, names: &Value) -> Text {
     let parts = patterns.iter().filter_map(Value::as_str).map(|text| match text {
         "" => Text::from("(none)"),
         _ => look.of(untrusted::word(names[text].as_str().unwrap_or(text))),
@@ -189,12 +193,12 @@ fn either(patterns: &[Value], look: Look, names: &Value) -> Text {
     Text::join(parts, " or ")
 }
 
-fn words(snake_case: &str) -> Text {
+fn snake_case_to_words(snake_case: &str) -> Text {
     untrusted::word(&snake_case.replace('_', " ")).into()
 }
 
 /// Returns "a, b and c", or "a, b, … and 7 more".
-fn listed(items: impl ExactSizeIterator<Item = Text>) -> Text {
+fn join_with_and(items: impl ExactSizeIterator<Item = Text>) -> Text {
     let more = items.len().saturating_sub(LIST_MAX_ITEMS);
     let mut items: Vec<Text> = items.take(LIST_MAX_ITEMS).collect();
     if more > 0 {

@@ -40,31 +40,31 @@ pub enum SecretMatch {
 /// Returns the owner of `secret`. `view` must hold the same state as `caller`.
 pub fn find(app: &App, view: &View, caller: CallerView<'_>, secret: &str) -> SecretMatch {
     let owner = match secrets::parse(secret) {
-        Ok((kind, _)) => of_key(caller, kind, &authrai_token::hash(secret)),
-        Err(_) if secret.starts_with(REFRESH_PREFIX) => of_refresh_token(app, caller, secret),
-        Err(_) if secret.starts_with(SIGNING_SECRET_PREFIX) => of_webhook(app, caller, secret),
+        Ok((kind, _)) => find_key(caller, kind, &authrai_token::hash(secret)),
+        Err(_) if secret.starts_with(REFRESH_PREFIX) => find_refresh_token(app, caller, secret),
+        Err(_) if secret.starts_with(SIGNING_SECRET_PREFIX) => find_webhook(app, caller, secret),
         Err(_) if secret.starts_with(BARE_TOKEN) => {
             // Try the JWT with and without the prefix. The token endpoint issues tokens without
             // one, and a prefixed token may have lost its prefix in a log.
             let prefix = caller.reader.tenant.environment.prefix().as_str();
-            of_token(app, view, caller, secret)
-                .or_else(|| of_token(app, view, caller, &format!("{prefix}{secret}")))
+            find_token(app, view, caller, secret)
+                .or_else(|| find_token(app, view, caller, &format!("{prefix}{secret}")))
         }
-        Err(_) => of_token(app, view, caller, secret),
+        Err(_) => find_token(app, view, caller, secret),
     };
 
     owner.unwrap_or(SecretMatch::Unknown)
 }
 
-fn of_key(caller: CallerView<'_>, kind: KeyKind, hash: &Hash) -> Option<SecretMatch> {
+fn find_key(caller: CallerView<'_>, kind: KeyKind, hash: &Hash) -> Option<SecretMatch> {
     let CallerView { state, reader, at } = caller;
     let result = match kind {
         KeyKind::ApiLive | KeyKind::ApiTest => {
             let key = state.api_keys.by_secret(hash)?;
             let result = caller.object(Object::ApiKey(key))?;
-            if key.has_secret(hash, at) { result } else { replaced(result) }
+            if key.has_secret(hash, at) { result } else { mark_replaced(result) }
         }
-        KeyKind::AgentLive | KeyKind::AgentTest => return of_agent(caller, hash),
+        KeyKind::AgentLive | KeyKind::AgentTest => return find_agent(caller, hash),
         KeyKind::Scim => {
             let mut providers = state.identity_providers.list(&reader.tenant.org);
             let provider = providers.find(|provider| provider.scim_secret_hash == Some(*hash))?;
@@ -77,7 +77,7 @@ fn of_key(caller: CallerView<'_>, kind: KeyKind, hash: &Hash) -> Option<SecretMa
     Some(SecretMatch::Found(result))
 }
 
-fn of_agent(caller: CallerView<'_>, hash: &Hash) -> Option<SecretMatch> {
+fn find_agent(caller: CallerView<'_>, hash: &Hash) -> Option<SecretMatch> {
     // Check the permission first. Otherwise `Uncertain` would tell a caller who cannot list agents
     // that there are more of them than the scan limit.
     if !caller.can_list(SearchKind::Agent) {
@@ -98,7 +98,7 @@ fn of_agent(caller: CallerView<'_>, hash: &Hash) -> Option<SecretMatch> {
     is_truncated.then_some(SecretMatch::Uncertain)
 }
 
-fn of_webhook(app: &App, caller: CallerView<'_>, text: &str) -> Option<SecretMatch> {
+fn find_webhook(app: &App, caller: CallerView<'_>, text: &str) -> Option<SecretMatch> {
     let tenant = caller.reader.tenant;
     let hash = authrai_token::hash(text);
 
@@ -113,7 +113,7 @@ fn of_webhook(app: &App, caller: CallerView<'_>, text: &str) -> Option<SecretMat
     caller.object(Object::Webhook(webhook)).map(SecretMatch::Found)
 }
 
-fn of_refresh_token(app: &App, caller: CallerView<'_>, text: &str) -> Option<SecretMatch> {
+fn find_refresh_token(app: &App, caller: CallerView<'_>, text: &str) -> Option<SecretMatch> {
     let issuer = app.issuer_of(caller.state, caller.reader.tenant);
     let token = GrantSecret::parse(text)?;
     if !token.has_valid_mac(&app.key_file, Binding::to_issuer(&issuer)) {
@@ -130,10 +130,10 @@ fn of_refresh_token(app: &App, caller: CallerView<'_>, text: &str) -> Option<Sec
     }
 
     let is_old = grant.used(&used, caller.at, token.key_version) == Err(GrantRejection::Reused);
-    Some(SecretMatch::Found(if is_old { replaced(result) } else { result }))
+    Some(SecretMatch::Found(if is_old { mark_replaced(result) } else { result }))
 }
 
-fn of_token(app: &App, view: &View, caller: CallerView<'_>, text: &str) -> Option<SecretMatch> {
+fn find_token(app: &App, view: &View, caller: CallerView<'_>, text: &str) -> Option<SecretMatch> {
     let TokenFingerprint { id, hash } = TokenFingerprint::of(text);
     if let Some(record) = caller.token_record(id) {
         let result = caller.token(record)?;
@@ -148,6 +148,6 @@ fn of_token(app: &App, view: &View, caller: CallerView<'_>, text: &str) -> Optio
     }
 }
 
-fn replaced(result: SearchResult) -> SearchResult {
+fn mark_replaced(result: SearchResult) -> SearchResult {
     SearchResult { status: Some(REPLACED), ..result }
 }

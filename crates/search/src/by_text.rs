@@ -134,36 +134,36 @@ impl<'a> Matches<'a> {
         match kind {
             SearchKind::Agent => {
                 let lists = AgentStatus::ALL.map(|status| (tenant, status));
-                self.objects(&state.agents, &lists, Object::Agent);
+                self.scan_table(&state.agents, &lists, Object::Agent);
             }
             SearchKind::Person => {
                 let lists =
                     [PersonStatus::Active, PersonStatus::Suspended].map(|status| (org, status));
-                self.objects(&state.people, &lists, Object::Person);
+                self.scan_table(&state.people, &lists, Object::Person);
             }
             SearchKind::ApiKey => {
                 let mut lists = org.tenants().to_vec();
                 lists.retain(|list| *list == tenant || tenant == Tenant::live(org));
-                self.objects(&state.api_keys, &lists, Object::ApiKey);
+                self.scan_table(&state.api_keys, &lists, Object::ApiKey);
             }
-            SearchKind::Policy => self.objects(&state.policies, &[tenant], Object::Policy),
-            SearchKind::Resource => self.objects(&state.resources, &[tenant], Object::Resource),
+            SearchKind::Policy => self.scan_table(&state.policies, &[tenant], Object::Policy),
+            SearchKind::Resource => self.scan_table(&state.resources, &[tenant], Object::Resource),
             SearchKind::Tool => {
                 let newest = state.resources.list(&tenant).rev();
                 self.examine(newest.flat_map(|resource| {
                     resource.tools.iter().flatten().map(|tool| Candidate::Tool(resource, tool))
                 }));
             }
-            SearchKind::Webhook => self.objects(&state.webhooks, &[tenant], Object::Webhook),
-            SearchKind::Domain => self.objects(&state.domains, &[org], Object::Domain),
+            SearchKind::Webhook => self.scan_table(&state.webhooks, &[tenant], Object::Webhook),
+            SearchKind::Domain => self.scan_table(&state.domains, &[org], Object::Domain),
             SearchKind::IdentityProvider => {
-                self.objects(&state.identity_providers, &[org], Object::IdentityProvider);
+                self.scan_table(&state.identity_providers, &[org], Object::IdentityProvider);
             }
             SearchKind::TrustedIssuer => {
-                self.objects(&state.trusted_issuers, &[tenant], Object::TrustedIssuer);
+                self.scan_table(&state.trusted_issuers, &[tenant], Object::TrustedIssuer);
             }
             SearchKind::Organization if reader.is_operator() => {
-                self.objects(&state.organizations, &[()], Object::Organization);
+                self.scan_table(&state.organizations, &[()], Object::Organization);
             }
             SearchKind::Organization => {
                 let organization = state
@@ -200,7 +200,7 @@ impl<'a> Matches<'a> {
         }
     }
 
-    fn objects<R: Record>(
+    fn scan_table<R: Record>(
         &mut self,
         table: &'a Table<R>,
         lists: &[R::List],

@@ -67,8 +67,8 @@ impl<'a> History<'a> {
     }
 
     async fn list(&mut self, filter: Filter, limit: usize) -> ApiResult<SearchResults> {
-        let (events, next) = self.page(filter, Order::Descending, Span::new(0, limit)).await?;
-        let data = events.iter().map(of_event).collect();
+        let (events, next) = self.read_page(filter, Order::Descending, Span::new(0, limit)).await?;
+        let data = events.iter().map(event_to_result).collect();
         Ok(SearchResults { data, truncated: next.is_some(), ..SearchResults::default() })
     }
 
@@ -79,41 +79,41 @@ impl<'a> History<'a> {
         }
 
         if let Ok(event) = id.parse() {
-            return self.event(event).await;
+            return self.find_event(event).await;
         }
         if let Ok(token) = id.parse()
             && self.caller.can_list(SearchKind::Token)
         {
-            return self.token(token).await;
+            return self.find_token(token).await;
         }
         match deletable_kind(id) {
-            Some(kind) if self.caller.can_list(kind) => self.deleted(kind, id).await,
+            Some(kind) if self.caller.can_list(kind) => self.find_deleted(kind, id).await,
             _ => Ok(None),
         }
     }
 
     /// Finds an event by the timestamp that its ID encodes.
-    async fn event(&mut self, id: EventId) -> ApiResult<Option<SearchResult>> {
+    async fn find_event(&mut self, id: EventId) -> ApiResult<Option<SearchResult>> {
         let at = id.minted_at_ms();
         let id = id.to_string();
         let filter = Filter { from_ms: Some(at), to_ms: Some(at + 1), ..Filter::default() };
 
         let mut span = Span::new(0, PAGE_MAX as usize);
         loop {
-            let (events, next) = self.page(filter.clone(), Order::Ascending, span).await?;
+            let (events, next) = self.read_page(filter.clone(), Order::Ascending, span).await?;
             let event = events.iter().find(|event| event["id"] == id);
             if event.is_some() || next.is_none() || self.is_spent() {
-                return Ok(event.map(of_event));
+                return Ok(event.map(event_to_result));
             }
             span.after = next;
         }
     }
 
-    async fn token(&mut self, id: TokenId) -> ApiResult<Option<SearchResult>> {
+    async fn find_token(&mut self, id: TokenId) -> ApiResult<Option<SearchResult>> {
         let events = vec!["token.issued", "token.consumed", "token.revoked"];
         let span = Span::new(0, events.len());
         let filter = Filter { token: Some(id), events, ..Filter::default() };
-        let (events, _) = self.page(filter, Order::Ascending, span).await?;
+        let (events, _) = self.read_page(filter, Order::Ascending, span).await?;
 
         let named = |name: &str| events.iter().find(|event| event["event"] == name);
         let issued = named("token.issued").and_then(|event| {
@@ -157,19 +157,23 @@ impl<'a> History<'a> {
             ..Filter::default()
         };
 
-        let (revocations, _) = self.page(filter, Order::Ascending, Span::new(0, 1)).await?;
+        let (revocations, _) = self.read_page(filter, Order::Ascending, Span::new(0, 1)).await?;
         Ok(!revocations.is_empty())
     }
 
     /// Describes a deleted object from its last event, such as the last `policy.*` event for a
     /// policy.
-    async fn deleted(&mut self, kind: SearchKind, id: &str) -> ApiResult<Option<SearchResult>> {
+    async fn find_deleted(
+        &mut self,
+        kind: SearchKind,
+        id: &str,
+    ) -> ApiResult<Option<SearchResult>> {
         let noun = kind.as_str();
         let events =
             event_names().iter().copied().filter(|name| name.split('.').next() == Some(noun));
         let filter =
             Filter { events: events.collect(), about: Some(id.into()), ..Filter::default() };
-        let (last, _) = self.page(filter, Order::Descending, Span::new(0, 1)).await?;
+        let (last, _) = self.read_page(filter, Order::Descending, Span::new(0, 1)).await?;
         let Some(event) = last.first() else { return Ok(None) };
 
         // Check that the event is about this object. An API key's history also includes the changes
@@ -195,7 +199,7 @@ impl<'a> History<'a> {
     }
 
     /// Returns one page of events and the cursor for the next.
-    async fn page(
+    async fn read_page(
         &mut self,
         filter: Filter,
         order: Order,
@@ -234,7 +238,7 @@ fn parse_events(page: &Page) -> Vec<Value> {
     page.events.iter().filter_map(|event| serde_json::from_str(&event.text).ok()).collect()
 }
 
-fn of_event(event: &Value) -> SearchResult {
+fn event_to_result(event: &Value) -> SearchResult {
     let result = SearchResult::new(SearchKind::Event, text(&event["id"]), text(&event["event"]));
     SearchResult { detail: Some(text(&event["at"]).into()), seq: event["seq"].as_u64(), ..result }
 }

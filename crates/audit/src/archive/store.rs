@@ -89,7 +89,7 @@ impl Archive {
         let folder = Path::from("probe");
         self.run(|store| async move { store.list(Some(&folder)).try_next().await })
             .await?
-            .map_err(|error| self.failed(&error))?;
+            .map_err(|error| self.store_error(&error))?;
         Ok(())
     }
 
@@ -108,7 +108,7 @@ impl Archive {
                     .store
                     .list_with_delimiter(Some(&folder))
                     .await
-                    .map_err(|error| self.failed(&error))?;
+                    .map_err(|error| self.store_error(&error))?;
                 folders.extend(listing.common_prefixes);
             }
             // Only descend into directories named after a cluster id. Others, such as `lost+found`,
@@ -130,7 +130,7 @@ impl Archive {
     pub async fn objects(&self, origin: &str) -> Result<Vec<ObjectName>, ArchiveError> {
         let mut files = self.store.list(Some(&origin.into()));
         let mut names = BTreeSet::new();
-        while let Some(file) = files.try_next().await.map_err(|error| self.failed(&error))? {
+        while let Some(file) = files.try_next().await.map_err(|error| self.store_error(&error))? {
             let file_name = file.location.filename().unwrap_or_default();
             let name = ObjectName::of_file(origin, file_name);
             // Report a stray events file. A tool that reads every file with this extension would
@@ -169,7 +169,7 @@ impl Archive {
             });
             match put.await? {
                 Ok(_) | Err(object_store::Error::AlreadyExists { .. }) => {}
-                Err(error) => return Err(self.failed(&error)),
+                Err(error) => return Err(self.store_error(&error)),
             }
         }
         Ok(())
@@ -193,7 +193,7 @@ impl Archive {
                 self.probe().await?;
                 Err(ArchiveError::Missing { file })
             }
-            Err(error) => Err(self.failed(&error)),
+            Err(error) => Err(self.store_error(&error)),
         }
     }
 
@@ -220,7 +220,7 @@ impl Archive {
         });
 
         match attempt.await {
-            Ok(result) => result.map_err(|error| self.failed(&error)),
+            Ok(result) => result.map_err(|error| self.store_error(&error)),
             Err(_) => Err(ArchiveError::Store {
                 url: self.url.to_string(),
                 cause: format!(
@@ -231,7 +231,7 @@ impl Archive {
         }
     }
 
-    fn failed(&self, error: &(dyn Error + 'static)) -> ArchiveError {
+    fn store_error(&self, error: &(dyn Error + 'static)) -> ArchiveError {
         ArchiveError::Store { url: self.url.to_string(), cause: error::explain(error) }
     }
 }

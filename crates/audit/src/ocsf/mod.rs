@@ -55,7 +55,7 @@ pub fn convert(tenant: Tenant, event: &str) -> Result<Value, String> {
         .ok_or("this version of AuthRAI does not recognize its name")?;
     let source = Source { org: tenant.org.to_string().into(), tenant, event: &event, mapping };
 
-    let mut object = source.base()?;
+    let mut object = source.base_attributes()?;
     match mapping.class {
         Class::Authentication => source.add_authentication(&mut object),
         Class::AuthorizeSession => source.add_authorization(&mut object),
@@ -90,11 +90,11 @@ impl Source<'_> {
     }
 
     /// Returns the attributes common to all classes.
-    fn base(&self) -> Result<Value, String> {
+    fn base_attributes(&self) -> Result<Value, String> {
         let event = self.event;
         let Mapping { class, activity, severity, status, .. } = *self.mapping;
-        let time = millis(&event["at"]).ok_or("it has no timestamp")?;
-        let (actor_name, actor_type) = actor(&event["actor"]).ok_or("it has no actor")?;
+        let time = parse_millis(&event["at"]).ok_or("it has no timestamp")?;
+        let (actor_name, actor_type) = describe_actor(&event["actor"]).ok_or("it has no actor")?;
         let (type_uid, type_name) = activity.event_type(class);
         let data = &event["data"];
 
@@ -102,7 +102,7 @@ impl Source<'_> {
             "time": time,
             "type_uid": type_uid,
             "type_name": type_name,
-            "message": format!("{actor_name} {}.", self.template()),
+            "message": format!("{actor_name} {}.", self.render_message()),
             "status_detail": data.pointer("/evaluation_error/detail").unwrap_or(&data["reason"]),
             "actor": { "user": user(&event["actor"]["id"], actor_type) },
             "metadata": {
@@ -121,22 +121,22 @@ impl Source<'_> {
         if let Some(address) = event["actor"]["address"].as_str() {
             object["src_endpoint"] = json!({ "ip": address });
         }
-        set(&mut object, ["category_uid", "category_name"], Class::CATEGORY);
-        set(&mut object, ["class_uid", "class_name"], class.term());
-        set(&mut object, ["activity_id", "activity_name"], activity.term());
-        set(&mut object, ["severity_id", "severity"], severity.term());
-        set(&mut object, ["status_id", "status"], status.term());
+        set_term(&mut object, ["category_uid", "category_name"], Class::CATEGORY);
+        set_term(&mut object, ["class_uid", "class_name"], class.term());
+        set_term(&mut object, ["activity_id", "activity_name"], activity.term());
+        set_term(&mut object, ["severity_id", "severity"], severity.term());
+        set_term(&mut object, ["status_id", "status"], status.term());
         Ok(object)
     }
 
     /// Renders the mapping's message template with this event's fields.
-    fn template(&self) -> String {
+    fn render_message(&self) -> String {
         let mut message = String::new();
         // Literal text and field names alternate.
         for (index, part) in self.mapping.template.split(['{', '}']).enumerate() {
             if index % 2 == 0 {
                 message.push_str(part);
-            } else if let Some(value) = text(self.get(&[part])) {
+            } else if let Some(value) = scalar_to_string(self.get(&[part])) {
                 message.push_str(&value);
             }
         }
@@ -148,14 +148,14 @@ impl Source<'_> {
         let service = self.get(&["target_service"]).as_str().filter(|name| !name.is_empty());
         object["service"] = json!({ "name": service.unwrap_or(PRODUCT) });
         if !self.get(&["grant_type"]).is_null() {
-            set(object, ["auth_protocol_id", "auth_protocol"], OAUTH);
+            set_term(object, ["auth_protocol_id", "auth_protocol"], OAUTH);
         }
 
         if self.mapping.status == Status::Failure {
             if !self.get(&["last_at"]).is_null() {
                 object["count"] = self.get(&["count"]).clone();
-                object["start_time"] = json!(millis(self.get(&["first_at"])));
-                object["end_time"] = json!(millis(self.get(&["last_at"])));
+                object["start_time"] = json!(parse_millis(self.get(&["first_at"])));
+                object["end_time"] = json!(parse_millis(self.get(&["last_at"])));
             }
             object["status_code"] = self.get(&["reason"]).clone();
             let policy = json!({ "uid": self.event["policy_id"] });
@@ -184,7 +184,7 @@ impl Source<'_> {
             object["session"] = json!({
                 "uid": self.get(&["token_id", "session_id", "grant_id"]),
                 "issuer": self.get(&["issuer"]),
-                "expiration_time": millis(self.get(&["expires_at"])),
+                "expiration_time": parse_millis(self.get(&["expires_at"])),
             });
         }
     }
@@ -193,7 +193,7 @@ impl Source<'_> {
         let (_, kind_name) = kind;
         let mut entity = match id {
             Some(id) => json!({
-                "uid": text(self.get(&[id])),
+                "uid": scalar_to_string(self.get(&[id])),
                 "name": self.get(&["name", "domain", "identifier", "issuer", "url"]),
             }),
             None => json!({ "name": kind_name }),
@@ -202,13 +202,13 @@ impl Source<'_> {
         if let Some(attribute) = attribute {
             entity[attribute] = entity.clone();
         }
-        set(&mut entity, ["type_id", "type"], kind);
+        set_term(&mut entity, ["type_id", "type"], kind);
         entity
     }
 }
 
 /// Returns an actor's display name and OCSF user type.
-fn actor(actor: &Value) -> Option<(String, Term)> {
+fn describe_actor(actor: &Value) -> Option<(String, Term)> {
     let index = Actor::TYPES.iter().position(|actor_type| actor["type"] == *actor_type)?;
     let (name, user_type) = ACTORS[index];
 
@@ -225,18 +225,18 @@ fn user(id: &Value, (type_id, name): Term) -> Value {
 }
 
 /// Sets a term's id and caption attributes.
-fn set(object: &mut Value, [id_key, caption_key]: [&str; 2], (id, caption): Term) {
+fn set_term(object: &mut Value, [id_key, caption_key]: [&str; 2], (id, caption): Term) {
     object[id_key] = id.into();
     object[caption_key] = caption.into();
 }
 
 /// Converts a JSON string or number to a string.
-fn text(value: &Value) -> Option<String> {
+fn scalar_to_string(value: &Value) -> Option<String> {
     value.as_str().map(str::to_owned).or_else(|| value.as_number().map(ToString::to_string))
 }
 
 /// Converts an RFC 3339 timestamp to milliseconds since the Unix epoch.
-fn millis(time: &Value) -> Option<u64> {
+fn parse_millis(time: &Value) -> Option<u64> {
     time.as_str().and_then(rfc3339::parse_ms)
 }
 

@@ -27,7 +27,7 @@ pub fn read_array(file: impl io::BufRead, checker: &mut ChainChecker) -> Result<
     if let Some(failure) = failure {
         return Err(failure);
     }
-    result.map_err(|error| unreadable(error, checker, left.get() == 0))
+    result.map_err(|error| to_export_error(error, checker, left.get() == 0))
 }
 
 /// Checks every event in a JSON Lines file. Call it again to continue with another file.
@@ -35,7 +35,7 @@ pub fn read_lines(file: impl io::BufRead, checker: &mut ChainChecker) -> Result<
     let left = Rc::new(Cell::new(AUDIT_ROW_MAX_BYTES));
     let file = serde_json::Deserializer::from_reader(LimitedReader { file, left: left.clone() });
     for row in file.into_iter() {
-        let Strict(row) = row.map_err(|error| unreadable(error, checker, left.get() == 0))?;
+        let Strict(row) = row.map_err(|error| to_export_error(error, checker, left.get() == 0))?;
         read_row(row, checker)?;
         left.set(AUDIT_ROW_MAX_BYTES);
     }
@@ -43,7 +43,11 @@ pub fn read_lines(file: impl io::BufRead, checker: &mut ChainChecker) -> Result<
 }
 
 /// Converts a JSON parse error into a failure for the next row.
-fn unreadable(error: serde_json::Error, checker: &ChainChecker, too_long: bool) -> ExportError {
+fn to_export_error(
+    error: serde_json::Error,
+    checker: &ChainChecker,
+    too_long: bool,
+) -> ExportError {
     match error.classify() {
         Category::Io if too_long => {
             let limit = format!("it is longer than {AUDIT_ROW_MAX_BYTES} bytes");
