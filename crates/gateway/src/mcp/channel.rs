@@ -111,8 +111,8 @@ impl Channel {
         sent.without_body().await
     }
 
-    /// Sends `initialize` or `server/discover`. Clients detect the protocol version from a
-    /// rejection, so that is relayed unchanged.
+    /// Sends `initialize` or `server/discover`. An error response is relayed unchanged, because
+    /// clients use it to detect the server's protocol version.
     pub async fn handshake(
         self,
         message: &Message,
@@ -131,7 +131,8 @@ impl Channel {
         let response =
             Relay::new(sent.reply, Envelope::default(), sent.peer).into_response().await?;
         let body = pinned.limit(&message.id, &response).to_string();
-        Ok(finish(sent.head, false, body.into()))
+        let is_stream = false;
+        Ok(finish(sent.head, is_stream, body.into()))
     }
 
     async fn open_session(self, outgoing: Outgoing) -> Result<Sent, Rejection> {
@@ -159,7 +160,8 @@ impl Channel {
         Ok(sent)
     }
 
-    /// Sends a request, and relays its notifications and its response. `params` are its tool's.
+    /// Sends a request, and relays its notifications and its response. `params` lists the tool
+    /// arguments that are mirrored in headers.
     pub async fn request(
         self,
         mut message: Message,
@@ -167,7 +169,8 @@ impl Channel {
         envelope: &Envelope,
     ) -> Result<Response, Rejection> {
         if !self.has_session() {
-            // All callers then share one space of IDs, and some servers route responses by ID.
+            // Without sessions, two callers could pick the same request ID, and some servers route
+            // responses by ID alone.
             message.id = random_id();
         }
         let outgoing = self.peer.post(&message, params);
@@ -180,7 +183,8 @@ impl Channel {
                 let relay = Relay::new(reply, envelope.clone(), peer);
                 Ok(finish(head, relay.is_stream(), relay.into_body().await?))
             }
-            // A proxy in front of the upstream sends these if it breaks off.
+            // A proxy in front of the upstream returns these if the upstream fails mid-request, so
+            // the call may have run.
             status if matches!(status.as_u16(), 502..=504) => {
                 let unknown =
                     Rejection::outcome_unknown(status, &format!("it responded with {status}"));
@@ -214,7 +218,8 @@ impl Channel {
             && let Some(mut stream) = self.sessions.parked.claim(id).await
         {
             stream.relay.reply.admission = admission;
-            return Ok(finish(Response::default(), true, self.listener(stream, session)));
+            let is_stream = true;
+            return Ok(finish(Response::default(), is_stream, self.listener(stream, session)));
         }
 
         // Most servers allow one stream per session, and another replica may have parked it.
@@ -250,21 +255,25 @@ impl Channel {
         }
 
         let mut relay = Relay::new(sent.reply, Envelope { id, ..Envelope::default() }, sent.peer);
-        if !relay.is_stream() {
+        let is_stream = relay.is_stream();
+        if !is_stream {
             relay.reply.admission.deadline = Some(Instant::now() + self.exchange.upstream.max_call);
-            return Ok(finish(sent.head, false, relay.into_body().await?));
+            return Ok(finish(sent.head, is_stream, relay.into_body().await?));
         }
-        Ok(finish(sent.head, true, self.listener(Stream::new(relay), session)))
+        Ok(finish(sent.head, is_stream, self.listener(Stream::new(relay), session)))
     }
 
     fn listener(&self, stream: Stream, session: Option<HeaderValue>) -> Body {
-        stream.relay.reply.complete(false);
+        let is_error = false;
+        stream.relay.reply.complete(is_error);
+
         let stopping = self.exchange.shared.stopping.clone();
         Listener { stream, stopping, parked: self.sessions.parked.clone(), session }.into_body()
     }
 
     async fn send(self, outgoing: Outgoing) -> Result<Sent, Rejection> {
-        // Outside a session, hanging up is how a client cancels a call.
+        // A request outside a session could open one, so it normally runs to completion. Calls are
+        // the exception, because a client without a session cancels a call by disconnecting.
         if self.has_session() || self.exchange.is_allowed() {
             return self.forward(outgoing).await;
         }
@@ -307,8 +316,8 @@ impl Sent {
         }
     }
 
-    /// Echoes the request's session ID. Any other is withheld, because only sessions opened by
-    /// `initialize` are counted.
+    /// Relays the response's session ID if it matches the request's. A different ID is withheld,
+    /// because only sessions opened by `initialize` count against the caller's limit.
     fn relay_session(&mut self, seal: &Seal) {
         let Some(id) = self.session() else { return };
         if self.peer.session() == Some(&id) {
@@ -323,7 +332,9 @@ impl Sent {
         if !self.is_success() {
             return self.unchanged().await;
         }
-        self.reply.complete(false);
+
+        let is_error = false;
+        self.reply.complete(is_error);
         Ok(self.head.status().into_response())
     }
 

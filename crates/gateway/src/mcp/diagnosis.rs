@@ -11,7 +11,8 @@ const ADD_HEADER: &str =
     "If it needs a header, pass --header 'Name: value', or set its `headers` in gateway.yaml";
 const CHECK_PATH: &str = "Check the URL's path, which is often /mcp. Add an HTTP API with --http";
 
-/// Suggests a fix for a response without a result. `is_rpc_error` if it has a JSON-RPC error.
+/// Suggests a fix for a response that has no result. Set `is_rpc_error` if the response contains a
+/// JSON-RPC error.
 pub fn fix(status: StatusCode, is_rpc_error: bool) -> String {
     match status.as_u16() {
         200..=299 if is_rpc_error => ADD_HEADER.to_owned(),

@@ -1,7 +1,7 @@
 //! The headers that mirror a message's body (MCP 2026-07-28, "Request Metadata").
 //!
-//! The gateway decides on the body. It rejects headers that disagree, and writes the upstream's
-//! headers itself.
+//! Authorization is based on the body alone. The gateway rejects a request whose headers disagree
+//! with its body, and generates the headers for the upstream itself.
 
 use authrai_token::arguments::canonical_number;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
@@ -66,7 +66,8 @@ fn mirrored(message: &Message, params: &[Param]) -> Vec<(HeaderName, Value)> {
     headers
 }
 
-/// Checks that a request's headers agree with its message. `params` are those of the called tool.
+/// Checks that a request's headers agree with its message. `params` lists the tool arguments that
+/// are mirrored in headers.
 pub fn check(headers: &HeaderMap, message: &Message, params: &[Param]) -> Result<(), Rejection> {
     check_version(headers, message)?;
 

@@ -5,7 +5,8 @@
 
 use serde_json::Value;
 
-/// The cause for rejecting a response that requests input. Follows "the request was sent, but".
+/// The reason given for rejecting a response that asks for input. It completes the sentence "the
+/// request was sent to the upstream, but ...".
 pub const INPUT_REQUESTED: &str = "it asked for input by sampling, elicitation or roots, which the \
                                    gateway does not relay because rules cannot see it";
 const INCOMPLETE: &str = "its resultType is not complete, and the gateway relays no other";
@@ -16,7 +17,7 @@ const URL_ELICITATION: i32 = -32042;
 /// Long enough for any name or value that we check, even when fully escaped.
 const TOKEN_MAX_BYTES: usize = 128;
 
-/// The state within one response.
+/// Tracks the inspection of a single response.
 #[derive(Default)]
 pub struct Inspector {
     /// Whether the response is an `error` rather than a `result`.
@@ -30,10 +31,10 @@ pub struct Inspector {
 }
 
 impl Inspector {
-    /// Takes the next byte. `depth` is 1 among the response's own members.
+    /// Inspects the next byte. `depth` is 1 for the direct members of the result or error.
     ///
     /// # Errors
-    /// Why the response must not be completed.
+    /// Returns the reason if the rest of the response must not be relayed.
     pub fn push(&mut self, byte: u8, depth: usize, is_in_string: bool) -> Result<(), &'static str> {
         if is_in_string || !b"{}[]:, \t\r\n".contains(&byte) {
             if self.token.len() < TOKEN_MAX_BYTES {

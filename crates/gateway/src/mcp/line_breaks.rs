@@ -3,8 +3,8 @@
 //! Clients built on Python's `splitlines` would otherwise read part of a result as an event of its
 //! own, which could ask for input or pose as the tool list.
 
-/// Moves `json` to `output`, escaping line breaks. Bytes that may start one stay in `json` until
-/// the rest of the character arrives.
+/// Moves `json` to `output`, escaping line breaks. Trailing bytes that could be the start of a
+/// multi-byte line break stay in `json` until the rest of the character arrives.
 pub fn move_escaped(json: &mut Vec<u8>, output: &mut Vec<u8>) {
     let mut rest = json.as_slice();
     loop {

@@ -63,17 +63,18 @@ pub enum Kind {
     Handshake,
     /// Forwarded for any caller.
     Plain,
-    /// Forwarded within a session. Without one, it could affect other callers' requests.
+    /// Forwarded only within a session. Outside a session, a notification could affect other
+    /// callers' requests.
     Notification,
     /// Opens a stream of change notifications.
     Listen,
     /// Served from the tools file.
     ListTools,
-    /// Validated and decided.
+    /// Validated against the tool's schema, and then authorized by a node.
     CallTool,
     /// Forwarded for callers with the feature's scope.
     Browse(Feature),
-    /// Decided as a call.
+    /// Authorized by a node as if it were a tool call.
     Read(Feature),
 }
 
@@ -106,13 +107,13 @@ pub struct Message {
     pub id: Value,
     pub method: &'static str,
     pub kind: Kind,
-    /// An object.
+    /// The parameters, which are always a JSON object.
     pub params: Value,
     /// The `arguments` to forward: the caller's original JSON, without whitespace.
     pub arguments: Option<String>,
 }
 
-/// What a client has sent.
+/// A message received from a client.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Incoming {
     /// A request or notification that the gateway allows.
@@ -240,7 +241,8 @@ fn is_id(value: &Value) -> bool {
     value.is_i64() || value.as_str().is_some_and(|text| text.len() <= limits::IDENTIFIER_MAX_BYTES)
 }
 
-/// Accepts a response only if it carries no input, which rules could not see.
+/// Accepts a client's response only if it is an error or an empty result. Any other result would
+/// carry input that rules cannot see.
 fn response(id: &Value, members: &Map<String, Value>) -> Result<Incoming, Rejection> {
     let has_no_input = members.contains_key("error") || members.get("result") == Some(&json!({}));
     if !id.is_null() && members.len() == 1 && has_no_input {

@@ -29,7 +29,7 @@ const MODERN_ONLY: [i64; 2] = [-32022, -32601];
 /// How long to wait for the first event of a server that may use the HTTP+SSE transport.
 const SSE_PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// What a server shows to a model.
+/// The instructions, tools and capabilities that a server advertises.
 #[derive(Debug, Clone, Default)]
 pub struct Offer {
     /// The server's usage instructions.
@@ -76,7 +76,7 @@ impl Offer {
         let offer = client.offer().await;
 
         if client.headers.contains_key(SESSION) {
-            // The server expires the session anyway.
+            // Ignore a failure, since the server will eventually expire the session anyway.
             let _ = client.send(Method::DELETE, None).await;
         }
         if let Some(stdio) = client.endpoint.stdio() {
@@ -95,7 +95,7 @@ struct Received {
     status: StatusCode,
     headers: HeaderMap,
     body: Vec<u8>,
-    /// An object with only that result or error, and with the secret masked.
+    /// A JSON object that contains only the `result` or `error` member, with secrets masked.
     json: String,
     /// The parsed form of `json`.
     message: Value,
@@ -209,6 +209,7 @@ impl Client {
         method: &'static str,
         params: Value,
     ) -> Result<Received, Rejection> {
+        // The byte count grows with each response, so it doubles as a request ID.
         let message = self.message(self.bytes.into(), method, params);
         self.exchange(Method::POST, Some(&message)).await
     }

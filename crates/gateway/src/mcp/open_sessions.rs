@@ -1,7 +1,8 @@
 //! Caps the sessions that each caller opens, since each takes memory or a process in the upstream.
 //!
-//! Many clients never close their sessions, and others close them through another replica. So at
-//! the cap, the caller's least recently used session is evicted if it is idle or already gone.
+//! Many clients never close their sessions, and others close them through another replica. So when
+//! a caller reaches the cap, its least recently used session is evicted, provided that the session
+//! is idle or has already ended at the upstream.
 
 use std::{
     collections::HashMap,
@@ -32,10 +33,10 @@ struct Session {
 }
 
 struct Times {
-    /// When its last request ended.
+    /// When the session's last request ended.
     used: Instant,
-    /// Its position in the eviction order: its last use or failed eviction. A session that cannot
-    /// be closed thus moves behind the others.
+    /// When the session was last used, or when evicting it last failed. Sessions are evicted in
+    /// this order, so one that cannot be closed moves to the back of the queue.
     queued: Instant,
 }
 

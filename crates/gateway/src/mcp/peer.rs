@@ -57,7 +57,8 @@ impl Peer {
         Outgoing { method, url, headers: self.headers.clone(), body }
     }
 
-    /// Builds the request for a message. `params` are those of the called tool.
+    /// Builds the request for a message. `params` lists the tool arguments that are mirrored in
+    /// headers.
     pub fn post(&self, message: &Message, params: &[headers::Param]) -> Outgoing {
         let mut outgoing = self.outgoing(Method::POST, Some(message.to_json()));
         outgoing.headers.extend(headers::mirror(message, params));
@@ -85,7 +86,8 @@ impl Peer {
         let body = reading.await;
         let json = scanner.response().unwrap_or_default();
 
-        // MCP prescribes 404, but many servers use 400 or an ordinary error.
+        // MCP prescribes 404 for an unknown session, but many servers return 400 or an ordinary
+        // JSON-RPC error.
         let is_rejection = status == StatusCode::BAD_REQUEST
             || (status.is_success() && json.get("error").is_some());
         let blames_session = status == StatusCode::NOT_FOUND

@@ -1,5 +1,6 @@
-//! Tracks the calls that were held for approval on this replica. Retrying one may consume its
-//! approval, just like resuming it, so the upstream is probed first.
+//! Tracks the calls that were held for approval on this replica. Retrying a held call can consume
+//! its approval, just as `authrai_resume` does. The gateway recognizes such retries so that it can
+//! first check that the upstream is alive.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -10,7 +11,7 @@ use std::{
 use super::message::Message;
 use crate::{limits, shared::CallerKey};
 
-/// The most recently held calls. A caller at its limit displaces only its own.
+/// The most recently held calls. When a caller reaches its limit, its own oldest call is evicted.
 #[derive(Default)]
 pub struct PendingCalls {
     hasher: RandomState,

@@ -61,7 +61,7 @@ impl Pins {
     /// # Errors
     /// If it is malformed.
     pub fn parse(text: &str, path: &Path) -> Result<Self, ConfigError> {
-        // A byte order mark must not shift the positions of literals.
+        // Strip any byte order mark, which would shift the offsets used to look up number literals.
         let text = text.trim_start_matches('\u{feff}');
         let PinsFile { tools, resources, prompts, instructions, definitions } =
             parse_yaml(text, path)?;
@@ -252,7 +252,8 @@ pub fn flow_list(items: &[String]) -> String {
     format!("[{}]", items.join(", "))
 }
 
-/// Escapes invisible characters, which must occur only in double-quoted YAML strings.
+/// Escapes invisible characters. The caller must ensure that they occur only in double-quoted YAML
+/// strings, since escapes are not interpreted anywhere else.
 pub fn escape_invisible(yaml: &str) -> String {
     let mut escaped = String::with_capacity(yaml.len());
     for character in yaml.chars() {

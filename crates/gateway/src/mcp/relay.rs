@@ -31,7 +31,7 @@ const RELAYED: [&str; 6] = [
     "notifications/subscriptions/acknowledged",
 ];
 
-/// An empty comment, which stands in for a chunk with nothing to relay.
+/// An empty SSE comment, which is sent when a chunk from the upstream contains nothing to relay.
 pub const KEEP_ALIVE: &str = ":\n\n";
 
 /// A server's request or notification.
@@ -227,8 +227,8 @@ impl Relay {
     }
 }
 
-/// Reads and checks an error response's body. Clients ignore a `result` in it, but act on an
-/// `error`.
+/// Reads and checks the body of an HTTP error response. The check is needed because clients act on
+/// a JSON-RPC `error` in such a body, although they ignore a `result`.
 pub async fn error_body(mut reply: Reply) -> Result<Bytes, Rejection> {
     let body = reply.start().await?;
     let endpoint = &reply.endpoint;
@@ -256,7 +256,7 @@ pub async fn error_body(mut reply: Reply) -> Result<Bytes, Rejection> {
         }
 
         let rejection = if reply.status().is_client_error() {
-            // The status tells a client to reconnect, or to try another version.
+            // Keep the status, because it tells a client to reconnect or to try another version.
             Rejection::new(reply.status(), UPSTREAM_INVALID, "The upstream rejected the request.")
         } else {
             failed(cause)
@@ -264,7 +264,8 @@ pub async fn error_body(mut reply: Reply) -> Result<Bytes, Rejection> {
         return Err(endpoint.with_quote(rejection, &body));
     }
 
-    reply.complete(true);
+    let is_error = true;
+    reply.complete(is_error);
     Ok(body)
 }
 

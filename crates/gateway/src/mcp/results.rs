@@ -55,8 +55,9 @@ impl Envelope {
         rejection.respond(message)
     }
 
-    /// Returns whether a rejection concerns the call rather than the connection. An error status
-    /// would hide it from the model, and could make a client or load balancer repeat the request.
+    /// Returns whether a rejection concerns the call rather than the connection. Such rejections
+    /// are sent with status 200. An HTTP error would hide them from the model, and could make a
+    /// client or load balancer retry the request.
     fn is_for_model(&self, rejection: &Rejection) -> bool {
         match rejection.code {
             INVALID_ARGUMENTS
@@ -72,7 +73,7 @@ impl Envelope {
     }
 }
 
-/// JSON-RPC 2.0, section 5.1, and the MCP schema.
+/// Maps a rejection to an error code from JSON-RPC 2.0 (section 5.1) or the MCP schema.
 fn rpc_code(rejection: &Rejection) -> i32 {
     match rejection.code {
         "bad_request" | "too_large" => -32600,
@@ -86,7 +87,8 @@ fn rpc_code(rejection: &Rejection) -> i32 {
     }
 }
 
-/// Turns any decision but `allowed` into the text for the model. Only a tool call can be resumed.
+/// Succeeds if the decision is `allowed`, and otherwise returns a rejection worded for the model. A
+/// held tool call can be resumed, whereas other held requests must be sent again.
 pub fn admit(decision: Decision, is_tool_call: bool) -> Result<(), Rejection> {
     Err(match decision {
         Decision::Allowed { .. } => return Ok(()),

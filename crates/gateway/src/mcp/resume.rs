@@ -59,8 +59,9 @@ pub fn definition() -> Value {
 /// Returns the held call if it was already approved when this request arrived.
 ///
 /// # Errors
-/// In all other cases, after waiting for a reviewer. A request that has waited is never forwarded:
-/// its client may have timed out without disconnecting, and would not learn that the call ran.
+/// If the call was not yet approved. For a pending call, this first waits for a reviewer, but fails
+/// even if the approval arrives during the wait. The client may have timed out by then without
+/// disconnecting, and would never learn that the call ran.
 pub async fn approved_call(exchange: &Exchange, id: &str) -> Result<HeldCall, Rejection> {
     let deadline = Instant::now() + limits::APPROVAL_WAIT;
     let mut held = look_up(exchange, id).await?;

@@ -24,7 +24,7 @@ enum Progress {
     Complete,
     /// The event ended in the middle of the response.
     Truncated,
-    /// It must not be relayed, for this reason.
+    /// The response must not be relayed. Holds the reason.
     Rejected(&'static str),
 }
 
@@ -33,7 +33,7 @@ enum Progress {
 pub struct Scanner {
     is_stream: bool,
     progress: Progress,
-    /// The other messages so far, as JSON. Those that are too large are dropped.
+    /// The server's requests and notifications so far, as JSON. Oversized ones are dropped.
     messages: Vec<Vec<u8>>,
     /// The response's `result` or `error` member so far, with its name.
     member: Vec<u8>,

@@ -268,7 +268,8 @@ impl Server {
         let Some(tool) = self.tools.get(name) else {
             let detail = format!("Unknown tool {}. Only listed tools can be called.", quote(name));
             let rejection = Rejection::new(StatusCode::OK, "unknown_tool", detail);
-            // These two are registered as tools, so a node would allow them.
+            // Do not report these two names to a node. They are registered as tools, so the node
+            // would allow them.
             if [Feature::Resources.tool(), Feature::Prompts.tool()].contains(&name) {
                 return Err(rejection);
             }
@@ -318,7 +319,8 @@ impl Server {
         let process = channel.reserve_process().await?;
         let call = arguments.call(feature.tool());
         let decision = channel.exchange.decide(feature.tool(), scope, call).await?;
-        results::admit(decision, false)?;
+        let is_tool_call = false;
+        results::admit(decision, is_tool_call)?;
         Ok(process)
     }
 
@@ -332,7 +334,8 @@ impl Server {
         let can_use =
             |feature| self.scope_of(feature).is_some_and(|scope| exchange.caller.has_scope(scope));
 
-        // Tool changes are never relayed, but servers close an empty subscription immediately.
+        // Keep this subscription even though tool changes are never relayed, because servers close
+        // an empty subscription immediately.
         let mut names = vec!["toolsListChanged"];
         if can_use(Feature::Resources) {
             names.extend(["resourcesListChanged", "resourceSubscriptions"]);
@@ -387,7 +390,8 @@ async fn admit_call(
         sessions.pending.remove(exchange.caller_key(), message);
     }
 
-    results::admit(decision, true)?;
+    let is_tool_call = true;
+    results::admit(decision, is_tool_call)?;
     Ok(process)
 }
 

@@ -1,8 +1,9 @@
 //! Binds an upstream's session IDs to their callers.
 //!
-//! To the upstream, every caller is the gateway, so it would let anyone use any session. Callers
-//! therefore get the upstream's ID with an HMAC over the resource and the caller. It survives a
-//! token refresh, and any replica with the same key can check it.
+//! The upstream cannot tell callers apart, so it would let anyone use any session. Callers
+//! therefore get a *sealed* ID: the upstream's ID plus an HMAC that binds it to the resource and
+//! the caller. A sealed ID survives a token refresh, and any replica with the same key can verify
+//! it.
 
 use std::sync::Arc;
 
@@ -26,14 +27,15 @@ use crate::{
 /// A replica's MCP session state, which survives a reload.
 pub struct Sessions {
     key: Hmac<Sha256>,
-    /// Whether the key is configured, so that other replicas may serve the same sessions.
+    /// Whether the key comes from the configuration. If so, other replicas may be serving the same
+    /// sessions.
     pub are_shared: bool,
     pub open: OpenSessions,
     pub parked: ParkedStreams,
     pub pending: PendingCalls,
 }
 
-/// The session key, for one resource and caller.
+/// Seals and unseals session IDs for one resource and caller.
 pub struct Seal {
     key: Hmac<Sha256>,
     credential: Arc<Credential>,
@@ -75,7 +77,8 @@ impl Sessions {
 }
 
 impl Seal {
-    /// A caller is the agent, subject and grant together, plus the token itself if it is delegated.
+    /// Computes the MAC that binds `id` to the resource and the caller. A caller is identified by
+    /// its agent, subject and grant, and also by its token ID if the token is delegated.
     fn mac(&self, id: &str) -> Hmac<Sha256> {
         let url = &self.credential.upstream.url;
         let caller = &self.credential.caller;
@@ -94,7 +97,8 @@ impl Seal {
     /// Verifies and unseals the request's session ID, if any.
     ///
     /// # Errors
-    /// A 404, which makes a client start a new session, if the ID is not this caller's.
+    /// Returns a 404 if the ID does not belong to this caller. That status makes the client start a
+    /// new session.
     pub fn unwrap(&self, headers: &HeaderMap) -> Result<Option<HeaderValue>, Rejection> {
         let mut values = headers.get_all(SESSION).iter();
         let Some(wrapped) = values.next() else { return Ok(None) };

@@ -52,7 +52,8 @@ impl Listener {
         Body::from_stream(stream::unfold(self, Self::next))
     }
 
-    /// Ends without an error, since clients then reconnect.
+    /// Returns the next events. The stream always ends without an error, so that the client
+    /// reconnects.
     async fn next(mut self) -> Option<(Result<Bytes, Infallible>, Self)> {
         let watch = Arc::clone(&self.stream.relay.reply.admission.watch);
         let status = tokio::select! {
@@ -95,7 +96,7 @@ impl Stream {
         let _ = timeout(limits::LAST_PING_TIMEOUT, reading).await;
     }
 
-    /// Returns whether the stream is still open.
+    /// Reads the next events into `missed`. Returns whether the stream is still open.
     async fn buffer(&mut self) -> bool {
         let Ok(Some(events)) = self.relay.next().await else { return false };
         if self.has_overflowed || events == KEEP_ALIVE {

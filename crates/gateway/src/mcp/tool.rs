@@ -17,7 +17,7 @@ pub struct Tool {
 }
 
 impl Tool {
-    /// Compiles a definition. An error is a clause about the tool.
+    /// Compiles a definition. The error message is worded to follow the tool's name.
     pub fn new(definition: &Definition, scope: &str) -> Result<Self, String> {
         let name = definition.name();
         check_tool_name(name).map_err(|rule| format!("its name {rule}"))?;
