@@ -102,7 +102,8 @@ impl Api {
         };
         let prepared = exchange.validate(|| operation.prepare(&matched)).await?;
 
-        // Escapes can make a form or text several times as long.
+        // Escaping can make a form or text body several times longer than it was when received, so
+        // charge the caller for the difference.
         let longest =
             prepared.arguments.json().len().max(prepared.body.as_ref().map_or(0, String::len));
         exchange.charge(longest.saturating_sub(received.len()))?;
@@ -176,7 +177,7 @@ impl Api {
             .iter()
             .filter_map(|path| self.best_match(&operation.method, path))
             .filter(|other| other.name != operation.name)
-            // A catch-all route matches any path, and so says nothing about the upstream.
+            // A catch-all route matches any path, so it is a rival only if it takes precedence.
             .find(|other| {
                 other.template.rest().is_none() || other.precedence() < operation.precedence()
             })
@@ -241,8 +242,9 @@ impl Api {
                     links.location(&text)
                 };
 
-                // Rename headers with cross-origin URLs, where a client might send its token.
-                // Rejecting the response would make a completed call look failed.
+                // Rename headers that hold cross-origin URLs, so that the client does not follow
+                // them with its token. Rejecting the response instead would make a completed call
+                // look as if it had failed.
                 let name = match name {
                     "location" if !is_followed && links.is_foreign(&text) => "x-authrai-location",
                     "content-location" if links.is_foreign(&text) => "x-authrai-content-location",

@@ -17,7 +17,8 @@ use crate::{
 
 /// The media types and schema that an operation accepts.
 pub struct BodyShape {
-    /// Never empty. The first is assumed if a request states none.
+    /// The accepted media types, of which there is at least one. A request without a `Content-Type`
+    /// is assumed to use the first.
     types: Vec<DeclaredType>,
     /// `None` for `body: any`.
     pub schema: Option<Schema>,
@@ -37,24 +38,24 @@ pub enum Format {
     /// One JSON value per line, which rules see as an array.
     Lines,
     Form,
-    /// Rules see it as a string.
+    /// Plain text, which rules see as a single string.
     Text,
 }
 
 /// A valid body.
 #[derive(Default)]
 pub struct Body {
-    /// What the upstream receives.
+    /// The body that is forwarded to the upstream.
     pub text: String,
     /// The `Content-Type` for the upstream. Empty if the body was omitted.
     pub content_type: String,
     /// The media type as the operation declares it.
     pub declared_type: String,
-    /// What rules see.
+    /// The body as JSON, which rules are evaluated against.
     pub json: String,
-    /// The names at its top level.
+    /// The names of the top-level members or form fields.
     pub names: Vec<String>,
-    /// Whether a form held the token, which has been removed.
+    /// Whether the caller's token was found in a form field and removed.
     pub had_token: bool,
 }
 
@@ -88,7 +89,8 @@ impl DeclaredType {
 }
 
 impl BodyShape {
-    /// Compiles an operation's `body` and `content_type`. An error is a clause about the operation.
+    /// Compiles an operation's `body` and `content_type`. The error message is worded to follow the
+    /// operation's name.
     pub fn new(body: Value, mut types: Vec<String>) -> Result<Self, String> {
         if types.is_empty() {
             types.push(JSON.to_owned());

@@ -17,7 +17,7 @@ use crate::{
     schema::{Place, Schema},
 };
 
-/// Maximum keys in one name.
+/// Maximum number of bracketed keys in a parameter name. For example, `a[b][c]` has two.
 const KEYS_MAX: usize = 8;
 
 /// How a server expects the items of an array.
@@ -90,7 +90,8 @@ enum FieldError {
     Repeated,
     Style(ArrayStyle),
     OutOfSequence,
-    /// Servers would parse the pair differently. Holds the message that follows its name.
+    /// Servers would disagree on how to parse the pair. Holds the part of the error message that
+    /// follows the parameter's name.
     Ambiguous(&'static str),
     /// The value has the wrong type. Holds the expected type as a noun phrase.
     Not(&'static str),

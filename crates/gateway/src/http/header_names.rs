@@ -62,7 +62,7 @@ pub const FORBIDDEN: &[&str] = &[
     "x-rewrite-url",
 ];
 
-/// Irrelevant to what a call does.
+/// Headers that are silently dropped, because they do not affect what a call does.
 pub const IGNORED: &[&str] = &[
     // Browsers and HTTP libraries.
     "*user-agent*",

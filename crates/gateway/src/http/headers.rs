@@ -78,7 +78,7 @@ impl HeaderPolicy {
         Ok(self)
     }
 
-    /// Parses a name in `forward_headers`. An error is a clause about the name.
+    /// Parses a header name in `forward_headers`. The error message is worded to follow that name.
     fn parse_forwardable(&self, name: &str) -> Result<HeaderName, &'static str> {
         if name.contains('*') || !is_pattern(name) {
             return Err("is not a header's name");
@@ -186,8 +186,9 @@ impl HeaderPolicy {
         }
     }
 
-    /// Excludes `Range` with personal accounts: two ranges could split an echoed token, and neither
-    /// half would be masked.
+    /// Returns whether a header is forwarded by default. `Range` is not if the upstream uses
+    /// personal accounts, because a caller could fetch an echoed account token in two halves, and
+    /// neither half would be masked.
     fn is_forwarded(&self, name: &str) -> bool {
         is_among(FORWARDED, name) && !(self.has_accounts && name == header::RANGE)
     }

@@ -1,7 +1,8 @@
 //! Gives each caller its own idempotency keys.
 //!
-//! To the upstream, every caller is the gateway. With a shared key, one caller could replay
-//! another's response, or keep its request from running.
+//! The upstream cannot tell callers apart, because all requests come from the gateway. If two
+//! callers used the same key, one could replay the other's response, or keep the other's request
+//! from running.
 
 use authrai_client::Caller;
 use axum::http::{HeaderMap, HeaderName, HeaderValue};

@@ -33,9 +33,10 @@ impl Links<'_> {
 
     /// Rewrites a `Link` header, dropping any link that [`Links::location`] rejects.
     ///
-    /// A pagination link keeps the requested path if its own path is not listed, or if it points
-    /// to another origin, where clients would send their token. GitHub, for example, links from
-    /// `/repos/acme/web/issues` to `/repositories/1/issues?page=2`.
+    /// A pagination link is rewritten to use the original request's path in two cases: if its own
+    /// path is not a listed operation, or if it points to another origin, where clients would send
+    /// their token. GitHub, for example, links from `/repos/acme/web/issues` to
+    /// `/repositories/1/issues?page=2`.
     pub fn link(&self, header: &str, is_listed: impl Fn(&str) -> bool) -> Option<String> {
         let links: Vec<_> = header
             .split('<')

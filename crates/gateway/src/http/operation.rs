@@ -93,7 +93,7 @@ pub struct Prepared {
 }
 
 impl Operation {
-    /// Compiles an entry. An error is a clause about the operation.
+    /// Compiles an entry. The error message is worded to follow the operation's name.
     pub fn new(name: &str, mut entry: Entry, headers: HeaderPolicy) -> Result<Self, String> {
         check_tool_name(name).map_err(|rule| format!("its name {rule}"))?;
         check_scope(&entry.scope)?;
@@ -229,7 +229,7 @@ impl Operation {
 
         let is_empty = body.as_ref().is_none_or(|body| body.text.is_empty());
         if is_empty && request.headers.contains_key(header::CONTENT_LENGTH) {
-            // Some servers reject a POST without a length.
+            // Some servers reject a POST that has no `Content-Length`.
             headers.forwarded.insert(header::CONTENT_LENGTH, 0.into());
         }
 
@@ -287,7 +287,8 @@ impl Operation {
         let body = parse_verbatim(&body.json)?;
         let place = schema.place();
 
-        // An unlisted member is the caller's data, such as the `id` in an Elasticsearch document.
+        // Skip members that the schema does not list. They are the caller's own data, such as the
+        // `id` in an Elasticsearch document.
         for (name, value) in body.members().iter().filter(|(name, _)| place.lists(name)) {
             let root = folded(root_of(name));
             let contradicts_query = query

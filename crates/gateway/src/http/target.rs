@@ -16,7 +16,8 @@ const STRUCTURAL: &str = "\\;%?#\u{2024}\u{2025}\u{2044}\u{2215}\u{2216}\u{fe30}
 /// A decoded request target.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Target {
-    /// The path's segments. Only the last can be empty. A slash within one was encoded.
+    /// The path's segments. Only the last can be empty. A segment contains a slash only if the
+    /// request encoded it as `%2F`.
     pub segments: Vec<String>,
     pub query: Vec<Pair>,
 }

@@ -29,7 +29,7 @@ impl Template {
     /// Parses a template.
     ///
     /// # Errors
-    /// A clause that says what is wrong.
+    /// If the template is malformed. The message is worded to follow the operation's name.
     pub fn parse(text: &str) -> Result<Self, String> {
         let path = text.strip_prefix('/').ok_or("its path must start with a slash")?;
         let segments: Vec<_> = path.split('/').map(Segment::parse).collect::<Result<_, _>>()?;
@@ -83,7 +83,7 @@ impl Template {
         self.segments.iter().filter_map(Segment::name)
     }
 
-    /// Returns the position and name of its `{*name}`, if it has one.
+    /// Returns the position and name of the catch-all variable (`{*name}`), if there is one.
     pub(super) fn rest(&self) -> Option<(usize, &str)> {
         match self.segments.last()? {
             Segment::Rest(name) => Some((self.segments.len() - 1, name)),

@@ -10,7 +10,7 @@ use serde_json::Value;
 use crate::rejection::quote;
 
 const METHODS: [&str; 8] = ["get", "head", "options", "post", "put", "patch", "delete", "trace"];
-/// Several times what GitHub's document needs.
+/// Maximum number of YAML nodes. This is several times as many as GitHub's OpenAPI document has.
 const YAML_NODES_MAX: usize = 4_000_000;
 /// Maximum length of a reference chain.
 pub const REFERENCES_MAX: usize = 32;
@@ -28,7 +28,7 @@ pub struct Document {
 pub struct Selection<'a> {
     /// Operation IDs, or the names that [`Document::list`] shows.
     pub operations: &'a [String],
-    /// Tags, in any case.
+    /// Tags, which are matched case-insensitively.
     pub tags: &'a [String],
 }
 
@@ -36,7 +36,7 @@ pub struct Selection<'a> {
 pub struct Definition<'a> {
     /// A valid tool name that is unique in the document.
     pub name: String,
-    /// In uppercase.
+    /// The HTTP method, in uppercase.
     pub method: String,
     pub path: &'a str,
     pub path_item: &'a Value,
@@ -188,7 +188,8 @@ impl Selection<'_> {
 }
 
 impl Definition<'_> {
-    /// An ID that several operations share selects only the first.
+    /// Returns whether `id` selects this operation. If several operations share an ID, it selects
+    /// only the first of them.
     fn has_id(&self, id: &str) -> bool {
         self.name == id || (self.operation["operationId"] == id && self.name == tool_name(id))
     }

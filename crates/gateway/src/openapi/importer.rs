@@ -17,7 +17,7 @@ use crate::{
     rejection::quote,
 };
 
-/// A longer object is written with one member per line.
+/// Maximum length of an object written on one line. Longer objects get one line per member.
 const INLINE_MAX_BYTES: usize = 80;
 
 const NEW_FILE: &str = "\
@@ -31,14 +31,15 @@ operations:
 pub struct Imported {
     /// The whole tools file.
     pub text: String,
-    /// What was left out, hidden or kept, and why.
+    /// Notes that explain why something was left out, hidden or kept.
     pub notes: Vec<String>,
 }
 
-/// An entry that the file has so far.
+/// An entry in the tools file, whether it was already there or has just been imported.
 struct Listed {
     name: String,
-    /// Holds `{*name}` as `{name}`, so that importing the operation again cannot shadow the entry.
+    /// The route, with `{*name}` normalized to `{name}`. A second import of the same operation then
+    /// matches this entry instead of shadowing it.
     route: Route,
     /// Whether the route ends in `{*name}`.
     is_catch_all: bool,
@@ -57,8 +58,8 @@ struct Importer<'a> {
     notes: Vec<String>,
 }
 
-/// Returns the tools file of the upstream `name`: the `existing` one, plus the selected operations
-/// that it lacks.
+/// Builds the tools file for the upstream `name` by appending the selected operations to the
+/// `existing` file. Operations that the file already has are skipped.
 ///
 /// # Errors
 /// If an operation that was selected by ID cannot be imported, or the file would have no operations
@@ -138,7 +139,7 @@ impl<'a> Importer<'a> {
         })
     }
 
-    /// Adds a chosen operation. An error is a clause about it.
+    /// Adds a selected operation. The error message is worded to follow the operation's name.
     fn add(
         &mut self,
         definition: &Definition<'_>,
@@ -311,8 +312,9 @@ impl Listed {
     }
 }
 
-/// Notes that a path variable rejects slashes. Recommends `{*variable}` only if that would admit no
-/// other operation, as `/branches/{*branch}` admits `/branches/{branch}/protection`.
+/// Returns a note that a path variable rejects slashes. The note recommends `{*variable}` only if
+/// that would not also match another operation. For example, `/branches/{*branch}` would also match
+/// `/branches/{branch}/protection`.
 fn slash_note(
     definition: &Definition<'_>,
     variable: &str,

@@ -18,7 +18,8 @@ use crate::{
 /// OpenAPI says to ignore header parameters with these names.
 const IMPLIED_HEADERS: [&str; 3] = ["accept", "authorization", "content-type"];
 
-/// What an operation accepts. Errors and notes are clauses about the operation.
+/// The parameters and body that an operation accepts. Errors and notes are worded to follow the
+/// operation's name.
 pub struct Request<'a> {
     document: &'a Document,
     query: BTreeMap<&'a str, Field<'a>>,
@@ -27,7 +28,7 @@ pub struct Request<'a> {
     pub keys: Vec<(&'static str, Value)>,
     /// The path parameters whose values can contain slashes, according to the document.
     pub multi_segment: Vec<&'a str>,
-    /// What was left out.
+    /// Notes on the parts of the definition that were left out.
     pub notes: Vec<String>,
 }
 
@@ -35,7 +36,7 @@ pub struct Request<'a> {
 struct Field<'a> {
     /// `None` if the gateway cannot parse its values, which rules then see as strings.
     schema: Option<&'a Value>,
-    /// The object with its `style` and `explode`.
+    /// The OpenAPI object that holds the parameter's `style` and `explode` settings.
     encoding: &'a Value,
     is_required: bool,
 }
@@ -69,7 +70,7 @@ impl<'a> Request<'a> {
         definition: &Definition<'a>,
         policy: &HeaderPolicy,
     ) -> Result<(), String> {
-        // An operation's parameters override its path's.
+        // Operation-level parameters override path-level ones.
         let mut parameters = BTreeMap::new();
         for parent in [definition.path_item, definition.operation] {
             for parameter in items(&parent["parameters"]) {

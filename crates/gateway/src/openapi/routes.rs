@@ -10,7 +10,8 @@ use crate::rejection::quote;
 
 const SERVER_VARIABLES_MAX: usize = 16;
 
-/// A method and a path template. Unlike the gateway's own, it can hold any path.
+/// A method and a path template. Unlike the templates that the gateway routes with, this type
+/// accepts any path without validating it.
 pub struct Route {
     method: String,
     segments: Vec<Segment>,

@@ -7,7 +7,8 @@ use serde_json::{Map, Value, json};
 use super::document::{Document, REFERENCES_MAX, items, members, text};
 use crate::{rejection::quote, schema::Schema};
 
-/// How many levels of subschemas to keep. Each is tried until the result fits.
+/// How many levels of subschemas to keep. The depths are tried in order until the converted schema
+/// fits in [`SCHEMA_MAX_BYTES`].
 const DEPTHS: [usize; 6] = [20, 12, 8, 6, 4, 2];
 /// The approximate maximum size of a converted schema.
 const SCHEMA_MAX_BYTES: usize = 256 * 1024;
@@ -70,7 +71,7 @@ struct Converter<'a> {
     notes: BTreeSet<String>,
 }
 
-/// Inlines a schema's references. Errors and `notes` are clauses about the operation.
+/// Inlines a schema's references. Errors and `notes` are worded to follow the operation's name.
 pub fn convert(
     document: &Document,
     schema: &Value,
@@ -137,7 +138,8 @@ impl<'a> Converter<'a> {
             }
         }
 
-        // In 3.0, these are flags on the inclusive bounds.
+        // In OpenAPI 3.0, the exclusive keywords are booleans that modify `minimum` and `maximum`.
+        // In JSON Schema, they hold the bound itself.
         for (flag, bound) in [("exclusiveMinimum", "minimum"), ("exclusiveMaximum", "maximum")] {
             let Some(is_exclusive) = schema[flag].as_bool() else { continue };
             keywords.remove(flag);

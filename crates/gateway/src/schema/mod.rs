@@ -5,8 +5,8 @@
 //! schema lists properties, other names are therefore rejected unless it explicitly allows more.
 //! Even then, no name may differ from a listed one only by case.
 //!
-//! It is more lenient in one way: models often send `null` for an optional argument, so that is
-//! passed on for the server to accept or reject.
+//! Validation is more lenient than the schema in one way. Models often send `null` for an optional
+//! argument, so such nulls are forwarded for the server to accept or reject.
 
 mod place;
 
@@ -29,7 +29,7 @@ use crate::{
 pub struct Schema {
     root: Value,
     validator: Validator,
-    /// The largest invalid value whose error is explained.
+    /// The largest invalid value that gets a detailed error message.
     explained: Limits,
 }
 
@@ -93,7 +93,8 @@ impl Schema {
             return Ok(());
         }
 
-        // A name that one alternative requires can still be optional in the one that applies.
+        // Try again with required nulls omitted too. A member that one alternative requires may be
+        // optional in the alternative that actually matches.
         let bare = &mut value.clone();
         if omit_nulls(&self.place(), bare, Nulls::All) && self.validator.is_valid(bare) {
             return Ok(());
@@ -229,7 +230,7 @@ fn all_values(root: &Value) -> Vec<&Value> {
     values
 }
 
-/// Removes null keywords. Go servers serialize an empty list as null.
+/// Removes keywords whose value is null, because Go servers serialize an empty list as null.
 fn remove_nulls(schema: &mut Value) {
     match schema {
         Value::Object(members) => {

@@ -132,7 +132,8 @@ impl<'a> Place<'a> {
         self.direct.iter().any(|schema| self.leaves_open(schema, step))
     }
 
-    /// The recursion is bounded by `check_chains`, which runs when the schema is compiled.
+    /// Returns whether `schema` leaves the value at `step` unconstrained. The recursion is bounded
+    /// by `check_chains`, which runs when the schema is compiled.
     fn leaves_open(&self, schema: &'a Value, step: Step<'_>) -> bool {
         if !self.own_keywords_leave_open(schema, step) {
             return false;
@@ -208,7 +209,7 @@ fn conjuncts<'a>(root: &'a Value, schema: &'a Value) -> Vec<&'a Value> {
     all
 }
 
-/// Returns the subschemas under `keywords`, each of which holds one or a list.
+/// Returns the subschemas under `keywords`. Each keyword can hold one subschema or a list of them.
 pub fn subschemas<'a>(schemas: &[&'a Value], keywords: &[&str]) -> impl Iterator<Item = &'a Value> {
     schemas
         .iter()
