@@ -102,7 +102,8 @@ impl Client {
                 cancel(&in_use.process, &references);
                 return Ok(empty(StatusCode::ACCEPTED));
             }
-            // The only other notification ends the handshake, which the supervisor has done.
+            // The only other notification is `notifications/initialized`, which the supervisor has
+            // already sent.
             _ if message.id.is_null() => return Ok(empty(StatusCode::ACCEPTED)),
             (_, Some(in_use)) => in_use,
             // Starting a process just for a ping could evict another session's process.
@@ -252,7 +253,7 @@ fn empty(status: StatusCode) -> Response {
     response(status, JSON, Body::default())
 }
 
-/// Splits a message, since relaying copies each chunk.
+/// Splits a message into chunks. The relay copies each chunk, so this keeps the copies small.
 fn chunks(mut rest: Bytes) -> impl Stream<Item = Result<Bytes, Infallible>> {
     stream::iter(std::iter::from_fn(move || {
         let length = rest.len().min(limits::READ_AHEAD_BYTES);

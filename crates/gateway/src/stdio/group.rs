@@ -24,8 +24,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 type Job = Box<dyn FnOnce() + Send>;
 
-/// The thread that starts every process. `bwrap --die-with-parent` dies with the thread that started
-/// it, and the runtime's threads come and go.
+/// The long-lived thread that starts every process. A command such as `bwrap --die-with-parent` is
+/// killed when the thread that started it exits, and the runtime's threads can exit at any time.
 static SPAWNER: LazyLock<io::Result<mpsc::Sender<Job>>> = LazyLock::new(|| {
     let (sender, jobs) = mpsc::channel::<Job>();
     thread::Builder::new().name("spawner".into()).spawn(move || {
@@ -40,7 +40,8 @@ static SPAWNER: LazyLock<io::Result<mpsc::Sender<Job>>> = LazyLock::new(|| {
 pub struct Group {
     pub leader: Child,
     pub id: Pid,
-    /// Once a group is empty, its ID can be reused.
+    /// Whether all of the group's processes have exited. The OS can then reuse the group's ID, so
+    /// it must not be signaled again.
     is_empty: bool,
 }
 
@@ -56,7 +57,7 @@ impl Group {
         let runtime = Handle::current();
         let (sender, spawned) = oneshot::channel();
 
-        // A job that cannot be queued drops its sender.
+        // If the job cannot be queued, its sender is dropped, and the await below fails.
         let _ = spawner.send(Box::new(move || {
             let _context = runtime.enter();
             let _ = sender.send(Self::spawn_here(command));
@@ -96,7 +97,7 @@ impl Group {
 
         while test_kill_process_group(self.id).is_ok() {
             sleep(POLL_INTERVAL).await;
-            // As a container's first process, the gateway inherits the orphans.
+            // Reap orphaned processes, which the gateway inherits if it is PID 1 in a container.
             while let Ok(Some(_)) = waitpgid(self.id, WaitOptions::NOHANG) {}
         }
         self.is_empty = true;

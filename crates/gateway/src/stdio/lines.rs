@@ -23,7 +23,7 @@ pub fn frame(json: &str) -> String {
 
 #[derive(Debug, PartialEq, Eq)]
 pub enum Line {
-    /// Without its line feed.
+    /// A whole line, without the trailing line feed.
     Complete(Vec<u8>),
     TooLong,
 }
@@ -43,7 +43,7 @@ impl<R: AsyncRead + Unpin> Lines<R> {
     /// Returns `None` once the pipe is closed.
     pub async fn next(&mut self) -> Option<Line> {
         loop {
-            // One read can yield thousands of lines, and other upstreams share this thread.
+            // Let other tasks run, because a single read can produce thousands of lines.
             tokio::task::coop::consume_budget().await;
 
             let mut line = Vec::new();

@@ -21,8 +21,8 @@ pub struct Listeners(Mutex<HashMap<Session, Queue>>);
 
 struct Queue {
     sender: UnboundedSender<Bytes>,
-    /// The memory budget. It is separate from the process's, which is needed for responses and
-    /// resets on every restart.
+    /// The memory budget for unread notifications. It is separate from the process's budget, which
+    /// must stay available for responses and is reset on every restart.
     room: Arc<Semaphore>,
 }
 
@@ -42,7 +42,8 @@ impl Listeners {
         self.lock().remove(session);
     }
 
-    /// Discards the notification if nobody is listening, or the listener is too far behind.
+    /// Queues a notification, or discards it if the session has no listener or the listener is too
+    /// far behind.
     pub fn send(&self, session: &Session, notification: &[u8]) {
         let streams = self.lock();
         let Some(queue) = streams.get(session) else { return };

@@ -75,13 +75,14 @@ impl Output<'_> {
 
     /// Returns `None` if the line is not a JSON-RPC message that can be used.
     fn dispatch(&self, line: &Bytes, permit: OwnedSemaphorePermit) -> Option<()> {
-        // serde would also read an array as a struct.
+        // Check for an object first, because serde would also deserialize an array into `Head`.
         if !line.trim_ascii_start().starts_with(b"{") {
             return None;
         }
 
         let Head { id, method, .. } = serde_json::from_slice(line).ok()?;
         let Some(method) = method else {
+            // Also accept an ID that the server echoed as a string or a float.
             let id: u64 = id?.get().trim_matches('"').trim_end_matches(".0").parse().ok()?;
             let response = Event::Response(self.unread(line.clone(), permit));
 
@@ -106,7 +107,8 @@ impl Output<'_> {
         Some(())
     }
 
-    /// Responds to the server's own request. Sampling, elicitation and roots would bypass the rules.
+    /// Responds to a request from the server. Only pings succeed, because sampling, elicitation and
+    /// roots would bypass the rules.
     fn respond(&self, method: &str, id: &Value) {
         let mut response = json!({"jsonrpc": "2.0", "id": id});
         if method == "ping" {
@@ -133,6 +135,7 @@ impl Output<'_> {
         } else if method == "notifications/progress" {
             calls.find(|call| call.labels.progress_token == message["params"]["progressToken"])
         } else if method == "notifications/message" {
+            // A log message does not name its request, so attach it to the most recent call.
             calls.next_back()
         } else {
             None

@@ -13,8 +13,8 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::{owner::Share, session::Session};
 use crate::limits;
 
-/// The backoff key. It includes the protocol generation because some legacy servers exit on
-/// `server/discover`, and that must not delay the host's fallback to `initialize`.
+/// The backoff key. Modern and legacy starts are tracked separately, because some legacy servers
+/// exit on `server/discover`, and that crash must not delay the host's fallback to `initialize`.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct Starter {
     share: Share,

@@ -183,9 +183,11 @@ impl Table {
         self.processes.iter().filter(|process| process.share == *share).count()
     }
 
-    /// Evicts the longest-idle process if a limit is reached. A caller at its own limit evicts only
-    /// its own. If the upstream is full, it can also evict from a caller who would still have at
-    /// least as many processes.
+    /// Evicts the process that has been idle the longest, if a limit has been reached.
+    ///
+    /// A caller that has reached its own limit can evict only its own processes. If only the
+    /// upstream's limit has been reached, it can also evict from a caller that has at least two
+    /// more processes than it does.
     fn make_room(
         &mut self,
         program: &Program,

@@ -26,13 +26,14 @@ use crate::limits;
 /// Why a process did not become ready.
 #[derive(Debug, Clone)]
 pub enum StartError {
-    /// It responded to the handshake with this error message.
+    /// The process responded to the handshake with this error message.
     Rejected(Bytes),
-    /// `cause` is a clause, followed by the fix. Only the operator may see `last_lines`.
+    /// The process failed to start or to respond. `cause` explains why and suggests a fix. Only the
+    /// operator may see `last_lines`.
     Failed { cause: String, last_lines: Vec<String> },
 }
 
-/// Something that a request receives.
+/// An event that is delivered to a pending request.
 pub enum Event {
     Notification(Bytes),
     Response(Bytes),
@@ -42,7 +43,7 @@ pub enum Event {
 
 /// Something to write to standard input.
 pub enum Input {
-    /// The pending request with this ID, unless it has been abandoned by then.
+    /// The pending request with this ID. It is skipped if it was canceled while in the queue.
     Request(u64),
     Message(Value),
 }
@@ -65,7 +66,7 @@ pub struct Pending {
 
 pub struct State {
     pub pending: BTreeMap<u64, Pending>,
-    /// When it last responded.
+    /// When the process last responded.
     pub active_at: Instant,
     next_id: u64,
     users: usize,
@@ -77,9 +78,9 @@ pub struct Process {
     pub session: Session,
     /// The response to the handshake.
     pub started: SetOnce<Result<Bytes, StartError>>,
-    /// Canceled once it takes no more requests.
+    /// Canceled once the process stops accepting requests.
     pub stopping: CancellationToken,
-    /// Canceled once its whole group is gone.
+    /// Canceled once the whole process group has exited.
     pub exited: CancellationToken,
     input: mpsc::Sender<Input>,
     state: Mutex<State>,
@@ -117,7 +118,7 @@ impl Process {
         (InUse { process: Arc::new(process) }, queue)
     }
 
-    /// Returns `None` if it is stopping.
+    /// Marks the process as in use. Returns `None` if it is stopping.
     pub fn try_use(self: &Arc<Self>) -> Option<InUse> {
         let mut state = self.state();
         if self.stopping.is_cancelled() {
@@ -128,7 +129,7 @@ impl Process {
         Some(InUse { process: Arc::clone(self) })
     }
 
-    /// Returns for how long it has been idle, or `None` if it is in use.
+    /// Returns how long the process has been idle, or `None` if it is in use.
     pub fn idle_time(&self) -> Option<Duration> {
         let state = self.state();
         (state.users == 0).then(|| state.active_at.elapsed())
@@ -176,7 +177,8 @@ impl Process {
         let Some(pending) = self.state().pending.remove(&id) else { return };
         let _ = pending.events.send(Event::Lost("it was then canceled".to_owned()));
 
-        // A handshake must not be canceled.
+        // Notify the process only if the request was already written. MCP does not allow canceling
+        // the handshake.
         if pending.unwritten.is_none() && self.started.initialized() {
             let params = json!({"requestId": id, "reason": reason});
             self.notify(

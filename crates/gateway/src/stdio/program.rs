@@ -17,7 +17,8 @@ use crate::{
     secrets::Secrets,
 };
 
-/// The gateway's variables that every process gets. Proxy URLs are left out, as they can hold passwords.
+/// The environment variables that every process inherits from the gateway. Proxy URLs are left out,
+/// because they can contain passwords.
 const INHERITED: [&str; 11] = [
     "HOME",
     "LANG",
@@ -115,7 +116,8 @@ impl Program {
             return "its cwd is not a directory. Create it, or correct cwd".into();
         }
 
-        // The rest of a whole command line may contain a secret.
+        // Quote only the first word. If `command` holds a whole command line, its arguments may
+        // contain a secret.
         let command = quote(self.command.split(' ').next().unwrap_or_default());
         match error.kind() {
             ErrorKind::NotFound if self.command.contains(' ') => format!(

@@ -1,7 +1,8 @@
 //! Maps a request to a session, and to the handshake for that session's process.
 //!
-//! A session's ID contains its handshake. So a session costs nothing while it has no process, and
-//! outlasts any stop, crash or reload. Callers cannot forge one, because they only get it sealed.
+//! A session's ID encodes its handshake parameters. A session therefore needs no memory while it
+//! has no process, and survives any stop, crash or reload. Callers cannot forge an ID, because the
+//! gateway seals it with an HMAC.
 
 use authrai_sys::mint;
 use axum::http::HeaderMap;

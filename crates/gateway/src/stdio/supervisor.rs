@@ -59,7 +59,8 @@ impl Supervisor {
         }
         self.pacing.wait(&Starter::new(&self.process.share, &self.process.session)).await;
         if self.process.stopping.is_cancelled() {
-            return self.conclude(Ending::Requested, STOPPED.to_owned(), Vec::new());
+            self.conclude(Ending::Requested, STOPPED.to_owned(), Vec::new());
+            return;
         }
 
         match Group::spawn(self.program.command()).await {
@@ -91,6 +92,8 @@ impl Supervisor {
             () = process.write(queue, pipes.stdin) => Ending::Crashed,
             _ = group.leader.wait() => Ending::Crashed,
             () = &mut stdout => Ending::Crashed,
+            // Keep reading standard error. This branch never completes, because closing that pipe
+            // is not a crash.
             ((), ending) = futures_util::future::join(&mut stderr, pending()) => ending,
         };
         if matches!(ending, Ending::Crashed | Ending::Silent) {
