@@ -118,7 +118,7 @@ impl Accounts {
         let response =
             self.nodes.call(request).await.map_err(|error| rejection(upstream, &error))?;
 
-        // A parser's error could quote the token.
+        // Discard the parser's error, because it could quote the token.
         Release::deserialize(response).map_err(|_| {
             misconfigured(upstream, "A node's response is invalid. Check authrai.urls.")
         })

@@ -30,7 +30,8 @@ impl Arguments {
         check_free_of_token(self.json(), token)
     }
 
-    /// Describes a call to `tool`. Reordering nested members invalidates its approval.
+    /// Describes a call to `tool`. The call's ID encodes the order of nested members, so an
+    /// approval does not carry over to a call that reorders them.
     pub fn call<'a>(&'a self, tool: &'a str) -> Call<'a> {
         self.call_with_id(tool, self.order_id.as_deref())
     }
@@ -56,7 +57,8 @@ fn invalid(error: &dyn std::error::Error) -> Rejection {
     Rejection::invalid_arguments(format!("{error}."))
 }
 
-/// Parses a caller's JSON strictly. The result is sorted and rounded, so it is never forwarded.
+/// Parses a caller's JSON strictly. Parsing sorts object members and can round numbers, so the
+/// result must not be forwarded in place of the original text.
 pub fn parse_json(text: &str) -> Result<Value, Rejection> {
     json::parse(text.as_bytes(), limits::BODY_JSON)
         .map_err(|why| Rejection::bad_request(format!("The body is invalid: {why}.")))

@@ -302,7 +302,7 @@ impl Config {
     /// Reads the gateway secret that unlocks the personal accounts of the upstream `name`.
     ///
     /// # Errors
-    /// If the file names none, or it cannot be read.
+    /// If the configuration names no gateway secret, or the secret cannot be read.
     pub fn gateway_secret(&self, name: &str) -> Result<SecretString, ConfigError> {
         let upstream = &self.upstreams[name];
         let variable = upstream.gateway_secret_env.as_deref();
@@ -367,7 +367,7 @@ pub(crate) fn read_secret(
 }
 
 fn read_secret_file(path: &Path) -> Result<String, ConfigError> {
-    // The path may be the secret itself.
+    // Keep the path out of the error, in case the operator pasted the secret in its place.
     let fix = "Give the path of a file that contains the secret";
     std::fs::read_to_string(path)
         .map_err(|error| ConfigError(format!("cannot read the file: {error}. {fix}")))
@@ -379,7 +379,7 @@ fn read_variable(name: &str) -> Result<String, ConfigError> {
     let why = match std::env::var(name) {
         Ok(value) => return Ok(value),
         Err(_) if is_name => format!("the variable {name} is not set. Export it first"),
-        // This may be the secret itself.
+        // Keep the name out of the error, since it may be a secret that was pasted by mistake.
         Err(_) => "no such variable is set. Give its name, such as API_KEY, not its value".into(),
     };
     Err(ConfigError(why))
@@ -388,7 +388,7 @@ fn read_variable(name: &str) -> Result<String, ConfigError> {
 /// Checks that an upstream's name can be a path segment, a file name and part of a scope.
 ///
 /// # Errors
-/// If it cannot.
+/// If the name is malformed, too long or reserved.
 pub fn check_name(name: &str) -> Result<(), ConfigError> {
     let is_valid = name.len() <= limits::NAME_MAX_BYTES
         && name.starts_with(|c: char| c.is_ascii_lowercase())
@@ -413,7 +413,7 @@ pub(crate) fn check_scope(text: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// Reads a text file. An error ends with `fix`.
+/// Reads a text file. On failure, the advice in `fix` is appended to the error message.
 pub(crate) fn read(path: &Path, fix: &str) -> Result<String, ConfigError> {
     std::fs::read_to_string(path)
         .map_err(|error| ConfigError(format!("cannot read {}: {error}. {fix}", path.display())))
@@ -426,7 +426,7 @@ pub(crate) fn parse_yaml<T: DeserializeOwned>(text: &str, path: &Path) -> Result
         .map_err(|error| ConfigError::at(path.display(), error))
 }
 
-/// Deserializes a key without entries, which YAML reads as null.
+/// Deserializes null as an empty collection, because YAML reads a key with no entries as null.
 pub(crate) fn or_empty<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>(
     deserializer: D,
 ) -> Result<T, D::Error> {

@@ -10,7 +10,7 @@ use crate::{config::Config, rejection::Rejection};
 /// Returns the request's origin, if it has one.
 ///
 /// # Errors
-/// If the origin is not allowed. MCP requires this check against DNS rebinding.
+/// If the origin is not allowed. MCP requires this check to prevent DNS rebinding attacks.
 pub fn origin(config: &Config, headers: &HeaderMap) -> Result<Option<HeaderValue>, Rejection> {
     if headers.get_all(header::ORIGIN).iter().all(|origin| is_allowed(config, origin)) {
         return Ok(headers.get(header::ORIGIN).cloned());

@@ -1,9 +1,9 @@
 //! A request's token, which a node checks before anything is forwarded or returned.
 //!
-//! Limits and sessions need the caller's identity before the body is read, but a verdict from that
+//! Limits and sessions need the caller's identity before the body is read. A verdict obtained that
 //! early could be stale by the time the request is forwarded. So the gateway caches each token's
-//! caller, which never changes, and verifies the token later, once per request. For a call, that is
-//! part of the decision. Verdicts are never cached.
+//! caller, which never changes, and verifies the token later, once per request. For a tool call,
+//! the node verifies the token while it decides the call. Verdicts are never cached.
 
 use std::{
     collections::HashMap,
@@ -48,7 +48,8 @@ pub struct Credential {
 }
 
 impl Credential {
-    /// Finds a request's caller, asking a node unless it has recently confirmed the token.
+    /// Identifies a request's caller. Uses the cache if a node has recently confirmed the token,
+    /// and asks a node otherwise.
     pub async fn identify(
         upstream: &Arc<Upstream>,
         callers: &Arc<Callers>,

@@ -253,7 +253,8 @@ impl Endpoint {
         self.logged(Rejection::outcome_unknown(StatusCode::BAD_GATEWAY, cause))
     }
 
-    /// Reports a response that cannot be relayed. `why` continues "The upstream NAME".
+    /// Reports a response that cannot be relayed. `why` completes a sentence that starts with "The
+    /// upstream NAME".
     pub fn bad_gateway(&self, code: &'static str, why: &str) -> Rejection {
         let detail = format!("The upstream {} {why}.", self.name);
         self.logged(Rejection::new(StatusCode::BAD_GATEWAY, code, detail))

@@ -43,17 +43,17 @@ pub struct Exchange {
     pub report: Arc<Report>,
     /// Counts the request against its caller's concurrency limit.
     pub permit: Arc<Permit<CallerKey>>,
-    /// Whether the arguments may take long to validate.
+    /// Whether the arguments are large enough that validating them could be slow.
     pub is_long: bool,
     connector: Arc<Connector>,
     key: CallerKey,
-    /// Whether a node has allowed it as a call.
+    /// Whether the request is a call that a node has allowed.
     is_allowed: bool,
     body: Permit<CallerKey>,
 }
 
 impl Exchange {
-    /// Starts a request, unless its caller has too many.
+    /// Starts a request, unless its caller already has too many in flight.
     pub fn new(
         shared: &Arc<Shared>,
         connector: &Arc<Connector>,
@@ -164,8 +164,8 @@ impl Exchange {
         self.body.grow(bytes).map_err(|_| too_many("large bodies in flight. Send fewer at once"))
     }
 
-    /// Runs `check` on the arguments. Validating long arguments can take seconds, so that runs on a
-    /// blocking thread, at most one per caller.
+    /// Runs `check` on the arguments. Large arguments can take seconds to validate, so they are
+    /// checked on a blocking thread. Each caller can occupy only one such thread at a time.
     pub async fn validate<T>(
         &self,
         check: impl FnOnce() -> Result<T, Rejection>,
@@ -228,7 +228,7 @@ impl Exchange {
         let _turn = self.turn(&self.shared.decisions).await?;
         let held = self.upstream.verifier.held_call(self.caller.expose_token(), approval_id).await;
         match held {
-            // A malformed ID never reaches a node.
+            // A malformed ID is never sent to a node, so there may be no verdict to record.
             Ok(None) => Ok(None),
             held => self.credential.record(held, |_| None),
         }

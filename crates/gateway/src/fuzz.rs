@@ -60,8 +60,8 @@ fn parse_message(text: &str) -> Option<Message> {
     }
 }
 
-/// Parses an MCP request body. What is forwarded must parse to the same message, and the upstream
-/// and the reviewer must get the arguments as they were written.
+/// Parses an MCP request body. The forwarded JSON must parse to the same message, and both the
+/// upstream and the reviewer must get the arguments exactly as the caller wrote them.
 pub fn message(body: &[u8]) -> bool {
     let Ok(text) = str::from_utf8(body) else { return false };
     let Some(message) = parse_message(text) else { return false };

@@ -7,7 +7,7 @@ use governor::Quota;
 
 /// The default for `max_body_bytes`.
 pub const BODY_DEFAULT_BYTES: usize = 1 << 20;
-/// The largest `max_body_bytes`, which a node accepts as a call's arguments.
+/// The upper bound for `max_body_bytes`. It matches a node's size limit for a call's arguments.
 pub const BODY_MAX_BYTES: usize = 8 << 20;
 /// The longest URL that the HTTP client can send.
 pub const URL_MAX_BYTES: usize = 65_000;
@@ -15,7 +15,8 @@ pub const URL_MAX_BYTES: usize = 65_000;
 pub const SEGMENTS_MAX: usize = 128;
 /// Maximum length of a request's path.
 pub const PATH_MAX_BYTES: usize = 8 * 1024;
-/// Maximum length of a request's `Connection` headers, which are searched for every other header.
+/// Maximum total length of a request's `Connection` headers. They are scanned once per request
+/// header, so long values would be expensive.
 pub const CONNECTION_MAX_BYTES: usize = 256;
 /// Maximum pairs in a form or query. PHP and Express silently ignore further ones.
 pub const PAIRS_MAX: usize = 1_000;
@@ -62,11 +63,13 @@ pub const SESSIONS_PER_CALLER: usize = 100;
 pub const SESSION_IDLE_MIN: Duration = Duration::from_secs(60);
 /// Replaces [`SESSION_IDLE_MIN`] when other replicas may be serving the session too.
 pub const SHARED_SESSION_IDLE_MIN: Duration = Duration::from_secs(600);
-/// How long an idle session that the upstream refuses to close can block a new one.
+/// If the upstream refuses to close a session, how long that session must be idle before it stops
+/// counting against its caller's limit.
 pub const UNCLOSABLE_SESSION_IDLE_MAX: Duration = Duration::from_secs(1_800);
 /// How long an idle session counts against its caller.
 pub const SESSION_IDLE_MAX: Duration = Duration::from_secs(24 * 3_600);
-/// The lowest default for `undecided_per_second`. Bursts can be twice as large.
+/// The minimum default for `undecided_per_second`. The default rises to `sessions_per_caller` if
+/// that is higher. The burst size is twice the rate.
 pub const UNDECIDED_PER_SECOND: usize = 100;
 /// How often the rate limits and sessions of idle callers are cleaned up.
 pub const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
@@ -79,7 +82,8 @@ pub const PENDING_CALLS_PER_CALLER: usize = 256;
 pub const PARKED_TIMEOUT: Duration = Duration::from_secs(45);
 /// Maximum size of the notifications that a parked stream buffers.
 pub const MISSED_MAX_BYTES: usize = 64 * 1024;
-/// How long a parked stream waits for one last ping, so that none arrives during the handover.
+/// How long a parked stream waits for one last ping before it closes. Closing right after a ping
+/// makes it unlikely that the next one arrives while another replica is taking over.
 pub const LAST_PING_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a new stream waits for another replica to close the session's parked one.
 pub const HANDOVER_TIMEOUT: Duration = Duration::from_secs(55);
@@ -90,8 +94,9 @@ pub const PINGS_MAX: usize = 4;
 /// How long an upstream has to respond to one of the gateway's own requests, such as a ping.
 pub const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long the nodes have to verify a token or decide a call. This outlasts a leader election, but
-/// not a client's timeout, so no call runs long after its caller has given up.
+/// How long the nodes have to verify a token or decide a call. This is longer than a leader
+/// election but shorter than a client's timeout, so no call runs long after its caller has given
+/// up.
 pub const NODE_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often open streams' tokens, awaited approvals and the nodes' readiness are checked.
 pub const RECHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -106,13 +111,15 @@ pub const UPSTREAM_TIMEOUT_S: u32 = 60;
 pub const CALL_MAX_S: u32 = 600;
 /// The timeout for connecting to an upstream, including the TLS handshake.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long an idle upstream connection is reused. Node.js and Uvicorn close theirs after five
-/// seconds, and a call that is lost in that race cannot be retried.
+/// How long an idle upstream connection stays available for reuse. Node.js and Uvicorn close idle
+/// connections after five seconds. A call sent just as the connection closes would be lost, and
+/// calls cannot be retried.
 pub const POOL_IDLE_TIMEOUT: Duration = Duration::from_secs(4);
 /// A response of up to this size is read before it is relayed, so that a failure is reported as an
 /// error rather than as a broken connection.
 pub const READ_AHEAD_BYTES: usize = 64 * 1024;
-/// How long to wait for the end of a body after its response, so that the connection is reused.
+/// How long to wait for the HTTP body to end once its JSON-RPC response has arrived. The connection
+/// can be reused only if the body is read to the end.
 pub const DRAIN_TIMEOUT: Duration = Duration::from_millis(50);
 /// Maximum size of an upstream's notification, or of its response to a handshake.
 pub const MESSAGE_MAX_BYTES: usize = 256 * 1024;
@@ -122,20 +129,21 @@ pub const TOOL_LIST_MAX_BYTES: usize = 8 << 20;
 pub const TOOL_LIST_PAGES_MAX: usize = 500;
 /// Maximum backtracking steps for a `pattern` with lookaround. Each step may scan the whole string.
 pub const BACKTRACK_MAX: usize = 1_000;
-/// Maximum nesting of subschemas that describe one value, through references. Validation recurses
-/// that deep for each level of the value.
+/// Maximum nesting depth of the subschemas that apply to one value, counting those reached through
+/// references. Validation can recurse this deep at each level of the value.
 pub const SUBSCHEMA_DEPTH_MAX: usize = 16;
 /// Maximum number of subschema chains of any one length in a schema.
 pub const SUBSCHEMA_CHAINS_MAX: usize = 16 * 1024;
 /// Bodies above this size are validated on a blocking thread.
 pub const SHORT_BODY_MAX_BYTES: usize = 2 * 1024;
 
-/// The largest invalid value whose error is explained. Finding the error, unlike checking for one,
-/// collects the failures of every alternative in a schema.
+/// The largest invalid value that gets a detailed error message. Locating an error costs much more
+/// than detecting one, because the validator collects the failures of every schema alternative.
 pub const EXPLAINED: Limits = Limits { values: 2_048, depth: 32 };
 /// Replaces [`EXPLAINED`] for a schema with references, where the cost is exponential in depth.
 pub const EXPLAINED_WITH_REFERENCES: Limits = Limits { values: 128, depth: 2 };
-/// Maximum size of a value whose error is explained. Each failure holds a copy of it.
+/// Maximum size of a value that gets a detailed error message. The validator copies the value into
+/// each failure that it collects.
 pub const EXPLAINED_MAX_BYTES: usize = 4 * 1024;
 
 /// Minimum length of a session key.
@@ -149,8 +157,8 @@ pub const NAME_MAX_BYTES: usize = 40;
 pub const HOLD_BACK_MAX: Duration = Duration::from_millis(500);
 /// How long the nodes have to release an account's token, which they may have to refresh.
 pub const RELEASE_TIMEOUT: Duration = Duration::from_secs(25);
-/// Maximum time that an account token is cached, and so remains usable after the gateway secret is
-/// revoked.
+/// Maximum time that an account token is cached. This also limits how long the token stays usable
+/// after the gateway secret is revoked.
 pub const ACCOUNT_REUSE_MAX: Duration = Duration::from_secs(300);
 
 /// The default for `max_processes`.
@@ -173,15 +181,17 @@ pub const CALLER_START_INTERVAL: Duration = Duration::from_millis(100);
 pub const BACKOFF_MIN: Duration = Duration::from_millis(500);
 /// The maximum delay after repeated crashes.
 pub const BACKOFF_MAX: Duration = Duration::from_secs(30);
-/// The longest backoff that a request waits for. Beyond that, it is rejected.
+/// The longest backoff that a request will wait out. If more time remains, the request is rejected.
 pub const START_WAIT_MAX: Duration = Duration::from_secs(2);
 /// How long a process that responds to pings may ignore `server/discover`.
 pub const DISCOVER_PATIENCE: Duration = Duration::from_secs(2);
 /// Maximum size of the parameters of `initialize`, which become part of a stdio session's ID.
 pub const HANDSHAKE_MAX_BYTES: usize = 1024;
-/// How many closed sessions are tracked per upstream. Older ones can be resumed by their callers.
+/// How many closed sessions are remembered per upstream. Once a closed session has been forgotten,
+/// its caller can resume it.
 pub const CLOSED_SESSIONS_MAX: usize = 4_096;
-/// Maximum length of a line on standard output, and total size of a caller's unread messages.
+/// Maximum length of a line on standard output. Also limits the total size of a process's messages
+/// that the caller has not read yet.
 pub const LINE_MAX_BYTES: usize = 16 << 20;
 /// The minimum size charged for an unread message.
 pub const UNREAD_MESSAGE_MIN_BYTES: usize = 1024;

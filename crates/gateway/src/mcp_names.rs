@@ -7,7 +7,8 @@ pub const SESSION: HeaderName = HeaderName::from_static("mcp-session-id");
 
 /// The first version without a handshake.
 pub const MODERN: &str = "2026-07-28";
-/// The versions that the gateway understands. Some Streamable HTTP servers still report the last.
+/// The versions that the gateway understands, newest first. The oldest is included because some
+/// Streamable HTTP servers still report it.
 pub const VERSIONS: [&str; 5] = [MODERN, "2025-11-25", "2025-06-18", "2025-03-26", "2024-11-05"];
 
 /// The `_meta` key of a modern request's version.

@@ -11,9 +11,9 @@ pub const JSON: &str = "application/json";
 pub struct MediaType {
     /// The type and subtype, in lowercase.
     pub essence: String,
-    /// All but the charset, as sorted `name=value` in lowercase.
+    /// All parameters except `charset`, as sorted, lowercase `name=value` strings.
     parameters: Vec<String>,
-    /// Whether it states its charset.
+    /// Whether there is an explicit `charset` parameter.
     pub has_charset: bool,
 }
 

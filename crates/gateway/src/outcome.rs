@@ -25,7 +25,7 @@ const UNLISTED: &str = "(unlisted)";
 pub enum Outcome {
     #[default]
     NotSent,
-    /// It was sent, but no complete response came back.
+    /// The request was forwarded, but no complete response came back.
     Unknown,
     Ok,
     /// The upstream reported an error.
@@ -47,13 +47,13 @@ impl Outcome {
 
 /// The tool that a request names.
 pub enum ToolName {
-    /// It is in the tools file, though perhaps hidden.
+    /// The tool is in the tools file, though it may be hidden.
     Listed(String),
     /// The caller chose the name, so it must not become a metric's label.
     Unlisted(String),
 }
 
-/// What is known about a request so far.
+/// The details collected about a request so far.
 #[derive(Default)]
 pub struct Facts {
     pub caller: Option<Arc<Caller>>,
@@ -107,7 +107,10 @@ impl Drop for Report {
         telemetry::count_request(upstream, outcome);
 
         let (tool, label) = match &facts.tool {
-            None => return log_unnamed(upstream, &facts),
+            None => {
+                log_unnamed(upstream, &facts);
+                return;
+            }
             Some(ToolName::Listed(name)) => (name.as_str(), name.as_str()),
             Some(ToolName::Unlisted(name)) if check_tool_name(name).is_ok() => {
                 (name.as_str(), UNLISTED)
@@ -141,7 +144,7 @@ fn log_unnamed(upstream: &str, facts: &Facts) {
             let subject = caller.subject.as_deref();
             tracing::info!(upstream, agent, subject, outcome, "request rejected");
         }
-        // Anyone can send these.
+        // Rate-limit this message, because unauthenticated clients can trigger it.
         (None, Outcome::Rejected(_)) => {
             let cause = format!("{upstream} {outcome}");
             log_limited!(info, &cause, "request rejected", upstream, outcome);

@@ -36,7 +36,7 @@ pub struct Rejection {
     members: Map<String, Value>,
 }
 
-/// The code of the rejection that a response carries, as an extension.
+/// A response extension that marks the response as a rejection, and holds its code.
 #[derive(Debug, Clone, Copy)]
 pub struct Rejected(pub &'static str);
 
@@ -82,8 +82,9 @@ impl Rejection {
         self
     }
 
-    /// Renders a problem document (RFC 9457), with its text wherever stock clients look for one.
-    /// Its type is `application/json`, because Octokit does not parse `application/problem+json`.
+    /// Renders a problem document (RFC 9457). The message is repeated in each member that a common
+    /// API client reads. The content type is `application/json`, because Octokit does not parse
+    /// `application/problem+json`.
     pub fn into_problem(self) -> Response {
         // The Stripe, OpenAI, Anthropic and Elasticsearch clients read this object.
         let mut error = self.data();
@@ -109,7 +110,7 @@ impl Rejection {
         data
     }
 
-    /// Builds a response with this status and header, and a protocol's own `json`.
+    /// Builds a response with this rejection's status and header, and with `json` as its body.
     pub fn respond(self, json: String) -> Response {
         let mut response = json_response(self.status, json);
         if let Some(header) = self.header {

@@ -38,7 +38,7 @@ pub struct Remote {
 #[derive(Clone)]
 enum Source {
     None,
-    /// This variable or file.
+    /// A secret that all callers share. Holds the name of the variable or file that contains it.
     Shared(String),
     Account {
         was_rejected: Arc<AtomicBool>,
@@ -46,7 +46,8 @@ enum Source {
 }
 
 impl Remote {
-    /// Reads the upstream's CAs, and adds to its `secrets`. Relative paths start at `folder`.
+    /// Reads the upstream's CAs and credentials, and adds the credentials to `secrets` for masking.
+    /// Relative paths start at `folder`.
     pub fn new(
         url: &Url,
         config: &UpstreamConfig,
@@ -141,7 +142,7 @@ fn fixed_headers(
     secrets: &mut Secrets,
 ) -> Result<HeaderMap, ConfigError> {
     let mut headers = HeaderMap::new();
-    // GitHub rejects requests without one.
+    // GitHub rejects requests that have no `User-Agent`.
     headers.insert(header::USER_AGENT, HeaderValue::from_static("authrai-gateway"));
 
     for (name, setting) in &config.headers {
@@ -170,8 +171,8 @@ fn forms_of(scheme: &str, secret: SecretString) -> Vec<SecretString> {
     let pair = decoded.as_deref().unwrap_or(text);
     let Some((user, password)) = pair.split_once(':') else { return vec![secret] };
 
-    // Mask the user only if the password is a dummy. Otherwise it is often an account ID that
-    // legitimately appears in responses.
+    // Mask the user name only if the password is a dummy. Otherwise the user name is often an
+    // account ID that legitimately appears in responses.
     let key = if password.len() < limits::MASKED_MIN_BYTES { user } else { password };
     vec![STANDARD.encode(pair).into(), key.into()]
 }

@@ -37,8 +37,9 @@ pub struct Admission {
 }
 
 impl Admission {
-    /// Runs `work` unless the admission ends first. A revocation is not a 401, because a host would
-    /// then refresh its token and repeat a call that may have run.
+    /// Runs `work` until it finishes, the deadline passes or the token is revoked. A revocation is
+    /// reported as a 403, because a 401 would make the host refresh its token and retry a call that
+    /// may have run.
     pub async fn guard<T>(
         &self,
         work: impl Future<Output = Result<T, Rejection>>,
@@ -69,6 +70,7 @@ impl Admission {
 pub fn holding(response: Response, held: impl Send + Sync + 'static) -> Response {
     response.map(|body| {
         Body::new(body.map_err(move |error| {
+            // The closure exists only to own `held`, which is then dropped with the body.
             let _held = &held;
             error
         }))
@@ -128,7 +130,8 @@ impl Reply {
             if has_failed { Outcome::ToolError } else { Outcome::Ok };
     }
 
-    /// Frees the headers, which keep a read buffer alive for as long as a stream is open.
+    /// Frees the headers, which would otherwise keep a read buffer alive for as long as the stream
+    /// is open.
     pub fn discard_headers(&mut self) {
         std::mem::take(self.response.headers_mut());
     }
@@ -211,8 +214,8 @@ impl Reply {
         let _ = tokio::time::timeout(limits::DRAIN_TIMEOUT, rest).await;
     }
 
-    /// Relays the body unchanged. A failure after its start aborts the caller's connection, so that
-    /// a truncated body does not look complete.
+    /// Relays the body unchanged. If the upstream fails midway, the caller's connection is aborted,
+    /// so that a truncated body does not look complete.
     pub async fn into_body(mut self) -> Result<Body, Rejection> {
         let length = self.response.content_length();
         let is_short = length.is_some_and(|bytes| bytes <= limits::READ_AHEAD_BYTES as u64);
@@ -220,7 +223,8 @@ impl Reply {
         if is_short || !self.status().is_success() {
             start = self.start().await?;
             if start.len() <= limits::READ_AHEAD_BYTES || length == Some(start.len() as u64) {
-                self.complete(false);
+                let is_error = false;
+                self.complete(is_error);
                 return Ok(start.into());
             }
         }
@@ -228,9 +232,11 @@ impl Reply {
         self.discard_headers();
         let rest = stream::try_unfold(self, |mut reply| async move {
             let chunk = reply.next().await?;
-            // A body of known length is not polled again after its last byte.
+            // Record completion now, because a body of known length is not polled again after its
+            // last byte.
             if reply.has_ended() {
-                reply.complete(false);
+                let is_error = false;
+                reply.complete(is_error);
             }
             Ok::<_, Rejection>(chunk.map(|chunk| (chunk, reply)))
         });

@@ -20,7 +20,7 @@ use crate::{
     upstream::{Nodes, Upstream},
 };
 
-/// What callers can do at an upstream, according to its tools file.
+/// The tools or operations that an upstream's tools file makes available to callers.
 enum Protocol {
     /// An MCP server's pinned tools.
     Mcp(mcp::Server),

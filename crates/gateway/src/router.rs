@@ -43,7 +43,7 @@ const HARDENING: [(&str, &str); 4] = [
 /// The header in which `/readyz` says when the files were loaded, in milliseconds since the epoch.
 pub const LOADED_AT: &str = "x-authrai-loaded-at";
 
-/// The upstreams by name. One that failed to load has no route.
+/// The routes by upstream name. The value is `None` if the upstream failed to load.
 pub type Routes = BTreeMap<String, Option<Arc<Route>>>;
 
 /// A running gateway's state.
@@ -133,8 +133,8 @@ impl Router {
         Ok(response)
     }
 
-    /// The gateway is ready if a node is. A broken upstream must not take the others out of a load
-    /// balancer.
+    /// Reports the gateway as ready if at least one node is ready. Upstreams are not checked,
+    /// because one broken upstream must not make a load balancer cut off all the others.
     fn readiness(&self) -> Result<Response, Rejection> {
         if self.shared.stopping.is_cancelled() {
             return Err(not_ready("The gateway is shutting down."));

@@ -24,7 +24,8 @@ pub struct Secrets {
 }
 
 impl Secrets {
-    /// Returns a setting's value, and adds it if it is secret. Relative paths start at `folder`.
+    /// Returns a setting's value, and registers it for masking if it is secret. Relative paths
+    /// start at `folder`.
     pub fn resolve(&mut self, folder: &Path, setting: &Setting) -> Result<String, ConfigError> {
         let secret = match setting {
             Setting::Plain(text) => return Ok(text.clone()),
@@ -120,7 +121,8 @@ impl Secrets {
 }
 
 impl PartialEq for Secrets {
-    /// Compares two configurations on a reload. No caller's input is involved.
+    /// Compares two configurations during a reload. This need not run in constant time, because no
+    /// caller input is involved.
     fn eq(&self, other: &Self) -> bool {
         let expose = ExposeSecret::expose_secret;
         self.forms.iter().map(expose).eq(other.forms.iter().map(expose))

@@ -44,9 +44,11 @@ pub struct Gateway {
     address: SocketAddr,
     /// The commands that a reload has replaced, which may still be serving calls.
     retired: Vec<Arc<Pool>>,
-    /// Whether it has ever had a command. The processes may outlive their configuration.
+    /// Whether any configuration since startup has had a command. A command's processes may still
+    /// be running after a reload has removed it.
     has_had_command: bool,
-    /// Whether it has ever had personal accounts, whose secret and tokens may remain too.
+    /// Whether any configuration since startup has had personal accounts. Their gateway secret and
+    /// tokens may still be in memory after a reload has removed them.
     has_had_accounts: bool,
     _metrics: Option<Listener>,
     _background: AbortOnDropHandle<()>,
@@ -209,7 +211,8 @@ fn pools(routes: &Routes) -> impl Iterator<Item = &Arc<Pool>> {
     routes.values().flatten().filter_map(|route| route.connector.pool())
 }
 
-/// Keeps people's tokens out of core dumps, and away from the user's other processes.
+/// Keeps personal account tokens out of core dumps, and hides them from other processes that run as
+/// the same OS user.
 fn protect_accounts(config: &Config) -> Result<(), ConfigError> {
     if config.any_accounts().is_none() {
         return Ok(());
@@ -218,7 +221,8 @@ fn protect_accounts(config: &Config) -> Result<(), ConfigError> {
         .map_err(|why| ConfigError::at("cannot hide the gateway's memory", why))
 }
 
-/// Loads every upstream. One that fails keeps its route in `old`, and adds an error.
+/// Loads every upstream, and returns the routes and any errors. An upstream that fails to load
+/// keeps its route from `old`.
 fn load_routes(config: &Config, nodes: &Nodes, old: &Routes) -> (Routes, Vec<String>) {
     let mut routes = Routes::new();
     let mut errors = Vec::new();

@@ -34,7 +34,8 @@ impl TryFrom<Value> for Setting {
         let expected = "expected a string, {secret_env: VARIABLE} or {secret_file: PATH}";
         match value {
             Value::String(text) => Ok(Self::Plain(text)),
-            // YAML has already turned 1.10 into 1.1, and 0x10 into 16.
+            // The original spelling is lost: YAML has already turned 1.10 into 1.1, and 0x10 into
+            // 16.
             Value::Number(_) | Value::Bool(_) => {
                 Err("put this value in quotes, so that it is passed on exactly as written")
             }

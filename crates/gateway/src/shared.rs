@@ -57,7 +57,8 @@ impl Shared {
         })
     }
 
-    /// Rate-limits requests that are forwarded without a decision, since the nodes do not.
+    /// Rate-limits requests that are forwarded without a node's decision, since the nodes' own rate
+    /// limits do not cover them.
     pub fn count_undecided(&self, caller: &CallerKey) -> Result<(), Rejection> {
         self.undecided.check_key(caller).map_err(|_| {
             too_many(

@@ -17,7 +17,7 @@ const IN_FLIGHT: &str = "authrai_gateway_forwarded_in_flight";
 const PROCESSES: &str = "authrai_gateway_processes";
 const RELOADS: &str = "authrai_gateway_reloads_total";
 const BUCKETS_S: &[f64] = &[0.001, 0.0025, 0.005, 0.01, 0.025, 0.1, 0.25, 1.0, 2.5, 10.0, 60.0];
-/// Histogram samples accumulate until they are drained.
+/// How often histogram samples are drained. They would otherwise accumulate in memory.
 const UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Installs the process's metrics recorder. Without it, nothing is recorded.

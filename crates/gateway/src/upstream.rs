@@ -54,7 +54,8 @@ pub struct Upstream {
     pub verifier: Verifier,
     /// Rechecks open streams.
     pub stream_verifier: Verifier,
-    /// Verifies unfamiliar tokens. Anyone can send those, so they have their own batches.
+    /// Verifies tokens that are not in the caller cache. Anyone can send such tokens, so they are
+    /// batched separately from those of known callers.
     pub first_verifier: Verifier,
     /// The RFC 9728 document.
     pub metadata: Value,
@@ -62,7 +63,7 @@ pub struct Upstream {
     /// How long a call may take, including its response.
     pub max_call: Duration,
     pub forwards_identity: bool,
-    /// Where stock clients put their key.
+    /// The header in which the upstream's own client libraries send their API key.
     secret_header: HeaderName,
     nodes: Transport,
     scopes: BTreeSet<String>,
@@ -181,7 +182,7 @@ impl Upstream {
         self.challenge(rejection, r#"error="insufficient_scope", "#, scopes)
     }
 
-    /// Converts the failure of a request to a node. Nothing has been forwarded.
+    /// Converts an error from a node into a rejection. Nothing has been sent to the upstream yet.
     pub fn rejection(&self, error: &Error) -> Rejection {
         if error.code() == Some("unknown_resource") {
             return self.not_registered();

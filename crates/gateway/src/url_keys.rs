@@ -4,9 +4,9 @@ use url::Url;
 
 /// Path segments that are usually followed by a key.
 const LABELS: [&str; 7] = ["s", "key", "apikey", "api-key", "api_key", "token", "secret"];
-/// How the names of query parameters with a key usually end.
+/// Common suffixes in the names of query parameters that hold a key.
 const NAME_ENDINGS: [&str; 4] = ["key", "token", "secret", "password"];
-/// How well-known keys start.
+/// The prefixes of well-known vendors' keys.
 const PREFIXES: [&str; 7] = ["sk-", "sk_", "ghp_", "github_pat_", "glpat-", "xoxb-", "xoxp-"];
 const KEY_MIN_BYTES: usize = 8;
 
@@ -37,7 +37,8 @@ pub fn keys(url: &Url) -> Vec<&str> {
     keys
 }
 
-/// Masks whatever looks like a key in `url`. Error pages and redirects often repeat the URL.
+/// Finds the likely keys in `url`, and masks them in `text`. Error pages and redirects often repeat
+/// the URL.
 pub fn mask(url: &Url, text: &str) -> String {
     keys(url).into_iter().fold(text.to_owned(), |text, key| text.replace(key, "***"))
 }
@@ -56,7 +57,8 @@ pub fn is_key(text: &str) -> bool {
     is_uuid || is_bot_token || has_key_prefix(text) || words.any(is_random)
 }
 
-/// The shorter a word is, the more often it must switch between letters and digits.
+/// Returns whether a word looks randomly generated. The shorter the word is, the more often it must
+/// switch between letters and digits to qualify.
 fn is_random(word: &str) -> bool {
     let pairs = word.as_bytes().windows(2);
     let switches = pairs.filter(|pair| pair[0].is_ascii_digit() != pair[1].is_ascii_digit());

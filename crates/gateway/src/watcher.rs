@@ -16,7 +16,7 @@ use crate::limits;
 #[derive(Default)]
 pub struct Watcher(Mutex<HashMap<String, Weak<Watch>>>);
 
-/// A token that is verified until every request that uses it has ended.
+/// A token that is rechecked periodically for as long as any request is using it.
 pub struct Watch {
     verifier: Verifier,
     caller: Arc<Caller>,
