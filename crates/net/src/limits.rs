@@ -31,8 +31,8 @@ pub const CONNECTION_IDLE_MAX_S: u64 = 620;
 pub const CONNECTION_CHECK_INTERVAL_S: u64 = 5;
 /// How long a client may go without reading any of a response.
 pub const READ_PROGRESS_TIMEOUT_S: u64 = 30;
-/// How long a client may stall while reading or writing before its connection counts as waiting on
-/// the client, which makes it eligible for eviction.
+/// How long a client may pause while reading or writing. After a longer pause, its connection
+/// counts as waiting on the client and can be evicted.
 pub const CLIENT_PAUSE_MAX_MS: u64 = 1_000;
 /// How long a node waits for slow clients during shutdown, once it has stopped accepting
 /// connections.
@@ -64,8 +64,9 @@ pub const HEADER_FIELDS_MAX: usize = 100;
 /// Concurrent requests per connection that are exempt from the per-address limit, so that other
 /// clients cannot crowd them out.
 pub const REQUESTS_PER_CONNECTION: usize = 4;
-/// Maximum additional concurrent requests per address on a node. Excess requests get a 503. The
-/// effective limit is never below the per-address connection limit.
+/// Maximum concurrent requests per address on a node, not counting those exempted by
+/// [`REQUESTS_PER_CONNECTION`]. Excess requests get a 503. The effective limit is never below the
+/// per-address connection limit.
 pub const REQUESTS_IN_FLIGHT_PER_ADDRESS_MAX: usize = 4_096;
 authrai_sys::fair::capacities! {
     /// Unread 503 responses to excess requests, keyed by address. At the limit, excess requests get

@@ -45,8 +45,8 @@ pub struct Resolver {
 }
 
 impl Resolver {
-    /// Creates a resolver for `servers`, or for the system's servers if it is empty. `timeout`
-    /// applies per server.
+    /// Creates a resolver that queries `servers`, or the system's DNS servers if the list is empty.
+    /// `timeout` applies per server.
     pub fn new(servers: Vec<DnsServer>, timeout: Duration) -> Self {
         Self { servers, timeout }
     }
@@ -143,7 +143,8 @@ fn stub_resolver(server: SocketAddr, timeout: Duration) -> Result<TokioResolver,
         connection.port = server.port();
         connection
     });
-    let server = NameServerConfig::new(server.ip(), true, connections.into());
+    let trust_negative_responses = true;
+    let server = NameServerConfig::new(server.ip(), trust_negative_responses, connections.into());
     let config = ResolverConfig::from_parts(None, Vec::new(), vec![server]);
 
     let mut builder = TokioResolver::builder_with_config(config, TokioRuntimeProvider::default());

@@ -9,7 +9,7 @@ const DNS_PORT: u16 = 53;
 /// A DNS server: a host name or an IP address, and a port.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DnsServer {
-    /// Without brackets.
+    /// The host name or IP address. An IPv6 address is stored without brackets.
     pub(super) host: String,
     pub(super) port: u16,
 }

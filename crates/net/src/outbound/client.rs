@@ -1,10 +1,10 @@
 //! The HTTP client for tenant-supplied URLs. It never follows redirects, which would bypass the
 //! SSRF guard.
 //!
-//! Direct connections use an address returned by the guard. A proxy resolves the name again, so
-//! although the guard checks it before each request, DNS rebinding could give the proxy a private
-//! address. The request still fails: guarded URLs use https, and a private server has no
-//! certificate for that name.
+//! Direct connections use an address returned by the guard. With a proxy, the guard still checks
+//! the name before each request, but the proxy then resolves it again. DNS rebinding could
+//! therefore send the proxy to a private address. Such a request still fails, because guarded URLs
+//! use https and a private server has no certificate for that name.
 
 use std::{sync::Arc, time::Duration};
 
@@ -119,7 +119,7 @@ fn builder(network: &Network, kept_for: Option<Duration>) -> reqwest::ClientBuil
         .redirect(redirect::Policy::none())
         .user_agent(concat!("AuthRAI/", env!("CARGO_PKG_VERSION")))
         .default_headers(HeaderMap::from_iter([uncompressed]))
-        // Tolerate sloppy headers so that they don't hide the status.
+        // Tolerate malformed response headers, so that the caller still gets the status code.
         .http1_allow_spaces_after_header_name_in_responses(true)
         .http1_allow_obsolete_multiline_headers_in_responses(true)
         .http1_ignore_invalid_headers_in_responses(true);

@@ -63,7 +63,8 @@ pub enum TransportError {
 
 /// Classifies an HTTP client error.
 pub fn of(error: &(dyn Error + 'static)) -> TransportError {
-    // The outer reqwest and hyper errors say little beyond which phase failed.
+    // Look for a specific cause first, because the outer reqwest and hyper errors say little beyond
+    // which phase failed.
     chain(error)
         .find_map(specific)
         .or_else(|| chain(error).find_map(of_reqwest))
@@ -178,7 +179,7 @@ fn of_http(error: &(dyn Error + 'static)) -> Option<TransportError> {
     })
 }
 
-/// Returns the cause as a clause.
+/// Describes the error in a lowercase phrase that can be embedded in a longer message.
 pub const fn cause(error: TransportError) -> &'static str {
     match error {
         TransportError::Status => "the response status is not 2xx",
@@ -217,7 +218,7 @@ pub const fn cause(error: TransportError) -> &'static str {
     }
 }
 
-/// Returns the cause of a node's failed request and its fix, as two clauses.
+/// Describes why a node's request failed and how to fix it, in the form `cause; remedy`.
 pub fn explain(error: TransportError) -> String {
     let remedy = match error {
         TransportError::Status => "redirects are not followed",

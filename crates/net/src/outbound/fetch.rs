@@ -165,7 +165,7 @@ impl Fetcher {
         url: &str,
         fill: impl FnOnce(RequestBuilder) -> RequestBuilder,
     ) -> Result<Response, FetchError> {
-        // IP literals are never resolved, so the guard would not see them.
+        // Check IP literals here. They are never resolved, so the guard would not see them.
         let url = check_url(url, &self.private_hosts).map_err(FetchError::Url)?;
         self.client
             .send(method, &url, |request| fill(request.header(header::ACCEPT, "application/json")))

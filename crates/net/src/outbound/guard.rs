@@ -65,7 +65,7 @@ const BLOCKED: &[(IpNet, &str)] = &[
     (v6(0x8000, 0, 1), "an address outside the public internet"),
 ];
 
-/// Describes the address if it is blocked.
+/// Returns why the address is blocked, or `None` if it is allowed.
 fn block_reason(address: IpAddr, allowed: &PrivateHosts) -> Option<&'static str> {
     let (_, description) = BLOCKED.iter().find(|(network, _)| network.contains(&address))?;
     if allowed.allows_address(address) { None } else { Some(description) }

@@ -79,7 +79,7 @@ impl Network {
             .no(no_proxy.clone())
             .build();
 
-        // The URL was validated with the configuration.
+        // Parsing cannot fail, because the URL was validated when the configuration was loaded.
         let https_proxy = proxy_url
             .and_then(|url| Proxy::https(url).ok())
             .map(|proxy| proxy.no_proxy(NoProxy::from_string(&no_proxy)));

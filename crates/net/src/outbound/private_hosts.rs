@@ -7,14 +7,14 @@ use ipnet::IpNet;
 /// The private destinations that requests to tenant-supplied URLs may reach.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PrivateHosts {
-    /// Only these, and only over HTTPS.
+    /// Allows only the listed names and networks, and only over HTTPS.
     Listed {
         /// Lowercase names without a trailing dot, which may resolve to any address.
         names: Arc<[String]>,
         /// Networks that any name may resolve to.
         networks: Arc<[IpNet]>,
     },
-    /// Every address, also over plain HTTP. For development.
+    /// Allows every address, even over plain HTTP. Intended for development.
     All,
 }
 

@@ -202,7 +202,8 @@ pub struct ConnectionHandler {
     pub transport: Transport,
     pub stages: Stages,
     http: Builder<TokioExecutor>,
-    /// Read for every response.
+    /// Mirrors `stages.draining`. Every response checks it, and an atomic is cheaper to read than
+    /// the token.
     is_draining: AtomicBool,
 }
 
@@ -269,7 +270,8 @@ impl ConnectionHandler {
         let io = TokioIo::new(Socket::new(stream, Arc::clone(state)));
         let mut connection = pin!(self.http.serve_connection(io, service));
 
-        // Every request wakes this task, so poll only the signals that have fired.
+        // Every request wakes this task. `FuturesUnordered` avoids polling all four signals on each
+        // wakeup.
         let mut signals: FuturesUnordered<_> = [
             (&self.stages.draining, Signal::Draining),
             (&self.stages.closing, Signal::Closing),
@@ -373,8 +375,8 @@ impl Connection {
         Ok(response.map(|body| active.respond(body)))
     }
 
-    /// Produces the response. Takes the request by value, so that its body is dropped and records
-    /// whether it was fully read.
+    /// Produces the response. Takes the request by value so that its body is dropped, which records
+    /// in the connection state whether the body was fully read.
     async fn respond(&self, request: Request<Body>, overload: Option<Full>) -> Response<Body> {
         let reject = self.handler.transport.reject;
         if let Some(full) = overload {

@@ -1,11 +1,13 @@
 //! Limits open connections, per address and in total.
 //!
-//! At the limit, a new connection evicts the one that has been waiting on its client the longest,
-//! so idle or slow clients cannot block anyone. An address at its own limit evicts one of its own
-//! connections. Otherwise the victim comes from the address with the most connections, skipping
-//! addresses where all are busy. If every connection is busy, the address with the most loses one,
-//! provided that the new client's address has fewer than half as many. So a flood from other
-//! addresses cannot lock out a revocation.
+//! When a limit is reached, a new connection evicts the connection that has been waiting on its
+//! client the longest, so idle or slow clients cannot block anyone. An address at its own limit
+//! evicts one of its own connections. At the total limit, the victim comes from the address with
+//! the most connections, skipping addresses whose connections are all busy.
+//!
+//! If every connection is busy, the address with the most connections loses one, provided that the
+//! new client's address has fewer than half as many. A flood from other addresses therefore cannot
+//! lock out a client that needs to revoke access.
 
 use std::{
     cmp::Reverse,
@@ -48,7 +50,7 @@ impl ConnectionLimiter {
         let total = usize::try_from(total_max).unwrap_or(usize::MAX).min(available);
         let mut per_address = usize::try_from(address_max).unwrap_or(usize::MAX);
 
-        // If the open file limit applies, cap each address at half the connections.
+        // If the open file limit determines the total, cap each address at half of that total.
         if total == available {
             per_address = per_address.min(total.div_ceil(2));
         }
@@ -139,8 +141,8 @@ impl Connections {
         self.close(address, number)
     }
 
-    /// Finds the address with the most connections, and evicts its newest one if it has more than
-    /// `allowed`.
+    /// Finds the address with the most connections. If it has more than `allowed`, evicts its
+    /// newest connection.
     fn evict_busy(&mut self, allowed: usize) -> bool {
         let largest = self.by_address.iter().max_by_key(|(_, states)| states.len());
         let Some((&address, states)) = largest else { return false };

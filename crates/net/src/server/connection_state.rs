@@ -68,8 +68,8 @@ pub struct ConnectionState {
     /// The number of the request with ambiguous framing, or 0 if there is none.
     ambiguous: AtomicU64,
     has_unread_body: AtomicBool,
-    /// When the partially received headers began to arrive, as 1 + milliseconds since `opened`. 0
-    /// means that there are none.
+    /// When the current request's headers began to arrive, as 1 + milliseconds since `opened`. 0
+    /// means that no headers are partially received.
     head_ms: AtomicU64,
     is_close_delimited: AtomicBool,
 }
@@ -95,8 +95,8 @@ impl ConnectionState {
         }
     }
 
-    /// Records that request `number` (starting at 1) has ambiguous framing. Called before the HTTP
-    /// library sees its last byte.
+    /// Records that request `number` (starting at 1) has ambiguous framing. This is called before
+    /// the HTTP library sees that request's last byte.
     pub fn note_ambiguous(&self, number: u64) {
         self.ambiguous.store(number, Ordering::Relaxed);
     }

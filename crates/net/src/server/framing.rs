@@ -177,6 +177,7 @@ impl Head {
             let codings = str::from_utf8(value).unwrap_or_default();
             let last = codings.rsplit(',').next().unwrap_or_default();
             self.is_chunked = last.trim().eq_ignore_ascii_case("chunked");
+            // A truncated line hides the final coding, so treat this request as ambiguous too.
             self.has_length |= is_cut;
         }
     }

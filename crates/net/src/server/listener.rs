@@ -150,7 +150,10 @@ impl Acceptor {
                 connection_shed(reached);
                 permit
             }
-            Err(reached) => return shed(reached, peer),
+            Err(reached) => {
+                shed(reached, peer);
+                return;
+            }
         };
         self.connections.spawn(Arc::clone(&self.handler).serve(stream, peer, permit));
     }
@@ -174,6 +177,7 @@ impl Acceptor {
             self.handler.transport.limiter.evict();
         }
 
+        // Release the spare descriptor, so that pending connections can be accepted and closed.
         self.spare = None;
         while let Ok(Ok((_, peer))) = timeout(Duration::ZERO, listener.accept()).await {
             shed(ShedReason::Descriptors, peer);
@@ -191,8 +195,8 @@ fn bound_buffers(listener: &TcpListener) -> io::Result<()> {
     SockRef::from(listener).set_send_buffer_size(limits::SEND_BUFFER_BYTES)
 }
 
-/// Raises the listen backlog. The default is only 128, and each client beyond that waits a full
-/// second to retransmit its SYN.
+/// Raises the listen backlog from its default of 128. A client that finds the backlog full waits a
+/// whole second before it retransmits its SYN.
 fn lengthen_backlog(listener: &TcpListener) -> io::Result<()> {
     SockRef::from(listener).listen(limits::LISTEN_BACKLOG_CONNECTIONS)
 }

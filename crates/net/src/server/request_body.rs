@@ -43,8 +43,8 @@ impl RequestBody {
 }
 
 impl Drop for RequestBody {
-    /// Drains whatever has arrived of a rejected request's body, usually all of it, so that the
-    /// client can reuse the connection.
+    /// Discards the part of an unread body that has already arrived. That is usually the whole
+    /// body, in which case the client can reuse the connection.
     fn drop(&mut self) {
         let mut cx = Context::from_waker(Waker::noop());
         while self.is_arriving {

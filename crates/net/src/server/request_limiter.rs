@@ -2,8 +2,8 @@
 //!
 //! An HTTP/2 connection multiplexes many requests, so limiting connections is not enough. Each
 //! connection has a few dedicated permits. Further requests need a shared permit, and are rejected
-//! up front if none is free. Clients can leave rejections unread too, so those have their own
-//! limit, beyond which requests get no response.
+//! up front if none is free. A client could also leave those rejections unread, so they have a
+//! limit of their own. Once that limit is reached, excess requests get no response at all.
 
 use std::net::IpAddr;
 

@@ -1,8 +1,8 @@
 //! A response body that is split into small chunks to track how much has been sent.
 //!
 //! A client can stall a response in two ways: by not reading from its socket, or by withholding
-//! HTTP/2 flow control window. Chunks detect both, because each one lives until its last byte has
-//! been handed to the kernel.
+//! HTTP/2 window updates. Tracking chunks detects both, because a chunk is dropped only once its
+//! last byte has been handed to the kernel.
 
 use std::{
     pin::Pin,
@@ -64,6 +64,7 @@ impl ActiveRequest {
         limiter: &RequestLimiter,
     ) -> Result<Self, Full> {
         let quota = state.begin(is_http2);
+        // Create the request first, so that its `Drop` undoes `begin` if no permit is available.
         let mut request = Self { state: Arc::clone(state), permit: None };
         request.permit = Some(limiter.enter(state.address, quota)?);
         Ok(request)
@@ -74,7 +75,7 @@ impl ActiveRequest {
         self.permit.as_ref().and_then(|permit| permit.overload)
     }
 
-    /// Wraps the response body. The request ends with its last byte.
+    /// Wraps the response body. The request stays in flight until the body's last byte is sent.
     pub fn respond(self, body: Body) -> ResponseBody {
         // In HTTP/1.1, a single-chunk body goes to the socket immediately. In HTTP/2, a client can
         // stall any body.

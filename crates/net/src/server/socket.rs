@@ -50,6 +50,7 @@ impl Socket {
         timer.as_mut().poll(cx)
     }
 
+    /// Passes on a write's result, or fails if the socket has been blocked for too long.
     fn bounded<T>(
         &mut self,
         cx: &mut Context<'_>,

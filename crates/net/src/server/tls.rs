@@ -43,7 +43,8 @@ pub struct TlsFiles {
     pub certificate_file: Option<PathBuf>,
     /// The certificate's private key.
     pub key_file: Option<PathBuf>,
-    /// The CAs for client certificates, which are required if this is set.
+    /// The CAs that issue client certificates. If this is set, every client must present a
+    /// certificate.
     pub client_ca_file: Option<PathBuf>,
 }
 
@@ -90,7 +91,8 @@ impl Tls {
     pub async fn accept(&self, mut stream: TcpStream) -> io::Result<Box<TlsStream<TcpStream>>> {
         let mut first = [0];
         if stream.peek(&mut first).await? == 1 && first[0] != HANDSHAKE {
-            // Closing a socket with unread bytes would discard the response.
+            // Read the request first. Closing a socket with unread data sends a reset, and the
+            // client could lose the response.
             let _ = stream.read(&mut [0; 4096]).await?;
             stream.write_all(NOT_TLS.as_bytes()).await?;
             stream.shutdown().await?;
