@@ -7,7 +7,8 @@ use authrai_token::json::Limits;
 /// Maximum parameters in a form or query string.
 pub const PARAMETERS_MAX: usize = 256;
 
-/// Maximum scopes in a token request or an assertion. The two lists are compared pairwise.
+/// Maximum scopes in a token request or an assertion. Each requested scope is compared with each
+/// asserted scope, so the cost is quadratic.
 pub const NAMED_SCOPES_MAX: usize = 256;
 /// Maximum redirect URIs considered in a registration. The rest are dropped.
 pub const OFFERED_REDIRECT_URIS_MAX: usize = 20;

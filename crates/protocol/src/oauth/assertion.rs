@@ -41,7 +41,7 @@ pub struct Assertion<'a> {
     pub expires_s: u64,
     /// Identifies the assertion, for replay protection.
     pub nonce: [u8; 32],
-    /// Its `iat`, or if absent, its `exp` minus the maximum lifetime.
+    /// The `iat` claim. If it is absent, this is `exp` minus the maximum lifetime.
     issued_s: u64,
     pub jws: Jws<'a>,
 }

@@ -50,11 +50,12 @@ pub fn problems(jws: &Jws<'_>, issuer: &TrustedIssuer, now_s: u64) -> Vec<String
 pub(super) struct Expected<'a> {
     /// The expected `iss`, or `None` if only `sub` identifies the issuer.
     pub issuer: Option<&'a str>,
-    /// Its `aud` must include one of these.
+    /// The token's `aud` must include at least one of these values.
     pub audiences: &'a [String],
     pub algorithms: &'a [Algorithm],
     pub max_age_s: u64,
-    /// Whether the cluster remembers the token until it expires.
+    /// Whether the token is single-use. The cluster must remember such a token until it expires, so
+    /// its lifetime is limited.
     pub is_single_use: bool,
 }
 
@@ -144,7 +145,7 @@ pub(super) fn check_subject(name: &str, subject: &str) -> Result<(), String> {
 }
 
 /// Returns whether the token is a Workload Authorization Grant, which a platform mints for a single
-/// token request. Other platform tokens identify a workload for longer.
+/// token request. Other platform tokens can identify a workload across many requests.
 pub fn is_workload_grant(jws: &Jws<'_>) -> bool {
     jws.typ.as_deref() == Some(WORKLOAD_GRANT)
 }

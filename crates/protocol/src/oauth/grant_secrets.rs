@@ -1,10 +1,10 @@
 //! Authorization codes and refresh tokens.
 //!
-//! Each is a prefix for secret scanners, followed by the base64url of
+//! Both consist of a prefix for secret scanners, followed by the base64url encoding of
 //! `grant id ‖ generation ‖ key version ‖ 32 random bytes ‖ MAC`. A code has generation 0. The MAC
 //! lets a node reject garbage without asking the leader, and stops a client from changing the
-//! generation. The state stores only a hash of the random bytes, so even the key file and a backup
-//! together are not enough to forge one.
+//! generation. The state stores only a hash of the random bytes, so even someone with both the key
+//! file and a backup cannot forge a code or a refresh token.
 
 use authrai_core::{
     Hash,

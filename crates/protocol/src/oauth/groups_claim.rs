@@ -54,7 +54,8 @@ fn name(item: &Value) -> Option<&str> {
     })
 }
 
-/// Some providers join all groups into one string, which cannot be split reliably.
+/// Returns whether a claim looks like several group names joined into one string. Some providers
+/// send groups this way, and such a string cannot be split reliably.
 fn is_flattened_list(claim: &str) -> bool {
     claim.contains([',', ';', '|', ' ', '['])
 }

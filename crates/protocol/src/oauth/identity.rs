@@ -35,8 +35,8 @@ pub(super) fn has_claim(claims: &Map<String, Value>, name: &str, expected: &Clai
     }
 }
 
-/// Describes, as a clause, the first `required` claim that has the right value but the wrong type.
-/// Many platforms encode numbers and booleans as strings.
+/// Finds the first `required` claim that has the right value but the wrong type, and describes the
+/// mismatch for an error message. Many platforms encode numbers and booleans as strings.
 pub fn type_mismatch(
     required: &BTreeMap<String, ClaimValue>,
     claims: &Map<String, Value>,
@@ -68,8 +68,8 @@ pub(super) fn claim<'a>(claims: &'a Map<String, Value>, name: &str) -> Option<&'
     claims.get(&*name)?.pointer(pointer)
 }
 
-/// Returns whether the issuer marks the claim `name` as unverified, so the user could have entered
-/// any value.
+/// Returns whether the issuer marks the claim `name` as unverified. The user could have entered any
+/// value for such a claim.
 pub(super) fn is_unverified(claims: &Map<String, Value>, name: &str) -> bool {
     let flags: &[&str] = match name {
         // `xms_edov` is Entra's "email domain owner verified".

@@ -39,7 +39,8 @@ pub fn id_token_problems(
     }
     .problems(jws, now_s);
 
-    // Other kinds of tokens use explicit typing (RFC 8725, section 3.11).
+    // Reject tokens whose `typ` marks them as something other than an ID token (RFC 8725, section
+    // 3.11).
     if let Some(typ) = jws.typ.as_deref()
         && typ.ends_with("+jwt")
         && typ != "id_token+jwt"
@@ -123,8 +124,8 @@ pub struct Profile {
 }
 
 impl Profile {
-    /// Parses the claims. A name must never block a sign-in, so it is sanitized and truncated
-    /// instead.
+    /// Parses the claims. An invalid name is sanitized and truncated rather than rejected, so that
+    /// it never blocks a sign-in.
     pub fn read(claims: &Claims, settings: &ProviderSettings) -> Self {
         let given_name = text_claim(claims, "given_name", NAME_MAX_CHARS).unwrap_or_default();
         let family_name = text_claim(claims, "family_name", NAME_MAX_CHARS).unwrap_or_default();
@@ -132,7 +133,8 @@ impl Profile {
             .or_else(|| cleaned(&format!("{given_name} {family_name}"), NAME_MAX_CHARS))
             .or_else(|| text_claim(claims, "preferred_username", NAME_MAX_CHARS));
 
-        // A truncated address could belong to someone else.
+        // Drop the address if sanitizing or truncating changed it, since the result could belong to
+        // someone else.
         let email = text_claim(claims, "email", EMAIL_MAX_CHARS)
             .filter(|email| claims.get("email").is_some_and(|raw| raw == email.as_str()));
 

@@ -48,8 +48,8 @@ pub fn is_entra(issuer: &str) -> bool {
     location_of(issuer).is_some_and(|location| is_among(&location, ENTRA))
 }
 
-/// Returns the claim that identifies a person at this issuer. Entra's `sub` differs per
-/// application.
+/// Returns the claim that identifies a person at this issuer. For Entra this is `oid`, because its
+/// `sub` differs per application.
 pub fn default_subject_claim(issuer: &str) -> &'static str {
     if is_entra(issuer) { "oid" } else { "sub" }
 }

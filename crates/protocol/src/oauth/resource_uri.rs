@@ -8,8 +8,8 @@ use url::Url;
 /// Normalizes a resource's URL with [`target::normalized`]. Returns `None` unless it is an absolute
 /// URI with no fragment and at most [`limits::TARGET_SERVICE_MAX_CHARS`] characters.
 pub fn resource_key(text: &str) -> Option<String> {
-    // Normalization is not idempotent for some `file:` URLs, so two resources could end up sharing
-    // a name.
+    // Reject a key that changes when it is normalized again. That happens for some `file:` URLs,
+    // and could leave two resources with the same key.
     normalized(text).filter(|key| key == text || normalized(key).as_ref() == Some(key))
 }
 

@@ -133,8 +133,9 @@ impl<'a> Condition<'a> {
         self.claim == "sub" && !start.is_empty() && rest.is_none_or(str::is_empty)
     }
 
-    /// Returns whether the condition distinguishes workloads. `iss` is the same for all of an
-    /// issuer's tokens, and each workload chooses its own `aud`.
+    /// Returns whether the condition distinguishes workloads. Conditions on `iss` and `aud` never
+    /// do: `iss` is the same for all of an issuer's tokens, and each workload chooses its own
+    /// `aud`.
     fn is_narrow(&self) -> bool {
         !matches!(&*self.claim, "iss" | "aud")
             && (self.is_exact() || self.start().contains([':', '/']))

@@ -17,7 +17,7 @@ use super::{
 pub(super) enum Operation {
     /// Like `Replace`, except that a list keeps its existing items.
     Add,
-    /// A null value removes the attribute.
+    /// Overwrites the attribute, or removes it if the value is null.
     Replace,
 }
 
@@ -34,7 +34,7 @@ type ParsedChange = Result<Change, ScimError>;
 /// All changes that a request makes to a user, in order.
 #[derive(Debug, Clone)]
 pub struct Changes {
-    /// Whether attributes that no change mentions are cleared.
+    /// Whether the request replaces the whole user. If so, any attribute that it omits is cleared.
     pub(super) is_whole: bool,
     pub(super) list: Vec<ParsedChange>,
 }

@@ -129,8 +129,8 @@ impl Filter {
     }
 }
 
-/// A recursive descent parser. `terms_left` bounds its depth, and the cost of evaluating the
-/// result.
+/// A recursive descent parser. `terms_left` limits both the recursion depth and the cost of
+/// evaluating the parsed filter.
 struct Parser<'a> {
     rest: &'a str,
     terms_left: usize,

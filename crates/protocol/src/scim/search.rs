@@ -44,9 +44,9 @@ impl Search {
         search.checked()
     }
 
-    /// Rejects a search by an attribute that is not stored, since an empty result would tell the
-    /// provider that there is nobody to deactivate. Entra's `id eq "…" and manager eq "…"` is
-    /// allowed, as it only probes for a change.
+    /// Rejects a filter on an attribute that is not stored, since an empty result would tell the
+    /// provider that there is nobody to deactivate. A filter that also requires an `id` is exempt.
+    /// Entra sends `id eq "…" and manager eq "…"` only to check whether the manager has changed.
     fn checked(self) -> Result<Self, ScimError> {
         if self.id().is_some() || self.filter.iter().flat_map(Filter::attributes).all(is_stored) {
             return Ok(self);

@@ -38,7 +38,8 @@ pub struct Stored {
 /// A new user, which starts out active.
 impl Default for User {
     fn default() -> Self {
-        Self::without_attributes(true)
+        let is_active = true;
+        Self::without_attributes(is_active)
     }
 }
 
@@ -140,7 +141,7 @@ fn apply(values: &mut Object, change: &Change) -> Result<(), ScimError> {
 fn set(values: &mut Object, attribute: &Attribute, value: &Value) -> Result<(), ScimError> {
     let new = match attribute.kind {
         _ if value.is_null() => Value::Null,
-        // Templates render a missing value as an empty string.
+        // Providers' mapping templates render a missing value as an empty string.
         Kind::Flag if value == "" && attribute.name != ACTIVE => Value::Null,
         Kind::Text => {
             text(value).ok_or_else(|| ScimError::invalid_value(attribute.name, "a string"))?.into()
@@ -193,8 +194,8 @@ fn extended(
     Ok(list)
 }
 
-/// Applies a change to the list items that its path selects. If none match, adds one, because that
-/// is how Entra sets the first address.
+/// Applies a change to the list items that its path selects. If no item matches, a new one is
+/// added, because Entra sets a user's first email address this way.
 fn with_selected_changed(
     old: &[Value],
     change: &Change,
@@ -217,6 +218,7 @@ fn with_selected_changed(
 /// If an item became primary, clears the flag on all others (RFC 7644, section 3.5.2).
 fn keep_one_primary(list: &mut [Value], old: &[Value]) {
     let mut primary: Vec<_> = list.iter_mut().filter(|item| item[PRIMARY] == true).collect();
+    // Sort new and changed items first, so that one of them keeps the flag.
     primary.sort_by_key(|item| old.contains(item));
     for item in primary.into_iter().skip(1) {
         item[PRIMARY] = false.into();

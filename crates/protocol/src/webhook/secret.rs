@@ -2,8 +2,8 @@
 //! followed by 32 bytes in standard base64. A signature is the HMAC-SHA256 of the id, timestamp and
 //! body.
 //!
-//! Signing needs the secret itself rather than a hash, so it is stored encrypted with the key file.
-//! It is bound to its endpoint and version, so secrets cannot be swapped.
+//! Signing needs the secret itself rather than a hash, so the secret is stored encrypted with the
+//! key file. The ciphertext is bound to its endpoint and version, so secrets cannot be swapped.
 
 use std::fmt;
 
@@ -75,7 +75,8 @@ impl SigningSecret {
     }
 }
 
-/// Encrypts a chat's URL, which takes the place of a signing secret.
+/// Encrypts a chat webhook's URL. The URL is itself a credential, and is stored in place of a
+/// signing secret.
 pub fn seal_url(url: &str, key: &Key, tenant: Tenant, id: WebhookId, version: u32) -> SealedSecret {
     SealedSecret {
         version,

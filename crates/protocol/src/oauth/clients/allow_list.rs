@@ -86,8 +86,9 @@ fn list_or_default(list: Option<&[String]>, default: &[&str]) -> Vec<String> {
 }
 
 /// Whether `redirect_uri` may have come from the client's metadata document, rather than from a
-/// list since removed from the agent. Only the document's newest URIs are stored, so a full list
-/// rules nothing out.
+/// list of redirect URIs that has since been removed from the agent. The agent stores only the
+/// document's newest URIs. If that storage is full, older URIs may have been dropped, so any URI is
+/// accepted.
 fn may_be_from_document(redirect_uri: &str, agent: &Agent) -> bool {
     let seen = &agent.document_redirects;
     seen.len() == REDIRECT_URIS_MAX || Redirect::among(seen, redirect_uri).is_some()
@@ -125,9 +126,9 @@ fn covers(entry: &Url, url: &Url) -> bool {
         && fits_known_host(entry, url)
 }
 
-/// Restricts a known host's entry to its exact endpoint. A callback must not have a query, which
-/// could be used to forward the code. The only subpath allowed is a single id, if the entry ends
-/// with a slash.
+/// Restricts a known host's entry to its exact endpoint. A callback must not have a query, because
+/// a query could be used to forward the code elsewhere. If a callback entry ends with a slash, the
+/// URL must add exactly one path segment, which holds an id.
 fn fits_known_host(entry: &Url, url: &Url) -> bool {
     let rest = url.path().strip_prefix(entry.path());
     let is_folder = entry.path().ends_with('/');

@@ -19,7 +19,8 @@ pub fn blocked_host<'a>(
     state.agents.blocked_hosts(tenant).find(|host| {
         let client = &host.client;
         if client.redirect_uris.is_empty() && host.document_redirects.is_empty() {
-            // The host was blocked before anyone connected it.
+            // The host was blocked before anyone connected it, so it has no known redirect URIs.
+            // Compare its metadata URL instead.
             return client.metadata_url.as_deref().and_then(recipient).as_ref() == Some(&target);
         }
 

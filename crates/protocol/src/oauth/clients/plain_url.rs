@@ -1,5 +1,5 @@
-//! Unambiguous URLs, which every browser and server parses the same way. Only these are ever
-//! compared.
+//! Parses unambiguous URLs, which every browser and server interprets the same way. Ambiguous URLs
+//! are rejected before any comparison.
 
 use authrai_core::limits::CLIENT_URL_MAX_CHARS;
 use percent_encoding::percent_decode_str;

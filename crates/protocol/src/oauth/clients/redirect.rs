@@ -54,8 +54,8 @@ pub fn redirect_url(text: &str) -> Result<Url, String> {
     Ok(url)
 }
 
-/// Strips the port from a loopback URI, since an application gets a new one each time it starts.
-/// Everything else is left unchanged.
+/// Strips the port from a loopback URI, since a native application may listen on a different port
+/// each time it starts. Other URIs are returned unchanged.
 pub(super) fn without_loopback_port(text: &str) -> Cow<'_, str> {
     let Some(url) = plain_url(text).ok().filter(is_native_app_loopback) else { return text.into() };
     let (origin, rest) = text.split_at(url[..Position::AfterHost].len());
@@ -83,8 +83,9 @@ impl Redirect {
         registered.iter().any(|uri| redirect.matches(uri)).then_some(redirect)
     }
 
-    /// Returns the redirect for a request that omits it: the only registered URI (OAuth 2.1,
-    /// section 4.1.1). A loopback URI needs its port, or the code would go to the wrong program.
+    /// Returns the redirect for a request that omits `redirect_uri`. There is a default only if the
+    /// client has exactly one registered URI (OAuth 2.1, section 4.1.1). If that is a loopback URI,
+    /// it must include a port, or the code could go to the wrong program.
     pub fn default_among(registered: &[String]) -> Option<Self> {
         let [only] = registered else { return None };
         Self::among(registered, only).filter(|redirect| {

@@ -43,7 +43,7 @@ impl Registration {
     ///
     /// # Errors
     ///
-    /// Fails if none remain, or too many.
+    /// Fails if no redirect URI is acceptable, or if more than [`REDIRECT_URIS_MAX`] are.
     pub fn read(metadata: &Value, allowed: &[impl AsRef<str>]) -> Result<Self, RegistrationError> {
         let redirect_uris: Vec<String> = texts(&metadata["redirect_uris"])
             .take(OFFERED_REDIRECT_URIS_MAX)
@@ -101,7 +101,8 @@ impl Registration {
     }
 }
 
-/// Returns `client_name` as one short line, or `None` if nothing is left of it.
+/// Returns `client_name`, collapsed to one line and truncated. Returns `None` if it is missing or
+/// blank.
 pub(super) fn client_name(metadata: &Value) -> Option<String> {
     let name: String = metadata["client_name"]
         .as_str()?
