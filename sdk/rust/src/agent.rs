@@ -51,10 +51,14 @@ impl Agent {
     /// If `issuer` is not a valid URL.
     pub fn new(transport: Transport, issuer: &str, identity: Identity) -> Result<Self, Error> {
         let issuer = issuer.trim().trim_end_matches('/');
+        // Requests go to the nodes' URLs, so the issuer's scheme does not matter.
+        let allow_http = true;
+        let issuer_url = parse_url("the issuer", issuer, allow_http)?;
+
         Ok(Self {
             transport,
             issuer: issuer.into(),
-            path: parse_url("the issuer", issuer, true)?.path().trim_end_matches('/').into(),
+            path: issuer_url.path().trim_end_matches('/').into(),
             identity: Arc::new(identity),
             subject: None,
             on_approval: Arc::new(|approval| {
@@ -80,12 +84,13 @@ impl Agent {
         Self { on_approval: Arc::new(report), ..self }
     }
 
-    /// Returns a copy of this agent that acts on behalf of the holder of `token`. Its tokens are
-    /// obtained by exchanging `token` (RFC 8693), have at most its scopes, and expire or are
-    /// revoked with it.
+    /// Returns a copy of this agent that acts on behalf of the holder of `token`. The copy gets its
+    /// tokens by exchanging `token` (RFC 8693). They never have more scopes than `token`, and
+    /// become invalid when `token` expires or is revoked.
     ///
-    /// `token` may be one [delegated](Agent::delegate) to this agent, one of its own, or one its
-    /// service [received](crate::Caller::expose_token).
+    /// `token` can be a token that was [delegated](Agent::delegate) to this agent, one of the
+    /// agent's own tokens, or a token that the agent's service
+    /// [received](crate::Caller::expose_token).
     #[must_use]
     pub fn acting_for(&self, token: &str) -> Self {
         Self { subject: Some(token.trim().into()), cache: Cache::default(), ..self.clone() }

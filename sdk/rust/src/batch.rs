@@ -1,7 +1,8 @@
 //! Batches concurrent verifications, or concurrent calls, into one request.
 //!
-//! A batch is closed before it is sent. Each item therefore reaches the node after it was
-//! started, and reflects every revocation confirmed before then.
+//! A batch stops accepting items before it is sent. The node therefore handles each item after its
+//! caller submitted it, so the result reflects every revocation that was confirmed before the
+//! submission.
 
 use std::{
     sync::{Arc, Mutex, Weak},
@@ -30,9 +31,10 @@ const BATCH_MAX_BYTES: usize = 120 << 10;
 /// A route that takes a list of items, and returns one result for each.
 pub(crate) struct Route {
     path: &'static str,
-    /// The name of the list.
+    /// The name of the request field that holds the list.
     field: &'static str,
-    /// While this many batches are in flight, the next one keeps growing.
+    /// Maximum batches in flight. While at this limit, the next batch waits and keeps accepting
+    /// items.
     requests_max: usize,
 }
 
@@ -45,7 +47,7 @@ pub(crate) struct Batcher {
     route: Route,
     transport: Transport,
     timeout: Duration,
-    /// Whether callers retry failed items themselves.
+    /// Whether each batch is sent only once, which leaves any retries to the callers.
     is_once: bool,
     requests: Semaphore,
     /// The open batch. The sending task owns it, so a canceled caller does not affect the others.
@@ -74,8 +76,8 @@ impl Batcher {
         Arc::new(Self { route, transport, timeout, is_once, requests, newest: Mutex::default() })
     }
 
-    /// Returns the result for `item`, which must be well-formed, since a node rejects a batch
-    /// as a whole.
+    /// Adds `item` to a batch and returns its result. The item must be well-formed, because one
+    /// malformed item makes the node reject the whole batch.
     pub async fn submit(self: &Arc<Self>, item: String) -> Result<Value, Error> {
         let (caller, result) = oneshot::channel();
         self.add(item, caller);
@@ -115,7 +117,8 @@ impl Batcher {
         }
         let mut results = self.send(&items, opened).await;
 
-        // Send the next batch first, so that the node works on it while these callers run.
+        // Let the next batch go out before waking this batch's callers, so that the node stays busy
+        // while they run.
         drop(permit);
         if self.requests.available_permits() == 0 {
             tokio::task::yield_now().await;

@@ -55,7 +55,8 @@ impl Cache {
             if let Some(token) = entry.usable() {
                 if !token.is_younger_than(RENEW_PERCENT) && !entry.has_tried_renewal {
                     entry.has_tried_renewal = true;
-                    tokio::spawn(self.share(entry, form, false, start));
+                    let waits_for_approval = false;
+                    tokio::spawn(self.share(entry, form, waits_for_approval, start));
                 }
                 return Ok(token);
             }

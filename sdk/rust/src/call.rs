@@ -40,7 +40,8 @@ impl<'a> Call<'a> {
         Self { call_id: Some(id), ..self }
     }
 
-    /// Admits the call only by consuming this approval, and never opens another.
+    /// Ties the call to an existing approval. The call is allowed only if it can consume that
+    /// approval, and no new approval is requested.
     pub fn approval_id(self, id: &'a str) -> Self {
         Self { approval_id: Some(id), ..self }
     }
@@ -82,12 +83,12 @@ pub enum Decision {
         message: String,
         /// The number of seconds until the budget resets.
         retry_after: u64,
-        /// What is left of the budget until then.
+        /// The amount left in the budget until it resets.
         remaining: u64,
         /// The policy with the budget.
         policy_id: String,
     },
-    /// The call needs approval. Decide it again once it is approved.
+    /// The call needs approval. Once a reviewer has approved it, request a new decision.
     #[non_exhaustive]
     Pending {
         /// The approval ID, `apr_…`.
@@ -132,7 +133,7 @@ impl fmt::Debug for HeldCall {
 pub enum ApprovalStatus {
     /// No reviewer has decided yet.
     Pending,
-    /// The call can be decided again, which consumes the approval.
+    /// A reviewer approved the call. Request a new decision on it to consume the approval.
     Approved,
     /// A reviewer denied the call.
     Denied,

@@ -21,7 +21,7 @@ pub struct Caller {
     pub agent_id: String,
     /// The team or service that owns the agent.
     pub owner: String,
-    /// The agent or person on whose behalf the agent acts, unless it acts for itself.
+    /// The agent or person on whose behalf the agent acts. `None` if the agent acts for itself.
     pub subject: Option<String>,
     /// The agent's organization, which always matches the verifier's.
     pub organization_id: String,
@@ -41,7 +41,7 @@ pub struct Caller {
     pub delegation: Option<Delegation>,
     /// The grant that records a person's consent, if any.
     pub grant_id: Option<String>,
-    /// Further scopes that the token's calls can use, each time with an approval.
+    /// Additional scopes that the token can use only if a reviewer approves each call.
     #[serde(default)]
     pub on_approval: Vec<String>,
     /// How stale the verdict may be, in seconds; it may miss revocations from that period. Set only

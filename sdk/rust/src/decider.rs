@@ -24,7 +24,8 @@ use crate::{
 
 /// Nodes remember an admitted attempt for a minute. A later retry would be charged again.
 const TIMEOUT_MAX: Duration = Duration::from_secs(45);
-/// The extra time for a large call. Sending it again early would only slow the node down.
+/// The extra time allowed per MiB of a call's body. Retrying a large call too early would only slow
+/// the node down.
 const PATIENCE_PER_MIB: Duration = Duration::from_secs(2);
 /// A node's limit for one call in a batch.
 const BATCHED_MAX_BYTES: usize = 16 << 10;
@@ -48,7 +49,8 @@ impl Drop for InFlight<'_> {
 impl Decider {
     pub fn new(transport: Transport) -> Self {
         let timeout = transport.timeout().min(TIMEOUT_MAX);
-        let batcher = Batcher::new(CALLS, transport.clone(), timeout / 3, true);
+        let is_once = true;
+        let batcher = Batcher::new(CALLS, transport.clone(), timeout / 3, is_once);
         Self { transport, batcher, timeout, in_flight: AtomicUsize::new(0) }
     }
 
@@ -71,7 +73,8 @@ impl Decider {
         let may_be_charged =
             failure.kind() == ErrorKind::Unavailable && failure.code() != Some("send_alone");
         match self.send_alone(token, call, start).await {
-            // This error would imply that nothing was charged.
+            // A rate limit error would imply that nothing was charged, but the batched attempt may
+            // have been. Report that attempt's failure instead.
             Err(error) if may_be_charged && error.kind() == ErrorKind::RateLimited => Err(failure),
             result => result,
         }
@@ -88,7 +91,7 @@ impl Decider {
         .access_token(token)
         .timeout(timeout.saturating_sub(start.elapsed()));
 
-        // Boxed, because this future would otherwise enlarge that of every batched call.
+        // Box this future. Otherwise it would enlarge the future of every call, even a batched one.
         Box::pin(self.transport.call(request)).await
     }
 }

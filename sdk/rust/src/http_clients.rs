@@ -50,8 +50,8 @@ impl Clients {
     }
 }
 
-/// Sets up TLS without installing a process-wide crypto provider, which is the application's
-/// choice.
+/// Sets up TLS without installing a process-wide crypto provider, because choosing that provider is
+/// up to the application.
 fn tls(roots: Vec<CertificateDer<'static>>) -> Result<ClientConfig, Error> {
     let provider = CryptoProvider::get_default()
         .cloned()
@@ -96,8 +96,8 @@ pub fn is_loopback(url: &Url) -> bool {
     }
 }
 
-/// Parses the URL of a server that will receive secrets. Errors describe it as `what` and never
-/// echo the input, which may be a key in the wrong variable.
+/// Parses the URL of a server that will receive secrets. Errors refer to the server as `what`. They
+/// never echo the input, in case it is a key that was put in the wrong variable.
 pub(crate) fn parse_url(what: &str, text: &str, allow_http: bool) -> Result<Url, Error> {
     check_url(text, allow_http)
         .map_err(|why| Error::configuration(format!("the URL of {what} {why}")))

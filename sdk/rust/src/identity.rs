@@ -26,7 +26,8 @@ use crate::{
 const ASSERTION_TTL_S: u64 = 60;
 const BASE62: &[u8; 62] = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 
-/// The source of an agent's assertions. It displays as the agent and the source, never a secret.
+/// The source of an agent's assertions. Its `Display` output names the agent and the source, and
+/// never includes a secret.
 pub struct Identity {
     id: Option<String>,
     source: Source,
@@ -97,8 +98,9 @@ impl Identity {
         }))
     }
 
-    /// Returns a hash of the secret, for keying a persistent token cache: the same file may later
-    /// hold another workload's token. Returns `None` for a missing file or a pipe.
+    /// Returns a hash of the credential, for use as a key in a persistent token cache. An assertion
+    /// file is hashed by content, because the same path may later hold another workload's token.
+    /// Returns `None` for a missing file or a pipe.
     pub fn fingerprint(&self) -> Option<String> {
         Some(match &self.source {
             Source::Key(key) => hash(key.public_key().as_ref()),

@@ -20,8 +20,9 @@ use crate::{
 
 impl Verifier {
     /// Returns a layer that forwards a request only if its token covers all of `scope`, and adds
-    /// the [`Caller`] to its extensions. Other requests are rejected with [`Error::to_response`].
-    /// It decides no call, so call rules do not apply.
+    /// the [`Caller`] to the request's extensions. Other requests are rejected with
+    /// [`Error::to_response`]. The layer only verifies tokens, so rules for tool calls do not
+    /// apply.
     ///
     /// # Errors
     /// If `scope` is empty or malformed.

@@ -38,7 +38,8 @@ pub(crate) struct Schedule {
 pub(crate) struct Turn {
     pub node: usize,
     pub not_before: Instant,
-    /// The attempt's timeout. It doubles after a timeout, because the work may just be slow.
+    /// The attempt's timeout. It doubles each time the node times out, because the request may just
+    /// be slow to process.
     pub patience: Duration,
     backoff: Duration,
     last_failure: Option<RetryReason>,

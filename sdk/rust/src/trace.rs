@@ -15,7 +15,8 @@ pub fn with_traceparent<F: Future>(
     traceparent: Option<HeaderValue>,
     work: F,
 ) -> impl Future<Output = F::Output> {
-    // An oversized header from an unauthenticated client must not fail a shared batch.
+    // Drop an oversized header. It may come from an unauthenticated client, and would fail a batch
+    // that other callers share.
     CURRENT.scope(traceparent.filter(|header| header.len() <= 256), work)
 }
 

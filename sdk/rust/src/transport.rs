@@ -31,7 +31,7 @@ use crate::{
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// Prevents deadlines from overflowing the clock.
 const TIMEOUT_MAX: Duration = Duration::from_secs(24 * 3600);
-/// Far larger than any list page.
+/// Maximum size of a response body. This is far larger than any page of a list.
 const RESPONSE_MAX_BYTES: usize = 16 << 20;
 
 /// Settings for a [`Transport`]. Start from `Options::default()`.
@@ -44,11 +44,12 @@ pub struct Options {
     pub allow_http: bool,
     /// A PEM file of additional certificates to trust. Defaults to `AUTHRAI_CA_FILE`.
     pub ca_file: Option<PathBuf>,
-    /// A custom client, whose settings replace `ca_file`. Build it with `redirect(Policy::none())`:
-    /// a redirected response is rejected, but by then the request has already been forwarded.
+    /// A custom HTTP client. If this is set, `ca_file` is ignored. Build the client with
+    /// `redirect(Policy::none())`. The transport rejects a redirected response, but only after the
+    /// client has already sent the request to the new location.
     pub client: Option<Client>,
-    /// Fails as soon as connections to all nodes have failed, instead of waiting for one to start.
-    /// Intended for interactive tools.
+    /// Fails as soon as connections to all nodes have failed, instead of waiting for a node to
+    /// start. Intended for interactive tools.
     pub fail_fast: bool,
 }
 
@@ -115,7 +116,9 @@ impl Transport {
         let urls = match (variable("AUTHRAI_URL"), variable("AUTHRAI_ISSUER")) {
             (Some(urls), _) => urls,
             (None, Some(issuer)) => {
-                parse_url("the issuer", issuer.trim(), true)?.origin().ascii_serialization()
+                // `Self::new` checks the scheme below.
+                let allow_http = true;
+                parse_url("the issuer", issuer.trim(), allow_http)?.origin().ascii_serialization()
             }
             (None, None) => {
                 let message = "set AUTHRAI_URL to a comma-separated list of node URLs";
@@ -167,8 +170,8 @@ impl Transport {
             builder = builder.bearer_auth(token.expose_secret());
         }
 
-        // Only requests with a key carry the log index. It would cost each verification or
-        // call a round trip to the leader.
+        // Only requests with a key carry the log index. Sending it with verifications and calls
+        // would cost each of them a round trip to the leader.
         if let Some(key) = &request.key {
             builder = self.after_own_writes(builder.bearer_auth(key.expose_secret()));
             if request.method == Method::POST {
@@ -267,7 +270,8 @@ impl Transport {
             Err(Error::unavailable("the deadline passed before any node could be contacted"));
 
         while let Some(turn) = schedule.next(Instant::now()) {
-            // Even an expired timer takes a millisecond.
+            // Skip the timer if there is no backoff, because even an expired timer takes a
+            // millisecond to fire.
             if turn.not_before > start {
                 sleep_until(turn.not_before).await;
             }
@@ -349,7 +353,7 @@ impl Transport {
 
         match response.status().as_u16() {
             429 => Some(RetryReason::Limited(pause.unwrap_or_default())),
-            // A third party is down, and no node can do better.
+            // A third-party service is down, so trying another node would not help.
             503 if code() == "upstream_unavailable" => None,
             408 | 503 => Some(RetryReason::Busy(pause.unwrap_or_default())),
             // A proxy has no healthy node behind it.

@@ -58,8 +58,9 @@ struct CallBody<'a> {
 }
 
 impl Verifier {
-    /// Creates a verifier that accepts live tokens from `organization` (`org_…`) for `service`, the
-    /// identifier that agents request as their resource. A resource's name is never resolved.
+    /// Creates a verifier that accepts live tokens from `organization` (`org_…`) for `service`.
+    /// `service` must be the identifier that agents request as their resource, not the resource's
+    /// name.
     ///
     /// # Errors
     /// If `service` or `organization` is not a single valid identifier.
@@ -84,8 +85,9 @@ impl Verifier {
         }
 
         let timeout = transport.options().timeout.unwrap_or(TIMEOUT);
+        let is_once = false;
         Ok(Self {
-            batcher: Batcher::new(VERIFICATIONS, transport.clone(), timeout, false),
+            batcher: Batcher::new(VERIFICATIONS, transport.clone(), timeout, is_once),
             decider: Arc::new(Decider::new(transport.clone())),
             transport,
             timeout,
@@ -115,9 +117,11 @@ impl Verifier {
     /// Such a verdict **may miss a revocation**, and has [`Caller::stale_seconds`] set.
     #[must_use]
     pub fn max_staleness(self, staleness: Duration) -> Self {
+        // If a batch fails, `verify_scopes` retries each token alone in the remaining time.
+        let is_once = true;
         Self {
             max_staleness_s: Some(staleness.as_secs().min(STALENESS_MAX_S)),
-            batcher: Batcher::new(VERIFICATIONS, self.transport.clone(), self.timeout / 5, true),
+            batcher: Batcher::new(VERIFICATIONS, self.transport.clone(), self.timeout / 5, is_once),
             ..self
         }
     }
@@ -146,7 +150,8 @@ impl Verifier {
     async fn verify_scopes(&self, token: &str, scopes: &BTreeSet<&str>) -> Result<Caller, Error> {
         let params = self.verify_params(token, scopes)?;
         let verdict = match self.batcher.submit(params.to_string()).await {
-            // A stale node fails the whole batch if any token in it is newer than the node's state.
+            // A stale node fails the whole batch if any token in it is newer than the node's state,
+            // so retry this token alone.
             Err(_) if self.max_staleness_s.is_some() => {
                 let request = Request::post("/v1/tokens/verify", &params);
                 self.transport.call(request.timeout(self.timeout - self.timeout / 5)).await
@@ -192,10 +197,10 @@ impl Verifier {
     /// [`Verifier::max_staleness`]. Concurrent decisions share a request.
     ///
     /// # Errors
-    /// As [`Verifier::verify`], or of kind `InvalidRequest` if the node rejects the tool's name or
-    /// arguments, or with the [code](Error::code) `unknown_resource` if the service is not a
-    /// registered resource. After `Unavailable` or cancellation, the call may have been charged, but
-    /// you must not run it.
+    /// As [`Verifier::verify`]. In addition, the error's kind is `InvalidRequest` if the node
+    /// rejects the tool's name or arguments. Its [code](Error::code) is `unknown_resource` if the
+    /// service is not a registered resource. After `Unavailable` or cancellation, the call may have
+    /// been charged, but you must not run it.
     pub async fn decide(
         &self,
         token: &str,
@@ -225,8 +230,8 @@ impl Verifier {
         self.decision(token, response)
     }
 
-    /// Returns the call that awaits or has this approval, or `None` if the holder of `token` has no
-    /// such call. To run it, pass it to [`Verifier::decide`] with [`Call::approval_id`].
+    /// Looks up a held call by its approval ID. Returns `None` if the holder of `token` has no such
+    /// call. To run the call, pass it to [`Verifier::decide`] with [`Call::approval_id`].
     ///
     /// # Errors
     /// As [`Verifier::verify`].
