@@ -87,7 +87,7 @@ impl Accounts {
             }
         }
 
-        let release = Box::pin(self.release(upstream, caller, rejected)).await?;
+        let release = Box::pin(self.fetch_token(upstream, caller, rejected)).await?;
         let endpoint = anonymous
             .with_account(release.access_token.into())
             .map_err(|_| unavailable("Its token is malformed. Reconnect it."))?;
@@ -101,7 +101,7 @@ impl Accounts {
         Ok(Arc::clone(&account.endpoint))
     }
 
-    async fn release(
+    async fn fetch_token(
         &self,
         upstream: &Upstream,
         caller: &Caller,
@@ -116,7 +116,7 @@ impl Accounts {
             .access_token(self.secret.expose_secret())
             .timeout(limits::RELEASE_TIMEOUT);
         let response =
-            self.nodes.call(request).await.map_err(|error| rejection(upstream, &error))?;
+            self.nodes.call(request).await.map_err(|error| to_rejection(upstream, &error))?;
 
         // Discard the parser's error, because it could quote the token.
         Release::deserialize(response).map_err(|_| {
@@ -150,7 +150,7 @@ impl Accounts {
     }
 }
 
-fn rejection(upstream: &Upstream, error: &Error) -> Rejection {
+fn to_rejection(upstream: &Upstream, error: &Error) -> Rejection {
     match error.code() {
         Some("account_disconnected") => upstream.invalid_token(error.to_string()),
         Some("account_not_connected") => not_connected(upstream),

@@ -150,7 +150,7 @@ impl Endpoint {
         let body = outgoing.body.unwrap_or_default();
         let response = client.send(&outgoing.method, &outgoing.headers, &body, self.timeout);
         Box::pin(response).await.map_err(|error| match error {
-            SendError::Silent => self.silent(),
+            SendError::Silent => self.timeout_error(),
             SendError::Rejected(rejection) => rejection,
         })
     }
@@ -173,9 +173,9 @@ impl Endpoint {
         *request.body_mut() = body.map(Into::into);
 
         match tokio::time::timeout(self.timeout, remote.client.execute(request)).await {
-            Err(_) => Err(self.silent()),
+            Err(_) => Err(self.timeout_error()),
             Ok(Err(error)) if error.is_connect() => Err(self.unreachable(fault::of(&error))),
-            Ok(Err(error)) => Err(self.broken(&error)),
+            Ok(Err(error)) => Err(self.connection_error(&error)),
             // A relayed 401 would make the caller discard its own, valid token.
             Ok(Ok(response)) if response.status() == StatusCode::UNAUTHORIZED => {
                 Err(Box::pin(self.unauthorized(remote, response)).await)
@@ -198,7 +198,7 @@ impl Endpoint {
     ///
     /// The bytes are not compared with the secret, because the resulting delay would be a timing
     /// oracle. A complete line, such as an event, is never held back.
-    pub fn unmasked_end(&self, chunk: &[u8]) -> usize {
+    pub fn hold_back_len(&self, chunk: &[u8]) -> usize {
         // A process's messages are masked whole.
         let Transport::Http(remote) = &self.transport else { return 0 };
 
@@ -241,23 +241,23 @@ impl Endpoint {
     }
 
     /// Reports that the upstream stayed silent for longer than its timeout.
-    pub fn silent(&self) -> Rejection {
+    pub fn timeout_error(&self) -> Rejection {
         let seconds = self.timeout.as_secs();
         let cause = format!("it sent nothing for {seconds} s, its timeout_seconds");
-        self.logged(Rejection::outcome_unknown(StatusCode::GATEWAY_TIMEOUT, &cause))
+        self.log_failure(Rejection::outcome_unknown(StatusCode::GATEWAY_TIMEOUT, &cause))
     }
 
     /// Reports that the connection failed after the request was sent.
-    pub fn broken(&self, error: &reqwest::Error) -> Rejection {
+    pub fn connection_error(&self, error: &reqwest::Error) -> Rejection {
         let cause = fault::cause(fault::of(error));
-        self.logged(Rejection::outcome_unknown(StatusCode::BAD_GATEWAY, cause))
+        self.log_failure(Rejection::outcome_unknown(StatusCode::BAD_GATEWAY, cause))
     }
 
     /// Reports a response that cannot be relayed. `why` completes a sentence that starts with "The
     /// upstream NAME".
     pub fn bad_gateway(&self, code: &'static str, why: &str) -> Rejection {
         let detail = format!("The upstream {} {why}.", self.name);
-        self.logged(Rejection::new(StatusCode::BAD_GATEWAY, code, detail))
+        self.log_failure(Rejection::new(StatusCode::BAD_GATEWAY, code, detail))
     }
 
     /// Converts a rejection into an error for `add` and `pin`, whose requests have no side effects.
@@ -298,10 +298,10 @@ impl Endpoint {
 
     async fn unauthorized(&self, remote: &Remote, response: reqwest::Response) -> Rejection {
         let rejection = self.bad_gateway(CREDENTIAL_REJECTED, &remote.record_rejection());
-        self.with_quote(rejection, &start_of(response, |_| false).await)
+        self.with_quote(rejection, &read_body_start(response, |_| false).await)
     }
 
-    fn logged(&self, rejection: Rejection) -> Rejection {
+    fn log_failure(&self, rejection: Rejection) -> Rejection {
         let upstream = &self.name;
         let error = &rejection.detail;
         let cause = format!("{upstream} {}", rejection.code);
@@ -328,7 +328,7 @@ fn without_urls(text: &str) -> String {
 
 /// Reads the start of a response that will not be relayed. Stops at the read-ahead limit, after a
 /// short timeout, or when `is_last` returns true for a chunk.
-pub async fn start_of(
+pub async fn read_body_start(
     mut response: reqwest::Response,
     mut is_last: impl FnMut(&[u8]) -> bool,
 ) -> Vec<u8> {

@@ -105,7 +105,7 @@ impl Exchange {
             return Ok(HeaderMap::new());
         }
 
-        let _turn = self.turn(&self.shared.decisions).await?;
+        let _turn = self.wait_for_turn(&self.shared.decisions).await?;
         Box::pin(self.upstream.identity(&self.caller)).await
     }
 
@@ -174,7 +174,7 @@ impl Exchange {
             return check();
         }
 
-        let _turn = self.turn(&self.shared.validations).await?;
+        let _turn = self.wait_for_turn(&self.shared.validations).await?;
         tokio::task::block_in_place(check)
     }
 
@@ -185,7 +185,7 @@ impl Exchange {
         scope: &str,
         call: Call<'_>,
     ) -> Result<Decision, Rejection> {
-        let _turn = self.turn(&self.shared.decisions).await?;
+        let _turn = self.wait_for_turn(&self.shared.decisions).await?;
 
         let span = debug_span!("decide", otel.kind = "client", tool);
         let request = self.upstream.verifier.decide(self.caller.expose_token(), scope, call);
@@ -225,7 +225,7 @@ impl Exchange {
 
     /// Looks up one of the caller's held calls by approval ID.
     pub async fn held_call(&self, approval_id: &str) -> Result<Option<HeldCall>, Rejection> {
-        let _turn = self.turn(&self.shared.decisions).await?;
+        let _turn = self.wait_for_turn(&self.shared.decisions).await?;
         let held = self.upstream.verifier.held_call(self.caller.expose_token(), approval_id).await;
         match held {
             // A malformed ID is never sent to a node, so there may be no verdict to record.
@@ -234,7 +234,10 @@ impl Exchange {
         }
     }
 
-    async fn turn(&self, queue: &FairQueue<CallerKey>) -> Result<Slot<CallerKey>, Rejection> {
+    async fn wait_for_turn(
+        &self,
+        queue: &FairQueue<CallerKey>,
+    ) -> Result<Slot<CallerKey>, Rejection> {
         let turn = queue.take(Arc::clone(self.permit.key()), 1);
         timeout(limits::NODE_TIMEOUT, turn).await.map_err(|_| unavailable())
     }

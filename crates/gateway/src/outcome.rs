@@ -85,7 +85,7 @@ impl Report {
     }
 
     /// Records the caller's response, whose body may still be on its way from the upstream.
-    pub fn responded(&self, response: &Response) {
+    pub fn record_response(&self, response: &Response) {
         telemetry::record_latency(&self.upstream.name, self.start.elapsed());
 
         let mut facts = self.facts();

@@ -67,7 +67,7 @@ impl Admission {
 }
 
 /// Keeps `held` until the response has been sent or abandoned.
-pub fn holding(response: Response, held: impl Send + Sync + 'static) -> Response {
+pub fn hold_until_sent(response: Response, held: impl Send + Sync + 'static) -> Response {
     response.map(|body| {
         Body::new(body.map_err(move |error| {
             // The closure exists only to own `held`, which is then dropped with the body.
@@ -117,7 +117,7 @@ impl Reply {
 
         for (name, value) in self.headers() {
             if response_headers::is_relayed(name, self.headers()) {
-                head.headers_mut().append(name, self.masked(value));
+                head.headers_mut().append(name, self.mask_header(value));
             }
         }
         head
@@ -136,7 +136,7 @@ impl Reply {
         std::mem::take(self.response.headers_mut());
     }
 
-    pub fn masked(&self, value: &HeaderValue) -> HeaderValue {
+    pub fn mask_header(&self, value: &HeaderValue) -> HeaderValue {
         let bytes = self.endpoint.mask(Bytes::copy_from_slice(value.as_bytes()));
         HeaderValue::from_maybe_shared(bytes).unwrap_or(HeaderValue::from_static(""))
     }
@@ -158,7 +158,7 @@ impl Reply {
 
             let mut ready = self.endpoint.mask(joined);
             if !self.has_ended() {
-                let end = ready.split_off(ready.len() - self.endpoint.unmasked_end(&ready));
+                let end = ready.split_off(ready.len() - self.endpoint.hold_back_len(&ready));
                 self.held = Bytes::copy_from_slice(&end);
             }
             if !ready.is_empty() {
@@ -173,7 +173,8 @@ impl Reply {
         }
 
         let Self { endpoint, response, admission, remaining, .. } = self;
-        let chunk = async { response.chunk().await.map_err(|error| endpoint.broken(&error)) };
+        let chunk =
+            async { response.chunk().await.map_err(|error| endpoint.connection_error(&error)) };
         let chunk = admission.guard(chunk).await?;
 
         match &chunk {
@@ -193,7 +194,7 @@ impl Reply {
     /// Returns the next chunk, within the upstream's timeout.
     pub async fn next(&mut self) -> Result<Option<Bytes>, Rejection> {
         let chunk = tokio::time::timeout(self.endpoint.timeout, self.next_event()).await;
-        chunk.map_err(|_| self.endpoint.silent())?
+        chunk.map_err(|_| self.endpoint.timeout_error())?
     }
 
     /// Reads the body up to the read-ahead limit. The result is masked as a whole, in case the

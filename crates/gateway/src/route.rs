@@ -14,7 +14,7 @@ use crate::{
     http, mcp,
     outcome::Report,
     rejection::Rejection,
-    reply::holding,
+    reply::hold_until_sent,
     shared::Shared,
     target::Target,
     upstream::{Nodes, Upstream},
@@ -32,7 +32,7 @@ impl Protocol {
     /// Compiles `text`, the tools file of the upstream `name`.
     fn parse(config: &Config, name: &str, text: &str) -> Result<Self, ToolsFileError> {
         match config.upstreams[name].protocol {
-            ProtocolName::Mcp => mcp::Server::new(&pins(config, name, text)?).map(Self::Mcp),
+            ProtocolName::Mcp => mcp::Server::new(&parse_pins(config, name, text)?).map(Self::Mcp),
             ProtocolName::Http => http::Api::new(config, name, text).map(Self::Http),
         }
     }
@@ -47,7 +47,7 @@ impl Protocol {
 }
 
 /// Parses the tools file of an MCP server.
-fn pins(config: &Config, name: &str, text: &str) -> Result<mcp::Pins, ConfigError> {
+fn parse_pins(config: &Config, name: &str, text: &str) -> Result<mcp::Pins, ConfigError> {
     let upstream = &config.upstreams[name];
     if !upstream.forward_headers.is_empty() || !upstream.ignore_headers.is_empty() {
         let why = "forward_headers and ignore_headers are only for `protocol: http`. Give an MCP \
@@ -73,7 +73,7 @@ pub fn declared_tools(
 
     match config.upstreams[name].protocol {
         ProtocolName::Mcp => {
-            let pins = pins(config, name, text)?;
+            let pins = parse_pins(config, name, text)?;
             mcp::Server::new(&pins)?;
             pins.declared(name)
         }
@@ -155,6 +155,6 @@ impl Route {
             Protocol::Mcp(server) => Box::pin(server.serve(exchange, sessions, request)).await,
             Protocol::Http(api) => Box::pin(api.serve(exchange, request)).await?,
         };
-        Ok(holding(response, permit))
+        Ok(hold_until_sent(response, permit))
     }
 }

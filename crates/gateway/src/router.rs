@@ -116,7 +116,7 @@ impl Router {
             cors::allow(&mut response, origin);
         }
 
-        report.responded(&response);
+        report.record_response(&response);
         response
     }
 

@@ -58,18 +58,18 @@ impl Secrets {
 
     /// Adds a secret, its usual escapes, and the parts that a server may quote on their own.
     pub fn add(&mut self, secret: &str) {
-        let in_json = escaped(secret);
+        let in_json = escape_json(secret);
         // The default JSON encoders in Go and Python escape more than they have to.
-        let from_go = unicode_escaped(&in_json, |character| matches!(character, '&' | '<' | '>'));
-        let from_python = unicode_escaped(&in_json, |character| !character.is_ascii());
+        let from_go = escape_unicode(&in_json, |character| matches!(character, '&' | '<' | '>'));
+        let from_python = escape_unicode(&in_json, |character| !character.is_ascii());
         let mut forms = vec![
             secret.to_owned(),
             utf8_percent_encode(secret, RESERVED).to_string(),
             in_json.replace('/', r"\/"),
             // Tool results often hold JSON as text.
-            escaped(&in_json),
-            escaped(&from_go),
-            escaped(&from_python),
+            escape_json(&in_json),
+            escape_json(&from_go),
+            escape_json(&from_python),
             in_json,
             from_go,
             from_python,
@@ -130,7 +130,7 @@ impl PartialEq for Secrets {
 }
 
 /// Replaces the selected characters with JSON's `\uXXXX` escapes.
-fn unicode_escaped(text: &str, should_escape: impl Fn(char) -> bool) -> String {
+fn escape_unicode(text: &str, should_escape: impl Fn(char) -> bool) -> String {
     let mut output = String::with_capacity(text.len());
     for character in text.chars() {
         if should_escape(character) {
@@ -145,7 +145,7 @@ fn unicode_escaped(text: &str, should_escape: impl Fn(char) -> bool) -> String {
 }
 
 /// Returns `text` as it appears inside a JSON string.
-fn escaped(text: &str) -> String {
+fn escape_json(text: &str) -> String {
     let json = Value::from(text).to_string();
     json[1..json.len() - 1].to_owned()
 }

@@ -41,15 +41,15 @@ fn sole_token<'a>(
     mut values: impl Iterator<Item = &'a HeaderValue>,
 ) -> Result<Cow<'a, str>, NoToken> {
     let first = values.next().ok_or(NoToken::Missing)?;
-    let token = within(first).ok_or(NoToken::Ambiguous)?;
-    if values.any(|other| other != first && within(other).as_ref() != Some(&token)) {
+    let token = extract_key(first).ok_or(NoToken::Ambiguous)?;
+    if values.any(|other| other != first && extract_key(other).as_ref() != Some(&token)) {
         return Err(NoToken::Ambiguous);
     }
     Ok(token)
 }
 
 /// Returns the key in a header's value, after any scheme.
-pub fn within(value: &HeaderValue) -> Option<Cow<'_, str>> {
+pub fn extract_key(value: &HeaderValue) -> Option<Cow<'_, str>> {
     let text = value.to_str().ok()?;
     let Some((scheme, key)) = text.split_once(' ') else { return Some(text.into()) };
     let key = key.trim_start();

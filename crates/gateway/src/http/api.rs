@@ -110,7 +110,8 @@ impl Api {
         drop(received);
 
         let endpoint = exchange.connect().await?;
-        let url = url_of(&endpoint.url, &operation.template.render(&values), &target.query)?;
+        let url =
+            build_upstream_url(&endpoint.url, &operation.template.render(&values), &target.query)?;
         let mut response = self.call(exchange, &endpoint, operation, url, prepared).await?;
         idempotency::restore(&parts.headers, response.headers_mut());
         Ok(response)
@@ -139,7 +140,7 @@ impl Api {
         let reply = exchange.forward(endpoint, outgoing).await?;
 
         let mut response = reply.head();
-        response.headers_mut().extend(self.links(&reply, &url, has_stray_token)?);
+        response.headers_mut().extend(self.rewrite_url_headers(&reply, &url, has_stray_token)?);
         if let Some(length) = length_of(&reply) {
             response.headers_mut().append(header::CONTENT_LENGTH, length);
         }
@@ -157,7 +158,7 @@ impl Api {
         let Some(operation) = self.best_match(method, segments) else { return Ok(None) };
 
         if segments.iter().any(|segment| segment.contains('/'))
-            && let Some(other) = self.rival(operation, segments)
+            && let Some(other) = self.find_rival(operation, segments)
         {
             return Err(Rejection::bad_request(format!(
                 "The path is ambiguous: it is {} with %2F, but {} with a slash.",
@@ -169,7 +170,7 @@ impl Api {
     }
 
     /// Returns another operation that the upstream could run once the encoded slashes are decoded.
-    fn rival(&self, operation: &Operation, segments: &[String]) -> Option<&Operation> {
+    fn find_rival(&self, operation: &Operation, segments: &[String]) -> Option<&Operation> {
         let rest = operation.template.rest().map_or(segments.len(), |(position, _)| position);
         let forwarded = [&segments[..rest], &split_slashes(&segments[rest..])].concat();
 
@@ -213,7 +214,7 @@ impl Api {
     }
 
     /// Returns the rewritten headers that hold URLs.
-    fn links(
+    fn rewrite_url_headers(
         &self,
         reply: &Reply,
         requested: &Url,
@@ -225,7 +226,8 @@ impl Api {
         let mut headers = HeaderMap::new();
         for name in URL_HEADERS {
             for value in reply.headers().get_all(name) {
-                let text = String::from_utf8_lossy(reply.masked(value).as_bytes()).into_owned();
+                let text =
+                    String::from_utf8_lossy(reply.mask_header(value).as_bytes()).into_owned();
                 let is_followed = match name {
                     "location" => {
                         reply.status().is_redirection() || reply.status() == StatusCode::ACCEPTED
@@ -292,11 +294,11 @@ fn length_of(reply: &Reply) -> Option<HeaderValue> {
     let length = reply.headers().get(header::CONTENT_LENGTH)?;
     let is_valid = length.as_bytes().iter().all(u8::is_ascii_digit)
         && !reply.headers().contains_key(header::TRANSFER_ENCODING);
-    is_valid.then(|| reply.masked(length))
+    is_valid.then(|| reply.mask_header(length))
 }
 
 /// Builds the upstream URL. It keeps any query of the base URL, which callers cannot override.
-fn url_of(base: &Url, path: &str, query: &[Pair]) -> Result<Url, Rejection> {
+fn build_upstream_url(base: &Url, path: &str, query: &[Pair]) -> Result<Url, Rejection> {
     for (index, (name, _)) in base.query_pairs().enumerate() {
         if query.iter().any(|pair| root_of(&pair.name).eq_ignore_ascii_case(root_of(&name))) {
             let detail = format!("The upstream's url already sets {}. Omit it.", quote(&name));

@@ -304,12 +304,12 @@ fn set<'a>(slot: &mut Verbatim<'a>, place: &Place<'_>, text: &'a str) -> Result<
     } else if place.has_type("string") || place.is_untyped() {
         Verbatim::String(text.into())
     } else {
-        return Err(FieldError::Not(expected(place)));
+        return Err(FieldError::Not(describe_expected_type(place)));
     };
     Ok(())
 }
 
-fn expected(place: &Place<'_>) -> &'static str {
+fn describe_expected_type(place: &Place<'_>) -> &'static str {
     if place.has_type("number") {
         "a number without a plus sign, leading zeros or an exponent"
     } else if place.has_type("integer") {

@@ -103,12 +103,12 @@ impl HeaderPolicy {
     pub fn sort(&self, incoming: &HeaderMap, token: &str) -> Result<Headers, Rejection> {
         let mut headers = Headers::default();
         for (name, value) in incoming.iter().filter(|(name, _)| *name != header::AUTHORIZATION) {
-            if value.len() >= token.len() && token::within(value).as_deref() == Some(token) {
+            if value.len() >= token.len() && token::extract_key(value).as_deref() == Some(token) {
                 headers.has_stray_token = true;
                 continue;
             }
 
-            let is_argument = match self.treatment(name, value, incoming)? {
+            let is_argument = match self.classify_header(name, value, incoming)? {
                 Treatment::Ignore => continue,
                 Treatment::Forward => false,
                 Treatment::Argument => true,
@@ -137,7 +137,7 @@ impl HeaderPolicy {
         Ok(headers)
     }
 
-    fn treatment(
+    fn classify_header(
         &self,
         header: &HeaderName,
         value: &HeaderValue,

@@ -233,7 +233,7 @@ impl Operation {
             headers.forwarded.insert(header::CONTENT_LENGTH, 0.into());
         }
 
-        let arguments = join(request.path, &query, &headers.arguments, body.as_ref())?;
+        let arguments = build_arguments(request.path, &query, &headers.arguments, body.as_ref())?;
         arguments.check_free_of(request.token)?;
         Ok(Prepared {
             arguments,
@@ -401,7 +401,7 @@ fn text_of<'a>(value: &'a Verbatim<'_>) -> Option<&'a str> {
     }
 }
 
-fn join(
+fn build_arguments(
     path: &Map<String, Value>,
     query: &str,
     headers: &BTreeMap<String, String>,

@@ -125,14 +125,14 @@ impl Channel {
             self.send(outgoing).await?
         };
         if !sent.is_success() {
-            return sent.unchanged().await;
+            return sent.relay_error().await;
         }
 
         let response =
             Relay::new(sent.reply, Envelope::default(), sent.peer).into_response().await?;
         let body = pinned.limit(&message.id, &response).to_string();
         let is_stream = false;
-        Ok(finish(sent.head, is_stream, body.into()))
+        Ok(attach_body(sent.head, is_stream, body.into()))
     }
 
     async fn open_session(self, outgoing: Outgoing) -> Result<Sent, Rejection> {
@@ -181,7 +181,7 @@ impl Channel {
         match head.status() {
             status if status.is_success() => {
                 let relay = Relay::new(reply, envelope.clone(), peer);
-                Ok(finish(head, relay.is_stream(), relay.into_body().await?))
+                Ok(attach_body(head, relay.is_stream(), relay.into_body().await?))
             }
             // A proxy in front of the upstream returns these if the upstream fails mid-request, so
             // the call may have run.
@@ -219,7 +219,7 @@ impl Channel {
         {
             stream.relay.reply.admission = admission;
             let is_stream = true;
-            return Ok(finish(Response::default(), is_stream, self.listener(stream, session)));
+            return Ok(attach_body(Response::default(), is_stream, self.listener(stream, session)));
         }
 
         // Most servers allow one stream per session, and another replica may have parked it.
@@ -251,16 +251,16 @@ impl Channel {
         let mut sent = Sent::new(reply, self.peer.clone())?;
         sent.relay_session(&self.seal);
         if !sent.is_success() {
-            return sent.unchanged().await;
+            return sent.relay_error().await;
         }
 
         let mut relay = Relay::new(sent.reply, Envelope { id, ..Envelope::default() }, sent.peer);
         let is_stream = relay.is_stream();
         if !is_stream {
             relay.reply.admission.deadline = Some(Instant::now() + self.exchange.upstream.max_call);
-            return Ok(finish(sent.head, is_stream, relay.into_body().await?));
+            return Ok(attach_body(sent.head, is_stream, relay.into_body().await?));
         }
-        Ok(finish(sent.head, is_stream, self.listener(Stream::new(relay), session)))
+        Ok(attach_body(sent.head, is_stream, self.listener(Stream::new(relay), session)))
     }
 
     fn listener(&self, stream: Stream, session: Option<HeaderValue>) -> Body {
@@ -306,7 +306,7 @@ impl Sent {
     }
 
     fn session(&self) -> Option<HeaderValue> {
-        self.reply.headers().get(SESSION).map(|id| self.reply.masked(id))
+        self.reply.headers().get(SESSION).map(|id| self.reply.mask_header(id))
     }
 
     /// Adds the sealed session ID to the caller's response.
@@ -330,7 +330,7 @@ impl Sent {
 
     async fn without_body(self) -> Result<Response, Rejection> {
         if !self.is_success() {
-            return self.unchanged().await;
+            return self.relay_error().await;
         }
 
         let is_error = false;
@@ -339,7 +339,7 @@ impl Sent {
     }
 
     /// Relays an error response.
-    async fn unchanged(self) -> Result<Response, Rejection> {
+    async fn relay_error(self) -> Result<Response, Rejection> {
         let body = error_body(self.reply).await?;
         Ok(self.head.map(|_| body.into()))
     }
@@ -356,7 +356,7 @@ fn uncancelable<T: Send + 'static>(
 }
 
 /// Adds a body that the gateway has written.
-fn finish(mut head: Response, is_stream: bool, body: Body) -> Response {
+fn attach_body(mut head: Response, is_stream: bool, body: Body) -> Response {
     let media_type = if is_stream { "text/event-stream" } else { "application/json" };
     head.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static(media_type));
     head.map(|_| body)

@@ -50,7 +50,7 @@ impl Param {
 }
 
 /// Returns the headers that a message implies, with their unencoded values.
-fn mirrored(message: &Message, params: &[Param]) -> Vec<(HeaderName, Value)> {
+fn expected_headers(message: &Message, params: &[Param]) -> Vec<(HeaderName, Value)> {
     let mut headers = vec![(METHOD, Value::from(message.method))];
     if matches!(message.kind, Kind::CallTool | Kind::Read(_))
         && let Some(name) = message.params.get("name").or(message.params.get("uri"))
@@ -71,7 +71,7 @@ fn mirrored(message: &Message, params: &[Param]) -> Vec<(HeaderName, Value)> {
 pub fn check(headers: &HeaderMap, message: &Message, params: &[Param]) -> Result<(), Rejection> {
     check_version(headers, message)?;
 
-    let expected = mirrored(message, params);
+    let expected = expected_headers(message, params);
     for (name, given) in headers.iter().filter(|(name, _)| is_mirror(name)) {
         if !expected.iter().any(|(header, value)| header == name && agrees(given, value)) {
             return Err(mismatch(name, "does not match the body"));
@@ -126,7 +126,7 @@ pub fn mirror(message: &Message, params: &[Param]) -> HeaderMap {
         return HeaderMap::new();
     }
 
-    mirrored(message, params)
+    expected_headers(message, params)
         .into_iter()
         .filter_map(|(name, value)| Some((name, encode(&value)?)))
         .collect()
@@ -139,7 +139,7 @@ fn mismatch(name: &HeaderName, why: &str) -> Rejection {
 
 fn agrees(header: &HeaderValue, value: &Value) -> bool {
     let Ok(text) = header.to_str() else { return false };
-    let decoded = match in_sentinel(text) {
+    let decoded = match strip_base64_markers(text) {
         Some(base64) => {
             STANDARD.decode(base64).ok().and_then(|bytes| String::from_utf8(bytes).ok())
         }
@@ -167,6 +167,6 @@ fn encode(value: &Value) -> Option<HeaderValue> {
     text.try_into().ok()
 }
 
-fn in_sentinel(text: &str) -> Option<&str> {
+fn strip_base64_markers(text: &str) -> Option<&str> {
     text.strip_prefix("=?base64?")?.strip_suffix("?=")
 }

@@ -143,7 +143,7 @@ impl Incoming {
         }
 
         let Some(Value::String(name)) = members.remove("method") else {
-            return response(&id, &members);
+            return parse_response(&id, &members);
         };
         let params =
             members.remove("params").filter(|params| !params.is_null()).unwrap_or(json!({}));
@@ -162,7 +162,7 @@ impl Incoming {
             return Err(method_not_found(&name, "the gateway does not relay it"));
         };
 
-        let params = parameters(params, names)?;
+        let params = parse_params(params, names)?;
         let is_resource_ref = params["ref"]["type"] == "ref/resource";
         let kind = if is_resource_ref { Kind::Browse(Feature::Resources) } else { kind };
         let arguments =
@@ -243,7 +243,7 @@ fn is_id(value: &Value) -> bool {
 
 /// Accepts a client's response only if it is an error or an empty result. Any other result would
 /// carry input that rules cannot see.
-fn response(id: &Value, members: &Map<String, Value>) -> Result<Incoming, Rejection> {
+fn parse_response(id: &Value, members: &Map<String, Value>) -> Result<Incoming, Rejection> {
     let has_no_input = members.contains_key("error") || members.get("result") == Some(&json!({}));
     if !id.is_null() && members.len() == 1 && has_no_input {
         return Ok(Incoming::Ignored);
@@ -261,7 +261,7 @@ fn check_members(members: &Map<String, Value>, names: &[&str]) -> Result<(), Rej
     }
 }
 
-fn parameters(params: Value, names: &[&str]) -> Result<Value, Rejection> {
+fn parse_params(params: Value, names: &[&str]) -> Result<Value, Rejection> {
     let Value::Object(mut params) = params else {
         return Err(invalid_params("The params must be an object."));
     };
@@ -285,7 +285,7 @@ fn parameters(params: Value, names: &[&str]) -> Result<Value, Rejection> {
     }
 
     if let Some(meta) = meta {
-        params.insert("_meta".to_owned(), metadata(&meta));
+        params.insert("_meta".to_owned(), filter_metadata(&meta));
     }
     Ok(params.into())
 }
@@ -295,7 +295,7 @@ fn sanitize(name: &str, value: &mut Value) -> Result<(), Rejection> {
     let is_valid = match name {
         // Sampling, elicitation, roots and tasks would all bypass the rules.
         "capabilities" => std::mem::replace(value, json!({})).is_object(),
-        "clientInfo" => std::mem::replace(value, client(value)).is_object(),
+        "clientInfo" => std::mem::replace(value, sanitize_client_info(value)).is_object(),
         "uri" => value.as_str().is_some_and(is_plain_uri),
         "requestId" => is_id(value),
         "arguments" | "notifications" => value.is_object(),
@@ -326,13 +326,13 @@ fn is_plain_uri(uri: &str) -> bool {
         && !decoded.split(['/', '\\', '?', '#', ';']).any(|segment| [".", ".."].contains(&segment))
 }
 
-fn metadata(meta: &Value) -> Value {
+fn filter_metadata(meta: &Value) -> Value {
     let mut relayed = Map::new();
     for (key, value) in meta.as_object().into_iter().flatten() {
         let value = match key.as_str() {
             "progressToken" | VERSION_KEY | LOG_LEVEL_KEY if is_id(value) => value.clone(),
             CAPABILITIES_KEY => json!({}),
-            CLIENT_KEY => client(value),
+            CLIENT_KEY => sanitize_client_info(value),
             _ => continue,
         };
         relayed.insert(key.clone(), value);
@@ -340,7 +340,7 @@ fn metadata(meta: &Value) -> Value {
     relayed.into()
 }
 
-fn client(info: &Value) -> Value {
+fn sanitize_client_info(info: &Value) -> Value {
     json!({"name": identifier(&info["name"]), "version": identifier(&info["version"])})
 }
 

@@ -146,7 +146,7 @@ impl Client {
             }
         }
 
-        Err(self.failed("has a tool list that does not end"))
+        Err(self.upstream_error("has a tool list that does not end"))
     }
 
     /// Performs the legacy handshake, which most servers support, or else the modern one.
@@ -179,7 +179,7 @@ impl Client {
             return Err(self.explain("server/discover", &modern?));
         }
         if self.uses_legacy_sse(&legacy).await {
-            return Err(self.failed(
+            return Err(self.upstream_error(
                 "uses the deprecated HTTP+SSE transport at this URL. Use its Streamable HTTP \
                  endpoint, which is often /mcp, or add it as a stdio command",
             ));
@@ -225,7 +225,7 @@ impl Client {
         }
 
         let read = tokio::time::timeout(self.endpoint.timeout, self.read(response)).await;
-        read.map_err(|_| self.endpoint.silent())?
+        read.map_err(|_| self.endpoint.timeout_error())?
     }
 
     async fn send(
@@ -249,11 +249,11 @@ impl Client {
         while !scanner.is_done()
             && !diagnosis::is_legacy_sse(&body)
             && let Some(chunk) =
-                response.chunk().await.map_err(|error| self.endpoint.broken(&error))?
+                response.chunk().await.map_err(|error| self.endpoint.connection_error(&error))?
         {
             self.bytes += chunk.len();
             if self.bytes > limits::TOOL_LIST_MAX_BYTES {
-                return Err(self.failed("sent more than 8 MiB"));
+                return Err(self.upstream_error("sent more than 8 MiB"));
             }
             scanner.push(&chunk);
             body.extend_from_slice(&chunk);
@@ -262,7 +262,7 @@ impl Client {
         // Rewriting the JSON removes any escapes that would hide the secret.
         let json = format!("{{{}}}", String::from_utf8_lossy(scanner.member()));
         let rewritten = Verbatim::parse(&json).unwrap_or(Verbatim::Null).to_string();
-        let json = self.masked(rewritten.as_bytes());
+        let json = self.mask_text(rewritten.as_bytes());
         Ok(Received {
             status: response.status(),
             headers: response.headers().clone(),
@@ -278,8 +278,8 @@ impl Client {
         if status.is_redirection()
             && let Some(location) = received.headers.get(header::LOCATION)
         {
-            let location = self.endpoint.quote_text(&self.masked(location.as_bytes()));
-            return self.failed(&format!(
+            let location = self.endpoint.quote_text(&self.mask_text(location.as_bytes()));
+            return self.upstream_error(&format!(
                 "redirects to {location}. Use that URL. If it is a sign-in page, check the secret \
                  (--secret-env)"
             ));
@@ -301,22 +301,22 @@ impl Client {
         };
 
         let body = if is_rpc_error { received.json.as_bytes() } else { received.body.as_slice() };
-        let gist = diagnosis::gist(&self.masked(body));
+        let gist = diagnosis::gist(&self.mask_text(body));
         if !gist.is_empty() {
             why = format!("{why}: {}", self.endpoint.quote_text(&gist));
         }
 
         if is_stdio {
-            return self.failed(&format!("{why}. Check its args and env"));
+            return self.upstream_error(&format!("{why}. Check its args and env"));
         }
-        self.failed(&format!("{why}. {}", diagnosis::fix(status, is_rpc_error)))
+        self.upstream_error(&format!("{why}. {}", diagnosis::fix(status, is_rpc_error)))
     }
 
-    fn masked(&self, bytes: &[u8]) -> String {
+    fn mask_text(&self, bytes: &[u8]) -> String {
         String::from_utf8_lossy(&self.endpoint.mask(bytes.to_vec().into())).into_owned()
     }
 
-    fn failed(&self, why: &str) -> Rejection {
+    fn upstream_error(&self, why: &str) -> Rejection {
         self.endpoint.bad_gateway("upstream_invalid", why)
     }
 }

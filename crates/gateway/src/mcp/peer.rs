@@ -13,7 +13,7 @@ use super::{
     scanner::Scanner,
 };
 use crate::{
-    endpoint::{Endpoint, Outgoing, start_of},
+    endpoint::{Endpoint, Outgoing, read_body_start},
     limits,
     mcp_names::{CAPABILITIES_KEY, METHOD_NOT_FOUND, MODERN, SESSION, VERSION, VERSION_KEY},
     rejection::{OUTCOME_UNKNOWN, Rejection, UNREACHABLE},
@@ -79,7 +79,7 @@ impl Peer {
         let endpoint = &self.endpoint;
 
         let mut scanner = Scanner::new(response.headers());
-        let reading = start_of(response, |chunk| {
+        let reading = read_body_start(response, |chunk| {
             scanner.push(chunk);
             scanner.is_done()
         });

@@ -127,8 +127,9 @@ impl Relay {
         } else {
             self.reply.next().await?
         };
-        let chunk =
-            chunk.ok_or_else(|| failed("its reply ended without a complete MCP response"))?;
+        let chunk = chunk.ok_or_else(|| {
+            outcome_unknown_error("its reply ended without a complete MCP response")
+        })?;
 
         let was_waiting = self.scanner.is_waiting();
         self.scan(&chunk)?;
@@ -145,7 +146,7 @@ impl Relay {
     fn scan(&mut self, chunk: &[u8]) -> Result<(), Rejection> {
         self.scanner.push(chunk);
         if let Some(cause) = self.scanner.rejection_cause() {
-            return Err(failed(cause));
+            return Err(outcome_unknown_error(cause));
         }
         if self.scanner.is_complete() {
             self.reply.complete(self.scanner.is_error());
@@ -165,7 +166,7 @@ impl Relay {
                 Some(id) if method == "ping" => self.respond_to_ping(id),
                 // The server would otherwise wait for a reply that never comes.
                 Some(_) if !self.is_listening() && !self.scanner.is_done() => {
-                    return Err(failed(INPUT_REQUESTED));
+                    return Err(outcome_unknown_error(INPUT_REQUESTED));
                 }
                 _ if RELAYED.contains(&method.as_str()) => {
                     let params =
@@ -242,7 +243,7 @@ pub async fn error_body(mut reply: Reply) -> Result<Bytes, Rejection> {
     if body.len() > limits::READ_AHEAD_BYTES || !(parsed.is_object() || is_text) {
         let cause =
             format!("it responded with {}, and a body that cannot be checked", reply.status());
-        return Err(endpoint.with_quote(failed(&cause), &body));
+        return Err(endpoint.with_quote(outcome_unknown_error(&cause), &body));
     }
 
     // Reserialize each member to normalize escapes and letter case.
@@ -252,14 +253,14 @@ pub async fn error_body(mut reply: Reply) -> Result<Bytes, Rejection> {
         let Some(cause) = scanner.rejection_cause() else { continue };
 
         if cause == INPUT_REQUESTED {
-            return Err(failed(cause));
+            return Err(outcome_unknown_error(cause));
         }
 
         let rejection = if reply.status().is_client_error() {
             // Keep the status, because it tells a client to reconnect or to try another version.
             Rejection::new(reply.status(), UPSTREAM_INVALID, "The upstream rejected the request.")
         } else {
-            failed(cause)
+            outcome_unknown_error(cause)
         };
         return Err(endpoint.with_quote(rejection, &body));
     }
@@ -269,6 +270,6 @@ pub async fn error_body(mut reply: Reply) -> Result<Bytes, Rejection> {
     Ok(body)
 }
 
-fn failed(cause: &str) -> Rejection {
+fn outcome_unknown_error(cause: &str) -> Rejection {
     Rejection::outcome_unknown(StatusCode::BAD_GATEWAY, cause)
 }

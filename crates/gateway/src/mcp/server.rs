@@ -34,7 +34,7 @@ use crate::{
     media_type::{JSON, MediaType, unsupported},
     outcome::ToolName,
     rejection::{Rejection, json_response, quote},
-    reply::holding,
+    reply::hold_until_sent,
     stdio::InUse,
     upstream::may_request,
 };
@@ -147,7 +147,7 @@ impl Server {
                 return Err(rejection.with_header(header::ALLOW, "POST"));
             }
         };
-        Ok(holding(response, in_use))
+        Ok(hold_until_sent(response, in_use))
     }
 
     async fn read(
@@ -213,7 +213,7 @@ impl Server {
             }
             Kind::Browse(feature) => {
                 let Exchange { caller, upstream, .. } = &channel.exchange;
-                let scope = self.open(feature, &message)?;
+                let scope = self.enabled_scope(feature, &message)?;
                 // Browsing never requests an approval, so the caller must hold the scope outright.
                 if !caller.has_scope(scope) {
                     return Err(upstream.insufficient_scope(caller, Some(scope)));
@@ -309,7 +309,7 @@ impl Server {
     ) -> Result<Option<InUse>, Rejection> {
         let exchange = &channel.exchange;
         exchange.report.facts().tool = Some(ToolName::Listed(feature.tool().to_owned()));
-        let scope = self.open(feature, message)?;
+        let scope = self.enabled_scope(feature, message)?;
         exchange.require(scope)?;
 
         let json = message.params_json(|name| name != "_meta");
@@ -325,7 +325,7 @@ impl Server {
     }
 
     /// Returns a feature's scope, or an error if the feature is disabled.
-    fn open(&self, feature: Feature, message: &Message) -> Result<&str, Rejection> {
+    fn enabled_scope(&self, feature: Feature, message: &Message) -> Result<&str, Rejection> {
         let why = "the upstream's tools file gives it no scope";
         self.scope_of(feature).ok_or_else(|| method_not_found(message.method, why))
     }

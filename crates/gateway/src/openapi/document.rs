@@ -206,16 +206,16 @@ fn tool_name(id: &str) -> String {
     name
 }
 
-fn simplified(name: &str) -> String {
+fn simplify_name(name: &str) -> String {
     name.to_lowercase().replace(['_', '.', '/', '-'], "")
 }
 
 /// Returns a sentence with the names that contain `input`, or else the nearest name, if any.
 fn suggestions(input: &str, definitions: &[Definition<'_>]) -> String {
-    let needle = simplified(input);
+    let needle = simplify_name(input);
     let names = definitions.iter().map(|definition| definition.name.as_str());
     let mut similar: Vec<_> =
-        names.clone().filter(|name| simplified(name).contains(&needle)).collect();
+        names.clone().filter(|name| simplify_name(name).contains(&needle)).collect();
     if similar.is_empty() {
         similar.extend(spelling::nearest(input, names));
     }

@@ -157,7 +157,7 @@ impl<'a> Request<'a> {
         let body = self.document.resolve(&definition.operation["requestBody"])?;
         let is_required = body["required"] == true;
         let Some((first, _)) = members(&body["content"]).next() else { return Ok(()) };
-        let Some((format, media)) = preferred(&body["content"]) else {
+        let Some((format, media)) = pick_media_type(&body["content"]) else {
             return Err(format!(
                 "its body is {}, but the gateway forwards only JSON, forms and text",
                 quote(first)
@@ -204,7 +204,7 @@ impl<'a> Request<'a> {
         let mut types = BTreeSet::new();
         for (name, media) in members(content) {
             if format_of(name) == Some(format) && media["schema"] == chosen["schema"] {
-                types.insert(concrete(name));
+                types.insert(resolve_wildcard_type(name));
             } else {
                 self.notes.push(format!("left out the content_type {}", quote(name)));
             }
@@ -223,7 +223,7 @@ fn is_implied(header: &str) -> bool {
 }
 
 /// Picks a media type, preferring JSON, then forms, then text.
-fn preferred(content: &Value) -> Option<(Format, &Value)> {
+fn pick_media_type(content: &Value) -> Option<(Format, &Value)> {
     [Format::Json, Format::Form, Format::Text].into_iter().find_map(|format| {
         let (_, media) = members(content).find(|(name, _)| format_of(name) == Some(format))?;
         Some((format, media))
@@ -231,11 +231,11 @@ fn preferred(content: &Value) -> Option<(Format, &Value)> {
 }
 
 fn format_of(media_type: &str) -> Option<Format> {
-    Format::of(&MediaType::parse(concrete(media_type))?)
+    Format::of(&MediaType::parse(resolve_wildcard_type(media_type))?)
 }
 
 /// Maps `*/*` to JSON. Generators emit it when the source code declares no media type.
-fn concrete(media_type: &str) -> &str {
+fn resolve_wildcard_type(media_type: &str) -> &str {
     if media_type == "*/*" { JSON } else { media_type }
 }
 

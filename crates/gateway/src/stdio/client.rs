@@ -85,7 +85,7 @@ impl Client {
     ) -> Result<Response, SendError> {
         if method == Method::DELETE {
             self.pool.close(&self.owner, Session::of(headers))?;
-            return Ok(empty(StatusCode::OK));
+            return Ok(empty_response(StatusCode::OK));
         }
 
         let running = self.running(headers)?;
@@ -100,15 +100,15 @@ impl Client {
             ("initialize", _) => return Ok(self.initialize(message.params.get()).await?),
             ("notifications/cancelled", Some(in_use)) => {
                 cancel(&in_use.process, &references);
-                return Ok(empty(StatusCode::ACCEPTED));
+                return Ok(empty_response(StatusCode::ACCEPTED));
             }
             // The only other notification is `notifications/initialized`, which the supervisor has
             // already sent.
-            _ if message.id.is_null() => return Ok(empty(StatusCode::ACCEPTED)),
+            _ if message.id.is_null() => return Ok(empty_response(StatusCode::ACCEPTED)),
             (_, Some(in_use)) => in_use,
             // Starting a process just for a ping could evict another session's process.
             ("ping", None) if headers.contains_key(SESSION) => {
-                return Ok(whole(r#"{"result":{}}"#.into()));
+                return Ok(json_response(r#"{"result":{}}"#.into()));
             }
             ("server/discover", None) => match self.start(headers).await {
                 Err(rejection) if rejection.code == UNREACHABLE => {
@@ -133,13 +133,13 @@ impl Client {
         let in_use = self.pool.acquire(&self.owner, &Session::Id(id.clone()))?;
         match in_use.process.started.wait().await {
             Ok(result) => {
-                let mut response = whole(result.clone());
+                let mut response = json_response(result.clone());
                 if let Ok(id) = HeaderValue::try_from(id) {
                     response.headers_mut().insert(SESSION, id);
                 }
                 Ok(response)
             }
-            Err(StartError::Rejected(error)) => Ok(whole(error.clone())),
+            Err(StartError::Rejected(error)) => Ok(json_response(error.clone())),
             Err(error) => Err(self.not_started(error)),
         }
     }
@@ -160,8 +160,10 @@ impl Client {
             .ok_or_else(|| self.unreachable("its process has just ended. Try again"))?;
 
         let messages = match events.next().await {
-            Event::Response(response) => return Ok(whole(response)),
-            Event::Notification(first) => stream::iter([first]).chain(remaining(events)),
+            Event::Response(response) => return Ok(json_response(response)),
+            Event::Notification(first) => {
+                stream::iter([first]).chain(stream_remaining_events(events))
+            }
             Event::Lost(cause) => {
                 return Err(Rejection::outcome_unknown(StatusCode::BAD_GATEWAY, &cause));
             }
@@ -230,7 +232,7 @@ fn not_modern(id: &Value, rejection: &Rejection) -> Response {
 }
 
 /// Streams a request's remaining messages. If no response arrives, the outcome is unknown.
-fn remaining(events: Events) -> impl Stream<Item = Bytes> {
+fn stream_remaining_events(events: Events) -> impl Stream<Item = Bytes> {
     stream::unfold(events, |mut events| async move {
         match events.next().await {
             Event::Notification(message) | Event::Response(message) => Some((message, events)),
@@ -245,11 +247,11 @@ fn event_stream(messages: impl Stream<Item = Bytes> + Send + 'static) -> Respons
     response(StatusCode::OK, "text/event-stream", Body::wrap_stream(parts.flat_map(chunks)))
 }
 
-fn whole(message: Bytes) -> Response {
+fn json_response(message: Bytes) -> Response {
     response(StatusCode::OK, JSON, Body::wrap_stream(chunks(message)))
 }
 
-fn empty(status: StatusCode) -> Response {
+fn empty_response(status: StatusCode) -> Response {
     response(status, JSON, Body::default())
 }
 

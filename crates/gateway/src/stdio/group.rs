@@ -86,13 +86,13 @@ impl Group {
         for signal in [Signal::TERM, Signal::KILL] {
             // This fails if the group is already empty.
             let _ = kill_process_group(self.id, signal);
-            if timeout(limits::PROCESS_EXIT_GRACE, self.emptied()).await.is_ok() {
+            if timeout(limits::PROCESS_EXIT_GRACE, self.wait_until_empty()).await.is_ok() {
                 return;
             }
         }
     }
 
-    async fn emptied(&mut self) {
+    async fn wait_until_empty(&mut self) {
         let _ = self.leader.wait().await;
 
         while test_kill_process_group(self.id).is_ok() {

@@ -84,7 +84,7 @@ impl Output<'_> {
         let Some(method) = method else {
             // Also accept an ID that the server echoed as a string or a float.
             let id: u64 = id?.get().trim_matches('"').trim_end_matches(".0").parse().ok()?;
-            let response = Event::Response(self.unread(line.clone(), permit));
+            let response = Event::Response(self.mask_and_hold(line.clone(), permit));
 
             let mut state = self.process.state();
             state.active_at = Instant::now();
@@ -141,7 +141,7 @@ impl Output<'_> {
             None
         };
 
-        let notification = self.unread(line, permit);
+        let notification = self.mask_and_hold(line, permit);
         match request {
             Some(pending) => {
                 let _ = pending.events.send(Event::Notification(notification));
@@ -151,7 +151,7 @@ impl Output<'_> {
     }
 
     /// Masks a message while it is whole, so that no chunk boundary can hide a secret.
-    fn unread(&self, line: Bytes, permit: OwnedSemaphorePermit) -> Bytes {
+    fn mask_and_hold(&self, line: Bytes, permit: OwnedSemaphorePermit) -> Bytes {
         unread::hold(self.secrets.mask(line), permit)
     }
 }
