@@ -56,7 +56,7 @@ impl FetchError {
     /// Builds the error for an unexpected status.
     pub fn of_status(status: StatusCode, headers: &HeaderMap) -> Self {
         if status.is_redirection()
-            && let Some(location) = shown(headers, &header::LOCATION)
+            && let Some(location) = truncate_header(headers, &header::LOCATION)
         {
             // The query and userinfo may contain secrets.
             let to = without_credentials(location.split(['?', '#']).next().unwrap_or_default());
@@ -67,7 +67,7 @@ impl FetchError {
 
     /// Builds the error for a body that is not JSON.
     pub fn of_body(headers: &HeaderMap, why: String) -> Self {
-        match shown(headers, &header::CONTENT_ENCODING) {
+        match truncate_header(headers, &header::CONTENT_ENCODING) {
             Some(encoding) if !encoding.eq_ignore_ascii_case("identity") => Self::Encoded(encoding),
             _ => Self::NotJson(why),
         }
@@ -75,7 +75,7 @@ impl FetchError {
 }
 
 /// Returns a header value, truncated for use in a message.
-fn shown(headers: &HeaderMap, name: &header::HeaderName) -> Option<String> {
+fn truncate_header(headers: &HeaderMap, name: &header::HeaderName) -> Option<String> {
     let value = String::from_utf8_lossy(headers.get(name)?.as_bytes());
     Some(value.chars().take(limits::FETCHED_QUOTE_MAX_CHARS).collect())
 }

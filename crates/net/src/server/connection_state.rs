@@ -201,7 +201,7 @@ impl ConnectionState {
         let now = Instant::now();
         let mut since = self.at(&self.changed_ms);
         let mut unread = 0;
-        for progress in self.watched().iter().filter_map(Weak::upgrade) {
+        for progress in self.active_responses().iter().filter_map(Weak::upgrade) {
             since = since.max(progress.moved());
             unread += usize::from(progress.waits_for_client(now));
         }
@@ -227,7 +227,7 @@ impl ConnectionState {
     }
 
     /// Returns the responses currently being sent.
-    fn watched(&self) -> MutexGuard<'_, Vec<Weak<Progress>>> {
+    fn active_responses(&self) -> MutexGuard<'_, Vec<Weak<Progress>>> {
         let mut responses = self.responses.lock().unwrap_or_else(PoisonError::into_inner);
         responses.retain(|progress| progress.strong_count() > 0);
         responses
@@ -238,12 +238,16 @@ impl ConnectionState {
     }
 
     pub fn watch(&self, progress: Weak<Progress>) {
-        self.watched().push(progress);
+        self.active_responses().push(progress);
     }
 
     pub fn liveness(&self) -> Liveness {
         let now = Instant::now();
-        if self.watched().iter().filter_map(Weak::upgrade).any(|progress| progress.is_stalled(now))
+        if self
+            .active_responses()
+            .iter()
+            .filter_map(Weak::upgrade)
+            .any(|progress| progress.is_stalled(now))
         {
             return Liveness::Stalled;
         }

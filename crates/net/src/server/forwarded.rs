@@ -50,7 +50,7 @@ impl TrustedProxies {
             ForwardedHeader::XForwardedFor => (headers.get_all("x-forwarded-for"), address),
             ForwardedHeader::Forwarded => (headers.get_all(header::FORWARDED), node),
         };
-        let hops = values.iter().rev().flat_map(|value| from_the_end(value.as_bytes(), b','));
+        let hops = values.iter().rev().flat_map(|value| rsplit_unquoted(value.as_bytes(), b','));
 
         let mut client = peer.ip();
         for hop in hops.map_while(read) {
@@ -69,7 +69,7 @@ impl TrustedProxies {
 
 /// Splits `text` in reverse order. Separators inside quoted strings are ignored (RFC 9110, section
 /// 5.6.4), since a proxy may quote client input such as `Host`.
-fn from_the_end(text: &[u8], separator: u8) -> impl Iterator<Item = &[u8]> {
+fn rsplit_unquoted(text: &[u8], separator: u8) -> impl Iterator<Item = &[u8]> {
     let mut rest = Some(text);
     std::iter::from_fn(move || {
         let text = rest.take()?;
@@ -93,7 +93,7 @@ fn is_escaped(text: &[u8], position: usize) -> bool {
 
 /// Returns the address in a forwarded element's `for` parameter (RFC 7239, section 4).
 fn node(element: &[u8]) -> Option<IpAddr> {
-    for pair in from_the_end(element, b';') {
+    for pair in rsplit_unquoted(element, b';') {
         if let Some((name, value)) = pair.split_at_checked("for=".len())
             && name.eq_ignore_ascii_case(b"for=")
         {

@@ -81,7 +81,7 @@ impl Framing {
                     let line = &unread[..length];
 
                     self.keep(line);
-                    if line.ends_with(b"\n") && self.line_ends() {
+                    if line.ends_with(b"\n") && self.finish_line() {
                         return Some(self.heads);
                     }
                 }
@@ -105,7 +105,7 @@ impl Framing {
     }
 
     /// Processes a complete line. Returns whether it makes its request ambiguous.
-    fn line_ends(&mut self) -> bool {
+    fn finish_line(&mut self) -> bool {
         let kept = std::mem::take(&mut self.line);
         let is_cut = std::mem::take(&mut self.line_is_cut);
         let line = kept.trim_ascii();
@@ -118,7 +118,7 @@ impl Framing {
             State::Trailers if kept == b"\r\n" => State::Between,
             State::Between if line.starts_with(b"PRI * HTTP/2") => State::Ignored,
             State::Between => State::Headers,
-            State::Headers if is_empty => return self.head_ends(),
+            State::Headers if is_empty => return self.finish_head(),
             State::Headers => {
                 self.head.read(line, is_cut);
                 State::Headers
@@ -145,7 +145,7 @@ impl Framing {
         true
     }
 
-    fn head_ends(&mut self) -> bool {
+    fn finish_head(&mut self) -> bool {
         self.heads += 1;
         let head = std::mem::take(&mut self.head);
         if head.has_length && head.has_coding {

@@ -51,7 +51,7 @@ impl Socket {
     }
 
     /// Passes on a write's result, or fails if the socket has been blocked for too long.
-    fn bounded<T>(
+    fn enforce_write_timeout<T>(
         &mut self,
         cx: &mut Context<'_>,
         written: Poll<io::Result<T>>,
@@ -116,7 +116,7 @@ impl AsyncWrite for Socket {
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
         let written = Pin::new(&mut self.stream).poll_write(cx, bytes);
-        self.bounded(cx, written)
+        self.enforce_write_timeout(cx, written)
     }
 
     fn poll_write_vectored(
@@ -125,7 +125,7 @@ impl AsyncWrite for Socket {
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         let written = Pin::new(&mut self.stream).poll_write_vectored(cx, slices);
-        self.bounded(cx, written)
+        self.enforce_write_timeout(cx, written)
     }
 
     fn is_write_vectored(&self) -> bool {
