@@ -130,7 +130,7 @@ impl Profile {
         let given_name = text_claim(claims, "given_name", NAME_MAX_CHARS).unwrap_or_default();
         let family_name = text_claim(claims, "family_name", NAME_MAX_CHARS).unwrap_or_default();
         let name = text_claim(claims, "name", NAME_MAX_CHARS)
-            .or_else(|| cleaned(&format!("{given_name} {family_name}"), NAME_MAX_CHARS))
+            .or_else(|| sanitize_line(&format!("{given_name} {family_name}"), NAME_MAX_CHARS))
             .or_else(|| text_claim(claims, "preferred_username", NAME_MAX_CHARS));
 
         // Drop the address if sanitizing or truncating changed it, since the result could belong to
@@ -174,11 +174,11 @@ fn is_distributed(claims: &Claims, name: &str) -> bool {
 }
 
 fn text_claim(claims: &Claims, name: &str, max_chars: usize) -> Option<String> {
-    cleaned(claim(claims, name)?.as_str()?, max_chars)
+    sanitize_line(claim(claims, name)?.as_str()?, max_chars)
 }
 
 /// Collapses a string to one line and truncates it. Returns `None` if nothing is left.
-fn cleaned(text: &str, max_chars: usize) -> Option<String> {
+fn sanitize_line(text: &str, max_chars: usize) -> Option<String> {
     let words: Vec<_> = text
         .split(|c: char| c.is_control() || c.is_whitespace())
         .filter(|word| !word.is_empty())

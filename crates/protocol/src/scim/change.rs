@@ -135,7 +135,7 @@ fn malformed(detail: &'static str) -> ScimError {
 }
 
 /// Unwraps `[{"value": …}]`, which Entra's older provisioning jobs use for single values.
-fn unwrapped(value: &Value) -> &Value {
+fn unwrap_single_value(value: &Value) -> &Value {
     match value.as_array().map(Vec::as_slice) {
         Some([only]) => member(only, "value").unwrap_or(only),
         _ => value,
@@ -144,13 +144,13 @@ fn unwrapped(value: &Value) -> &Value {
 
 /// Parses a string. Some providers send ids as numbers.
 pub(super) fn text(value: &Value) -> Option<String> {
-    let value = unwrapped(value);
+    let value = unwrap_single_value(value);
     value.as_str().map(str::to_owned).or_else(|| value.as_number().map(ToString::to_string))
 }
 
 /// Parses a boolean, which may also be a string, 0 or 1.
 pub(super) fn flag(value: &Value) -> Option<bool> {
-    if let Some(flag) = unwrapped(value).as_bool() {
+    if let Some(flag) = unwrap_single_value(value).as_bool() {
         return Some(flag);
     }
 

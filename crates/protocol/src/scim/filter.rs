@@ -139,7 +139,7 @@ struct Parser<'a> {
 impl<'a> Parser<'a> {
     fn disjunction(&mut self) -> Option<Filter> {
         let left = self.conjunction()?;
-        if !self.keyword("or") {
+        if !self.eat_keyword("or") {
             return Some(left);
         }
         let right = self.disjunction()?;
@@ -148,7 +148,7 @@ impl<'a> Parser<'a> {
 
     fn conjunction(&mut self) -> Option<Filter> {
         let left = self.term()?;
-        if !self.keyword("and") {
+        if !self.eat_keyword("and") {
             return Some(left);
         }
         let right = self.conjunction()?;
@@ -158,16 +158,16 @@ impl<'a> Parser<'a> {
     fn term(&mut self) -> Option<Filter> {
         self.terms_left = self.terms_left.checked_sub(1)?;
 
-        if self.keyword("not") {
+        if self.eat_keyword("not") {
             return Some(Filter::Not(self.term()?.into()));
         }
-        if self.symbol('(') {
+        if self.eat_symbol('(') {
             let group = self.disjunction()?;
-            return self.symbol(')').then_some(group);
+            return self.eat_symbol(')').then_some(group);
         }
 
-        let path = unqualified(self.word()?);
-        let mut filter = if self.symbol('[') { self.selection()? } else { self.comparison()? };
+        let path = unqualified(self.take_word()?);
+        let mut filter = if self.eat_symbol('[') { self.selection()? } else { self.comparison()? };
         for name in path.rsplitn(2, '.') {
             filter = Filter::At(name.into(), filter.into());
         }
@@ -177,11 +177,11 @@ impl<'a> Parser<'a> {
     /// Parses what follows `[`.
     fn selection(&mut self) -> Option<Filter> {
         let selector = self.disjunction()?;
-        if !self.symbol(']') {
+        if !self.eat_symbol(']') {
             return None;
         }
 
-        if !self.symbol('.') {
+        if !self.eat_symbol('.') {
             return Some(selector);
         }
         let condition = self.term()?;
@@ -189,13 +189,13 @@ impl<'a> Parser<'a> {
     }
 
     fn comparison(&mut self) -> Option<Filter> {
-        if self.keyword("pr") {
+        if self.eat_keyword("pr") {
             return Some(Filter::Present);
         }
 
-        let (_, operator) = OPERATORS.into_iter().find(|(name, _)| self.keyword(name))?;
+        let (_, operator) = OPERATORS.into_iter().find(|(name, _)| self.eat_keyword(name))?;
         if !self.rest.trim_start().starts_with('"') {
-            return Some(Filter::Compare(operator, self.word()?.into()));
+            return Some(Filter::Compare(operator, self.take_word()?.into()));
         }
 
         let mut strings = serde_json::Deserializer::from_str(self.rest).into_iter::<String>();
@@ -204,7 +204,7 @@ impl<'a> Parser<'a> {
         Some(Filter::Compare(operator, value))
     }
 
-    fn word(&mut self) -> Option<&'a str> {
+    fn take_word(&mut self) -> Option<&'a str> {
         let text = self.rest.trim_start();
         let end = text.find([' ', '"', '(', ')', '[', ']']).unwrap_or(text.len());
         let (word, rest) = text.split_at(end);
@@ -212,16 +212,16 @@ impl<'a> Parser<'a> {
         (!word.is_empty()).then_some(word)
     }
 
-    fn keyword(&mut self, expected: &str) -> bool {
+    fn eat_keyword(&mut self, expected: &str) -> bool {
         let before = self.rest;
-        let is_next = self.word().is_some_and(|word| word.eq_ignore_ascii_case(expected));
+        let is_next = self.take_word().is_some_and(|word| word.eq_ignore_ascii_case(expected));
         if !is_next {
             self.rest = before;
         }
         is_next
     }
 
-    fn symbol(&mut self, expected: char) -> bool {
+    fn eat_symbol(&mut self, expected: char) -> bool {
         let Some(rest) = self.rest.trim_start().strip_prefix(expected) else { return false };
         self.rest = rest;
         true

@@ -41,13 +41,13 @@ impl Search {
             count: count.min(PAGE_USERS_MAX),
             selection: Selection::read(parameters),
         };
-        search.checked()
+        search.check_attributes()
     }
 
     /// Rejects a filter on an attribute that is not stored, since an empty result would tell the
     /// provider that there is nobody to deactivate. A filter that also requires an `id` is exempt.
     /// Entra sends `id eq "…" and manager eq "…"` only to check whether the manager has changed.
-    fn checked(self) -> Result<Self, ScimError> {
+    fn check_attributes(self) -> Result<Self, ScimError> {
         if self.id().is_some() || self.filter.iter().flat_map(Filter::attributes).all(is_stored) {
             return Ok(self);
         }
@@ -61,13 +61,13 @@ impl Search {
 
     /// Returns the `id` that the filter requires.
     pub fn id(&self) -> Option<&str> {
-        self.required("id")
+        self.required_value("id")
     }
 
     /// Returns the indexed attribute that the filter requires.
     pub fn key(&self) -> Option<ScimKey> {
-        let external_id = self.required(EXTERNAL_ID).map(|id| ScimKey::ExternalId(id.into()));
-        external_id.or_else(|| self.required(USER_NAME).map(ScimKey::user_name))
+        let external_id = self.required_value(EXTERNAL_ID).map(|id| ScimKey::ExternalId(id.into()));
+        external_id.or_else(|| self.required_value(USER_NAME).map(ScimKey::user_name))
     }
 
     /// Returns whether there is a filter.
@@ -80,7 +80,7 @@ impl Search {
         self.filter.as_ref().is_none_or(|filter| filter.accepts(user))
     }
 
-    fn required(&self, attribute: &str) -> Option<&str> {
+    fn required_value(&self, attribute: &str) -> Option<&str> {
         self.filter
             .as_ref()?
             .conjuncts()
@@ -153,14 +153,14 @@ impl Selection {
         if let Some(object) = resource.as_object_mut() {
             object.retain(|name, value| {
                 matches!(name.as_str(), "id" | "schemas")
-                    || self.keeps(&name.to_ascii_lowercase(), value, self.included.is_empty())
+                    || self.prune_value(&name.to_ascii_lowercase(), value, self.included.is_empty())
             });
         }
         resource
     }
 
     /// Removes the unwanted parts of the value at `path`, and returns whether anything is left.
-    fn keeps(&self, path: &str, value: &mut Value, is_parent_included: bool) -> bool {
+    fn prune_value(&self, path: &str, value: &mut Value, is_parent_included: bool) -> bool {
         if self.excluded.iter().any(|excluded| excluded == path) {
             return false;
         }
@@ -169,13 +169,13 @@ impl Selection {
             is_parent_included || self.included.iter().any(|included| included == path);
         match value {
             Value::Array(list) => {
-                list.retain_mut(|item| self.keeps(path, item, is_included));
+                list.retain_mut(|item| self.prune_value(path, item, is_included));
                 !list.is_empty()
             }
             Value::Object(object) => {
                 object.retain(|name, part| {
                     let part_path = format!("{path}.{}", name.to_ascii_lowercase());
-                    self.keeps(&part_path, part, is_included)
+                    self.prune_value(&part_path, part, is_included)
                 });
                 !object.is_empty()
             }

@@ -88,13 +88,13 @@ impl User {
             user.is_active = user.values.get(ACTIVE).and_then(flag).unwrap_or(user.is_active);
         }
 
-        user.stored().ok_or_else(|| {
+        user.into_stored().ok_or_else(|| {
             let kind = if changes.is_whole { "invalidValue" } else { "mutability" };
             ScimError::new(kind, "Every user needs a userName.")
         })
     }
 
-    fn stored(self) -> Option<Stored> {
+    fn into_stored(self) -> Option<Stored> {
         let Self { mut values, is_active: active } = self;
         if values.remove(ACTIVE).is_none() {
             values.insert(ACTIVE.into(), Value::Null);
@@ -125,9 +125,9 @@ fn apply(values: &mut Object, change: &Change) -> Result<(), ScimError> {
 
     let old = values.get(attribute.name).and_then(Value::as_array).cloned().unwrap_or_default();
     let mut list = match (&change.path.filter, part, change.operation) {
-        (None, None, Operation::Add) => extended(old.clone(), attribute, &value)?,
-        (None, None, Operation::Replace) => extended(Vec::new(), attribute, &value)?,
-        _ => with_selected_changed(&old, change, &value)?,
+        (None, None, Operation::Add) => append_items(old.clone(), attribute, &value)?,
+        (None, None, Operation::Replace) => append_items(Vec::new(), attribute, &value)?,
+        _ => change_selected_items(&old, change, &value)?,
     };
 
     list.retain(|item| !is_empty(item));
@@ -149,14 +149,20 @@ fn set(values: &mut Object, attribute: &Attribute, value: &Value) -> Result<(), 
         Kind::Flag => flag(value)
             .ok_or_else(|| ScimError::invalid_value(attribute.name, "true or false"))?
             .into(),
-        Kind::Object(_) | Kind::List(_) => merged(values.get(attribute.name), attribute, value)?,
+        Kind::Object(_) | Kind::List(_) => {
+            merge_parts(values.get(attribute.name), attribute, value)?
+        }
     };
     put(values, attribute, new);
     Ok(())
 }
 
 /// Merges `value`'s sub-attributes into `old`. Returns null if `value` is null.
-fn merged(old: Option<&Value>, attribute: &Attribute, value: &Value) -> Result<Value, ScimError> {
+fn merge_parts(
+    old: Option<&Value>,
+    attribute: &Attribute,
+    value: &Value,
+) -> Result<Value, ScimError> {
     if value.is_null() {
         return Ok(Value::Null);
     }
@@ -164,7 +170,7 @@ fn merged(old: Option<&Value>, attribute: &Attribute, value: &Value) -> Result<V
     if value.is_string()
         && let Some(main) = attribute.parts().first()
     {
-        return merged(old, attribute, &json!({ main.name: value }));
+        return merge_parts(old, attribute, &json!({ main.name: value }));
     }
     let Some(fields) = value.as_object() else {
         return Err(ScimError::invalid_value(attribute.name, "an object with its sub-attributes"));
@@ -180,13 +186,13 @@ fn merged(old: Option<&Value>, attribute: &Attribute, value: &Value) -> Result<V
 }
 
 /// Appends the objects in `value` that the list does not already contain.
-fn extended(
+fn append_items(
     mut list: Vec<Value>,
     attribute: &Attribute,
     value: &Value,
 ) -> Result<Vec<Value>, ScimError> {
     for item in value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice) {
-        let item = merged(None, attribute, item)?;
+        let item = merge_parts(None, attribute, item)?;
         if list.len() < EMAILS_MAX && !list.contains(&item) {
             list.push(item);
         }
@@ -196,7 +202,7 @@ fn extended(
 
 /// Applies a change to the list items that its path selects. If no item matches, a new one is
 /// added, because Entra sets a user's first email address this way.
-fn with_selected_changed(
+fn change_selected_items(
     old: &[Value],
     change: &Change,
     value: &Value,
@@ -206,11 +212,11 @@ fn with_selected_changed(
     if !list.iter().any(|item| change.path.selects(item)) && !is_empty(&change.value) {
         let selected =
             filter.iter().flat_map(Filter::conjuncts).filter_map(Filter::equality).collect();
-        list.push(merged(None, attribute, &selected)?);
+        list.push(merge_parts(None, attribute, &selected)?);
     }
 
     for item in list.iter_mut().filter(|item| change.path.selects(item)) {
-        *item = merged(Some(item), attribute, value)?;
+        *item = merge_parts(Some(item), attribute, value)?;
     }
     Ok(list)
 }
