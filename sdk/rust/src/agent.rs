@@ -21,7 +21,7 @@ use crate::{
     system::variable,
     token::Token,
     trace::{self, with_traceparent},
-    transport::{Options, Transport, built},
+    transport::{Options, Transport, build_request},
 };
 
 /// The minimum interval between approval polls.
@@ -143,7 +143,7 @@ impl Agent {
         let mut is_retry = false;
 
         loop {
-            let mut request = built(build(self.transport.client_for(&base)))?;
+            let mut request = build_request(build(self.transport.client_for(&base)))?;
             if !belongs_to(request.url(), &base) {
                 return Err(Error::configuration(format!(
                     "a token for {resource} is sent only to that URL and paths below it"

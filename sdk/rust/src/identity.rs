@@ -19,7 +19,7 @@ use url::Url;
 use crate::{
     error::Error,
     system::{unique_id, variable},
-    transport::{Transport, built, json_of},
+    transport::{Transport, build_request, json_of},
 };
 
 /// An assertion's lifetime in seconds.
@@ -213,7 +213,7 @@ async fn fetch_github_token(
 ) -> Result<String, Error> {
     url.query_pairs_mut().append_pair("audience", issuer);
     let request = transport.client_for(&url).get(url).bearer_auth(token.expose_secret());
-    let response = transport.execute(built(request)?).await?;
+    let response = transport.execute(build_request(request)?).await?;
 
     let status = response.status();
     let body: serde_json::Value = json_of(response).await.unwrap_or_default();

@@ -45,7 +45,7 @@ impl RequireLayer {
         let credentials = values.next().map(|value| String::from_utf8_lossy(value.as_bytes()));
         // Reject duplicate headers, since the handler might read the unverified one.
         if values.next().is_some() {
-            return Err(response(&Error::verdict("malformed"), Some(&self.scope)));
+            return Err(error_response(&Error::verdict("malformed"), Some(&self.scope)));
         }
 
         let Some(token) = credentials.as_deref().and_then(bearer_token) else {
@@ -63,7 +63,7 @@ impl RequireLayer {
         self.verifier
             .verify(token, &self.scope)
             .await
-            .map_err(|error| response(&error, Some(&self.scope)))
+            .map_err(|error| error_response(&error, Some(&self.scope)))
     }
 }
 
@@ -121,11 +121,11 @@ impl Error {
     /// Converts a verification error into an HTTP response: 401 or 403 with a challenge (RFC 6750,
     /// section 3), or 503. The cause of a 503 is logged, not sent to the caller.
     pub fn to_response<B: From<String>>(&self) -> Response<B> {
-        response(self, None)
+        error_response(self, None)
     }
 }
 
-fn response<B: From<String>>(error: &Error, scope: Option<&str>) -> Response<B> {
+fn error_response<B: From<String>>(error: &Error, scope: Option<&str>) -> Response<B> {
     let (status, name) = match error.kind() {
         ErrorKind::InvalidToken => (StatusCode::UNAUTHORIZED, "invalid_token"),
         ErrorKind::InsufficientScope => (StatusCode::FORBIDDEN, "insufficient_scope"),

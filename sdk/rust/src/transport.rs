@@ -282,7 +282,8 @@ impl Transport {
             let patience =
                 if request.is_once { timeout } else { turn.patience.max(request.patience) };
             let end = deadline.min(Instant::now() + patience);
-            let (result, retry_reason) = self.attempt(request, built(prepared?)?, end).await;
+            let (result, retry_reason) =
+                self.attempt(request, build_request(prepared?)?, end).await;
             let Some(retry_reason) = retry_reason else {
                 preferred.store(turn.node, Relaxed);
                 return result;
@@ -316,7 +317,7 @@ impl Transport {
         let origin = prepared.url().origin();
         let work = async {
             let mut response = self.execute(prepared).await?;
-            if let Some(index) = number(response.headers(), "authrai-log-index") {
+            if let Some(index) = parse_header(response.headers(), "authrai-log-index") {
                 self.0.log_index.fetch_max(index, Relaxed);
             }
             if request.is_stream && response.status().is_success() {
@@ -382,7 +383,7 @@ fn parse_node_url(text: &str, allow_http: bool) -> Result<Url, Error> {
     Ok(url)
 }
 
-pub(crate) fn built(request: RequestBuilder) -> Result<reqwest::Request, Error> {
+pub(crate) fn build_request(request: RequestBuilder) -> Result<reqwest::Request, Error> {
     request.build().map_err(|error| {
         Error::configuration("the request's URL, key or a header is not valid in HTTP")
             .caused_by(error.without_url())
@@ -398,12 +399,12 @@ fn is_unsent(result: &Result<Response, Error>) -> bool {
     result.as_ref().err().and_then(connection_error).is_some_and(reqwest::Error::is_connect)
 }
 
-fn number<T: std::str::FromStr>(headers: &HeaderMap, name: &str) -> Option<T> {
+fn parse_header<T: std::str::FromStr>(headers: &HeaderMap, name: &str) -> Option<T> {
     headers.get(name)?.to_str().ok()?.parse().ok()
 }
 
 fn retry_after(headers: &HeaderMap) -> Option<Duration> {
-    number::<u32>(headers, "retry-after").map(|seconds| Duration::from_secs(seconds.into()))
+    parse_header::<u32>(headers, "retry-after").map(|seconds| Duration::from_secs(seconds.into()))
 }
 
 async fn read(response: &mut Response) -> Result<Vec<u8>, Error> {

@@ -159,7 +159,7 @@ impl Verifier {
             verdict => verdict,
         };
 
-        self.caller(token, verdict?)
+        self.parse_verdict(token, verdict?)
     }
 
     /// Verifies and consumes a single-use token. Only one call succeeds across the cluster. Build
@@ -185,7 +185,7 @@ impl Verifier {
         params["attempt_id"] = unique_id().into();
 
         let verdict = self.transport.call(Request::post("/v1/tokens/consume", &params)).await?;
-        self.caller(token, verdict)
+        self.parse_verdict(token, verdict)
     }
 
     /// Decides whether the holder of `token` may make `call`. Call this once per execution, just
@@ -227,7 +227,7 @@ impl Verifier {
             .map_err(|error| Error::configuration("the arguments are not JSON").caused_by(error))?;
 
         let response = self.decider.decide(token, body).await?;
-        self.decision(token, response)
+        self.parse_decision(token, response)
     }
 
     /// Looks up a held call by its approval ID. Returns `None` if the holder of `token` has no such
@@ -258,11 +258,11 @@ impl Verifier {
         }
     }
 
-    fn decision(&self, token: &str, response: Value) -> Result<Decision, Error> {
+    fn parse_decision(&self, token: &str, response: Value) -> Result<Decision, Error> {
         if response["decision"] == "allowed"
             && let Some(seq) = response["seq"].as_u64()
         {
-            let caller = Box::new(self.caller(token, response)?);
+            let caller = Box::new(self.parse_verdict(token, response)?);
             return Ok(Decision::Allowed { caller, seq });
         }
 
@@ -284,7 +284,7 @@ impl Verifier {
         Ok(params)
     }
 
-    fn caller(&self, token: &str, verdict: Value) -> Result<Caller, Error> {
+    fn parse_verdict(&self, token: &str, verdict: Value) -> Result<Caller, Error> {
         if verdict["valid"] == false
             && let Some(reason) = verdict["reason"].as_str()
         {
@@ -375,7 +375,7 @@ mod tests {
             "organization_id": ORG, "environment": "live", "token_id": "tok_1", "scope": ["a"],
             "target_service": "a", "expires_at": "",
         });
-        let decision = verifier.decision("t", allowed.clone());
+        let decision = verifier.parse_decision("t", allowed.clone());
         assert!(matches!(decision, Ok(Decision::Allowed { seq: 7, .. })), "{decision:?}");
         for (name, value) in [
             ("decision", Value::Null),
@@ -388,7 +388,7 @@ mod tests {
         ] {
             let mut bad = allowed.clone();
             bad[name] = value;
-            let error = verifier.decision("t", bad).unwrap_err();
+            let error = verifier.parse_decision("t", bad).unwrap_err();
             assert_eq!(error.kind(), ErrorKind::Unavailable, "{name}");
         }
     }
@@ -401,7 +401,7 @@ mod tests {
             "environment": "live", "token_id": "tok_1", "scope": ["a"], "expires_at": "",
             "target_service": "a",
         });
-        assert!(verifier.caller("t", good.clone()).is_ok());
+        assert!(verifier.parse_verdict("t", good.clone()).is_ok());
         for (name, value) in [
             ("valid", json!("true")),
             ("valid", json!(false)),
@@ -412,7 +412,7 @@ mod tests {
         ] {
             let mut bad = good.clone();
             bad[name] = value;
-            let error = verifier.caller("t", bad).unwrap_err();
+            let error = verifier.parse_verdict("t", bad).unwrap_err();
             assert_eq!(error.kind(), ErrorKind::Unavailable, "{name}");
         }
     }
