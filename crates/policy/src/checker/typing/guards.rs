@@ -1,7 +1,8 @@
-//! Works out what can be assumed about a call when a term affects the result.
+//! Works out which terms are guarded by others, as `x > 1` is in `has(x) && x > 1`.
 //!
 //! In CEL, `false && x` and `x && false` are both false even if `x` fails. So an operand of `&&`
-//! only matters if all the others are true, regardless of order. The reverse holds for `||`.
+//! only matters if all the others are true, regardless of order. Likewise, an operand of `||` only
+//! matters if all the others are false.
 
 use crate::condition::{Form, Term};
 
@@ -13,8 +14,8 @@ pub fn truth(term: &Term, tool: &str) -> Option<bool> {
     match &term.form {
         Form::Test(test) if test.variable == "call.tool" => Some(test.holds_for(tool)),
         Form::Not(operand) => truth(operand, tool).map(|truth| !truth),
-        Form::And(operands) => combined(operands, false, tool),
-        Form::Or(operands) => combined(operands, true, tool),
+        Form::And(operands) => junction_truth(operands, false, tool),
+        Form::Or(operands) => junction_truth(operands, true, tool),
         Form::Choice(terms) => {
             let [test, yes, no] = &**terms;
             let branch = if truth(test, tool)? { yes } else { no };
@@ -24,7 +25,8 @@ pub fn truth(term: &Term, tool: &str) -> Option<bool> {
     }
 }
 
-fn combined(operands: &[Term], decisive: bool, tool: &str) -> Option<bool> {
+/// Like [`truth`], for `&&` or `||`. `decisive` is the value that short-circuits the operator.
+fn junction_truth(operands: &[Term], decisive: bool, tool: &str) -> Option<bool> {
     let mut is_known = true;
     for operand in operands {
         match truth(operand, tool) {
@@ -47,8 +49,8 @@ pub fn proves_presence(assumption: Assumption<'_>, object: &Term, name: &str, to
     match (&term.form, value) {
         (Form::Not(operand), _) => proves_presence((operand, !value), object, name, tool),
         (Form::And(operands), true) | (Form::Or(operands), false) => operands.iter().any(proves),
-        // Any operand could have produced this value, so each must prove presence, except those
-        // that the tool's name rules out.
+        // We cannot tell which operand produced this value, so each one must prove presence. Skip
+        // the operands that cannot have this value for this tool.
         (Form::And(operands), false) | (Form::Or(operands), true) => {
             operands.iter().filter(|operand| truth(operand, tool) != Some(!value)).all(proves)
         }

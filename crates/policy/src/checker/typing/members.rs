@@ -1,4 +1,4 @@
-//! Types the terms that read or test a member of an object.
+//! Type-checks the terms that read an object's member or test for its presence.
 
 use authrai_core::protected_resource::{DeclaredDefault, ObjectType, Property};
 
@@ -44,7 +44,7 @@ impl<'a> Typer<'_, 'a> {
         };
 
         if declared.get(name).is_none() {
-            return self.undeclared(term, object, declared, name).into();
+            return self.check_undeclared_member(term, object, declared, name).into();
         }
         self.accept(term, Check::Operands, &[]);
         if is_optional && !self.is_guarded(term, object, name) {
@@ -125,7 +125,7 @@ impl<'a> Typer<'_, 'a> {
         self.report(term, Check::Presence, TypeErrorKind::Optional, problem, Fix::Advice(advice));
     }
 
-    fn undeclared(
+    fn check_undeclared_member(
         &mut self,
         term: &Term,
         object: &Term,
@@ -138,12 +138,13 @@ impl<'a> Typer<'_, 'a> {
             return Ty::Undeclared;
         }
 
-        // Evaluation fails on another spelling of a name, even in an open object.
+        // If the tool spells the name differently, evaluation fails even if the object is open.
         self.typed.extra_steps += 8 * count;
         let folded_name = fold_name(name);
-        let is_misspelled = declared
-            .properties()
-            .any(|(other, _)| fold_name(other) == folded_name && edges(other) == edges(name));
+        let is_misspelled = declared.properties().any(|(other, _)| {
+            fold_name(other) == folded_name
+                && count_edge_separators(other) == count_edge_separators(name)
+        });
 
         let is_top_level = matches!(object.form, Form::Arguments);
         let mut problem = if is_top_level {
@@ -171,7 +172,7 @@ impl<'a> Typer<'_, 'a> {
 }
 
 /// Counts a name's leading and trailing `_` and `-`. Unlike inner ones, these are significant.
-fn edges(name: &str) -> [usize; 2] {
+fn count_edge_separators(name: &str) -> [usize; 2] {
     let separators = ['_', '-'];
     let leading = name.len() - name.trim_start_matches(separators).len();
     let trailing = name.len() - name.trim_end_matches(separators).len();

@@ -1,7 +1,8 @@
 //! Type-checks a condition or cost against one tool's signature.
 //!
-//! The static check has accepted the expression for arguments of any type, so every mismatch here
-//! involves an argument. It mirrors evaluation, and reports each use that fails on valid calls.
+//! The expression has already passed the static check, which allows arguments of any type. So every
+//! mismatch found here involves an argument. This module mirrors the interpreter, and reports each
+//! operation that would fail on a valid call.
 
 mod guards;
 mod members;
@@ -18,7 +19,7 @@ use self::{
 };
 use crate::condition::{Form, Loop, Outline, Term};
 
-/// One check of one term.
+/// Identifies a check by its kind and the term that it applies to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Site {
     term: usize,
@@ -29,7 +30,7 @@ pub struct Site {
 enum Check {
     /// The term's operands have valid types.
     Operands,
-    /// The argument that it reads is always present.
+    /// The argument that the term reads is always present.
     Presence,
     /// The term has the type that its context expects.
     Use,
@@ -39,7 +40,7 @@ enum Check {
 
 pub enum Outcome<'a> {
     Pass,
-    /// The tool does not declare enough to tell.
+    /// The tool's schema is too loose to decide the check.
     Undecided,
     Error(TypeError<'a>),
 }
@@ -54,9 +55,9 @@ pub struct TypeError<'a> {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TypeErrorKind {
-    /// Valid calls cannot be evaluated.
+    /// The expression would fail on calls that conform to the schema.
     Fails,
-    /// The name is not declared, but is only tested, or read after a test.
+    /// The name is not declared, but the expression never reads it without a presence test.
     Absent,
     /// The use is valid but unlikely, such as a name that an open object does not list.
     Doubtful,
@@ -80,13 +81,14 @@ pub enum Fix<'a> {
     },
 }
 
-/// The result of typing an expression.
+/// The result of type-checking an expression.
 pub struct Typed<'a> {
-    /// Omits terms that are never evaluated for the tool, or whose operands have errors.
+    /// The outcome of each check. Terms are left out if they are never evaluated for this tool, or
+    /// if their operands have errors.
     pub outcomes: Vec<(Site, Outcome<'a>)>,
     /// Whether calls to the tool can reach a term that reads an argument.
     pub reads_arguments: bool,
-    /// Maps each argument that the expression tests for to whether it is optional.
+    /// The arguments whose presence the expression tests. The value is `true` for optional ones.
     pub tested: BTreeMap<String, bool>,
     /// Steps spent in addition to the fixed cost per term.
     pub extra_steps: usize,
@@ -102,7 +104,7 @@ impl Typed<'_> {
     }
 }
 
-/// Types `outline`, which is evaluated only for calls that meet the condition `given`.
+/// Type-checks `outline` against `tool`'s signature, assuming that the condition `given` holds.
 pub fn check<'a>(
     outline: &Outline,
     is_cost: bool,
@@ -124,9 +126,9 @@ pub fn check<'a>(
     };
 
     if is_cost {
-        typer.cost(&outline.root);
+        typer.check_cost(&outline.root);
     } else {
-        typer.condition(&outline.root);
+        typer.check_condition(&outline.root);
     }
     typer.typed
 }
@@ -166,16 +168,16 @@ impl<'t, 'a> Typer<'t, 'a> {
                 self.member(term, object, parent, name);
                 Ty::Bool
             }
-            Form::List(items) => self.list(items),
+            Form::List(items) => self.check_list(items),
             Form::Not(operand) => {
-                self.condition(operand);
+                self.check_condition(operand);
                 Ty::Bool
             }
-            Form::And(operands) => self.junction(operands, false),
-            Form::Or(operands) => self.junction(operands, true),
-            Form::Choice(terms) => return self.choice(term, terms),
+            Form::And(operands) => self.check_junction(operands, false),
+            Form::Or(operands) => self.check_junction(operands, true),
+            Form::Choice(terms) => return self.check_choice(term, terms),
             Form::Test(_) => Ty::Bool,
-            Form::Loop(each) => self.repetition(each),
+            Form::Loop(each) => self.check_loop(each),
             Form::Apply(function, operands) => return self.apply(term, function, operands),
         };
         ty.into()
@@ -204,16 +206,17 @@ impl<'t, 'a> Typer<'t, 'a> {
         self.typed.outcomes.push((Site { term: term.id, check }, Outcome::Error(error)));
     }
 
-    /// Records a use that valid calls would fail on.
+    /// Records an error for a term that would fail on valid calls.
     fn reject(&mut self, term: &Term, check: Check, problem: String, advice: String) -> Ty<'a> {
         self.report(term, check, TypeErrorKind::Fails, problem, Fix::Advice(advice));
         Ty::Skipped
     }
 
-    fn condition(&mut self, term: &'t Term) {
+    fn check_condition(&mut self, term: &'t Term) {
         let ty = self.value(term).ty;
         if ty.is_unknown() || matches!(ty, Ty::Bool) {
-            return self.accept(term, Check::Use, &[&ty]);
+            self.accept(term, Check::Use, &[&ty]);
+            return;
         }
 
         let example = match ty {
@@ -225,10 +228,11 @@ impl<'t, 'a> Typer<'t, 'a> {
         self.reject(term, Check::Use, problem, format!("Compare it, as in {example}."));
     }
 
-    fn cost(&mut self, term: &'t Term) {
+    fn check_cost(&mut self, term: &'t Term) {
         let ty = self.value(term).ty;
         if ty.is_unknown() || matches!(ty, Ty::Int) {
-            return self.accept(term, Check::Use, &[&ty]);
+            self.accept(term, Check::Use, &[&ty]);
+            return;
         }
 
         let subject = if term.is_path() { term.to_string() } else { "…".to_owned() };
@@ -246,40 +250,40 @@ impl<'t, 'a> Typer<'t, 'a> {
     }
 
     /// Type-checks `&&` or `||`. `decisive` is the value that short-circuits the operator.
-    fn junction(&mut self, operands: &'t [Term], decisive: bool) -> Ty<'a> {
+    fn check_junction(&mut self, operands: &'t [Term], decisive: bool) -> Ty<'a> {
         self.typed.extra_steps += self.outline.size;
         if operands.iter().any(|operand| guards::truth(operand, &self.tool.name) == Some(decisive))
         {
             return Ty::Bool;
         }
 
-        // Check each operand under the assumptions about the others, but not about itself.
+        // Check each operand assuming that none of the other operands short-circuits.
         let outer = self.assumptions.len();
         self.assumptions.extend(operands.iter().map(|operand| (operand, !decisive)));
         for (index, operand) in operands.iter().enumerate() {
             let assumption = self.assumptions.remove(outer + index);
-            self.condition(operand);
+            self.check_condition(operand);
             self.assumptions.insert(outer + index, assumption);
         }
         self.assumptions.truncate(outer);
         Ty::Bool
     }
 
-    fn assuming(&mut self, assumption: Assumption<'t>, term: &'t Term) -> Value<'a> {
+    fn check_assuming(&mut self, assumption: Assumption<'t>, term: &'t Term) -> Value<'a> {
         self.assumptions.push(assumption);
         let value = self.value(term);
         self.assumptions.pop();
         value
     }
 
-    fn choice(&mut self, term: &Term, [test, yes, no]: &'t [Term; 3]) -> Value<'a> {
-        self.condition(test);
+    fn check_choice(&mut self, term: &Term, [test, yes, no]: &'t [Term; 3]) -> Value<'a> {
+        self.check_condition(test);
         if let Some(truth) = guards::truth(test, &self.tool.name) {
             return self.value(if truth { yes } else { no });
         }
 
-        let left = self.assuming((test, true), yes).ty;
-        let right = self.assuming((test, false), no).ty;
+        let left = self.check_assuming((test, true), yes).ty;
+        let right = self.check_assuming((test, false), no).ty;
         let Some(joined) = left.join(&right) else {
             let problem = format!("{yes} is {left}, but {no} is {right}");
             let advice = "Give both sides of the colon the same type.".to_owned();
@@ -290,13 +294,13 @@ impl<'t, 'a> Typer<'t, 'a> {
         joined.into()
     }
 
-    fn list(&mut self, items: &'t [Term]) -> Ty<'a> {
+    fn check_list(&mut self, items: &'t [Term]) -> Ty<'a> {
         let types: Vec<_> = items.iter().map(|item| self.value(item).ty).collect();
         let joined = types.into_iter().reduce(|left, right| left.join(&right).unwrap_or(Ty::Dyn));
         Ty::list_of(joined.unwrap_or(Ty::Dyn))
     }
 
-    fn repetition(&mut self, each: &'t Loop) -> Ty<'a> {
+    fn check_loop(&mut self, each: &'t Loop) -> Ty<'a> {
         let range = &each.range;
         let ty = self.value(range).ty;
         let item = match &ty {
@@ -314,7 +318,7 @@ impl<'t, 'a> Typer<'t, 'a> {
         };
         self.accept(range, Check::Use, &[&item.ty]);
 
-        // The items of `list.filter(x, has(x.name))` are known to have that name.
+        // When looping over `list.filter(x, has(x.name))`, every item is known to pass the filter.
         let outer = self.assumptions.len();
         if let Form::Loop(inner) = &range.form
             && inner.variable == each.variable
@@ -327,7 +331,7 @@ impl<'t, 'a> Typer<'t, 'a> {
 
         self.items.insert(&each.variable, item);
         if let Some(filter) = &each.filter {
-            self.condition(filter);
+            self.check_condition(filter);
             self.assumptions.push((filter, true));
         }
 

@@ -35,11 +35,11 @@ impl<'t, 'a> Typer<'t, 'a> {
             (op::EQUALS | op::NOT_EQUALS, [left, right]) => {
                 self.check_enum(&left.value, left.term, right.term);
                 self.check_enum(&right.value, right.term, left.term);
-                equality(left, right)
+                check_equality(left, right)
             }
             (op::LESS | op::LESS_EQUALS | op::GREATER | op::GREATER_EQUALS, [left, right]) => {
                 self.check_fraction(left, right);
-                ordering(left, right)
+                check_ordering(left, right)
             }
             (op::IN, [item, list]) => {
                 if matches!(list.ty(), Ty::Object(_))
@@ -51,7 +51,7 @@ impl<'t, 'a> Typer<'t, 'a> {
                 if let Ty::List(declared) = &list.value.ty {
                     self.check_enum(declared, list.term, item.term);
                 }
-                membership(item, list)
+                check_membership(item, list)
             }
             (op::INDEX, [list, index]) => {
                 if let Ty::List(item) = list.ty()
@@ -60,16 +60,16 @@ impl<'t, 'a> Typer<'t, 'a> {
                     self.accept(term, Check::Operands, &[]);
                     return (**item).clone();
                 }
-                indexing(list, index)
+                check_indexing(list, index)
             }
             (op::ADD | op::SUBSTRACT | op::MULTIPLY | op::DIVIDE | op::MODULO, [left, right]) => {
-                arithmetic(function, left, right)
+                check_arithmetic(function, left, right)
             }
             ("contains" | "startsWith" | "endsWith" | "matches", [text, part]) => {
-                search(function, text, part)
+                check_string_search(function, text, part)
             }
-            (_, [operand]) => unary(function, operand),
-            // The accessors with a time zone.
+            (_, [operand]) => check_unary(function, operand),
+            // The only functions left are the time accessors that take a time zone.
             _ => Ok(Ty::Int),
         };
 
@@ -77,12 +77,12 @@ impl<'t, 'a> Typer<'t, 'a> {
         self.conclude(term, Check::Operands, typing, &operands).into()
     }
 
-    /// Types `item in [candidates]` as one equality per candidate.
+    /// Type-checks `item in [candidates]` as one equality per candidate.
     fn check_candidates(&mut self, item: &'t Term, candidates: &'t [Term]) {
         let item = self.operand(item);
         for candidate in candidates {
             let candidate = self.operand(candidate);
-            let typing = equality(&item, &candidate);
+            let typing = check_equality(&item, &candidate);
             self.conclude(candidate.term, Check::Use, typing, &[&item, &candidate]);
             self.check_enum(&item.value, item.term, candidate.term);
             self.check_enum(&candidate.value, candidate.term, item.term);
@@ -124,7 +124,7 @@ impl<'t, 'a> Typer<'t, 'a> {
         }
     }
 
-    /// Checks that `other`, if it is a literal, is a value that `subject` can have.
+    /// If `other` is a literal, checks that it is one of the values that `subject` can have.
     fn check_enum(&mut self, value: &Value<'a>, subject: &Term, other: &Term) {
         if let (Ty::List(item), Form::List(literals)) = (&value.ty, &other.form) {
             for literal in literals {
@@ -137,14 +137,16 @@ impl<'t, 'a> Typer<'t, 'a> {
             return;
         }
         let Some(allowed) = value.declaration.and_then(Property::allowed) else {
-            return self.accept(other, Check::Enum, &[&value.ty]);
+            self.accept(other, Check::Enum, &[&value.ty]);
+            return;
         };
 
         self.typed.extra_steps += 4 * allowed.len();
         let default = value.declaration.and_then(Property::default).and_then(DeclaredDefault::json);
         let mut values = allowed.iter().map(String::as_str).chain(default);
         if values.any(|json| is_literal(json, literal)) {
-            return self.accept(other, Check::Enum, &[]);
+            self.accept(other, Check::Enum, &[]);
+            return;
         }
 
         let given = match literal {
@@ -207,14 +209,14 @@ fn argument_first<'o, 't, 'a>(
     if is_reversed { (right, left) } else { (left, right) }
 }
 
-fn equality<'a>(left: &Operand<'_, 'a>, right: &Operand<'_, 'a>) -> Typing<'a> {
+fn check_equality<'a>(left: &Operand<'_, 'a>, right: &Operand<'_, 'a>) -> Typing<'a> {
     match left.ty().join(right.ty()) {
         Some(_) => Ok(Ty::Bool),
-        None => Err(incomparable(left, right)),
+        None => Err(comparison_mismatch(left, right)),
     }
 }
 
-fn ordering<'a>(left: &Operand<'_, 'a>, right: &Operand<'_, 'a>) -> Typing<'a> {
+fn check_ordering<'a>(left: &Operand<'_, 'a>, right: &Operand<'_, 'a>) -> Typing<'a> {
     for operand in [left, right] {
         if let ty @ (Ty::List(_) | Ty::Object(_)) = operand.ty() {
             return Err(Mismatch {
@@ -223,10 +225,10 @@ fn ordering<'a>(left: &Operand<'_, 'a>, right: &Operand<'_, 'a>) -> Typing<'a> {
             });
         }
     }
-    equality(left, right)
+    check_equality(left, right)
 }
 
-fn incomparable(left: &Operand<'_, '_>, right: &Operand<'_, '_>) -> Mismatch {
+fn comparison_mismatch(left: &Operand<'_, '_>, right: &Operand<'_, '_>) -> Mismatch {
     let (argument, other) = argument_first(left, right);
     let code = argument.code();
     let advice = match (argument.ty(), other.ty()) {
@@ -255,7 +257,7 @@ fn incomparable(left: &Operand<'_, '_>, right: &Operand<'_, '_>) -> Mismatch {
     Mismatch { problem, advice }
 }
 
-fn membership<'a>(item: &Operand<'_, 'a>, list: &Operand<'_, 'a>) -> Typing<'a> {
+fn check_membership<'a>(item: &Operand<'_, 'a>, list: &Operand<'_, 'a>) -> Typing<'a> {
     let code = list.code();
     let expected = match list.ty() {
         Ty::List(declared) => declared.ty.clone(),
@@ -283,7 +285,7 @@ fn membership<'a>(item: &Operand<'_, 'a>, list: &Operand<'_, 'a>) -> Typing<'a> 
     })
 }
 
-fn indexing<'a>(container: &Operand<'_, 'a>, index: &Operand<'_, 'a>) -> Typing<'a> {
+fn check_indexing<'a>(container: &Operand<'_, 'a>, index: &Operand<'_, 'a>) -> Typing<'a> {
     let is_name = index.may_be_string();
     let advice = match container.ty() {
         ty if ty.is_unknown() => return Ok(ty.clone()),
@@ -304,7 +306,11 @@ fn indexing<'a>(container: &Operand<'_, 'a>, index: &Operand<'_, 'a>) -> Typing<
     Err(Mismatch { problem, advice })
 }
 
-fn arithmetic<'a>(function: &str, left: &Operand<'_, 'a>, right: &Operand<'_, 'a>) -> Typing<'a> {
+fn check_arithmetic<'a>(
+    function: &str,
+    left: &Operand<'_, 'a>,
+    right: &Operand<'_, 'a>,
+) -> Typing<'a> {
     let is_sum = function == op::ADD;
     let is_additive = is_sum || function == op::SUBSTRACT;
     let symbol = function.trim_matches('_');
@@ -347,11 +353,11 @@ fn arithmetic<'a>(function: &str, left: &Operand<'_, 'a>, right: &Operand<'_, 'a
         }
         _ => None,
     };
-    result.ok_or_else(|| incompatible(symbol, left, right))
+    result.ok_or_else(|| arithmetic_mismatch(symbol, left, right))
 }
 
 /// Explains why the arithmetic operator `symbol` does not accept these operands.
-fn incompatible(symbol: &str, left: &Operand<'_, '_>, right: &Operand<'_, '_>) -> Mismatch {
+fn arithmetic_mismatch(symbol: &str, left: &Operand<'_, '_>, right: &Operand<'_, '_>) -> Mismatch {
     let (argument, other) = argument_first(left, right);
     let code = argument.code();
     let advice = match (argument.ty(), other.ty()) {
@@ -372,7 +378,11 @@ fn incompatible(symbol: &str, left: &Operand<'_, '_>, right: &Operand<'_, '_>) -
     Mismatch { problem, advice }
 }
 
-fn search<'a>(function: &str, text: &Operand<'_, 'a>, part: &Operand<'_, 'a>) -> Typing<'a> {
+fn check_string_search<'a>(
+    function: &str,
+    text: &Operand<'_, 'a>,
+    part: &Operand<'_, 'a>,
+) -> Typing<'a> {
     let Some(operand) = [text, part].into_iter().find(|operand| !operand.may_be_string()) else {
         return Ok(Ty::Bool);
     };
@@ -390,7 +400,7 @@ fn search<'a>(function: &str, text: &Operand<'_, 'a>, part: &Operand<'_, 'a>) ->
     Err(Mismatch { problem, advice })
 }
 
-fn unary<'a>(function: &str, operand: &Operand<'_, 'a>) -> Typing<'a> {
+fn check_unary<'a>(function: &str, operand: &Operand<'_, 'a>) -> Typing<'a> {
     let ty = operand.ty();
     let is_string = matches!(ty, Ty::String);
     let is_container = matches!(ty, Ty::List(_) | Ty::Object(_) | Ty::Map);

@@ -17,7 +17,7 @@ pub struct Value<'a> {
 pub enum Ty<'a> {
     /// The term has a type error or is never evaluated. Suppresses further errors about it.
     Skipped,
-    /// The tool does not say what it accepts here.
+    /// The tool's schema does not declare this value.
     Undeclared,
     /// Declared to be of any type.
     Dyn,
@@ -97,7 +97,7 @@ impl<'a> Ty<'a> {
         matches!(self, Self::Int | Self::Double | Self::Number)
     }
 
-    /// Whether every use of the value is accepted.
+    /// Whether the type is unknown, in which case any operation on the value is accepted.
     pub const fn is_unknown(&self) -> bool {
         matches!(self, Self::Skipped | Self::Undeclared | Self::Dyn)
     }
