@@ -1,5 +1,5 @@
-//! Warnings about a rule that probably never takes effect. None of them is an error, since the
-//! agent, group or person may be added later.
+//! Warns about rules that probably never take effect. These are not errors, since the agent, group
+//! or person that a rule refers to may be added later.
 
 use authrai_core::{
     Permission,
@@ -16,7 +16,7 @@ use super::{
     outlines::{Outlines, expressions},
     selector,
     shadow::Allows,
-    wording::{quoted_list, the_resources},
+    wording::{format_resources, quoted_list},
 };
 use crate::agents::AgentLists;
 
@@ -28,8 +28,8 @@ pub fn relevant_expressions(rule: &Rule) -> impl Iterator<Item = (&'static str, 
     expressions(rule).filter(|(_, text)| selector::is_relevant(text) || literals::is_relevant(text))
 }
 
-/// Adds the warnings about a rule of `policy` to `issues`. Its [`relevant_expressions`]
-/// must have been loaded.
+/// Appends the warnings about `rule` to `issues`. The rule's [`relevant_expressions`] must already
+/// be loaded into `outlines`.
 pub fn check<'a>(
     policy: &Policy,
     rule: &Rule,
@@ -87,7 +87,7 @@ pub fn check<'a>(
     Ok(())
 }
 
-/// Warns about a scope that none of the rule's own resources has.
+/// Warns if an entry in the rule's `scopes` matches no scope of the resources that the rule names.
 fn check_scopes(
     rule: &Rule,
     catalog: &mut Catalog<'_>,
@@ -119,7 +119,7 @@ fn check_scopes(
         if !budget.any(pattern_steps([entry]), overlaps)? {
             let message = format!(
                 "{entry:?} matches no scope of {}. Choose from {}, or change resources.",
-                the_resources(&resources),
+                format_resources(&resources),
                 quoted_list(names.len(), names),
             );
             return Ok(Some(Issue::warning(format!("scopes[{index}]"), message)));
@@ -136,7 +136,7 @@ fn check_reviewers(
     let state = catalog.state;
     let tenant = catalog.tenant;
 
-    // An API key belongs to no group.
+    // API keys belong to no group, so they can only approve if the rule requires no group.
     let eligible_keys = reviewers.groups.is_none().then(|| state.api_keys.list(&tenant));
     let keys = eligible_keys
         .into_iter()

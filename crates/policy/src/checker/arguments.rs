@@ -1,6 +1,7 @@
 //! Checks a condition or cost against all the tools that its rule covers.
 //!
-//! Each tool that the rule names must pass every check. For a pattern, one tool suffices.
+//! If the rule lists a tool by name, that tool must pass every check. If it selects tools with a
+//! pattern, each check only has to pass for one of them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,13 +17,13 @@ use super::{
     grouping::{self, Group, Member, Role},
     inventory::Inventory,
     issue::{Cause, Issue},
-    tools::no_list,
+    tools::explain_missing_list,
     typing::{self, Fix, Outcome, Site, TypeError, TypeErrorKind},
     wording::{Speller, fold_name, list, quoted_list},
 };
 use crate::condition::{Outline, Selection};
 
-/// Cost of typing one term for one group of tools, including a message.
+/// Cost of type-checking one term for one group of tools, including formatting an error message.
 pub const TERM_STEPS: usize = 40;
 
 /// A rule's condition or cost that reads arguments.
@@ -80,8 +81,8 @@ impl<'a> Expression<'_, 'a> {
         let mut seen = BTreeSet::new();
         for tally in tallies.values() {
             for shared in tally.errors.values() {
-                let verdict = self.verdict(tally, shared, has_hidden_tool);
-                // Report `has(x) && x > 1` once, although it uses `x` twice.
+                let verdict = self.assess_error(tally, shared, has_hidden_tool);
+                // An expression such as `has(x) && x > 1` uses `x` twice. Report it only once.
                 if seen.insert((&shared.error.problem, verdict.level)) {
                     budget.spend(verdict.groups.iter().map(|group| verdict.steps(group)).sum())?;
                     issues.push(self.describe(&shared.error, &verdict, &mut inventory.speller));
@@ -93,7 +94,7 @@ impl<'a> Expression<'_, 'a> {
         Ok(())
     }
 
-    fn verdict<'g>(
+    fn assess_error<'g>(
         &self,
         tally: &Tally<'g, 'a>,
         shared: &SharedError<'g, 'a>,
@@ -119,7 +120,8 @@ impl<'a> Expression<'_, 'a> {
             _ if tally.has_pass => verdict.level = Level::Note,
             TypeErrorKind::Doubtful => {}
             _ if tally.is_undecided || !self.coverage.is_fully_listed() => {}
-            // Rules written for a tool's old schema must not prevent hiding the tool.
+            // Keep this a warning, so that a tool can be hidden even if a rule still refers to its
+            // old schema.
             _ if has_hidden_tool => verdict.is_excused = true,
             TypeErrorKind::Fails | TypeErrorKind::Absent | TypeErrorKind::NotInEnum => {
                 verdict.level = Level::Error;
@@ -145,10 +147,10 @@ impl<'a> Expression<'_, 'a> {
                 )
             }
             (Level::Note, _) => String::new(),
-            _ => self.fix(&error.fix, verdict, speller),
+            _ => self.suggest_fix(&error.fix, verdict, speller),
         };
 
-        let message = format!("In {}, {}.{advice}", the_tools(&verdict.groups), error.problem);
+        let message = format!("In {}, {}.{advice}", format_tools(&verdict.groups), error.problem);
         let mut issue = Issue::new(verdict.level, self.field, message).at(error.position);
         issue.is_excused = verdict.is_excused;
 
@@ -162,7 +164,12 @@ impl<'a> Expression<'_, 'a> {
         issue
     }
 
-    fn fix(&self, fix: &Fix<'a>, verdict: &Verdict<'_, 'a>, speller: &mut Speller) -> String {
+    fn suggest_fix(
+        &self,
+        fix: &Fix<'a>,
+        verdict: &Verdict<'_, 'a>,
+        speller: &mut Speller,
+    ) -> String {
         match fix {
             Fix::Advice(advice) => format!(" {advice}"),
             Fix::Value { given, allowed } => {
@@ -196,12 +203,13 @@ impl<'a> Expression<'_, 'a> {
             let message = format!(
                 "The arguments are unchecked for {}, for lack of an input_schema that lists them. Add one \
                  (`authrai resource tools URL` prints it).",
-                the_tools(without_schema)
+                format_tools(without_schema)
             );
             issues.push(Issue::warning(self.field, message));
         }
 
-        // Any other entry in `tools` either has its own warning or refers to a listed tool.
+        // Only a catch-all needs the warning below. Any other entry in `tools` either has its own
+        // warning or refers to a listed tool.
         let entries = self.rule.tools.as_deref().unwrap_or_default();
         let has_catch_all = entries.iter().any(|entry| is_catch_all(entry));
         let has_warning = entries
@@ -209,7 +217,8 @@ impl<'a> Expression<'_, 'a> {
             .zip(&self.coverage.entries)
             .any(|(entry, matched)| *matched == EntryMatch::Nothing && !is_catch_all(entry));
         if has_catch_all && !has_warning && !self.coverage.is_fully_listed() {
-            let message = format!("The arguments are unchecked, {}", no_list(self.coverage));
+            let message =
+                format!("The arguments are unchecked, {}", explain_missing_list(self.coverage));
             issues.push(Issue::warning(self.field, message));
         }
     }
@@ -236,7 +245,7 @@ impl<'g, 'a> Tally<'g, 'a> {
 struct Verdict<'g, 'a> {
     level: Level,
     is_excused: bool,
-    /// Whether it is an error because the rule names the tools.
+    /// Whether the level is `Error` because the rule lists the affected tools by name.
     is_named: bool,
     groups: Vec<&'g Group<'a>>,
 }
@@ -248,8 +257,8 @@ impl Verdict<'_, '_> {
     }
 }
 
-/// Whether the tools declare no arguments to check against. An empty schema usually belongs to a
-/// tool without arguments, so it only counts if the rule names the tool.
+/// Whether the group's tools have no schema to check arguments against. An empty schema usually
+/// means that the tool takes no arguments, so it counts as missing only if the rule names the tool.
 fn lacks_schema(group: &Group<'_>) -> bool {
     let root = group.members[0].tool.signature.as_ref().map(Signature::root);
     match (group.role, root) {
@@ -273,8 +282,8 @@ fn roots<'a>(groups: &[&Group<'a>]) -> impl Iterator<Item = ObjectType<'a>> {
     })
 }
 
-/// Returns `the tool "a" of "Store"`, or a list.
-fn the_tools(groups: &[&Group<'_>]) -> String {
+/// Formats the tools in `groups` for a message, as in `the tool "a" of "Store"`.
+fn format_tools(groups: &[&Group<'_>]) -> String {
     let count = groups.iter().map(|group| group.members.len()).sum();
     let names = members(groups)
         .map(|member| format!("{:?} of {:?}", member.tool.name, member.resource.name));
@@ -282,7 +291,7 @@ fn the_tools(groups: &[&Group<'_>]) -> String {
     format!("the tool{plural} {}", list(count, names))
 }
 
-/// Returns the text of a JSON string, or the JSON of any other value.
+/// Unquotes `json` if it is a string. Any other JSON value is returned unchanged.
 fn enum_value(json: &str) -> String {
     serde_json::from_str(json).unwrap_or_else(|_| json.to_owned())
 }
@@ -317,7 +326,8 @@ fn suggest_name(
     }
 }
 
-/// Finds a folded name at another depth, as when `amount` is inside `body`.
+/// Searches `object` recursively for a member whose name folds to `folded_name`. Returns its path,
+/// such as `.body.amount` for `amount`.
 fn path_to(folded_name: &str, object: ObjectType<'_>, speller: &mut Speller) -> Option<String> {
     for (name, property) in object.properties() {
         if !speller.can_search(TERM_STEPS) {

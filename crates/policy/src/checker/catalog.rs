@@ -1,5 +1,5 @@
-//! The values that exist in a tenant. Each kind is indexed on first use, and all work counts
-//! against one budget.
+//! The values that a tenant's rules can refer to, such as agent names, scopes and groups. Each kind
+//! is indexed on first use, and all work counts against one budget.
 
 use std::{
     borrow::Cow,
@@ -57,7 +57,7 @@ impl<'a> Catalog<'a> {
                            !('admins' in person.groups) or agent.owner != 'ops'.";
             return Ok(Some(Issue::warning(&selector.field, message)));
         }
-        if !self.known.has_all(selector.kind) || self.knows(selector)? {
+        if !self.known.has_all(selector.kind) || self.matches_known_value(selector)? {
             return Ok(None);
         }
 
@@ -98,7 +98,7 @@ impl<'a> Catalog<'a> {
             let resource_host = host_of(&resource.key);
             let names = [resource_host, resource.name.as_str()];
             if is_part(&host, &fold_name(resource_host))
-                || self.speller.mistyped(&host, names).is_some()
+                || self.speller.correct_typo(&host, names).is_some()
             {
                 return Ok(true);
             }
@@ -108,7 +108,7 @@ impl<'a> Catalog<'a> {
         Ok(was_registered || target.contains('*'))
     }
 
-    fn knows(&mut self, selector: &Selector) -> Result<bool, OverBudget> {
+    fn matches_known_value(&mut self, selector: &Selector) -> Result<bool, OverBudget> {
         let &Selector { kind, ref value, is_pattern, .. } = selector;
         let glob = Glob::new(value);
         if is_pattern && glob.matches_all() {
@@ -119,7 +119,7 @@ impl<'a> Catalog<'a> {
         }
 
         if !self.indexes.contains_key(&kind) {
-            let index = self.index(kind)?;
+            let index = self.build_index(kind)?;
             self.indexes.insert(kind, index);
         }
 
@@ -140,7 +140,7 @@ impl<'a> Catalog<'a> {
         Ok(is_listed || kind == Kind::Scope && self.is_under_wildcard(value)?)
     }
 
-    /// Returns whether one agent matches all `lists`, at `steps` per agent.
+    /// Returns whether any single agent matches all `lists`. Charges `steps` per agent examined.
     pub fn has_agent(&mut self, lists: &AgentLists, steps: usize) -> Result<bool, OverBudget> {
         let agents = self.agents();
         self.budget.any(steps, agents.map(|agent| lists.matches(agent)))
@@ -179,7 +179,7 @@ impl<'a> Catalog<'a> {
         active.chain(suspended).map(AsRef::as_ref)
     }
 
-    fn index(&mut self, kind: Kind) -> Result<Values<'a>, OverBudget> {
+    fn build_index(&mut self, kind: Kind) -> Result<Values<'a>, OverBudget> {
         let agents = self.agents();
         let people = self.people();
         let resources = self.state.resources.list(&self.tenant);
@@ -231,7 +231,7 @@ fn or_empty(value: &Option<String>) -> &str {
     value.as_deref().unwrap_or_default()
 }
 
-/// Returns a URL's host, or the start of any other target.
+/// Returns a URL's host. If `target` is not a URL, returns the text before its first `/` or `:`.
 fn host_of(target: &str) -> &str {
     let rest = target.split_once("://").map_or(target, |(_, rest)| rest);
     rest.split(['/', ':']).next().unwrap_or(rest)

@@ -1,4 +1,5 @@
-//! Checks the result of a write. Only the errors that the write introduces reject it.
+//! Checks the configuration that a write would produce. The write is rejected only if it introduces
+//! new errors.
 
 use std::sync::Arc;
 
@@ -21,8 +22,10 @@ use super::{
     task::{Duty, Task},
 };
 
-/// Checks everything that the change from `before` to `after` can affect, and returns the errors
-/// first. Preexisting errors become warnings. `agents` lists the agents that the change updates.
+/// Checks everything that the change from `before` to `after` can affect. `agents` lists the agents
+/// that the change updates.
+///
+/// The findings are sorted with errors first. Preexisting errors are downgraded to warnings.
 pub fn check_change(
     before: &State,
     after: &State,
@@ -156,17 +159,18 @@ impl<'a> Classifier<'_, 'a> {
         if task.duty != Duty::Threatened || !may_reject {
             return issues
                 .into_iter()
-                .map(|issue| task.classify(self.name_deleted(issue)))
+                .map(|issue| task.classify(self.explain_deleted_resource(issue)))
                 .collect();
         }
 
-        // If the budget runs out here, the remaining errors count as new.
+        // Check the rule against the old resources to find its preexisting errors. If the budget
+        // runs out, any errors that were not found yet will count as new.
         let mut earlier = Vec::new();
         let Checker { outlines, budget, .. } = checker;
         let _ = references::check(task.rule, outlines, &mut self.earlier, budget, &mut earlier);
 
-        // Excused errors count too. They are only excused for changes that just hide tools, and
-        // such changes never get here.
+        // Treat excused errors as errors here. The excuse exists so that a change can hide tools,
+        // but a change that only hides tools has already returned above.
         let mut findings = Vec::new();
         for issue in issues {
             let is_error = issue.level == Level::Error || issue.is_excused;
@@ -179,8 +183,8 @@ impl<'a> Classifier<'_, 'a> {
         findings
     }
 
-    /// Names the missing resource, if the change deletes it.
-    fn name_deleted(&self, mut issue: Issue<'a>) -> Issue<'a> {
+    /// If `issue` is about a resource that this change deletes, rewrites the message to say so.
+    fn explain_deleted_resource(&self, mut issue: Issue<'a>) -> Issue<'a> {
         if let Cause::MissingResource(id) = issue.cause
             && let Some(deleted) = self.resources.iter().find(|resource| resource.id == id)
         {
@@ -195,7 +199,7 @@ impl<'a> Classifier<'_, 'a> {
 
     /// Attributes a new error in an unchanged rule to the resource that caused it.
     fn blame(&self, task: &Task<'_>, issue: Issue<'a>) -> Finding {
-        let Some(culprit) = self.culprit(task, &issue.cause) else {
+        let Some(culprit) = self.find_culprit(task, &issue.cause) else {
             return task.finding(Issue { level: Level::Error, ..issue });
         };
 
@@ -244,7 +248,7 @@ impl<'a> Classifier<'_, 'a> {
         }
     }
 
-    fn culprit(&self, task: &Task<'_>, cause: &Cause<'_>) -> Option<&ResourceChange<'a>> {
+    fn find_culprit(&self, task: &Task<'_>, cause: &Cause<'_>) -> Option<&ResourceChange<'a>> {
         let mut resources = self.resources.iter();
         match cause {
             Cause::MissingResource(id) | Cause::ResourceName(id) => {
@@ -252,7 +256,8 @@ impl<'a> Classifier<'_, 'a> {
             }
             Cause::Tools(tools) => resources
                 .find(|resource| tools.binary_search_by_key(&resource.id, |(id, _)| *id).is_ok()),
-            // Prefer an existing resource, which probably lost what the rule needs.
+            // Prefer to blame a resource that existed before the change, since it probably had the
+            // tool or argument that the rule needs.
             Cause::Absence => {
                 let mut budget =
                     Budget::new(limits::CHECK_ADVICE_STEPS_MAX / limits::FIELD_ERRORS_MAX);

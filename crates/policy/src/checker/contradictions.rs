@@ -1,4 +1,4 @@
-//! Finds `&&` and `||` that are mixed up, as in `repo != 'a' || repo != 'b'`.
+//! Finds conditions that confuse `&&` with `||`, such as `repo != 'a' || repo != 'b'`.
 
 use cel::common::ast::operators as op;
 

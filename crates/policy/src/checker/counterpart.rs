@@ -1,10 +1,11 @@
-//! Recognizes a rule that can replace another when a tool moves between them.
+//! Compares the strictness of two rules, for when a tool stops matching one and starts matching the
+//! other.
 
 use authrai_core::policy::{Effect, Rule};
 
 /// Whether `other` is at least as strict as `rule` for a tool that both select.
 pub fn is_as_strict(other: &Rule, rule: &Rule) -> bool {
-    // No `..`, so that a new field cannot be overlooked.
+    // Destructure without `..`, so that adding a field to `Rule` forces an update here.
     let Rule {
         effect,
         agents,

@@ -31,11 +31,12 @@ pub struct Selection<'a> {
     pub picks: Vec<Pick>,
 }
 
+/// A tool that matches the rule's `tools`.
 #[derive(Clone, Copy)]
 pub struct Pick {
     /// The tool's position in its listing.
     pub position: usize,
-    /// Whether the rule names the tool without `*`.
+    /// Whether the rule lists the tool by name, rather than through a pattern with `*`.
     pub is_named: bool,
     pub is_exempt: bool,
 }
@@ -43,12 +44,12 @@ pub struct Pick {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum EntryMatch<'a> {
     Nothing,
-    /// Only a tool whose name differs in case.
+    /// The entry matches this tool name only if case is ignored.
     OtherCase(&'a str),
     Something,
 }
 
-/// An entry in a rule's `tools`, which ignores case.
+/// A compiled entry of a rule's `tools`. Matching is case-insensitive.
 pub struct ToolPattern {
     glob: Glob,
     /// The text before the first `*`.
@@ -82,7 +83,7 @@ pub fn is_catch_all(pattern: &str) -> bool {
     !pattern.is_empty() && pattern.bytes().all(|byte| byte == b'*')
 }
 
-/// Whether one of a rule's case-sensitive lists matches `value`. An omitted list does not.
+/// Whether any of `patterns` matches `value`, case-sensitively. An omitted list matches nothing.
 pub fn has_match(patterns: &Option<Vec<String>>, value: &str) -> bool {
     patterns.iter().flatten().any(|pattern| Glob::new(pattern).matches(value))
 }
@@ -150,6 +151,7 @@ impl<'a> Coverage<'a> {
                 continue;
             }
 
+            // The tools are sorted, so those that share the pattern's prefix are adjacent.
             let start = tools.partition_point(|listed| listed.lowercase < pattern.prefix);
             let count = tools[start..].partition_point(|listed| {
                 listed.lowercase.starts_with(&pattern.prefix)
@@ -170,6 +172,7 @@ impl<'a> Coverage<'a> {
             }
         }
 
+        // Keep one pick per tool, preferring the one that selects it by name.
         if patterns.len() > 1 {
             picks.sort_by_key(|pick| (pick.position, !pick.is_named));
             picks.dedup_by_key(|pick| pick.position);
@@ -202,7 +205,8 @@ impl<'a> Coverage<'a> {
         Ok(())
     }
 
-    /// Whether the rule covers at least one resource, and can only apply to listed tools.
+    /// Whether the rule covers at least one resource, and all its resources exist and list their
+    /// tools.
     pub fn is_fully_listed(&self) -> bool {
         !self.listed.is_empty() && self.unlisted.is_empty() && !self.has_missing_resource
     }

@@ -1,7 +1,8 @@
-//! Finds the rules that stop matching when a resource moves or an agent is updated.
+//! Finds the rules that stop matching when a resource's URL changes or an agent is updated. The
+//! resource or agent is said to *escape* such a rule.
 //!
-//! Rules are checked as they are after the change. If one was edited to match the new value, or to
-//! stop matching the old one, that is taken as intentional.
+//! The check uses the new version of each rule. If the change also edits a rule to match the new
+//! value, or to stop matching the old one, the result is assumed to be intentional.
 
 use std::collections::BTreeSet;
 
@@ -31,7 +32,7 @@ use crate::{
     target_pattern::TargetPattern,
 };
 
-/// Cost of compiling one pattern and matching it twice.
+/// Cost of compiling one pattern and matching it against the old and new values.
 const PATTERN_STEPS: usize = 50;
 
 pub struct Escapes<'r, 'a> {
@@ -55,9 +56,9 @@ enum Mover<'a> {
 enum Exit {
     /// Its new identifier or name no longer matches this field of the rule.
     Escape(&'static str),
-    /// Another attribute no longer matches one of the rule's lists.
+    /// An agent attribute other than the name, such as the owner, no longer matches the rule.
     OtherList,
-    /// The condition reads this variable, which changes.
+    /// The change affects this variable, and the rule's condition reads it.
     Reads(&'static str),
 }
 
@@ -92,7 +93,7 @@ impl<'a> Escapes<'_, 'a> {
     }
 
     /// Checks each changed object against the `relevant` active rules. Only conditions that contain
-    /// `word` are parsed, since no others can test its identifier or name.
+    /// `word` are parsed, since no others can test the object's identifier or name.
     fn check(&mut self, movers: &[Mover<'a>], word: &str, relevant: fn(&Rule) -> bool) {
         if movers.is_empty() {
             return;
@@ -121,17 +122,17 @@ impl<'a> Escapes<'_, 'a> {
     ) -> Result<(), OverBudget> {
         let mut exits = Vec::new();
         for task in tasks {
-            if let Some(exit) = self.exit(mover, task.rule)? {
+            if let Some(exit) = self.find_exit(mover, task.rule)? {
                 exits.push((task, exit));
             }
         }
 
-        // A rule added by this change cannot be escaped. Rules may have moved, so old and new ones
-        // are matched by effect.
+        // An escape is only an error if the rule existed before this change. Rules may have been
+        // reordered, so old and new rules are paired by effect rather than by position.
         let mut escaped_effects = BTreeSet::new();
         if exits.iter().any(|(_, exit)| matches!(exit, Exit::Escape(_))) {
             for task in earlier.iter().filter(|task| is_restricting(task.rule)) {
-                if let Some(Exit::Escape(_)) = self.exit(mover, task.rule)? {
+                if let Some(Exit::Escape(_)) = self.find_exit(mover, task.rule)? {
                     escaped_effects.insert(task.rule.effect.as_str());
                 }
             }
@@ -144,7 +145,7 @@ impl<'a> Escapes<'_, 'a> {
         Ok(())
     }
 
-    fn exit(&mut self, mover: Mover<'_>, rule: &Rule) -> Result<Option<Exit>, OverBudget> {
+    fn find_exit(&mut self, mover: Mover<'_>, rule: &Rule) -> Result<Option<Exit>, OverBudget> {
         match mover {
             Mover::Resource { old, new } => self.resource_exit(old, new, rule),
             Mover::Agent { old, new } => self.agent_exit(old, new, rule),
@@ -342,7 +343,8 @@ fn changed_variables(old: &Agent, new: &Agent) -> impl Iterator<Item = &'static 
     variables.into_iter().filter_map(|(variable, has_changed)| has_changed.then_some(variable))
 }
 
-/// Applies a test to a normalized target. As in evaluation, its URLs are normalized too.
+/// Whether `test` holds for a normalized target. The URLs in the test are normalized first, as they
+/// are during evaluation.
 pub fn target_passes(test: &Test, target: &str) -> bool {
     test.matchers.iter().any(|matcher| match matcher.mode {
         Mode::Equals => normalized(&matcher.text) == target,

@@ -1,4 +1,4 @@
-//! What the checker reports.
+//! The errors, warnings and notes that the checker reports.
 
 use authrai_core::{
     id::{AgentId, PolicyId, ResourceId},
@@ -17,7 +17,7 @@ pub enum Level {
 }
 
 impl Level {
-    /// Returns the name in the API.
+    /// Returns the level's name as it appears in the API.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Error => "error",
@@ -30,7 +30,7 @@ impl Level {
 /// The object that a finding's `field` belongs to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Subject {
-    /// The message does not repeat the policy's name or the field.
+    /// The problem is in the policy itself. The message names neither the policy nor the field.
     Policy(PolicyId),
     /// A change to the resource affects a rule. The message names the policy and the rule.
     Resource(ResourceId),
@@ -44,7 +44,7 @@ pub enum Subject {
 pub struct Finding {
     pub level: Level,
     pub subject: Subject,
-    /// The rule concerned, at its position after the change.
+    /// The affected rule. Its index refers to the policy as it is after the change.
     pub rule: Option<RuleRef>,
     /// The path within the subject, such as `rules[2].tools[0]` or `identifier`.
     pub field: String,

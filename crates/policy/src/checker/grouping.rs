@@ -21,11 +21,11 @@ pub struct Member<'a> {
 /// How a rule selects a tool, which determines the arguments that the tool must declare.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Role {
-    /// The rule names it, so it must declare every argument.
+    /// The rule names the tool, so the tool must declare every argument that the rule reads.
     Named,
-    /// A pattern matches it, so another tool may declare an argument instead.
+    /// A pattern matches the tool. Each argument only has to be declared by one matching tool.
     Matched,
-    /// It is hidden, so missing arguments are not reported for it.
+    /// The tool is hidden, so missing arguments are not reported for it.
     Hidden,
 }
 
@@ -35,7 +35,8 @@ pub struct Group<'a> {
     pub members: Vec<Member<'a>>,
 }
 
-/// Partition refinement: tools get the same part number if they share the same distinctions.
+/// Divides tools into numbered parts by partition refinement. Two tools end up in the same part if
+/// every [`Distinction`] applies to both or to neither.
 #[derive(Default)]
 struct Partition {
     parts: BTreeMap<(usize, Distinction), usize>,
@@ -68,7 +69,7 @@ impl Partition {
     }
 }
 
-/// Groups the tools that the rule applies to, and the hidden tools that its `tools` match.
+/// Groups the tools that match the rule's `tools`. Exempt tools are skipped unless they are hidden.
 pub fn group<'a>(
     outline: &Outline,
     coverage: &Coverage<'a>,

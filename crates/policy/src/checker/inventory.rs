@@ -44,7 +44,7 @@ pub struct ListedTool<'a> {
     pub tool: &'a Tool,
 }
 
-/// Everything about an argument that a check can depend on, except its members.
+/// The properties of an argument that can affect a check. Nested members have their own entries.
 #[derive(PartialEq, Eq, Hash)]
 struct Declaration<'a> {
     parent: Option<usize>,
@@ -126,7 +126,7 @@ impl<'a> Inventory<'a> {
         for (position, listed) in listing.tools.iter().enumerate() {
             let Some(signature) = &listed.tool.signature else { continue };
             let Type::Object(root) = signature.root() else { continue };
-            let class = self.class(Declaration {
+            let class = self.intern_class(Declaration {
                 parent: None,
                 name: ROOT,
                 kind: Kind::of(signature.root()),
@@ -179,7 +179,7 @@ impl<'a> Inventory<'a> {
         let allowed = property.allowed();
         budget.spend(INDEX_STEPS + 2 * allowed.map_or(0, <[String]>::len))?;
 
-        Ok(self.class(Declaration {
+        Ok(self.intern_class(Declaration {
             parent: Some(parent),
             name,
             kind: Kind::of(property.ty()),
@@ -190,7 +190,7 @@ impl<'a> Inventory<'a> {
         }))
     }
 
-    fn class(&mut self, declaration: Declaration<'a>) -> usize {
+    fn intern_class(&mut self, declaration: Declaration<'a>) -> usize {
         let next = self.classes.len();
         *self.classes.entry(declaration).or_insert(next)
     }

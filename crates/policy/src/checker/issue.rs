@@ -16,7 +16,7 @@ pub struct Issue<'a> {
     pub cause: Cause<'a>,
 }
 
-/// What a rule conflicts with.
+/// The reason for an issue, which is used to find the resource that is responsible for it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Cause<'a> {
     /// The rule needs something that none of its resources has.
@@ -24,7 +24,7 @@ pub enum Cause<'a> {
     MissingResource(ResourceId),
     /// The rule uses this resource's name instead of its identifier.
     ResourceName(ResourceId),
-    /// The signatures of these tools, which are sorted.
+    /// The rule conflicts with the signatures of these tools. The list is sorted.
     Tools(Vec<(ResourceId, &'a str)>),
 }
 
@@ -52,8 +52,8 @@ impl<'a> Issue<'a> {
         Self { cause, ..self }
     }
 
-    /// Whether this error is among the rule's `earlier` issues, from before the change. A
-    /// previously excused error counts as new.
+    /// Whether the rule already had this error before the change, given its `earlier` issues. An
+    /// error that was excused before the change counts as new.
     pub fn is_among(&self, earlier: &[Issue<'_>]) -> bool {
         let mut causes = earlier
             .iter()

@@ -1,4 +1,6 @@
-//! Which objects a check can rely on. Files never list people, and need not list agents or resources.
+//! Tracks which kinds of object the checker has a complete list of.
+//!
+//! A state built from configuration files never has people, and may lack agents or resources.
 
 use super::selector::Kind;
 
@@ -15,7 +17,7 @@ impl Known {
     /// A node's state is complete for every kind.
     pub(super) const ALL: Self = Self { agents: true, resources: true, people: true };
 
-    /// Whether the state lists every value of this kind, so that a missing one does not exist.
+    /// Whether the state lists every value of this kind. If so, an unlisted value does not exist.
     pub(super) const fn has_all(self, kind: Kind) -> bool {
         match kind {
             Kind::Agent

@@ -23,7 +23,7 @@ static ACCESSORS: [Accessor; 6] = [
     Accessor { name: "getMinutes", values: 0..=59, described: "0 to 59" },
 ];
 
-/// Whether [`check`] can find anything in this text.
+/// Whether [`check`] might warn about this expression. If not, it does not need to be parsed.
 pub fn is_relevant(text: &str) -> bool {
     let has_strings = text.contains(['\'', '"']);
     text.contains("now") || has_strings && text.contains(['*', '&', '|'])
@@ -32,16 +32,16 @@ pub fn is_relevant(text: &str) -> bool {
 /// Returns the warnings about one expression.
 pub fn check<'a>(field: &str, outline: &Outline) -> impl Iterator<Item = Issue<'a>> {
     outline.terms().filter_map(move |term| {
-        let message = wildcard(term)
-            .or_else(|| impossible_time(term))
-            .or_else(|| empty_period(term))
+        let message = check_wildcard(term)
+            .or_else(|| check_impossible_time(term))
+            .or_else(|| check_empty_period(term))
             .or_else(|| contradictions::check(term))?;
         Some(Issue::warning(field, message).at(term.position))
     })
 }
 
-/// Finds a pattern such as `*.env` where strings are compared literally.
-fn wildcard(term: &Term) -> Option<String> {
+/// Warns if a glob such as `*.env` is used in a comparison that treats `*` literally.
+fn check_wildcard(term: &Term) -> Option<String> {
     let Form::Apply(function, operands) = &term.form else { return None };
     let comparisons = [op::EQUALS, op::NOT_EQUALS, op::IN, "contains", "startsWith", "endsWith"];
     if !comparisons.contains(&function.as_str()) {
@@ -127,7 +127,7 @@ impl<'a> TimeTest<'a> {
     }
 }
 
-fn impossible_time(term: &Term) -> Option<String> {
+fn check_impossible_time(term: &Term) -> Option<String> {
     let test = TimeTest::of(term)?;
     let Accessor { name, values, described } = test.accessor;
 
@@ -138,8 +138,8 @@ fn impossible_time(term: &Term) -> Option<String> {
     Some(format!("The comparison with {impossible} is never true. {name} returns {described}."))
 }
 
-/// Finds a period such as `hours >= 18 && hours < 8`.
-fn empty_period(term: &Term) -> Option<String> {
+/// Warns about an empty time range, such as `hours >= 18 && hours < 8`.
+fn check_empty_period(term: &Term) -> Option<String> {
     let Form::And(operands) = &term.form else { return None };
     let [left, right] = operands.as_slice() else { return None };
 
@@ -152,7 +152,7 @@ fn empty_period(term: &Term) -> Option<String> {
     ))
 }
 
-/// Returns the tests that must hold if `term` does.
+/// Returns the time comparisons that must all be true for `term` to be true.
 fn required_tests(term: &Term) -> Vec<TimeTest<'_>> {
     match &term.form {
         // An unrolled loop can have hundreds of operands, which are too many to compare in pairs.

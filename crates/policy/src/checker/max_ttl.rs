@@ -1,5 +1,7 @@
-//! `max_ttl` only narrows an `allow` rule, so it limits nothing if longer requests are allowed
-//! anyway.
+//! Warns about a `max_ttl` that has no effect.
+//!
+//! `max_ttl` only narrows an `allow` rule. A request for a longer TTL skips that rule, and may
+//! still be allowed by the default.
 
 use authrai_core::{
     State,
@@ -37,8 +39,8 @@ pub fn warning(
     )))
 }
 
-/// Whether `other` denies, or requires approval for, the requests that exceed the `max_ttl` of
-/// `rule`.
+/// Whether `other` catches the requests that exceed `rule`'s `max_ttl`, either by denying them or
+/// by requiring approval.
 fn is_fallback(other: &Rule, rule: &Rule) -> bool {
     let lists = [
         (&other.scopes, &rule.scopes),

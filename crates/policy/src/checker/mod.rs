@@ -1,9 +1,9 @@
 //! Checks policies against resources, so that an accepted rule never refers to a resource, tool or
 //! argument that does not exist.
 //!
-//! [`references`] finds the errors in one rule, and [`advice`] the warnings that do not depend on
-//! resources. [`change`] decides which rules a write affects, and which errors it introduces.
-//! Findings are computed on demand and never stored.
+//! [`references`] finds the errors in one rule. [`advice`] finds the warnings that do not depend on
+//! resources. [`change`] decides which rules a write affects, and which errors the write
+//! introduces. Findings are computed on demand and never stored.
 
 mod advice;
 mod arguments;
@@ -58,7 +58,7 @@ pub use self::{
     known::Known,
 };
 
-/// Checks a tenant's whole configuration. Returns the errors first.
+/// Checks a tenant's whole configuration. The findings are sorted with errors first.
 ///
 /// To validate a write, use [`check_change`], which ignores what the write cannot affect.
 pub fn check_all(state: &State, tenant: Tenant) -> Vec<Finding> {
@@ -75,8 +75,8 @@ pub fn check_policies<'p>(
     Checker::with_steps(state, tenant, limits::CHECK_STEPS_MAX).check(&tasks)
 }
 
-/// Like [`check_all`], for a state that was built from files. Nothing is reported as missing unless
-/// its kind of object is `known`.
+/// Like [`check_all`], for a state that was built from files. An object is reported as missing only
+/// if `known` says that the files list all objects of its kind.
 pub fn check_known(state: &State, tenant: Tenant, known: Known) -> Vec<Finding> {
     let policies = state.policies.list(&tenant);
     let tasks: Vec<_> = policies.flat_map(|policy| Task::all_of(policy, Duty::Stored)).collect();
@@ -86,13 +86,14 @@ pub fn check_known(state: &State, tenant: Tenant, known: Known) -> Vec<Finding> 
     checker.check(&tasks)
 }
 
-/// Checks policies for display. Its total work is bounded, so use one per request.
+/// Computes the findings that are displayed with a policy. All calls on a checker share one work
+/// budget, so create a new checker for each request.
 pub struct Checker<'a> {
     inventory: Inventory<'a>,
     catalog: Catalog<'a>,
     allows: Allows<'a>,
     outlines: Outlines,
-    /// For the checks that can find errors. The catalog has the budget for all others.
+    /// The budget for checks that can find errors. Advisory checks use the catalog's budget.
     budget: Budget,
 }
 
@@ -136,8 +137,8 @@ impl<'a> Checker<'a> {
         report: &mut Report,
         mut classify: impl FnMut(&Task<'_>, Vec<Issue<'a>>, &mut Self) -> Vec<Finding>,
     ) {
-        // Check the rules that can reject the configuration first, so the others cannot starve
-        // them.
+        // Start with the rules whose errors would reject the configuration, so that the other rules
+        // cannot use up the budget first.
         let (binding, others): (Vec<&Task<'_>>, _) =
             tasks.iter().partition(|task| task.is_binding());
         let mut reported_limits = BTreeSet::new();
@@ -186,7 +187,8 @@ impl<'a> Checker<'a> {
                 let message = "This rule and the later ones were not compared with agents, groups \
                                and other rules, because there is too much to compare at once. View \
                                one policy at a time to see such warnings.";
-                return report.add(task.finding(Issue::warning("", message)));
+                report.add(task.finding(Issue::warning("", message)));
+                return;
             }
         }
     }

@@ -9,7 +9,8 @@ use crate::condition::{Outline, on_parser_stack, outline};
 
 /// Cost of parsing one byte.
 const BYTE_STEPS: usize = 200;
-/// Cost of building one term. An unrolled loop has more terms than bytes.
+/// Cost of building one term. Terms are charged separately from bytes, because unrolling a loop can
+/// produce more terms than the source has bytes.
 const TERM_STEPS: usize = 40;
 /// Cost of compiling a regular expression.
 const REGEX_STEPS: usize = 20_000;

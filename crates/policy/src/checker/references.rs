@@ -20,7 +20,8 @@ pub fn relevant_expressions(rule: &Rule) -> impl Iterator<Item = (&'static str, 
     expressions(rule).filter(move |(_, text)| text.contains(word))
 }
 
-/// Adds the rule's issues to `issues`. Its [`relevant_expressions`] must have been loaded.
+/// Appends the rule's issues to `issues`. The rule's [`relevant_expressions`] must already be
+/// loaded into `outlines`.
 pub fn check<'a>(
     rule: &Rule,
     outlines: &Outlines,
@@ -50,7 +51,7 @@ pub fn check<'a>(
     }
     ToolNames { rule, coverage: &coverage, inventory, budget, issues }.check_lists()?;
 
-    // The condition comes before the cost.
+    // The condition is visited first, so the cost can be checked assuming that the condition holds.
     let mut given = None;
     for (field, text) in relevant_expressions(rule) {
         let outline = outlines.get(text, budget)?;
@@ -67,7 +68,7 @@ pub fn check<'a>(
     Ok(())
 }
 
-/// Whether a call rule names no tool, scope or argument, so that no tool list can contradict it.
+/// Whether a call rule names no tool, scope or argument. Such a rule is valid for any tool list.
 fn names_nothing(rule: &Rule) -> bool {
     rule.tools.iter().flatten().all(|entry| is_catch_all(entry))
         && rule.except_tools.is_none()
@@ -75,7 +76,8 @@ fn names_nothing(rule: &Rule) -> bool {
         && relevant_expressions(rule).next().is_none()
 }
 
-/// Rejects a resource's name or ID as a token rule's target, since no token carries either.
+/// Reports a token rule that uses a resource's name or ID as a target. A token's target is the
+/// resource's identifier, so the rule would never match.
 fn check_targets<'a>(
     rule: &Rule,
     outlines: &Outlines,
@@ -85,7 +87,7 @@ fn check_targets<'a>(
 ) -> Result<(), OverBudget> {
     for (index, target) in rule.target_services.iter().flatten().enumerate() {
         if let Some(resource) = named_resource(inventory, target) {
-            issues.push(misnamed(format!("target_services[{index}]"), resource));
+            issues.push(misnamed_target_issue(format!("target_services[{index}]"), resource));
         }
     }
 
@@ -95,15 +97,15 @@ fn check_targets<'a>(
             if matches!(matcher.mode, Mode::Equals)
                 && let Some(resource) = named_resource(inventory, &matcher.text)
             {
-                issues.push(misnamed(field.to_owned(), resource).at(matcher.position));
+                issues.push(misnamed_target_issue(field.to_owned(), resource).at(matcher.position));
             }
         }
     }
     Ok(())
 }
 
-/// Looks up `target` as a resource's name or ID. Patterns and URLs are skipped, so that a resource
-/// with such a name cannot make them invalid as targets.
+/// Looks up `target` as a resource's name or ID. Patterns and URLs are never looked up, because
+/// they must remain valid targets even if a resource uses one as its name.
 fn named_resource<'a>(inventory: &Inventory<'a>, target: &str) -> Option<&'a ProtectedResource> {
     if target == ANY_TARGET || target.contains('*') || target.contains("://") {
         return None;
@@ -117,7 +119,7 @@ fn named_resource<'a>(inventory: &Inventory<'a>, target: &str) -> Option<&'a Pro
     resource.map(AsRef::as_ref)
 }
 
-fn misnamed(field: String, resource: &ProtectedResource) -> Issue<'static> {
+fn misnamed_target_issue(field: String, resource: &ProtectedResource) -> Issue<'static> {
     let ProtectedResource { name, identifier, .. } = resource;
     let message = format!(
         "This refers to the resource {name:?} by its name or ID, but a token's target_service is the \

@@ -1,8 +1,8 @@
 //! Finds the call rules that stop matching when a tool moves, or a tool or argument is renamed.
 //!
-//! Such a rule still passes [`super::references`] if anything keeps the old name: another resource,
-//! another tool that its pattern matches, a hidden tool or an open schema. Only comparing the tools
-//! before and after the change shows the loss.
+//! Such a rule still passes [`super::references`] as long as the old name resolves somewhere: in
+//! another resource, another matching tool, a hidden tool or an open schema. The only way to detect
+//! the lost coverage is to compare the tools before and after the change.
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -25,8 +25,8 @@ use super::{
 };
 use crate::condition::{Matcher, Test};
 
-/// Reports the renames in `resources` that escape a rule. If the same change edits the rule's tools
-/// or expressions, the escape may be intentional and is only a warning.
+/// Reports the renames in `resources` that stop a rule from matching. If the same change edits the
+/// rule's tools or expressions, this may be intentional, so it is only a warning.
 pub fn check(
     before: &State,
     resources: &[ResourceChange<'_>],
@@ -99,7 +99,8 @@ impl<'a> Renames<'_, 'a> {
                 self.check_tool(task, succession)?;
             }
             for (old, new) in &redeclared {
-                self.check_arguments(task, old, new, true)?;
+                let is_same_tool = true;
+                self.check_arguments(task, old, new, is_same_tool)?;
             }
         }
         Ok(())
@@ -169,7 +170,7 @@ impl<'a> Renames<'_, 'a> {
         let is_same_tool = is_evident && successors.len() == 1;
         let mut uncovered = Vec::new();
         for new in successors {
-            if !self.follows(task.rule, old, new)? {
+            if !self.matches_new_name(task.rule, old, new)? {
                 uncovered.push(new);
             } else if self.restricts(task.rule, new)? {
                 self.check_arguments(task, old, new, is_same_tool)?;
@@ -234,7 +235,12 @@ impl<'a> Renames<'_, 'a> {
     }
 
     /// Whether the rule matches the new name everywhere that it matched the old one.
-    fn follows(&mut self, rule: &Rule, old: &Tool, new: &Tool) -> Result<bool, OverBudget> {
+    fn matches_new_name(
+        &mut self,
+        rule: &Rule,
+        old: &Tool,
+        new: &Tool,
+    ) -> Result<bool, OverBudget> {
         let variable = "call.tool";
         let change = Change { variable, old: &old.name, new: &new.name, holds: Test::holds_for };
         for (_, text) in relevant_expressions(rule) {
@@ -276,7 +282,7 @@ impl<'a> Renames<'_, 'a> {
             {
                 let (level, fix) = if new.hidden {
                     (Level::Warning, "Update the rule before you unhide the tool.")
-                } else if !is_same_tool || finds_more(&before, &after) {
+                } else if !is_same_tool || passes_new_check(&before, &after) {
                     (
                         Level::Warning,
                         "If it was renamed, make sure that the rule reads the new name.",
@@ -332,13 +338,14 @@ fn new_error<'t, 'a>(before: &Typed<'_>, after: &'t Typed<'a>) -> Option<&'t Typ
     })
 }
 
-/// Whether any check passes only after the change, which suggests that the rule reads the new name.
-fn finds_more(before: &Typed<'_>, after: &Typed<'_>) -> bool {
+/// Whether some check passes after the change but did not pass before. This suggests that the rule
+/// already reads the argument's new name.
+fn passes_new_check(before: &Typed<'_>, after: &Typed<'_>) -> bool {
     let passed: BTreeSet<_> = before.passed().collect();
     after.passed().any(|site| !passed.contains(&site))
 }
 
-/// Returns an argument that the rule tests for, and that the change makes optional.
+/// Finds an argument that the change makes optional, among those whose presence the rule tests.
 fn newly_optional<'t>(before: &Typed<'_>, after: &'t Typed<'_>) -> Option<&'t String> {
     after
         .tested

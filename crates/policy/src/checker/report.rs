@@ -13,7 +13,7 @@ pub struct Report {
     totals: BTreeMap<Level, usize>,
     /// The number of warnings and of notes about each policy.
     per_policy: BTreeMap<(PolicyId, Level), usize>,
-    /// The first finding that did not fit.
+    /// The first finding that was dropped because a limit had been reached.
     omitted: Option<Finding>,
 }
 
@@ -57,7 +57,7 @@ impl Report {
         self.errors.iter().any(|error| error.rule == Some(rule))
     }
 
-    /// Whether no further error would be reported.
+    /// Whether the report has overflowed and has no room for more errors, so checking can stop.
     pub fn is_full(&self) -> bool {
         self.omitted.is_some() && self.errors.len() == limits::FIELD_ERRORS_MAX
     }

@@ -1,8 +1,9 @@
 //! Finds the rules that stop matching when a tool moves to another scope, and the token rules that
 //! stop matching when it moves to another resource.
 //!
-//! That is usually the purpose of the move, and gets a warning. But a new scope that no rule
-//! mentions has no protection at all, however strict its name sounds, so moving there is an error.
+//! Getting out of those rules is usually the purpose of the move, so it only causes a warning. But
+//! if the scope is new and no rule mentions it, the tool would have no protection at all, however
+//! strict the scope's name sounds. That case is an error.
 
 use authrai_core::{
     State,
@@ -26,7 +27,7 @@ use super::{
 };
 use crate::{condition::Test, rule::target_patterns};
 
-/// A tool whose scope or resource changes, and possibly its name.
+/// A tool that moves to another scope or resource. It may be renamed at the same time.
 struct Rescoped<'r, 'a> {
     resource: &'r ResourceChange<'a>,
     destination: &'r ResourceChange<'a>,
@@ -50,7 +51,7 @@ pub fn check(
 
     let arrivals = Arrivals::at(resources);
     for resource in resources {
-        let checked = rescoped(resource, &arrivals, budget).and_then(|tools| {
+        let checked = find_rescoped_tools(resource, &arrivals, budget).and_then(|tools| {
             tools.iter().try_for_each(|tool| tool.check(before, &tasks, outlines, budget, report))
         });
         if checked.is_err() {
@@ -66,7 +67,7 @@ fn access_condition(rule: &Rule) -> Option<&str> {
     })
 }
 
-fn rescoped<'r, 'a>(
+fn find_rescoped_tools<'r, 'a>(
     resource: &'r ResourceChange<'a>,
     arrivals: &Arrivals<'r, 'a>,
     budget: &mut Budget,
@@ -101,12 +102,15 @@ impl Rescoped<'_, '_> {
         budget: &mut Budget,
         report: &mut Report,
     ) -> Result<(), OverBudget> {
-        budget.spend(tasks.iter().map(|task| steps(task.rule)).sum())?;
+        budget.spend(tasks.iter().map(|task| matching_steps(task.rule)).sum())?;
         outlines.load(tasks.iter().filter_map(|task| access_condition(task.rule)), budget);
 
         let replacements: Vec<_> = tasks
             .iter()
-            .filter(|task| applies_at(task.rule, self.destination) && self.enters(task.rule))
+            .filter(|task| {
+                applies_at(task.rule, self.destination)
+                    && self.is_written_for_destination(task.rule)
+            })
             .collect();
         let is_unprotected = self.is_first_in_scope() && replacements.is_empty();
 
@@ -130,7 +134,7 @@ impl Rescoped<'_, '_> {
                 .is_some_and(|policy| policy.is_active && policy.rules.contains(task.rule));
             let is_error = shift == Shift::Escapes && is_unprotected && was_active;
 
-            budget.spend(replacements.len() * steps(task.rule))?;
+            budget.spend(replacements.len() * matching_steps(task.rule))?;
             let level = if is_error {
                 Level::Error
             } else if replacements.iter().any(|other| is_as_strict(other, task)) {
@@ -145,7 +149,7 @@ impl Rescoped<'_, '_> {
         Ok(())
     }
 
-    /// Whether the tool stays callable under its name, in a scope that no tool had before.
+    /// Whether the tool keeps its name, stays callable, and moves to a previously unused scope.
     fn is_first_in_scope(&self) -> bool {
         let mut earlier = self.resource.old.iter().flat_map(|old| old.tools.iter().flatten());
         self.is_in_place()
@@ -160,7 +164,7 @@ impl Rescoped<'_, '_> {
     }
 
     /// Whether the rule was written for the new scope or resource, as opposed to the old one.
-    fn enters(&self, rule: &Rule) -> bool {
+    fn is_written_for_destination(&self, rule: &Rule) -> bool {
         let scope = &self.new.scope;
         if !applies_at(rule, self.resource) {
             return rule.scopes.is_none() || has_match(&rule.scopes, scope);
@@ -182,7 +186,7 @@ impl Rescoped<'_, '_> {
             && ToolPattern::all_of(rule).iter().any(|pattern| pattern.matches(&lowercase))
     }
 
-    /// Returns what the move does to a token rule.
+    /// Determines whether a token rule still matches the tool after the move.
     fn shift(
         &self,
         rule: &Rule,
@@ -268,7 +272,7 @@ fn applies_at(rule: &Rule, resource: &ResourceChange<'_>) -> bool {
 }
 
 /// Returns the cost of matching a tool against the rule's lists.
-fn steps(rule: &Rule) -> usize {
+fn matching_steps(rule: &Rule) -> usize {
     let lists =
         [&rule.scopes, &rule.except_scopes, &rule.tools, &rule.except_tools, &rule.target_services];
     let condition = access_condition(rule).map_or(0, str::len);

@@ -1,4 +1,4 @@
-//! What a change does to resources, and which rules that can affect.
+//! Diffs the resources before and after a change, and finds the rules that may be affected.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -20,7 +20,7 @@ use super::{
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Impact {
     None,
-    /// It can change the rule's warnings, but cannot introduce an error.
+    /// The change may alter the rule's warnings, but cannot introduce an error.
     Harmless,
     MayBreak,
 }
@@ -92,7 +92,7 @@ impl<'a> ResourceChange<'a> {
         self.new.or(self.old).map_or("", |resource| &resource.key)
     }
 
-    /// Whether the rule's `resources` include this one, or are omitted.
+    /// Whether the rule applies to this resource. A rule without `resources` applies to all.
     pub fn is_covered_by(&self, rule: &Rule) -> bool {
         rule.resources.as_ref().is_none_or(|ids| ids.contains(&self.id))
     }
@@ -126,7 +126,8 @@ impl<'a> ResourceChange<'a> {
             && self.tools.iter().all(ToolChange::is_withheld)
     }
 
-    /// Reports that the changed tools could not be checked. Only a warning if they are just hidden.
+    /// Reports that the changed tools could not be checked. This is an error, unless the change
+    /// only hides tools.
     pub fn over_budget(&self) -> Finding {
         let message = "The changed tools could not be compared with every rule, because there is too much \
                        to compare at once. Change fewer tools at a time.";
@@ -149,7 +150,7 @@ impl<'a> ResourceChange<'a> {
         self.old.map(|old| old.tools.is_some()) != self.new.map(|new| new.tools.is_some())
     }
 
-    /// Returns the effect on a rule.
+    /// Returns the strongest impact that this change can have on `rule`.
     pub fn impact_on(&self, rule: &Rule, budget: &mut Budget) -> Result<Impact, OverBudget> {
         let is_named = rule.resources.as_ref().is_some_and(|ids| ids.contains(&self.id));
         if rule.tools.is_none() {
@@ -168,9 +169,10 @@ impl<'a> ResourceChange<'a> {
         let steps_per_tool = pattern_steps(rule.tools.iter().flatten());
         budget.spend((VALUE_STEPS + self.tools.len()) * steps_per_tool)?;
 
-        // A condition can compare `call.tool` with a tool that the rule does not select.
+        // A condition can compare `call.tool` with a tool that the rule does not select, so in that
+        // case every changed tool matters.
         if self.tools.is_empty() || mentions(rule, "tool") {
-            return Ok(strongest(self.tools.iter()));
+            return Ok(strongest_impact(self.tools.iter()));
         }
 
         let patterns = ToolPattern::all_of(rule);
@@ -178,19 +180,19 @@ impl<'a> ResourceChange<'a> {
             .tools
             .iter()
             .filter(|tool| patterns.iter().any(|pattern| pattern.matches(&tool.lowercase)));
-        Ok(strongest(selected))
+        Ok(strongest_impact(selected))
     }
 }
 
 impl ToolChange<'_> {
-    /// Whether the tool is now hidden. That breaks no rule: its name stays valid, and its arguments
-    /// are not checked.
+    /// Whether the tool is now hidden. Hiding a tool breaks no rule, because the tool's name stays
+    /// valid and its arguments are no longer checked.
     fn is_withheld(&self) -> bool {
         self.new.is_some_and(|tool| tool.hidden)
     }
 }
 
-fn strongest<'c, 'a: 'c>(tools: impl Iterator<Item = &'c ToolChange<'a>>) -> Impact {
+fn strongest_impact<'c, 'a: 'c>(tools: impl Iterator<Item = &'c ToolChange<'a>>) -> Impact {
     let mut impact = Impact::None;
     for tool in tools {
         if !tool.is_withheld() {

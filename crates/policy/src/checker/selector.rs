@@ -1,5 +1,5 @@
-//! The values in a rule that refer to something: list entries, approver groups, and literals in the
-//! condition.
+//! Extracts a rule's *selectors*: the values that refer to an agent, scope, group or other object.
+//! They occur in the rule's lists, in its approver groups, and as literals in its condition.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use authrai_core::policy::{Approvers, Effect, Rule};
 
 use crate::condition::{Form, Matcher, Mode, Outline, Term};
 
-/// What a selector refers to.
+/// The kind of object or attribute that a selector refers to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Kind {
     /// An agent, by name or id.
@@ -29,7 +29,7 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// Completes the sentence "X matches no".
+    /// Returns the noun for this kind in a message such as "X matches no agent".
     pub const fn noun(self) -> &'static str {
         match self {
             Self::Agent => "agent",
@@ -83,7 +83,7 @@ pub struct Selector {
 
 /// Returns the entries in a rule's lists.
 pub fn in_lists(rule: &Rule) -> Vec<Selector> {
-    // No `..`, so that a new list cannot go unchecked.
+    // Destructure without `..`, so that adding a list to `Rule` forces an update here.
     let Rule {
         effect,
         // These four refer to resources, and `references` checks them.

@@ -1,4 +1,5 @@
-//! Finds a restricting token rule that never decides, because an earlier `allow` covers all of it.
+//! Finds restricting token rules that never take effect, because an earlier `allow` rule matches
+//! all of their requests.
 //!
 //! Partial overlap gets no warning, since that is how exceptions are written.
 
@@ -28,7 +29,7 @@ struct Allow<'a> {
     index: usize,
     rule: &'a Rule,
     lists: [Option<Vec<Glob>>; LISTS],
-    /// The cost of comparing one entry with its lists.
+    /// The cost of comparing one entry of another rule with `lists`.
     steps: usize,
 }
 
@@ -52,7 +53,7 @@ impl<'a> Allows<'a> {
         }
 
         let longest = lists(rule).into_iter().flatten().map(Vec::len).max().unwrap_or(0);
-        // At equal priority, an `allow` comes last.
+        // An `allow` rule needs a higher priority to shadow anything, since it loses ties.
         let allows = self.rules.iter().flatten();
         for allow in allows.take_while(|allow| allow.policy.priority > policy.priority) {
             budget.spend(VALUE_STEPS + longest * allow.steps)?;
@@ -116,7 +117,7 @@ impl Allow<'_> {
             && covers_lists
             && (rule.signed.is_none() || rule.signed == other.signed)
             && (rule.condition.is_none() || rule.condition == other.condition)
-            // Even `groups: ["*"]` needs a person.
+            // Unlike an omitted list, `groups: ["*"]` matches only if there is a person.
             && (rule.groups.is_none() || other.groups.is_some())
     }
 }

@@ -2,10 +2,10 @@
 
 use crate::condition::{Form, Loop, Outline, Term, Test, VariableType};
 
-/// What a change to one variable can do to a condition.
+/// The possible effect on a condition when one variable changes its value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Shift {
-    /// Whatever matched still matches.
+    /// Every request that matched before still matches.
     Holds,
     /// The variable is used in a computation, so the effect is unknown.
     Unknown,
@@ -63,7 +63,7 @@ impl Change<'_> {
                 let [test, yes, no] = terms.each_ref().map(|term| self.movement(term));
                 Movement::any([Movement::all([test, yes]), Movement::all([test.negated(), no])])
             }
-            // For a list with one item, `all` and `exists` are their test.
+            // Model the list as having a single item, so `all` and `exists` equal their predicate.
             Form::Loop(each) if let Some(test) = self.test_of_items(each) => self.movement(test),
             // Any other term may flip in either direction, as in `ttl > (name == 'a' ? 60 : 600)`.
             _ => {
@@ -74,7 +74,7 @@ impl Change<'_> {
         }
     }
 
-    /// Returns the loop's predicate, if it iterates over the variable and does not build a list.
+    /// Returns the predicate of a loop over the changed variable, unless the loop builds a list.
     fn test_of_items<'t>(&self, each: &'t Loop) -> Option<&'t Term> {
         let is_over_variable =
             matches!(&each.range.form, Form::Variable(name, _) if name == self.variable);

@@ -19,12 +19,14 @@ pub struct Succession<'a> {
     pub old: &'a Tool,
     /// Never empty.
     pub successors: Vec<&'a Tool>,
-    /// Whether the successors resemble the tool. Otherwise, only the timing suggests a rename.
+    /// Whether the successors resemble the old tool. If not, the only sign of a rename is that they
+    /// appear while the old tool is gone.
     pub are_similar: bool,
 }
 
 impl Succession<'_> {
-    /// Whether one change withdraws the tool and makes a similar one callable.
+    /// Whether this is clearly a rename: the same change withdraws the old tool and makes a similar
+    /// one callable.
     pub fn is_evident(&self) -> bool {
         self.are_similar && !self.old.hidden && self.successors.iter().any(|new| !new.hidden)
     }
@@ -100,7 +102,8 @@ pub fn of_tools<'a>(
             continue;
         }
 
-        // `gateway pin` keeps only the name of a removed tool.
+        // A tool without a signature counts as removed, because `gateway pin` keeps only the name
+        // of a tool that the server has dropped.
         let is_removed = after.tool(&old.name).is_none_or(|kept| kept.signature.is_none());
         let successors = match (old.hidden, is_removed) {
             (false, true) => arrivals.clone(),
@@ -134,8 +137,10 @@ fn most_similar<'a>(old: &Tool, tools: &[&'a Tool]) -> Vec<&'a Tool> {
     if both.is_empty() { either } else { both }
 }
 
-/// Whether sharing this tool's arguments suggests a rename. An already hidden tool needs at least
-/// two, or a lone `id` would flag every later addition.
+/// Whether another tool with the same arguments is likely to be this one under a new name.
+///
+/// A tool that is already hidden must have at least two arguments. Otherwise, a hidden tool that
+/// takes only `id` would resemble every such tool that is added later.
 fn has_distinctive_arguments(tool: &Tool) -> bool {
     let count = argument_names(tool).count();
     if tool.hidden { count > 1 } else { count > 0 || tool.signature.is_none() }

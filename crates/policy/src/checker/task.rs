@@ -11,15 +11,15 @@ use super::{Finding, Level, Subject, issue::Issue};
 /// Why a rule is checked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Duty {
-    /// A change adds, edits or activates it.
+    /// The change adds, edits or activates the rule.
     Written,
-    /// It was already active, and a change to its resources may break it.
+    /// The rule was already active, and a change to its resources may break it.
     Threatened,
-    /// It was already active, and the change cannot break it.
+    /// The rule was already active, and the change cannot break it.
     Unaffected,
-    /// It is part of a configuration that is checked as a whole.
+    /// The rule is part of a configuration that is checked as a whole.
     Stored,
-    /// It is only displayed.
+    /// The rule's findings are only displayed, and reject nothing.
     Shown,
     Inactive,
 }

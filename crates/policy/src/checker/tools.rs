@@ -8,7 +8,7 @@ use super::{
     coverage::{Coverage, EntryMatch, is_catch_all},
     inventory::Inventory,
     issue::Issue,
-    wording::{quoted_list, the_resources},
+    wording::{format_resources, quoted_list},
 };
 use crate::condition::{Matcher, Mode, Outline};
 
@@ -40,7 +40,7 @@ impl ToolNames<'_, '_> {
             match matched {
                 EntryMatch::Nothing if !is_catch_all(entry) => {
                     let is_error = matches_nothing || !entry.contains('*');
-                    let issue = self.unmatched(field, entry, is_error);
+                    let issue = self.unmatched_tool_issue(field, entry, is_error);
                     self.issues.push(issue);
                 }
                 EntryMatch::OtherCase(name) => {
@@ -54,7 +54,8 @@ impl ToolNames<'_, '_> {
             }
         }
 
-        // Without `resources`, a listed name is assumed to refer to the resource that lists it.
+        // Warn about missing tool lists only if the rule has `resources`. Otherwise, assume that a
+        // tool name refers to the resource that lists it.
         let is_reported = coverage.entries.contains(&EntryMatch::Nothing);
         let names_tools = entries.iter().any(|entry| !is_catch_all(entry));
         if self.rule.resources.is_some()
@@ -62,14 +63,22 @@ impl ToolNames<'_, '_> {
             && !is_reported
             && names_tools
         {
-            let message = format!("The rule's tools are partly unchecked, {}", no_list(coverage));
+            let message = format!(
+                "The rule's tools are partly unchecked, {}",
+                explain_missing_list(coverage)
+            );
             self.issues.push(Issue::warning("tools", message));
         }
     }
 
-    /// Describes a name or pattern that matches no listed tool. While some resource has no tool
-    /// list, only an evident typo can be an error.
-    fn unmatched(&mut self, field: String, entry: &str, is_error: bool) -> Issue<'static> {
+    /// Builds the issue for a name or pattern that matches no listed tool. If some resource has no
+    /// tool list, the tool may exist there, so only an obvious typo is an error.
+    fn unmatched_tool_issue(
+        &mut self,
+        field: String,
+        entry: &str,
+        is_error: bool,
+    ) -> Issue<'static> {
         let coverage = self.coverage;
         let names = coverage.all_tools().map(|tool| tool.name.as_str());
         let mut hint = self.inventory.speller.hint(entry, names);
@@ -87,11 +96,14 @@ impl ToolNames<'_, '_> {
                 return Issue::new(Level::Error, field, message);
             }
 
-            let message = format!("The tool {entry:?} is unchecked, {}{hint}", no_list(coverage));
+            let message = format!(
+                "The tool {entry:?} is unchecked, {}{hint}",
+                explain_missing_list(coverage)
+            );
             return Issue::warning(field, message);
         }
 
-        let resources = the_resources(&coverage.listed_resources());
+        let resources = format_resources(&coverage.listed_resources());
         let fix = if hint.is_empty() { self.fix_without_hint(entry) } else { hint };
         let level = if is_error { Level::Error } else { Level::Warning };
         Issue::new(level, field, format!("{entry:?} matches no tool of {resources}.{fix}"))
@@ -100,7 +112,7 @@ impl ToolNames<'_, '_> {
     /// Whether the entry is probably a typo, rather than a tool of a resource without a tool list.
     fn is_mistyped(&mut self, entry: &str) -> bool {
         let names = self.coverage.all_tools().map(|tool| tool.name.as_str());
-        self.rule.resources.is_none() && self.inventory.speller.mistyped(entry, names).is_some()
+        self.rule.resources.is_none() && self.inventory.speller.correct_typo(entry, names).is_some()
     }
 
     fn fix_without_hint(&mut self, entry: &str) -> String {
@@ -140,7 +152,10 @@ impl ToolNames<'_, '_> {
                      remove it; exceptions are case-sensitive."
                 )
             } else {
-                format!("The exception {entry:?} is unchecked, {}{hint}", no_list(coverage))
+                format!(
+                    "The exception {entry:?} is unchecked, {}{hint}",
+                    explain_missing_list(coverage)
+                )
             };
             self.issues.push(Issue::warning(format!("except_tools[{index}]"), message));
         }
@@ -158,10 +173,10 @@ impl ToolNames<'_, '_> {
             let message = if coverage.listed.is_empty() {
                 format!(
                     "{entry:?} can only exempt listed tools, and is unchecked {}",
-                    no_list(coverage)
+                    explain_missing_list(coverage)
                 )
             } else {
-                let resources = the_resources(&coverage.listed_resources());
+                let resources = format_resources(&coverage.listed_resources());
                 let hint = self.inventory.speller.hint(entry, scopes(coverage));
                 format!("{entry:?} matches no scope of {resources}.{hint} Correct or remove it.")
             };
@@ -241,7 +256,7 @@ impl ToolNames<'_, '_> {
         }
 
         let is_name = matches!(matcher.mode, Mode::Equals);
-        let mut issue = self.unmatched(field.to_owned(), text, is_name);
+        let mut issue = self.unmatched_tool_issue(field.to_owned(), text, is_name);
         if is_name && text.contains('*') {
             issue.message += " Here, * is not a wildcard; use startsWith or endsWith.";
         }
@@ -256,14 +271,14 @@ fn scopes<'a>(coverage: &Coverage<'a>) -> impl Iterator<Item = &'a str> {
 }
 
 /// Returns the "because …" clause and the fix for a warning about a missing tool list.
-pub fn no_list(coverage: &Coverage<'_>) -> String {
+pub fn explain_missing_list(coverage: &Coverage<'_>) -> String {
     if coverage.unlisted.is_empty() {
         return "because the rule covers no registered resource that lists it. Register the \
                 resource with its tools."
             .to_owned();
     }
 
-    let resources = the_resources(&coverage.unlisted);
+    let resources = format_resources(&coverage.unlisted);
     let narrow = if coverage.listed.is_empty() { "" } else { ", or narrow the rule's resources" };
     format!(
         "because there is no tool list for {resources}. Add one (`authrai resource tools URL` \

@@ -1,5 +1,5 @@
-//! Lists and spelling suggestions for messages. Names are always quoted and escaped, since tenants
-//! and MCP servers choose them.
+//! Formats lists and spelling suggestions for messages. Names are always quoted and escaped, since
+//! tenants and MCP servers choose them.
 
 use std::fmt::Display;
 
@@ -33,7 +33,7 @@ pub fn quoted_list<'a>(count: usize, names: impl IntoIterator<Item = &'a str>) -
 }
 
 /// Returns `the resource "a"` or `the resources "a" and "b"`.
-pub fn the_resources(resources: &[&ProtectedResource]) -> String {
+pub fn format_resources(resources: &[&ProtectedResource]) -> String {
     let names = resources.iter().map(|resource| resource.name.as_str());
     let plural = if resources.len() == 1 { "" } else { "s" };
     format!("the resource{plural} {}", quoted_list(resources.len(), names))
@@ -44,9 +44,9 @@ pub fn fold_name(name: &str) -> String {
     name.chars().filter(|c| !matches!(c, '_' | '-')).flat_map(char::to_lowercase).collect()
 }
 
-/// Suggests names.
+/// Suggests corrections for misspelled names.
 pub struct Speller {
-    /// Separate from the checks' budget, so that suggestions cannot exhaust it.
+    /// Suggestions have their own budget, so that they cannot exhaust the budget for checks.
     budget: Budget,
 }
 
@@ -90,7 +90,7 @@ impl Speller {
     }
 
     /// Returns the nearest candidate if it is at most one edit away from `name`.
-    pub fn mistyped<'a>(
+    pub fn correct_typo<'a>(
         &mut self,
         name: &str,
         candidates: impl IntoIterator<Item = &'a str>,
@@ -99,7 +99,7 @@ impl Speller {
         (strsim::osa_distance(&fold_name(name), &fold_name(nearest)) <= 1).then_some(nearest)
     }
 
-    /// Whether a search that takes `steps` is affordable.
+    /// Charges `steps` for a search. Returns `false` if too few steps are left.
     pub fn can_search(&mut self, steps: usize) -> bool {
         self.budget.spend(steps).is_ok()
     }
