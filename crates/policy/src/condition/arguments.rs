@@ -1,4 +1,4 @@
-//! Reads the objects in a call's arguments as the tool will.
+//! Reads the objects in a call's arguments the same way that the tool will read them.
 //!
 //! All member access goes through [`Object::member`]. It supplies the declared default for an
 //! omitted member, and fails if the object has another spelling of the name.
@@ -41,7 +41,7 @@ pub fn of_call<'a>(input: &PolicyInput<'a>) -> Result<Value<'a>, Cause> {
     value_of(call.arguments, signature.map_or_else(Property::undeclared, Signature::arguments))
 }
 
-/// Returns the value of arguments that may have been recorded only in part.
+/// Converts arguments to a value. Arguments replayed from the audit log may be incomplete.
 fn value_of<'a>(visible: &'a Visible, declared: Property<'a>) -> Result<Value<'a>, Cause> {
     match visible {
         Visible::NotRecorded => Err(Cause::NotRecorded),
@@ -90,12 +90,12 @@ impl<'a> Object<'a> {
             Members::Default(members) => members.len(),
             Members::Recorded(_) => return Err(Cause::NotRecorded),
         };
-        Ok(given + self.defaulted(meter)?.len())
+        Ok(given + self.defaulted_names(meter)?.len())
     }
 
     /// Returns the names of the members, including omitted ones that have a default.
     pub fn names(&self, meter: &mut Meter) -> Result<BTreeSet<&str>, Cause> {
-        let mut names: BTreeSet<&str> = self.defaulted(meter)?.into_iter().collect();
+        let mut names: BTreeSet<&str> = self.defaulted_names(meter)?.into_iter().collect();
         let given: Box<dyn Iterator<Item = &String>> = match &self.members {
             Members::Json(members) => Box::new(members.keys()),
             Members::Default(members) => Box::new(members.keys()),
@@ -110,7 +110,7 @@ impl<'a> Object<'a> {
     }
 
     /// Returns the names that the call omits and that have a default.
-    fn defaulted(&self, meter: &mut Meter) -> Result<Vec<&'a str>, Cause> {
+    fn defaulted_names(&self, meter: &mut Meter) -> Result<Vec<&'a str>, Cause> {
         if self.declared.has_unlisted_defaults() {
             return Err(Cause::UnknownDefault);
         }

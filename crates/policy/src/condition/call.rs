@@ -32,7 +32,7 @@ const REGEX_STATES_PER_STEP: u64 = 16;
 /// Maximum length of a formatted number. A double can have about 330 digits.
 const NUMBER_TEXT_BYTES: u64 = 400;
 
-/// The result's shape and the worst-case cost, excluding operands.
+/// An operation's result shape, and its worst-case cost without that of evaluating its operands.
 pub type Signature = (Shape, u64);
 
 /// Returns the cost of reading or copying `bytes` bytes, in steps.
@@ -73,7 +73,7 @@ impl Visitor for ClassCounter {
             flags.and_then(|flags| flags.flag_state(ast::Flag::CaseInsensitive)).is_some();
 
         let needs_folding = match part {
-            // The outermost class is folded before it is negated.
+            // Ignore the outermost class's negation, since the compiler folds case before negating.
             Ast::ClassBracketed(class) => !is_ascii_set(&class.kind),
             _ => matches!(part, Ast::ClassUnicode(_)),
         };
@@ -139,7 +139,7 @@ impl Pattern {
         (bytes + 1).saturating_mul(per_byte)
     }
 
-    /// Like [`Self::search_cost`], plus a fixed cost for the states, since they stay in memory.
+    /// Like [`Self::search_cost`], plus one step per automaton state for the memory it occupies.
     pub fn nominal_cost(&self, bytes: u64) -> u64 {
         self.search_cost(bytes).saturating_add(self.states)
     }
@@ -152,8 +152,8 @@ fn regex_error(size_limit: Option<usize>) -> String {
     }
 }
 
-/// Compiles a regular expression within the limits, using only NFA engines. The others are faster
-/// on long strings, but their tables are many times larger than a short expression.
+/// Compiles a regular expression within the size limit, using only NFA engines. The DFA engines are
+/// faster on long strings, but their tables take a lot of memory even for a short expression.
 pub fn regex(text: &str) -> Result<Regex, String> {
     let config = meta::Config::new()
         .nfa_size_limit(Some(limits::CONDITION_REGEX_MAX_BYTES))
@@ -197,7 +197,7 @@ fn binary(name: &str, left: &Shape, right: &Shape) -> Option<Signature> {
             let ordered = !matches!(left, Shape::List(..) | Shape::Map(..));
             (ordered && left.same_type(right)).then_some((Shape::Bool, scan_cost(bytes)))
         }
-        op::IN => contained(left, right).map(|steps| (Shape::Bool, steps)),
+        op::IN => membership_cost(left, right).map(|steps| (Shape::Bool, steps)),
         op::INDEX => index(left, right).map(|shape| (shape, scan_cost(bytes))),
         op::ADD => add(left, right).map(|shape| (shape, scan_cost(bytes))),
         op::SUBSTRACT => subtract(left, right).map(|shape| (shape, 1)),
@@ -210,7 +210,7 @@ fn binary(name: &str, left: &Shape, right: &Shape) -> Option<Signature> {
     }
 }
 
-fn contained(item: &Shape, container: &Shape) -> Option<u64> {
+fn membership_cost(item: &Shape, container: &Shape) -> Option<u64> {
     match container {
         Shape::List(len, Some(element)) if item.same_type(element) => {
             let comparison = scan_cost(item.bytes().min(element.bytes()));

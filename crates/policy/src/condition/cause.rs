@@ -1,4 +1,4 @@
-//! What can go wrong in one operation of a condition.
+//! The reasons why an operation in a condition can fail.
 //!
 //! A [`Cause`] holds no values, so a message cannot echo anything that a caller sent.
 
@@ -6,7 +6,7 @@ use authrai_core::{limits, person::UnknownGroups, policy::EvaluationErrorKind as
 
 use super::value::Value;
 
-/// What went wrong in one operation. Strings are type names.
+/// Why an operation failed. The string fields hold type names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Cause {
     Missing,
@@ -14,7 +14,7 @@ pub enum Cause {
     UnknownDefault,
     Null,
     ContainsNull,
-    /// The rule would be stricter if a `null` stood for the argument's default.
+    /// An argument is `null`, and using its default instead would give a stricter result.
     NullForDefault,
     /// A value is, or contains, a number beyond 2^53.
     LargeNumber,
@@ -36,7 +36,7 @@ pub enum Cause {
     ConditionLimit,
     CallLimit,
     Wildcard,
-    /// The requested scopes cover a list without being equal to it.
+    /// The requested scopes include every scope in a list, but do not equal that list.
     CoversList,
     UnknownGroups(UnknownGroups),
     NotRecorded,
@@ -74,7 +74,7 @@ impl Cause {
         }
     }
 
-    /// Returns a clause about `subject`, the value to which `function` was applied.
+    /// Formats the error message. `subject` names the value to which `function` was applied.
     pub(super) fn describe(self, subject: &str, function: &str) -> String {
         const NULL_TESTS: &str = "which only `== null` and `!= null` can test";
 

@@ -211,7 +211,7 @@ impl Checker {
                 Ok(Part { shape, steps: operand.steps + 2 })
             }
             Shape::Dynamic(_, bytes) => {
-                // `has()` compares the name with every other member's, ignoring case.
+                // `has()` scans all member names for other spellings, so charge for that too.
                 let scan = if select.test { dynamic::read_cost(&operand.shape) } else { 0 };
                 let shape = selection_shape(select, Shape::json(bytes));
                 Ok(Part { shape, steps: operand.steps + 2 + scan })
@@ -262,7 +262,7 @@ impl Checker {
         let steps = parts.iter().fold(guard_steps, |sum, (_, steps)| sum.saturating_add(*steps));
         let operands: Vec<_> = parts.into_iter().map(|(shape, _)| shape).collect();
         if call.func_name == operators::CONDITIONAL {
-            return alternative(part.id, &operands, steps);
+            return check_conditional(part.id, &operands, steps);
         }
 
         let Some((shape, call_steps)) = signature(call, &operands) else {
@@ -303,7 +303,7 @@ impl Checker {
         } else if call.target.is_none()
             && call::is_function(name)
             && call.args.iter().all(|argument| matches!(argument.expr, Expr::Literal(_)))
-            && let Some(reason) = failure(part.clone())
+            && let Some(reason) = constant_call_error(part.clone())
         {
             return error(part.id, format!("this is not a valid {name}: {reason}"));
         }
@@ -339,7 +339,8 @@ impl Checker {
     }
 
     fn check_loop_variable(&self, at: u64, expr: &ComprehensionExpr) -> Result<(), PartError> {
-        // The checks in `wildcards` follow a scope through only one loop. Calls have no scopes.
+        // The checks in `wildcards` cannot track a scope through nested loops. Call rules may nest
+        // loops, because they cannot read scopes.
         if self.stage == Stage::Token && !self.variables.is_empty() {
             return error(
                 at,
@@ -422,7 +423,7 @@ impl Checker {
     }
 }
 
-/// Returns the shape of `select`: its field's, or a bool if it is a `has()` test.
+/// Returns the shape of `select`, which is a bool for a `has()` test and `field` otherwise.
 fn selection_shape(select: &SelectExpr, field: Shape) -> Shape {
     if select.test { Shape::Bool } else { field }
 }
@@ -437,8 +438,8 @@ fn join_elements(left: &Shape, right: &Shape) -> Option<Shape> {
 
 /// Returns the result and cost of `call`, or `None` if it does not accept these operands.
 fn signature(call: &CallExpr, operands: &[Shape]) -> Option<Signature> {
-    // Loop items are assumed to share the JSON's bytes evenly, but an indexed element could hold
-    // all of them.
+    // Bypass `dynamic::signature` when indexing JSON. It assumes that all items are the same size,
+    // but the indexed item could be as large as the whole value.
     if call.func_name == operators::INDEX && operands.first().is_some_and(Shape::is_dynamic) {
         return static_signature(call, operands);
     }
@@ -472,7 +473,7 @@ fn check_no_scopes(at: u64, operands: &[IdedExpr]) -> Result<(), PartError> {
 }
 
 /// Evaluates a constant call and returns its error, if any.
-fn failure(mut call: IdedExpr) -> Option<String> {
+fn constant_call_error(mut call: IdedExpr) -> Option<String> {
     rewrite(&mut call);
     Some(match Value::resolve(&call, &FUNCTIONS).err()? {
         ExecutionError::FunctionError { message, .. } => message,
@@ -488,7 +489,7 @@ fn too_expensive(steps: u64) -> String {
     )
 }
 
-fn alternative(at: u64, operands: &[Shape], steps: u64) -> CheckResult {
+fn check_conditional(at: u64, operands: &[Shape], steps: u64) -> CheckResult {
     let [test @ (Shape::Bool | Shape::Dynamic(..)), yes, no] = operands else {
         return error(at, "the value before the `?` must be a bool");
     };

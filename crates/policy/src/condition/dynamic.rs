@@ -1,7 +1,7 @@
 //! Types and costs for a call's arguments, whose types are only known at runtime.
 //!
-//! A call is accepted if it works for at least one JSON type, and is charged for the most expensive
-//! one. Any other type causes a runtime error.
+//! An operation is accepted if it works for at least one JSON type, and is charged for the most
+//! expensive such type. An argument of an unsupported type causes a runtime error.
 
 use super::{
     call::{Signature, scan_cost},
@@ -21,9 +21,9 @@ pub fn signature(
     let (shape, steps) = combinations(operands)
         .iter()
         .filter_map(|operands| static_signature(operands))
-        .reduce(either)?;
+        .reduce(join_signatures)?;
 
-    // One item of a joined list could hold all of its bytes, so treat it as JSON too.
+    // A single item could make up almost all of a concatenated list, so treat the list as JSON too.
     let shape = match shape {
         Shape::List(..) => Shape::json(operands.iter().map(Shape::text_bytes).sum()),
         other => other,
@@ -31,10 +31,10 @@ pub fn signature(
     Some((shape, steps.saturating_add(operands.iter().map(read_cost).sum())))
 }
 
-/// Returns the cost of using a value that may be large. It is charged to the operation that uses
-/// the value, so that a path is charged only once.
+/// Returns the cost of using a value that may be large. The operation that uses the value pays this
+/// cost, so a path such as `a.b.c` is charged once rather than once per segment.
 pub fn read_cost(value: &Shape) -> u64 {
-    // Comparing many small objects takes longer than scanning their bytes.
+    // Add 50%, because comparing many small objects takes longer than scanning their bytes.
     if value.is_dynamic() { scan_cost(value.bytes()).saturating_mul(3) / 2 } else { 0 }
 }
 
@@ -43,7 +43,7 @@ fn combinations(operands: &[Shape]) -> Vec<Vec<Shape>> {
     let mut combinations = vec![Vec::new()];
     for operand in operands {
         let prefixes = std::mem::take(&mut combinations);
-        for shape in possible(operand) {
+        for shape in possible_shapes(operand) {
             for prefix in &prefixes {
                 combinations.push([prefix.as_slice(), std::slice::from_ref(&shape)].concat());
             }
@@ -53,7 +53,7 @@ fn combinations(operands: &[Shape]) -> Vec<Vec<Shape>> {
 }
 
 /// Returns the shapes an operand may have at runtime. Objects are treated like lists.
-fn possible(operand: &Shape) -> Vec<Shape> {
+fn possible_shapes(operand: &Shape) -> Vec<Shape> {
     match (operand, operand.elements()) {
         (Shape::Dynamic(_, bytes), Some((count, item))) => {
             vec![
@@ -69,7 +69,7 @@ fn possible(operand: &Shape) -> Vec<Shape> {
 }
 
 /// Returns a signature that bounds both alternatives.
-fn either((left, left_steps): Signature, (right, right_steps): Signature) -> Signature {
+fn join_signatures((left, left_steps): Signature, (right, right_steps): Signature) -> Signature {
     let shape =
         left.join(&right).unwrap_or_else(|| Shape::json(left.text_bytes().max(right.text_bytes())));
     (shape, left_steps.max(right_steps))

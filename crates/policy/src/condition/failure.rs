@@ -16,7 +16,8 @@ use super::{
 /// Longer paths are truncated, so that a message with two paths still has room for the cause.
 const PATH_SHOWN_MAX_BYTES: usize = 120;
 
-/// A cause and the node where it occurred. Formatted lazily, since a loop can absorb thousands.
+/// A cause and the node where it occurred. The message is formatted lazily, since a loop can
+/// produce and discard thousands of errors.
 #[derive(Debug, Clone, Copy)]
 pub struct NodeError<'a> {
     pub cause: Cause,
@@ -38,8 +39,8 @@ impl Cause {
 }
 
 impl NodeError<'_> {
-    /// Chooses between this error and an `earlier` one. An unrecorded value wins, because the real
-    /// value might have absorbed the other error.
+    /// Chooses whether to report this error or an `earlier` one. The earlier error wins unless this
+    /// one is `NotRecorded`, since the unrecorded value might have made that error irrelevant.
     pub fn after(self, earlier: Option<Self>) -> Self {
         match earlier {
             Some(earlier) if self.cause != Cause::NotRecorded => earlier,
@@ -68,7 +69,7 @@ impl From<NodeError<'_>> for Failure {
 
         Self {
             kind: cause.kind(),
-            argument: sources.first().and_then(Source::argument).map(shortened),
+            argument: sources.first().and_then(Source::argument).map(truncate_path),
             detail: cause.describe(&subject, function),
         }
     }
@@ -101,11 +102,11 @@ impl Failure {
 }
 
 fn name_of(source: &Source) -> String {
-    let path = shortened(&source.path);
+    let path = truncate_path(&source.path);
     if source.is_derived { format!("a value computed from {path}") } else { path }
 }
 
-fn shortened(path: &str) -> String {
+fn truncate_path(path: &str) -> String {
     if path.len() <= PATH_SHOWN_MAX_BYTES {
         return path.to_owned();
     }

@@ -18,7 +18,7 @@ pub enum Stage {
 }
 
 impl Stage {
-    /// Rejects a field that belongs to the other stage.
+    /// Rejects a field that is not available at this stage.
     pub(super) fn check_field(self, record: &str, field: &str) -> Result<(), String> {
         match (self, record, field) {
             (Self::Token, "call", _) => {

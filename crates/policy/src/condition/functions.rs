@@ -1,8 +1,9 @@
 //! Conversions and time functions, which the `cel` crate evaluates.
 //!
-//! Some are replaced, because the crate deviates from the language definition (`doc/langdef.md` in
-//! cel-spec). It does not allow overriding its functions, so these use internal names that no
-//! condition can spell. `rewrite` substitutes them into the syntax tree.
+//! We replace some of them, because the crate deviates from the language definition
+//! (`doc/langdef.md` in cel-spec). The crate does not allow overriding its functions, so the
+//! replacements have internal names that cannot be written in a condition. `rewrite` substitutes
+//! those names into the syntax tree.
 
 use std::sync::{Arc, LazyLock};
 
@@ -20,7 +21,7 @@ use super::{
     value::Value as Operand,
 };
 
-/// The crate's functions and our replacements, and no variables.
+/// A context with the `cel` crate's functions and our replacements. It has no variables.
 pub static FUNCTIONS: LazyLock<Context<'static, 'static>> = LazyLock::new(|| {
     let environment = Env::default().with_optional_support(false).with_stdlib();
     let mut context = Context::with_env(Arc::new(environment));
@@ -73,16 +74,16 @@ impl LibraryFunction {
         let mut context = FUNCTIONS.new_inner_scope();
         let mut args = Vec::with_capacity(operands.len());
         for (name, operand) in ["first", "second"].into_iter().zip(operands) {
-            context.add_variable_from_value(name, exported(operand, meter)?);
+            context.add_variable_from_value(name, to_cel_value(operand, meter)?);
             args.push(IdedExpr { id: 0, expr: Expr::Ident(name.to_owned()) });
         }
 
         let target = self.is_method.then(|| Box::new(args.remove(0)));
         let call = Expr::Call(CallExpr { func_name: self.name.to_owned(), target, args });
 
-        // The crate's errors contain values, so only their class is kept.
+        // The crate's errors may contain argument values, so keep only the kind of error.
         match Value::resolve(&IdedExpr { id: 0, expr: call }, &context) {
-            Ok(value) => imported(value),
+            Ok(value) => from_cel_value(value),
             Err(ExecutionError::NoSuchOverload(_)) if let [operand, ..] = operands => {
                 Err(Cause::Operand(operand.type_name()))
             }
@@ -91,7 +92,7 @@ impl LibraryFunction {
     }
 }
 
-fn exported(operand: &Operand<'_>, meter: &mut Meter) -> Result<Value, Cause> {
+fn to_cel_value(operand: &Operand<'_>, meter: &mut Meter) -> Result<Value, Cause> {
     match operand {
         Operand::Bool(truth) => Ok(Value::Bool(*truth)),
         Operand::Int(integer) => Ok(Value::Int(*integer)),
@@ -109,7 +110,7 @@ fn exported(operand: &Operand<'_>, meter: &mut Meter) -> Result<Value, Cause> {
     }
 }
 
-fn imported<'a>(value: Value) -> Result<Operand<'a>, Cause> {
+fn from_cel_value<'a>(value: Value) -> Result<Operand<'a>, Cause> {
     match value {
         Value::Int(integer) => Ok(Operand::Int(integer)),
         Value::Float(fraction) => Ok(Operand::Double(fraction)),
@@ -153,7 +154,7 @@ pub fn replacement(name: &str) -> Option<&'static str> {
     REPLACEMENTS.iter().find(|(replaced, ..)| *replaced == name).map(|(_, internal, _)| *internal)
 }
 
-/// Requires the whole string to be a duration. The crate ignores trailing garbage.
+/// Implements `duration()`. Unlike the `cel` crate's version, it rejects trailing garbage.
 fn duration(operand: Value) -> Evaluated {
     let text = match operand {
         Value::String(text) => text,
@@ -178,7 +179,7 @@ fn nanoseconds(text: &str) -> Option<i64> {
         let (number, after) = rest.split_at(rest.find(|c| !is_number_char(c))?);
         let (unit, after) = after.split_at(after.find(is_number_char).unwrap_or(after.len()));
         let (_, unit) = UNITS.iter().find(|(name, _)| *name == unit)?;
-        sum = sum.checked_add(times(number, *unit)?)?;
+        sum = sum.checked_add(multiply_decimal(number, *unit)?)?;
 
         if after.is_empty() {
             let signed = if text.starts_with('-') { -sum } else { sum };
@@ -193,7 +194,7 @@ const fn is_number_char(c: char) -> bool {
 }
 
 /// Multiplies a decimal number by `unit`, without the rounding errors of a double.
-fn times(number: &str, unit: i128) -> Option<i128> {
+fn multiply_decimal(number: &str, unit: i128) -> Option<i128> {
     let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
     if fraction.contains('.') {
         return None;
@@ -204,11 +205,12 @@ fn times(number: &str, unit: i128) -> Option<i128> {
     Some(digits.checked_mul(unit)? / 10_i128.pow(fraction.len() as u32))
 }
 
-/// Converts to UTC. The crate keeps the string's offset, and so returns local hours.
+/// Implements `timestamp()`, converting to UTC. The `cel` crate's version keeps the string's
+/// offset, which would make accessors such as `getHours` return local time.
 fn timestamp(operand: Value) -> Evaluated {
     let time = match operand {
         Value::Int(seconds) => DateTime::from_timestamp(seconds, 0),
-        // The parser also accepts a space instead of `T`, and a Unicode minus sign.
+        // Exclude two forms that chrono would accept: a space for `T`, and a Unicode minus sign.
         Value::String(text) if text.is_ascii() && !text.contains(' ') => {
             DateTime::parse_from_rfc3339(&text).ok().map(|time| time.to_utc())
         }
@@ -229,7 +231,7 @@ fn timestamp(operand: Value) -> Evaluated {
     Err(failure("timestamp", expected))
 }
 
-/// Fails on numbers too large for a double. The crate returns infinity.
+/// Implements `double()`. Fails on overflow, whereas the `cel` crate's version returns infinity.
 fn double(operand: Value) -> Evaluated {
     match operand {
         Value::Int(whole) => Ok(Value::Float(whole as f64)),
@@ -245,7 +247,8 @@ fn double(operand: Value) -> Evaluated {
     }
 }
 
-/// Returns only the millisecond component. The crate returns a duration's total milliseconds.
+/// Implements `getMilliseconds()`. Returns only the millisecond component, whereas the `cel`
+/// crate's version returns a duration's total milliseconds.
 #[expect(clippy::needless_pass_by_value, reason = "the table of functions has one signature")]
 fn milliseconds(operand: Value) -> Evaluated {
     match operand {
@@ -259,8 +262,8 @@ fn failure(function: &str, expected: &str) -> ExecutionError {
     ExecutionError::function_error(function, expected)
 }
 
-/// Whether a time zone is a name, or an offset with two-digit hours and minutes. The crate also
-/// accepts an empty name and any number of digits.
+/// Whether `text` is a name, or an offset with two-digit hours and minutes. This is stricter than
+/// the `cel` crate, which accepts an empty name and any number of digits.
 pub fn is_time_zone(text: &str) -> bool {
     match text.strip_prefix(['+', '-']).unwrap_or(text).split_once(':') {
         Some((hours, minutes)) => is_two_digits(hours) && is_two_digits(minutes),

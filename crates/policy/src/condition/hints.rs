@@ -17,7 +17,7 @@ pub fn for_syntax(text: &str, error: &str) -> Option<&'static str> {
         );
     }
 
-    // After splitting at quotes, every other piece is a string literal. Skip those.
+    // After splitting at quotes, code and string literals alternate. Keep only the code.
     let mut code = text.split(['\'', '"']).step_by(2).flat_map(str::split_whitespace);
     code.find_map(|word| match word.trim_start_matches('(').to_lowercase().as_str() {
         "and" | "&" => Some("join conditions with `&&`"),

@@ -1,7 +1,7 @@
 //! Runs a compiled condition.
 //!
-//! As in CEL, `&&`, `||`, `all` and `exists` absorb an error if its value could not have changed
-//! their result. Every other operation fails if an operand does.
+//! As in CEL, `&&`, `||`, `all` and `exists` ignore an error in one operand if another operand
+//! determines the result. All other operations fail if any operand fails.
 
 use authrai_core::limits;
 use authrai_token::visible::Visible;
@@ -28,7 +28,7 @@ pub struct Interpreter<'a, 's> {
     items: Vec<Value<'a>>,
     /// The first member that was `null` although it has a default, and where it was read.
     ambiguous_null: Option<(&'a Json, &'a Node)>,
-    /// Whether that member is read as its default.
+    /// Whether `ambiguous_null` is replaced by its default, which happens in the second pass.
     replaces_nulls: bool,
 }
 
@@ -38,7 +38,7 @@ impl<'a, 's> Interpreter<'a, 's> {
         Self { input, session, items: Vec::new(), ambiguous_null: None, replaces_nulls: false }
     }
 
-    /// Evaluates a whole condition or cost. Greater results are stricter.
+    /// Evaluates a whole condition or cost. `T` must be ordered so that greater means stricter.
     ///
     /// Many servers replace a `null` with the argument's default, so `force != null && force` could
     /// be evaded. Evaluation therefore fails if using the default would give a stricter result.
@@ -70,7 +70,7 @@ impl<'a, 's> Interpreter<'a, 's> {
 
     /// Evaluates `node`, which must be present, and neither `null` nor a large number.
     fn value(&mut self, node: &'a Node) -> Evaluated<'a, Value<'a>> {
-        match self.optional(node)? {
+        match self.evaluate_optional(node)? {
             None => Err(Cause::Missing.at(node)),
             Some(Value::Null) => Err(Cause::Null.at(node)),
             Some(Value::LargeNumber) => Err(Cause::LargeNumber.at(node)),
@@ -86,8 +86,8 @@ impl<'a, 's> Interpreter<'a, 's> {
         }
     }
 
-    /// Evaluates `node`. Returns `None` if it is a member that its object lacks.
-    fn optional(&mut self, node: &'a Node) -> Evaluated<'a, Option<Value<'a>>> {
+    /// Evaluates `node`. Returns `None` if it reads a member that does not exist.
+    fn evaluate_optional(&mut self, node: &'a Node) -> Evaluated<'a, Option<Value<'a>>> {
         self.charge(1, node)?;
 
         let value = match node {
@@ -111,11 +111,11 @@ impl<'a, 's> Interpreter<'a, 's> {
                 member => Value::Bool(member.is_some()),
             },
             Node::IsNull(operand) => {
-                Value::Bool(matches!(self.optional(operand)?, None | Some(Value::Null)))
+                Value::Bool(matches!(self.evaluate_optional(operand)?, None | Some(Value::Null)))
             }
             Node::Not(operand) => Value::Bool(!self.truth(operand)?),
-            Node::And(operands) => Value::Bool(self.connective(operands, false)?),
-            Node::Or(operands) => Value::Bool(self.connective(operands, true)?),
+            Node::And(operands) => Value::Bool(self.evaluate_connective(operands, false)?),
+            Node::Or(operands) => Value::Bool(self.evaluate_connective(operands, true)?),
             Node::Choice(operands) => {
                 let [test, yes, no] = &**operands;
                 let branch = if self.truth(test)? { yes } else { no };
@@ -129,7 +129,7 @@ impl<'a, 's> Interpreter<'a, 's> {
                 }
                 other => return Err(Cause::expected("a string", &other).at(operand)),
             },
-            Node::Guarded(guarded) => self.guarded(guarded)?,
+            Node::Guarded(guarded) => self.evaluate_guarded(guarded)?,
             Node::Unary(function, operand) => {
                 let operand = self.value(operand)?;
                 operators::unary(*function, &operand, self.session)
@@ -155,7 +155,7 @@ impl<'a, 's> Interpreter<'a, 's> {
 
         match (&container, &key) {
             (Value::Object(object), Value::Text(name)) => {
-                self.argument(object, name, node).map_err(|cause| cause.at(node))
+                self.read_argument(object, name, node).map_err(|cause| cause.at(node))
             }
             (Value::Metadata(entries), Value::Text(name)) => {
                 Ok(entries.get(&**name).map(|text| Value::from(text.as_str())))
@@ -176,7 +176,7 @@ impl<'a, 's> Interpreter<'a, 's> {
         }
     }
 
-    fn argument(
+    fn read_argument(
         &mut self,
         object: &Object<'a>,
         name: &str,
@@ -201,8 +201,8 @@ impl<'a, 's> Interpreter<'a, 's> {
         };
         let Some(sent) = sent else { return Ok(member) };
 
-        // The two passes in `run` handle only one ambiguous null, since a server may replace some
-        // nulls but not others.
+        // `run` can try both interpretations of only one null. A server may replace some nulls but
+        // not others, so a second ambiguous null is an error.
         let (first, _) = *self.ambiguous_null.get_or_insert((sent, node));
         if !std::ptr::eq(first, sent) {
             return Err(Cause::NullForDefault);
@@ -214,8 +214,13 @@ impl<'a, 's> Interpreter<'a, 's> {
         Ok(member)
     }
 
-    /// Evaluates `&&` or `||`. An operand equal to `decisive` decides, even if the other one fails.
-    fn connective(&mut self, operands: &'a [Node; 2], decisive: bool) -> Evaluated<'a, bool> {
+    /// Evaluates `&&` or `||`. If either operand equals `decisive`, that is the result, even if the
+    /// other operand fails.
+    fn evaluate_connective(
+        &mut self,
+        operands: &'a [Node; 2],
+        decisive: bool,
+    ) -> Evaluated<'a, bool> {
         let mut undecided = Ok(!decisive);
         for operand in operands {
             match self.truth(operand) {
@@ -227,7 +232,7 @@ impl<'a, 's> Interpreter<'a, 's> {
         undecided
     }
 
-    fn guarded(&mut self, guarded: &'a Guarded) -> Evaluated<'a, Value<'a>> {
+    fn evaluate_guarded(&mut self, guarded: &'a Guarded) -> Evaluated<'a, Value<'a>> {
         let operand = self.value(&guarded.operand)?;
         let other = match &guarded.other {
             Some(other) => self.value(other)?,
@@ -241,8 +246,8 @@ impl<'a, 's> Interpreter<'a, 's> {
     }
 
     fn run_loop(&mut self, each: &'a Loop) -> Evaluated<'a, Value<'a>> {
-        // Unlike in CEL, looping over an object fails, because a tool may read its values as a
-        // list.
+        // Unlike in CEL, looping over an object is an error. The loop would see the object's keys,
+        // while the tool may treat its values as the list.
         let list = match self.value(&each.range)? {
             Value::List(list) => list,
             Value::Metadata(entries) => {
@@ -281,7 +286,7 @@ impl<'a, 's> Interpreter<'a, 's> {
         result
     }
 
-    /// Evaluates `all` or `exists`. An item for which `test` is `decisive` ends the search.
+    /// Evaluates `all` or `exists`, stopping at the first item for which `test` returns `decisive`.
     fn search(&mut self, list: &List<'a>, test: &'a Node, decisive: bool) -> Evaluated<'a, bool> {
         let mut undecided = Ok(!decisive);
         for item in list.items() {

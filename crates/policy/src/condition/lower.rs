@@ -59,7 +59,7 @@ impl Scope<'_> {
 
     fn select(&self, select: &SelectExpr) -> Option<Node> {
         if let Some((record, _)) = record(&select.operand.expr) {
-            // `rewrite` has replaced the tests of fields that can be empty.
+            // `rewrite` has already replaced `has()` on optional fields. The rest are always set.
             if select.test {
                 return Some(Node::Bool(true));
             }
@@ -146,7 +146,7 @@ impl Scope<'_> {
         Some(Node::Loop(Box::new(Loop { range, body })))
     }
 
-    /// `append` has the form `@result + [item]`.
+    /// Compiles the body of a `map` or `filter`. `append` has the form `@result + [item]`.
     fn collect(&self, test: Option<Node>, append: &IdedExpr) -> Option<Body> {
         let Expr::Call(call) = &append.expr else { return None };
         let Expr::List(appended) = &call.args.last()?.expr else { return None };

@@ -12,8 +12,9 @@ use super::{call::scan_cost, cause::Cause};
 pub struct Meter {
     condition_left: u64,
     call_left: u64,
-    /// The steps left for the attempt on this thread, or `None` once it has been abandoned.
-    /// Unlike the other two limits, this one never decides a rule.
+    /// The steps left for this attempt at evaluation, or `None` once it has been abandoned. Unlike
+    /// the other two limits, this one never affects a decision, because the caller discards the
+    /// results of an abandoned attempt.
     attempt_left: Option<u64>,
 }
 
@@ -27,7 +28,7 @@ impl Meter {
         }
     }
 
-    /// Whether the attempt ran out of steps. All results since then must be discarded.
+    /// Whether the attempt ran out of steps, in which case its results must be discarded.
     pub const fn is_abandoned(&self) -> bool {
         self.attempt_left.is_none()
     }
@@ -36,7 +37,7 @@ impl Meter {
         self.condition_left = limits::CONDITION_RUN_STEPS_MAX;
     }
 
-    /// Charges for an operation. One that exceeds a limit does not run, and is not charged.
+    /// Charges for an operation before it runs. Fails without charging if it would exceed a limit.
     pub(super) fn charge(&mut self, steps: u64) -> Result<(), Cause> {
         let condition_left = self.condition_left.checked_sub(steps).ok_or(Cause::ConditionLimit)?;
         let call_left = self.call_left.checked_sub(steps).ok_or(Cause::CallLimit)?;
@@ -52,7 +53,8 @@ impl Meter {
         self.charge(scan_cost(bytes as u64))
     }
 
-    /// Charges only the attempt. For work that is already bounded, and must not fail a condition.
+    /// Charges the attempt, but not the condition or the call. Use this for work that is already
+    /// bounded and must not cause a condition to fail.
     pub fn charge_attempt(&mut self, steps: u64) -> Result<(), Cause> {
         self.attempt_left = self.attempt_left.and_then(|left| left.checked_sub(steps));
         if self.is_abandoned() { Err(Cause::CallLimit) } else { Ok(()) }

@@ -8,8 +8,8 @@
 //! We use our own [`interpreter`], because the one in `cel` copies its inputs, cannot be
 //! interrupted, and leaks values into its errors. Ours borrows the arguments, charges a [`meter`]
 //! before each operation, and reports a [`Failure`] that names the argument. Conversions and time
-//! arithmetic are still delegated to `cel`. [`functions`] and [`re2`] correct its deviations from
-//! the CEL language definition.
+//! arithmetic are still delegated to `cel`. [`functions`] and [`re2`] correct that crate's
+//! deviations from the CEL language definition.
 
 mod arguments;
 mod call;
@@ -61,23 +61,23 @@ pub struct Condition {
     root: Node,
     /// The worst-case evaluation cost for arguments of the nominal size, in steps.
     pub steps: u64,
-    /// False if the expression certainly does not read `call.arguments`.
+    /// Whether the expression may read `call.arguments`. False positives are possible.
     pub(crate) may_read_arguments: bool,
 }
 
 impl Condition {
     /// Compiles a new condition. Must run [`on_parser_stack`], since the parser recurses deeply.
     pub(super) fn compile(text: &str, stage: Stage) -> Result<Self, ConditionError> {
-        Self::within(text, stage, limits::CONDITION_STEPS_MAX)
+        Self::compile_within(text, stage, limits::CONDITION_STEPS_MAX)
     }
 
     /// Compiles a stored condition without a cost limit. An earlier version may have computed a
     /// lower cost, and accepted conditions must stay valid.
     pub(super) fn compile_known(text: &str, stage: Stage) -> Result<Self, ConditionError> {
-        Self::within(text, stage, u64::MAX)
+        Self::compile_within(text, stage, u64::MAX)
     }
 
-    fn within(text: &str, stage: Stage, steps_max: u64) -> Result<Self, ConditionError> {
+    fn compile_within(text: &str, stage: Stage, steps_max: u64) -> Result<Self, ConditionError> {
         if text.len() > limits::CONDITION_MAX_BYTES {
             return Err(ConditionError {
                 position: None,

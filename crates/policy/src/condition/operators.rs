@@ -18,9 +18,10 @@ use super::{
     value::{List, Object, Value},
 };
 
-/// The cost of an item in a new list. Building costs more than reading, which bounds memory.
+/// The cost per item of building a list. It is higher than the cost of reading an item, so that the
+/// step limit also bounds memory use.
 pub const BUILT_ITEM_STEPS: u64 = 3;
-/// Bytes of a new string per step.
+/// How many bytes of a new string can be built in one step.
 const BUILT_BYTES_PER_STEP: usize = 16;
 
 /// An operator or function that evaluates all of its operands.
@@ -112,7 +113,7 @@ pub fn unary<'a>(
         (Function::Negate, Value::Int(integer)) => checked(integer.checked_neg()),
         (Function::Negate, Value::Double(fraction)) => Ok(Value::Double(-fraction)),
         (Function::RoundAwayFromZero, Value::Double(fraction)) => {
-            Ok(Value::Double(rounding::rounded(*fraction)))
+            Ok(Value::Double(rounding::round_away_from_zero(*fraction)))
         }
         (Function::RoundAwayFromZero, other) => Ok(other.clone()),
         (Function::Size, Value::Text(text)) => {
@@ -174,7 +175,9 @@ fn arithmetic<'a>(
         (Function::Subtract, Int(a), Int(b)) => checked(a.checked_sub(*b)),
         (Function::Multiply, Int(a), Int(b)) => checked(a.checked_mul(*b)),
         (Function::Divide, Int(a), Int(b)) => checked(a.checked_div(*b)),
-        (Function::DivideAwayFromZero, Int(a), Int(b)) => checked(rounding::divided(*a, *b)),
+        (Function::DivideAwayFromZero, Int(a), Int(b)) => {
+            checked(rounding::divide_away_from_zero(*a, *b))
+        }
         (Function::Remainder, Int(a), Int(b)) => checked(a.checked_rem(*b)),
         (Function::Add, Double(a), Double(b)) => Ok(Double(a + b)),
         (Function::Subtract, Double(a), Double(b)) => Ok(Double(a - b)),
@@ -296,7 +299,8 @@ fn is_in<'a>(
             Ok(is_found)
         }
         (Value::Text(key), Value::Metadata(entries)) => Ok(entries.contains_key(&**key)),
-        // Without a declaration, the rule's author may have expected a list.
+        // Test for a key only if the tool declares an object. Otherwise, the rule's author may have
+        // expected a list.
         (Value::Text(name), Value::Object(object)) if object.is_declared() => {
             match object.member(name, session)? {
                 Some(Value::Null) => Err(Cause::ContainsNull),

@@ -31,7 +31,7 @@ pub enum Form {
     Literal(Literal),
     /// `call.arguments`.
     Arguments,
-    /// Any other variable, such as `agent.name`, or an item of one that is a list.
+    /// Any other variable, such as `agent.name`. Also stands for an item of a list variable.
     Variable(String, VariableType),
     /// An enclosing loop's variable.
     Item(String),
@@ -72,7 +72,7 @@ pub enum VariableType {
     Unknown,
 }
 
-/// A comparison of a variable with literal strings, which holds if any of them matches.
+/// A comparison of a variable with literal strings. It is true if any of the strings matches.
 #[derive(Debug)]
 pub struct Test {
     pub variable: String,
@@ -102,7 +102,7 @@ pub struct Loop {
     pub variable: String,
     /// The predicate. Only `map` can lack one.
     pub filter: Option<Term>,
-    /// What `map` and `filter` collect. The other macros return a bool.
+    /// The value that `map` or `filter` collects per item. `None` for macros that return a bool.
     pub collects: Option<Term>,
 }
 
@@ -195,7 +195,7 @@ impl Term {
         }
     }
 
-    /// Whether the term just reads a value, and so displays as code.
+    /// Whether the term just reads a value, like `a.b[0]`. Messages can show such a term as code.
     pub fn is_path(&self) -> bool {
         match &self.form {
             Form::Arguments | Form::Variable(..) | Form::Item(_) => true,
@@ -227,7 +227,7 @@ impl Term {
     }
 }
 
-/// Shows a path or a literal as in a condition, and any other term as a phrase.
+/// Formats a path or a literal as CEL source, and any other term as a generic phrase.
 impl fmt::Display for Term {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.form {

@@ -50,7 +50,7 @@ struct Outliner<'a> {
     size: usize,
     /// The enclosing loops' variables.
     bindings: BTreeMap<&'a str, Binding<'a>>,
-    /// This and `regexes` are cached by node, since an unrolled loop visits nodes repeatedly.
+    /// Positions and regexes are cached by node ID, since an unrolled loop visits nodes repeatedly.
     positions: BTreeMap<u64, Option<(usize, usize)>>,
     regexes: BTreeMap<u64, Option<Regex>>,
 }
@@ -63,6 +63,7 @@ impl<'a> Outliner<'a> {
                 Some(Binding::Literal(item)) => return self.term(item),
                 Some(Binding::ItemOf(list)) => Form::Variable(list.clone(), VariableType::String),
                 Some(Binding::Item) => Form::Item(name.clone()),
+                // The only bare identifier that is not a loop variable is `now`.
                 None => Form::Variable(name.clone(), VariableType::Timestamp),
             },
             Expr::Select(select) => self.select(select)?,
@@ -71,14 +72,14 @@ impl<'a> Outliner<'a> {
             Expr::Comprehension(each) => self.comprehension(each)?,
             Expr::Map(_) | Expr::Struct(_) | Expr::Unspecified => return None,
         };
-        Some(self.place(node, form))
+        Some(self.new_term(node, form))
     }
 
     fn terms(&mut self, nodes: impl IntoIterator<Item = &'a IdedExpr>) -> Option<Vec<Term>> {
         nodes.into_iter().map(|node| self.term(node)).collect()
     }
 
-    fn place(&mut self, node: &IdedExpr, form: Form) -> Term {
+    fn new_term(&mut self, node: &IdedExpr, form: Form) -> Term {
         // A path is located by its start, not by its last dot.
         let position = match &form {
             Form::Member(object, _) | Form::Has(object, _) => object.position,
@@ -120,16 +121,16 @@ impl<'a> Outliner<'a> {
     fn call(&mut self, node: &IdedExpr, call: &'a CallExpr) -> Option<Form> {
         let function = call.func_name.as_str();
         let mut operands = self.terms(call.target.as_deref().into_iter().chain(&call.args))?;
-        if let Some(test) = self.test(node, function, &operands) {
+        if let Some(test) = self.recognize_test(node, function, &operands) {
             if function == operators::NOT_EQUALS {
-                return Some(Form::Not(Box::new(self.place(node, Form::Test(test)))));
+                return Some(Form::Not(Box::new(self.new_term(node, Form::Test(test)))));
             }
             return Some(Form::Test(test));
         }
 
         if let Some(has) = null_test(function, &mut operands) {
             if function == operators::EQUALS {
-                return Some(Form::Not(Box::new(self.place(node, has))));
+                return Some(Form::Not(Box::new(self.new_term(node, has))));
             }
             return Some(has);
         }
@@ -158,7 +159,12 @@ impl<'a> Outliner<'a> {
     }
 
     /// Recognizes a comparison of a variable with literal strings.
-    fn test(&mut self, node: &IdedExpr, function: &str, operands: &[Term]) -> Option<Test> {
+    fn recognize_test(
+        &mut self,
+        node: &IdedExpr,
+        function: &str,
+        operands: &[Term],
+    ) -> Option<Test> {
         let [left, right] = operands else { return None };
         let is_equality =
             matches!(function, operators::EQUALS | operators::NOT_EQUALS | operators::IN);
@@ -217,7 +223,7 @@ impl<'a> Outliner<'a> {
 
         self.bindings.insert(&each.iter_var, binding);
         let filter = self.terms(filter)?.pop();
-        let collects = self.terms(addition.and_then(collected))?.pop();
+        let collects = self.terms(addition.and_then(appended_value))?.pop();
         self.bindings.remove(each.iter_var.as_str());
 
         let variable = each.iter_var.clone();
@@ -243,8 +249,8 @@ impl<'a> Outliner<'a> {
     }
 }
 
-/// Recognizes a comparison of a member with `null`, which works even if the member is omitted. If
-/// it is one, takes the member out of `operands`.
+/// Converts a comparison between a member and `null` into a presence test, since the comparison
+/// works even if the member is omitted. On success, the member is removed from `operands`.
 fn null_test(function: &str, operands: &mut Vec<Term>) -> Option<Form> {
     if !matches!(function, operators::EQUALS | operators::NOT_EQUALS) {
         return None;
@@ -262,7 +268,7 @@ fn null_test(function: &str, operands: &mut Vec<Term>) -> Option<Form> {
 }
 
 /// Returns the value in `result + [value]`.
-fn collected(addition: &IdedExpr) -> Option<&IdedExpr> {
+fn appended_value(addition: &IdedExpr) -> Option<&IdedExpr> {
     let Expr::Call(call) = &addition.expr else { return None };
     let Expr::List(list) = &call.args.last()?.expr else { return None };
     list.elements.first()

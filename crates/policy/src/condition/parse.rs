@@ -1,8 +1,8 @@
 //! Parses a condition into the `cel` crate's syntax tree, with source positions.
 //!
 //! The crate's parser uses about 150 KiB of stack per nesting level, which would overflow a default
-//! stack. It therefore runs on a dedicated thread with a nesting limit, which also contains any
-//! panic.
+//! stack. The parser therefore has a nesting limit and runs on a dedicated thread. That thread also
+//! isolates any panic.
 
 use std::{
     fmt,
@@ -15,8 +15,8 @@ use cel::{IdedExpr, common::ast::SourceInfo, parser::Parser};
 
 use super::{check, hints};
 
-/// The parser's nesting limit. Slightly above the condition limit, so that the checker reports the
-/// error.
+/// The parser's nesting limit. It is slightly above the limit for conditions, so that excessive
+/// nesting is normally reported by the checker rather than the parser.
 const PARSER_DEPTH_MAX: u16 = limits::CONDITION_DEPTH_MAX as u16 + 4;
 
 /// Why an expression was rejected.

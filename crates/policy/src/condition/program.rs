@@ -71,11 +71,11 @@ pub struct Guarded {
     pub operand: Node,
     /// The name of the function that takes the operand.
     pub function: Box<str>,
-    /// What it is compared with, if that is known.
+    /// The value that the operand is compared with, if it is known.
     pub other: Option<Node>,
 }
 
-/// Where a value comes from. It consists only of the condition's own text.
+/// Describes where a value comes from, using only text from the condition and never request data.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Source {
     /// A path such as `call.arguments.files[].path`.
@@ -138,7 +138,8 @@ impl Node {
         }
     }
 
-    /// Returns the sources of an operation's operands. If some are arguments, it returns only those.
+    /// Returns the sources of the node's operands. If any of them are in `call.arguments`, the
+    /// others are left out.
     pub fn operand_sources(&self) -> Vec<Source> {
         let operands = match self {
             Self::List(items) => items.as_slice(),

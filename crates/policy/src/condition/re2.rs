@@ -61,7 +61,7 @@ impl Translator<'_> {
         Err(format!("`{part}` is not supported in CEL's RE2 syntax; {remedy}"))
     }
 
-    fn perl_class(&mut self, class: &ClassPerl) {
+    fn translate_perl_class(&mut self, class: &ClassPerl) {
         let members = match class.kind {
             ClassPerlKind::Digit => "0-9",
             ClassPerlKind::Space => r"\t\n\f\r ",
@@ -71,12 +71,12 @@ impl Translator<'_> {
         self.replace(&class.span, &format!("[{negation}{members}]"));
     }
 
-    fn unicode_class(&self, class: &ClassUnicode) -> Checked {
+    fn check_unicode_class(&self, class: &ClassUnicode) -> Checked {
         let is_re2 = !matches!(class.kind, ClassUnicodeKind::NamedValue { .. });
         self.require(is_re2, &class.span, r"name a category or a script, as in \p{Greek}")
     }
 
-    fn literal(&self, literal: &Literal) -> Checked {
+    fn check_literal(&self, literal: &Literal) -> Checked {
         let is_re2 = match &literal.kind {
             LiteralKind::HexFixed(kind) | LiteralKind::HexBrace(kind) => *kind == HexLiteralKind::X,
             _ => true,
@@ -84,13 +84,13 @@ impl Translator<'_> {
         self.require(is_re2, &literal.span, r"write \x{…}")
     }
 
-    fn flags(&self, flags: &ast::Flags) -> Checked {
+    fn check_flags(&self, flags: &ast::Flags) -> Checked {
         let others = [Flag::Unicode, Flag::CRLF, Flag::IgnoreWhitespace];
         let is_re2 = others.into_iter().all(|flag| flags.flag_state(flag).is_none());
         self.require(is_re2, &flags.span, "the flags are i, m, s and U")
     }
 
-    fn repetition(&self, repetition: &Repetition) -> Checked {
+    fn check_repetition(&self, repetition: &Repetition) -> Checked {
         let Repetition { span, op, ast, .. } = repetition;
         let is_single = !matches!(**ast, Ast::Repetition(_));
         self.require(is_single, span, "put the first repetition in parentheses")?;
@@ -115,9 +115,9 @@ impl Translator<'_> {
         )
     }
 
-    /// Rejects a class that starts with a range from `-` or `]`, which the crates read as three
-    /// characters.
-    fn bracketed_class(&self, span: &Span) -> Checked {
+    /// Rejects a class that starts like `[--a]` or `[]-a]`. RE2 reads that as a range, but the
+    /// `regex` crates read it as three separate characters.
+    fn check_bracketed_class(&self, span: &Span) -> Checked {
         let members = &self.part(span)[1..];
         let members = members.strip_prefix('^').unwrap_or(members);
         let after_dash = members.strip_prefix("--").or_else(|| members.strip_prefix("]-"));
@@ -141,7 +141,7 @@ impl Visitor for Translator<'_> {
 
     fn visit_pre(&mut self, part: &Ast) -> Checked {
         match part {
-            Ast::ClassPerl(class) => self.perl_class(class),
+            Ast::ClassPerl(class) => self.translate_perl_class(class),
             Ast::Assertion(assertion) => match assertion.kind {
                 AssertionKind::WordBoundary => self.replace(&assertion.span, r"(?-u:\b)"),
                 AssertionKind::NotWordBoundary => self.replace(&assertion.span, r"(?-u:\B)"),
@@ -151,16 +151,16 @@ impl Visitor for Translator<'_> {
                 | AssertionKind::EndText => {}
                 _ => self.require(false, &assertion.span, r"write \b, or < and > without \")?,
             },
-            Ast::Flags(set) => self.flags(&set.flags)?,
+            Ast::Flags(set) => self.check_flags(&set.flags)?,
             Ast::Group(group) => {
                 if let Some(flags) = group.flags() {
-                    self.flags(flags)?;
+                    self.check_flags(flags)?;
                 }
             }
-            Ast::Literal(literal) => self.literal(literal)?,
-            Ast::ClassUnicode(class) => self.unicode_class(class)?,
-            Ast::ClassBracketed(class) => self.bracketed_class(&class.span)?,
-            Ast::Repetition(repetition) => self.repetition(repetition)?,
+            Ast::Literal(literal) => self.check_literal(literal)?,
+            Ast::ClassUnicode(class) => self.check_unicode_class(class)?,
+            Ast::ClassBracketed(class) => self.check_bracketed_class(&class.span)?,
+            Ast::Repetition(repetition) => self.check_repetition(repetition)?,
             Ast::Empty(_) | Ast::Dot(_) | Ast::Alternation(_) | Ast::Concat(_) => {}
         }
         Ok(())
@@ -168,13 +168,13 @@ impl Visitor for Translator<'_> {
 
     fn visit_class_set_item_pre(&mut self, item: &ClassSetItem) -> Checked {
         match item {
-            ClassSetItem::Perl(class) => self.perl_class(class),
+            ClassSetItem::Perl(class) => self.translate_perl_class(class),
             ClassSetItem::Bracketed(class) => self.require(false, &class.span, ESCAPE)?,
-            ClassSetItem::Unicode(class) => self.unicode_class(class)?,
-            ClassSetItem::Literal(literal) => self.literal(literal)?,
+            ClassSetItem::Unicode(class) => self.check_unicode_class(class)?,
+            ClassSetItem::Literal(literal) => self.check_literal(literal)?,
             ClassSetItem::Range(range) => {
-                self.literal(&range.start)?;
-                self.literal(&range.end)?;
+                self.check_literal(&range.start)?;
+                self.check_literal(&range.end)?;
             }
             ClassSetItem::Empty(_) | ClassSetItem::Ascii(_) | ClassSetItem::Union(_) => {}
         }

@@ -1,10 +1,10 @@
 //! Prepares a checked syntax tree for evaluation.
 //!
-//! Calls are redirected to the spec-compliant functions. URLs compared with
-//! `request.target_service` are normalized like that field; otherwise a differently spelled rule
-//! would silently match nothing. `has` is rewritten to test that an optional field is non-empty, as
-//! it does for string fields of CEL messages. The variables are maps with every key present, so
-//! `!has(…)` would otherwise never match.
+//! - Function calls are redirected to our spec-compliant replacements.
+//! - URLs that are compared with `request.target_service` are normalized, as that field is.
+//!   Otherwise, a rule that spells a URL differently would silently match nothing.
+//! - `has()` on an optional field becomes a test that the field is non-empty, as for strings in CEL
+//!   messages. Every field is always present, so `!has(…)` would otherwise never match.
 
 use std::mem;
 

@@ -15,7 +15,8 @@ pub fn away_from_zero(node: &mut IdedExpr) {
     replace(node, true);
 }
 
-/// `raises_cost` is false inside a subtrahend or divisor, which must keep rounding toward zero.
+/// Rewrites `node` recursively. `raises_cost` says whether a larger value means a higher cost. It
+/// flips inside a subtrahend or divisor, where rounding toward zero is already the safe direction.
 fn replace(node: &mut IdedExpr, raises_cost: bool) {
     let inverts_right = matches!(&node.expr, Expr::Call(call)
         if [operators::SUBSTRACT, operators::DIVIDE].contains(&call.func_name.as_str()));
@@ -36,7 +37,7 @@ fn replace(node: &mut IdedExpr, raises_cost: bool) {
 }
 
 /// Divides and rounds away from zero. Returns `None` on overflow or a division by zero.
-pub fn divided(dividend: i64, divisor: i64) -> Option<i64> {
+pub fn divide_away_from_zero(dividend: i64, divisor: i64) -> Option<i64> {
     let quotient = dividend.checked_div(divisor)?;
     let is_exact = dividend % divisor == 0;
     Some(if is_exact { quotient } else { quotient + dividend.signum() * divisor.signum() })
@@ -44,7 +45,7 @@ pub fn divided(dividend: i64, divisor: i64) -> Option<i64> {
 
 /// Rounds away from zero, ignoring floating-point error: `1.1 * 100.0` is slightly above 110, but
 /// must not round to 111.
-pub fn rounded(number: f64) -> f64 {
+pub fn round_away_from_zero(number: f64) -> f64 {
     let nearest = number.round();
     let tolerance = nearest.abs() * 2.0 * f64::EPSILON;
     if (number - nearest).abs() <= tolerance {

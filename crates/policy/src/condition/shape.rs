@@ -135,15 +135,16 @@ impl Shape {
         self.join(other).is_some()
     }
 
-    /// Returns the maximum iterations of a loop over the value, and the item shape. JSON items
-    /// share the value's bytes and cost grows at most linearly with size, so equal-sized items are
-    /// a worst case.
+    /// Returns the maximum number of iterations in a loop over the value, and the items' shape.
+    ///
+    /// For JSON, the value's bytes are divided evenly among the items. No other division costs
+    /// more, because cost grows at most linearly with size.
     pub fn elements(&self) -> Option<(u64, Self)> {
         match self {
             Self::List(len, Some(item)) => Some((*len, (**item).clone())),
             Self::Map(len, key, _) => Some((*len, Self::Text(*key))),
             Self::Dynamic(len, bytes) => {
-                // An inner loop has only its share of the bytes, and so fewer items.
+                // A nested loop ranges over one item of the outer list, so it has fewer iterations.
                 let len = (*len).min(bytes / SCALAR_BYTES).clamp(1, NOMINAL_LOOP_ITEMS);
                 Some((len, Self::json(bytes.div_ceil(len))))
             }

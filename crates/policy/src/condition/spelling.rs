@@ -27,8 +27,8 @@ const NORMALIZED_BYTES_PER_STEP: u64 = 4;
 
 /// The normalized names of a call's large objects, keyed by each object's address.
 ///
-/// Each object is indexed once per call, and no condition is charged for it. So padding an object
-/// with names does not make reading one of them more expensive.
+/// Each object is indexed once per call, and that work is not charged to any condition. So a caller
+/// cannot make a lookup more expensive by padding the object with extra members.
 #[derive(Debug, Default)]
 pub struct Spellings {
     by_address: BTreeMap<usize, HashMap<String, usize>>,

@@ -1,7 +1,8 @@
-//! Allows `call.tool` only where a change of case cannot evade the condition.
+//! Restricts the uses of `call.tool`, so that a caller cannot evade a condition by changing the
+//! capitalization of a tool's name.
 //!
-//! [`super::wildcards`] checks the case in a direct comparison, but cannot follow the name into
-//! another value, as in `'x' + call.tool`.
+//! [`super::wildcards`] detects this in a direct comparison, but cannot track the name once it is
+//! part of another value, as in `'x' + call.tool`.
 
 use cel::common::ast::{CallExpr, Expr, IdedExpr, LiteralValue, operators};
 
@@ -49,7 +50,7 @@ fn accepts_tool(call: &CallExpr) -> bool {
     }
 }
 
-/// Whether `pattern` starts with `(?i)` and never clears a flag, as `(?-i)` does.
+/// Whether `pattern` starts with `(?i)` and has no group that clears a flag, such as `(?-i)`.
 fn ignores_case(pattern: &str) -> bool {
     pattern.starts_with("(?i)")
         && !pattern

@@ -55,12 +55,12 @@ pub enum Members<'a> {
     Json(&'a Map<String, Json>),
     /// The members of a declared default.
     Default(Rc<BTreeMap<String, Value<'a>>>),
-    /// The members that an audit event recorded. There may have been others.
+    /// The members that an audit event recorded. The original call may have had more.
     Recorded(&'a BTreeMap<String, Visible>),
 }
 
 impl<'a> Value<'a> {
-    /// Borrows an argument whose tool declares it as `declared`.
+    /// Wraps a JSON argument without copying it. `declared` is its entry in the tool's schema.
     pub fn of_json(json: &'a Json, declared: Property<'a>) -> Self {
         match json {
             Json::Null => Self::Null,

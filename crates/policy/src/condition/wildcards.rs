@@ -1,16 +1,18 @@
-//! Keeps a requester from evading a condition by asking for more.
+//! Keeps a requester from evading a condition by requesting broader access.
 //!
 //! The scope `db.*` includes `db.drop`, and the target `any` includes every resource, but a string
-//! comparison would not see that. If a comparison's result could differ among the values a wildcard
-//! includes, it fails with an error, so its rule matches unless it is an `allow`. Comparing with
-//! the wildcard itself, such as `db.*`, works as usual.
+//! comparison would not see that. So a comparison is an error if its result could differ among the
+//! values that a wildcard includes. The error makes the rule match, unless it is an `allow` rule.
+//! Comparing with the wildcard itself, such as `db.*`, works as usual.
 //!
-//! For the same reason, taking the size of a list that contains a wildcard is an error. So is
-//! comparing the requested scopes with a list that they cover but do not equal, and building
-//! another value from a wildcard, as in `'x' + s` or `[s]`, since no later comparison would know.
+//! These operations are errors for the same reason:
 //!
-//! Some servers ignore the case of a tool's name, so a comparison with `call.tool` fails too if case
-//! alone decides it.
+//! - Taking the size of a list that contains a wildcard.
+//! - Comparing the requested scopes with a list that they cover but do not equal.
+//! - Building a value from a wildcard, as in `'x' + s` or `[s]`, which hides it from later checks.
+//!
+//! Some servers ignore the case of a tool's name. So a comparison with `call.tool` is also an error
+//! if it would match only when case is ignored.
 
 use std::mem;
 
@@ -231,7 +233,7 @@ impl Guard {
 }
 
 fn check_case(tool: &str, comparison: &str, others: &[Text<'_>]) -> Result<(), Cause> {
-    // A longer string cannot be part of the name, regardless of case.
+    // A string that is longer than the tool's name cannot match it, so skip those.
     let mut texts = others.iter().filter(|text| text.len() <= tool.len());
     if texts.clone().any(|text| holds(comparison, tool, text)) {
         return Ok(());
@@ -253,7 +255,8 @@ fn holds(comparison: &str, name: &str, text: &str) -> bool {
     }
 }
 
-/// Fails if a wildcard among `scopes` may include one of `others`, or if those are unknown.
+/// Fails if a wildcard in `scopes` may include one of `others`. If `others` is `None`, the compared
+/// values are unknown, so any wildcard is an error.
 fn check_scopes(
     scopes: &[Text<'_>],
     comparison: &str,
@@ -308,7 +311,7 @@ fn has(texts: &[Text<'_>], needle: &str) -> bool {
     texts.iter().any(|text| &**text == needle)
 }
 
-/// Returns a string, or the strings in a list.
+/// Collects the strings in `value`, which may be a single string or a list.
 fn strings<'a>(value: &Value<'a>) -> Vec<Text<'a>> {
     match value {
         Value::Text(text) => vec![text.clone()],
