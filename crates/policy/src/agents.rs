@@ -17,7 +17,8 @@ pub struct AgentLists {
     frameworks: Option<Vec<Glob>>,
 }
 
-/// An agent id matches only that agent, never another agent whose name is that id.
+/// An entry in a rule's `agents`. An entry that parses as an ID is compared only with IDs, so
+/// another agent cannot match it by using that ID as its name.
 #[derive(Debug)]
 enum AgentPattern {
     Id(AgentId),

@@ -1,9 +1,10 @@
 //! Chooses an approval's requirements so that a requester cannot pick weaker ones.
 //!
 //! An agent controls its request, and therefore which rules match. It could add a scope covered by
-//! a lenient rule, or make such a rule's condition fail. So the first matching rule is only a
-//! candidate. We keep collecting candidates until one definitely covers the whole request, then add
-//! those from other policies at the same priority. The requirements of all candidates add up.
+//! a lenient rule, or cause an error in such a rule's condition. So the first matching rule is only
+//! a candidate. We keep collecting candidates until one definitely covers the whole request, then
+//! add the matching rules from other policies at the same priority. The approval must satisfy all
+//! of these candidates.
 
 use authrai_core::policy::{ApprovalRules, Approvers, Effect, PolicyDecision, RequireApproval};
 
@@ -19,8 +20,8 @@ pub struct Candidates<'a> {
     rules: Vec<&'a CompiledRule>,
     /// The most recent candidate that definitely covers the whole request.
     certain: Option<&'a CompiledRule>,
-    /// Whether a later denial can win: the first candidate's condition failed, or its only approver
-    /// is the token's subject.
+    /// Whether a later denial can override the approval. This is the case if the first candidate's
+    /// condition could not be evaluated, or if its only approver is the token's subject.
     yields_to_denials: bool,
 }
 
@@ -46,7 +47,7 @@ impl<'a> Candidates<'a> {
         self.rules.push(rule);
     }
 
-    /// Whether `next` and all later rules are irrelevant.
+    /// Whether all candidates have been found, so that `next` and later rules can be skipped.
     pub fn is_complete_before(&self, next: &CompiledRule) -> bool {
         self.certain.is_some_and(|certain| {
             next.priority < certain.priority || !matches!(next.effect, Effect::RequireApproval(_))
@@ -68,8 +69,8 @@ impl<'a> Candidates<'a> {
             return otherwise;
         };
 
-        // Every scope that the person allows only with approval must be covered by an approval
-        // rule. Otherwise, approving one scope would unlock another.
+        // The person may have allowed some scopes only with approval. Each of those needs an
+        // approval rule that covers it, or else approving one scope would unlock another.
         let mut scopes = self.input.origin.on_approval.iter();
         if scopes.all(|scope| self.rules.iter().any(|rule| rule.names_scope(scope, self.wide))) {
             PolicyDecision::RequireApproval(rules)

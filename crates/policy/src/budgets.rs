@@ -13,7 +13,7 @@ use authrai_core::{
 
 use crate::{agents::AgentLists, rule::CompiledRule};
 
-/// A set of calls. An absent field matches all.
+/// A filter that describes a set of calls. A field that is `None` matches every call.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Calls<'a> {
     pub agent: Option<&'a Agent>,
@@ -27,9 +27,9 @@ pub struct Calls<'a> {
 pub struct BudgetMatcher<'a> {
     state: &'a State,
     calls: Calls<'a>,
-    /// The given agent, or else those that the given person has connected.
+    /// The agent in `calls` if there is one, or else the agents that the person has connected.
     agents: Vec<&'a Agent>,
-    /// The given person, or else those who have connected the given agent.
+    /// The person in `calls` if there is one, or else the people who have connected the agent.
     people: BTreeSet<PersonId>,
 }
 
@@ -56,7 +56,9 @@ impl<'a> BudgetMatcher<'a> {
     /// Returns whether some of the calls may be charged to `rule`, which is at `index` in `policy`.
     pub fn selects(&self, policy: &Policy, index: usize, rule: &Rule) -> bool {
         let Calls { person, resource, tool, .. } = self.calls;
-        let compiled = CompiledRule::new(policy, index, rule, false);
+        // Only the rule's lists are needed, so skip parsing its expressions.
+        let can_parse = false;
+        let compiled = CompiledRule::new(policy, index, rule, can_parse);
         let agents = AgentLists::of(rule);
         let person = person.map(|person| self.state.facts_of(person));
 
@@ -87,7 +89,7 @@ impl<'a> BudgetMatcher<'a> {
         }
     }
 
-    /// Returns the counter that the calls would open, if they all share one.
+    /// Returns the counter that the calls would be charged to, if it is the same for all of them.
     pub fn counter(&self, per: Per) -> Option<Counted> {
         let Calls { agent, person, .. } = self.calls;
         match per {

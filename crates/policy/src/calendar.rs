@@ -1,7 +1,8 @@
 //! Computes the periods of calendar budgets, using the bundled time zone database.
 //!
-//! A period starts at the first instant of its first local day. That is the earlier midnight if
-//! clocks repeat it, and the end of the gap if they skip it.
+//! A period starts at the first instant of its first local day. If a clock change makes midnight
+//! occur twice, the period starts at the first one. If it skips midnight, the period starts as soon
+//! as the clocks have jumped forward.
 
 use std::ops::Range;
 
@@ -23,7 +24,7 @@ const SIMILARITY_MIN: f64 = 0.7;
 pub fn periods_at(calendar: &Calendar, at: Millis) -> Option<Periods> {
     let zone: Tz = calendar.time_zone.parse().ok()?;
 
-    // The leader's clock may be behind this node's.
+    // Start a little earlier than `at`, since the leader's clock may be behind this node's.
     let earliest = at.saturating_sub(limits::EVALUATION_AGE_MAX_MS);
     let first = period_at(calendar.period, zone, earliest)?;
     let second = period_at(calendar.period, zone, first.end)?;
@@ -84,7 +85,7 @@ fn nearest_zone(name: &str) -> Option<&'static str> {
     for zone in TZ_VARIANTS.map(Tz::name) {
         let lowercase = zone.to_ascii_lowercase();
         let city_similarity = strsim::normalized_damerau_levenshtein(city(&name), city(&lowercase));
-        // Among zones with the same city, the whole name decides.
+        // The full name breaks ties between zones with the same city.
         let similarity =
             city_similarity + strsim::normalized_levenshtein(&name, &lowercase) / 100.0;
         if similarity > highest {

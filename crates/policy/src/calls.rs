@@ -1,8 +1,8 @@
 //! Evaluates call rules, and combines their result with that of the token rules.
 //!
 //! Call rules only restrict, so their order does not matter: any denial wins, every throttle
-//! counts, and approval requirements add up. They are evaluated for each agent in the delegation
-//! chain, so delegating escapes none of them.
+//! counts, and approval requirements add up. The rules are evaluated for each agent in the
+//! delegation chain, so an agent cannot evade them by delegating.
 
 use authrai_core::{
     limits,
@@ -11,7 +11,7 @@ use authrai_core::{
 
 use crate::matching::Match;
 
-/// Returns `tokens`, the result of the token rules, restricted by the matching call rules.
+/// Applies the matching call rules on top of `tokens`, which is the result of the token rules.
 pub fn restrict<'a>(
     tokens: PolicyResult,
     matches: impl Iterator<Item = Match<'a>>,
@@ -26,15 +26,16 @@ pub fn restrict<'a>(
                 PolicyDecision::RequireApproval(rules) => rules.insert(rule.at),
                 PolicyDecision::Deny(_) => {}
             },
-            // Counting more throttles would take too long, and ignoring one is not safe.
+            // A call that matches too many throttles is denied below. Counting them all would take
+            // too long, and ignoring one is not safe.
             (Effect::Throttle(_), Ok(cost))
                 if throttles.len() < limits::THROTTLES_PER_EVALUATION_MAX =>
             {
                 throttles.push(Charge::new(rule.at, agent, cost));
             }
-            // Validation rejects `allow`.
+            // `Allow` cannot occur, because validation rejects it in call rules.
             (Effect::Deny(()) | Effect::Throttle(_) | Effect::Allow(_), _) => {
-                return denied(rule.at);
+                return deny_call(rule.at);
             }
         }
     }
@@ -42,8 +43,9 @@ pub fn restrict<'a>(
     PolicyResult::new(throttles, decision)
 }
 
-/// A denied call reports the denial even if it also exceeds a budget, since waiting would not help.
-const fn denied(rule: RuleRef) -> PolicyResult {
+/// Builds a denial that charges no throttles. A call that also exceeds a budget is then reported as
+/// denied rather than throttled, since waiting would not help.
+const fn deny_call(rule: RuleRef) -> PolicyResult {
     PolicyResult::new(Vec::new(), PolicyDecision::Deny(Some(rule)))
 }
 

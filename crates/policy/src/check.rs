@@ -92,19 +92,21 @@ pub struct ValidationCost {
     /// The number of conditions and costs.
     pub conditions: usize,
     patterns: usize,
-    /// Suggesting a time zone compares the name with every known one.
+    /// An unknown time zone is expensive, because finding a suggestion scans all known zones.
     has_unknown_time_zone: bool,
 }
 
 impl ValidationCost {
-    /// Counts the parts of these rules.
+    /// Counts the expensive parts of `drafts`.
     pub fn of<'a>(drafts: impl IntoIterator<Item = &'a RuleDraft>) -> Self {
         let mut cost = Self::default();
         for draft in drafts {
             cost.conditions += expressions(draft).count();
             cost.has_unknown_time_zone |= draft.time_zone.as_deref().is_some_and(is_unknown_zone);
-            cost.patterns +=
-                lists(draft).iter().filter_map(|(_, list)| list.map(Vec::len)).sum::<usize>();
+            cost.patterns += pattern_lists(draft)
+                .iter()
+                .filter_map(|(_, list)| list.map(Vec::len))
+                .sum::<usize>();
         }
         cost
     }
@@ -169,8 +171,8 @@ fn check_each(drafts: &[RuleDraft]) -> Result<CheckedRules, Vec<RuleError>> {
         check_stage(draft, &mut errors);
         check_texts(draft, &drafts[..index], &mut errors);
         check_patterns(draft, &mut errors);
-        if let Some(effect) = effect(draft, &mut errors) {
-            let rule = rule(draft, effect);
+        if let Some(effect) = check_effect(draft, &mut errors) {
+            let rule = build_rule(draft, effect);
             steps = steps.saturating_add(selector_steps(&rule));
             rules.push(rule);
         }
@@ -188,7 +190,7 @@ struct FieldErrors {
 }
 
 impl FieldErrors {
-    /// Adds an invalid field, unless the list is full.
+    /// Records an error for `field` of the current rule, unless the error limit has been reached.
     fn add(&mut self, field: &str, message: impl Into<String>) {
         if self.all.len() >= limits::FIELD_ERRORS_MAX {
             return;
@@ -207,7 +209,7 @@ fn expressions(draft: &RuleDraft) -> impl Iterator<Item = (&'static str, &String
     condition.into_iter().chain(cost)
 }
 
-/// For each of a rule's expressions: its field, and its worst-case steps or its error.
+/// One entry per expression in a rule: the field name, and the worst-case steps or a compile error.
 type Compiled = Vec<(&'static str, Result<u64, String>)>;
 
 fn compile_all(drafts: &[RuleDraft]) -> Vec<Compiled> {
@@ -215,7 +217,7 @@ fn compile_all(drafts: &[RuleDraft]) -> Vec<Compiled> {
         return vec![Vec::new(); drafts.len()];
     }
 
-    // If the parser panicked, we cannot tell on which expression.
+    // If the parser panics, we cannot tell which expression caused it, so all of them get an error.
     condition::on_parser_stack(|| compile_with(drafts, worst_case_steps)).unwrap_or_else(|| {
         compile_with(drafts, |_, _| Err("could not be parsed; simplify it".to_owned()))
     })
@@ -240,7 +242,7 @@ fn worst_case_steps(text: &str, stage: Stage) -> Result<u64, String> {
 
 type PatternList<'a> = (&'static str, Option<&'a Vec<String>>);
 
-fn lists(draft: &RuleDraft) -> [PatternList<'_>; 11] {
+fn pattern_lists(draft: &RuleDraft) -> [PatternList<'_>; 11] {
     [
         ("tools", draft.tools.as_ref()),
         ("except_tools", draft.except_tools.as_ref()),
@@ -261,7 +263,7 @@ fn check_patterns(draft: &RuleDraft, errors: &mut FieldErrors) {
         errors.add("resources", "is empty and would match nothing; omit it to match everything");
     }
 
-    for (name, list) in lists(draft) {
+    for (name, list) in pattern_lists(draft) {
         let Some(list) = list else { continue };
         if list.is_empty() {
             let fix = match name {
@@ -330,7 +332,8 @@ fn scope_error(pattern: &str) -> Option<String> {
     None
 }
 
-/// Lists the fields that belong to the other kind of rule, as `(field, is_given, error)`.
+/// Lists the fields that this kind of rule (token or call) must not have, as
+/// `(field, is_given, error)`.
 fn foreign_fields(draft: &RuleDraft) -> Vec<(&'static str, bool, &'static str)> {
     const FOR_CALLS: &str = "only applies to call rules; add `tools` to this rule";
     const FOR_TOKENS: &str = "only applies to token rules; this rule has `tools`";
@@ -362,8 +365,8 @@ fn foreign_fields(draft: &RuleDraft) -> Vec<(&'static str, bool, &'static str)> 
     ]
 }
 
-/// Rejects fields that belong to the other kind of rule, and call budgets that lack a required
-/// field.
+/// Rejects token rule fields in a call rule, and vice versa. Also checks that a budget on tools has
+/// its required fields.
 fn check_stage(draft: &RuleDraft, errors: &mut FieldErrors) {
     for (field, is_given, error) in foreign_fields(draft) {
         if is_given {
@@ -413,12 +416,12 @@ fn check_texts(draft: &RuleDraft, earlier: &[RuleDraft], errors: &mut FieldError
 }
 
 /// Validates the effect. Fields that belong to a different effect are errors.
-fn effect(draft: &RuleDraft, errors: &mut FieldErrors) -> Option<Effect> {
+fn check_effect(draft: &RuleDraft, errors: &mut FieldErrors) -> Option<Effect> {
     let earlier_errors = errors.all.len();
     let effect = match draft.effect.as_str() {
         "allow" => Some(Effect::Allow(Allow { max_ttl_s: draft.max_ttl })),
         "deny" => Some(Effect::Deny(())),
-        "throttle" => throttle(draft, errors).map(Effect::Throttle),
+        "throttle" => check_throttle(draft, errors).map(Effect::Throttle),
         "require_approval" => Some(Effect::RequireApproval(RequireApproval {
             approval_ttl_s: draft.approval_ttl.unwrap_or(limits::APPROVAL_TTL_DEFAULT_S),
             single_use: draft.single_use.unwrap_or(false),
@@ -460,7 +463,7 @@ fn effect(draft: &RuleDraft, errors: &mut FieldErrors) -> Option<Effect> {
     effect
 }
 
-fn throttle(draft: &RuleDraft, errors: &mut FieldErrors) -> Option<Throttle> {
+fn check_throttle(draft: &RuleDraft, errors: &mut FieldErrors) -> Option<Throttle> {
     if draft.limit.is_none() {
         errors.add("limit", "is missing; a budget allows `limit` per `period` or `window_seconds`");
     }
@@ -505,7 +508,7 @@ fn check_range(errors: &mut FieldErrors, field: &str, value: Option<u64>, max: u
     }
 }
 
-fn rule(draft: &RuleDraft, effect: Effect) -> Rule {
+fn build_rule(draft: &RuleDraft, effect: Effect) -> Rule {
     let draft = draft.clone();
     Rule {
         effect,

@@ -52,7 +52,8 @@ impl RequestSource {
     }
 
     fn of(request: RequestRef<'_>, parties: &Parties) -> Self {
-        // Only a person's consent lets a call use a scope that its token lacks.
+        // A call needs a source only if it uses a scope that its token lacks, and only a person's
+        // consent can allow that.
         let RequestRef::Token(request) = request else { return Self::Consent };
         match request.source.grant {
             GrantType::None => Self::ApiKey,
@@ -65,17 +66,17 @@ impl RequestSource {
     }
 }
 
-/// What a request gets before any rule is evaluated.
+/// How a request is treated before any rule is taken into account.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Baseline {
     /// The environment's `default_effect` applies.
     Environment(DefaultEffect),
-    /// A call that its access token covers. Only call rules can restrict it.
+    /// The request is a call within its access token's scopes. Only call rules can restrict it.
     Covered,
-    /// Denied without an `allow` rule or an approval, because nothing else limits the agent's
-    /// scopes.
+    /// Denied unless an `allow` rule or an approval grants it, because nothing else limits the
+    /// agent's scopes.
     NeedsRule,
-    /// Denied without an `allow` rule that names the target.
+    /// Denied unless an `allow` rule names the target.
     NeedsRuleForTarget,
     /// Denied regardless of the rules, because the target does not allow the person.
     Excluded(Exclusion),
@@ -117,8 +118,8 @@ impl Baseline {
         }
     }
 
-    /// Overrides what the rules decided for an excluded person, because policies can only narrow
-    /// `allowed_people`.
+    /// Turns `result` into a denial if the target excludes the person. Policies cannot grant access
+    /// to anyone outside the resource's `allowed_people`.
     pub fn enforce(self, result: &mut PolicyResult) {
         if !matches!(self, Self::Excluded(_)) {
             return;

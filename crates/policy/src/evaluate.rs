@@ -4,11 +4,12 @@
 //! allow), then policy age and position. The first matching rule decides, except that a throttle
 //! only counts the request and evaluation continues. A result therefore consists of the matching
 //! throttles plus the first other matching rule, or the default. A request that matches too many
-//! throttles is denied. If several rules require approval, their requirements add up (see `approval.rs`).
+//! throttles is denied. If several rules require approval, their requirements add up (see
+//! `approval.rs`).
 //!
-//! Rules fail closed. A rule other than `allow` matches if a requested scope or target overlaps one
-//! of its own, if its condition errors, or if it lists groups and the person's are unknown. An
-//! `allow` rule must cover the whole request.
+//! Rules fail closed. An `allow` rule must cover the whole request, whereas a restricting rule only
+//! has to overlap the requested scopes and target. A restricting rule also counts as a match if its
+//! condition cannot be evaluated, or if it lists groups and the person's groups are unknown.
 //!
 //! A request with a call must then pass the call rules too (see `calls.rs`). The result says whether
 //! an evaluation error caused it (see `errors.rs`).
@@ -49,7 +50,7 @@ pub struct Matched {
     pub agent: AgentId,
     /// Why the rule's cost or condition failed to evaluate, if either did.
     pub error: Option<String>,
-    /// For a throttle: what the request costs, or `None` if its `cost` failed.
+    /// For a throttle, the request's cost. `None` if the `cost` expression could not be evaluated.
     pub cost: Option<u64>,
 }
 
@@ -93,12 +94,16 @@ impl CompiledPolicy {
     /// Compiles `policy`. Spawns a thread if it has conditions.
     pub fn new(policy: &Arc<Policy>) -> Self {
         let parsed = if policy.rules.iter().any(has_expression) {
-            condition::on_parser_stack(|| compile_rules(policy, true))
+            let can_parse = true;
+            condition::on_parser_stack(|| compile_rules(policy, can_parse))
         } else {
             None
         };
 
-        let rules = parsed.unwrap_or_else(|| compile_rules(policy, false));
+        // Parsing is not safe on this thread's stack. If the parser thread failed, the expressions
+        // stay uncompiled, and evaluating them is an error.
+        let can_parse = false;
+        let rules = parsed.unwrap_or_else(|| compile_rules(policy, can_parse));
         Self { source: Arc::clone(policy), rules }
     }
 }
@@ -184,6 +189,7 @@ impl PolicySet {
             return result;
         }
 
+        // Decide again without the rules that had errors, to see whether they changed the outcome.
         let certain_tokens =
             self.matching_tokens(input).filter(|matched| matched.error().is_none());
         let certain_calls = calls.iter().filter(|matched| matched.error().is_none()).cloned();
@@ -226,7 +232,8 @@ impl PolicySet {
             }
 
             match &rule.effect {
-                // Counting more throttles would take too long, and ignoring one is not safe.
+                // Deny a request that matches too many throttles. Counting them all would take too
+                // long, and ignoring one is not safe.
                 Effect::Throttle(_) if throttles.len() == limits::THROTTLES_PER_EVALUATION_MAX => {
                     let decision = PolicyDecision::Deny(Some(rule.at));
                     return PolicyResult::new(throttles, decision);
@@ -273,8 +280,8 @@ impl PolicySet {
         self.explain_with(input, default, calls)
     }
 
-    /// Returns the error of an `allow` rule that would have granted `input` if its condition held.
-    /// Such a rule does not match, so no decision reports it.
+    /// Finds an `allow` rule that might have granted `input` but could not be evaluated, and
+    /// returns its error. Such a rule does not match, so the decision does not include the error.
     pub fn failed_allow(&self, input: &PolicyInput<'_>) -> Option<EvaluationError> {
         let matched = self.tokens.failed_allow(&token_stage(input)?)?;
         Some(matched.error()?.of_rule(matched.rule.at))

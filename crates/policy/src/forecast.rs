@@ -1,7 +1,7 @@
 //! Predicts which tools may need approval, before any call or argument is known.
 //!
-//! The prediction is conservative. It ignores conditions, and assumes that every rule matches once
-//! it runs out of steps.
+//! The prediction is conservative, and ignores conditions. If it runs out of steps, it assumes that
+//! every rule matches.
 
 use std::sync::Arc;
 
@@ -33,7 +33,8 @@ impl ApprovalForecast {
                 // unconditional one was already applied when the scope was granted.
                 let can_apply_later = rule.tools.is_some() || rule.condition.is_some();
                 if can_apply_later && matches!(rule.effect, Effect::RequireApproval(_)) {
-                    rules.push(CompiledRule::new(policy, index, rule, false));
+                    let can_parse = false;
+                    rules.push(CompiledRule::new(policy, index, rule, can_parse));
                 }
             }
         }
@@ -41,7 +42,8 @@ impl ApprovalForecast {
         Self { rules, steps_left: Self::STEPS_MAX }
     }
 
-    /// Whether some call to `tool` with `token` could need approval. `token` must be allowed now.
+    /// Whether some call to `tool` with `token` could need approval. Assumes that the token rules
+    /// currently allow `token`.
     pub fn may_need_approval(&mut self, token: &PolicyInput<'_>, tool: &Tool) -> bool {
         let arguments = Arc::default();
         let call = CallInput {

@@ -103,7 +103,7 @@ pub struct PolicyInput<'a> {
     pub origin: &'a RequestOrigin,
     /// The person on whose behalf the agent would act.
     pub person: Option<&'a PersonFacts>,
-    /// The request's call.
+    /// The tool call, if the request includes one.
     pub call: Option<CallInput<'a>>,
     /// Whether the request asks for a single-use token.
     pub single_use: bool,

@@ -20,7 +20,7 @@ pub struct Match<'a> {
     pub rule: &'a CompiledRule,
     /// The agent that the rule was evaluated for.
     pub agent: AgentId,
-    /// Why the rule could not be evaluated, if that is why it matches.
+    /// The evaluation error, if the rule only counts as a match because it could not be evaluated.
     pub failure: Option<Failure>,
     /// What the request costs if the rule is a throttle.
     pub cost: Result<u64, Failure>,
@@ -36,7 +36,7 @@ impl Match<'_> {
         self.failure.is_some() && matches!(self.rule.effect, Effect::Allow(_))
     }
 
-    /// Whether the rule denies the request, and not because of an error.
+    /// Whether this is a `deny` rule that matched without an evaluation error.
     pub fn truly_denies(&self) -> bool {
         matches!(self.rule.effect, Effect::Deny(())) && self.failure.is_none()
     }
@@ -56,7 +56,8 @@ impl TokenRules {
         Self { rules, steps }
     }
 
-    /// Returns the first `allow` rule that cannot be evaluated, unless a rule before it decides.
+    /// Returns the first `allow` rule that cannot be evaluated, or `None` if an earlier rule
+    /// decides the request.
     pub fn failed_allow(&self, input: &PolicyInput<'_>) -> Option<Match<'_>> {
         let mut session = Session::default();
         self.rules
@@ -78,9 +79,9 @@ impl TokenRules {
 #[derive(Debug, Default)]
 pub struct CallRules {
     pub rules: Vec<Arc<CompiledRule>>,
-    /// The positions of the rules that name each resource, so that a call skips all others.
+    /// Indexes into `rules` by resource, so that a call can skip the rules for other resources.
     by_resource: BTreeMap<ResourceId, Vec<usize>>,
-    /// The positions of the rules without `resources`.
+    /// Indexes of the rules that have no `resources`, and so apply to every resource.
     everywhere: Vec<usize>,
 }
 
@@ -106,7 +107,7 @@ impl CallRules {
     }
 
     /// Returns the rules that match the call, for each agent in its delegation chain. Stops after
-    /// the first match that `is_last`, or when the session's attempt is abandoned.
+    /// a match for which `is_last` returns true, or when the session's attempt is abandoned.
     pub fn matching<'a>(
         &'a self,
         input: &PolicyInput<'_>,
@@ -119,7 +120,7 @@ impl CallRules {
             return matches;
         }
 
-        let selected = self.selecting(input, &call.tool.to_ascii_lowercase(), session);
+        let selected = self.select_rules(input, &call.tool.to_ascii_lowercase(), session);
         let reads_arguments = selected.iter().any(|rule| rule.may_read_arguments());
         let parsed =
             if reads_arguments { parse_large(call.arguments, session).map(Arc::new) } else { None };
@@ -143,13 +144,14 @@ impl CallRules {
     }
 
     /// Returns the rules whose `resources` and `tools` may select the call, in order.
-    fn selecting(
+    fn select_rules(
         &self,
         input: &PolicyInput<'_>,
         lowercase_tool: &str,
         session: &mut Session,
     ) -> Vec<&CompiledRule> {
         let named = input.resource.and_then(|resource| self.by_resource.get(&resource.id));
+        // The target `any` includes every resource, so all rules are candidates.
         let all = if input.target_service == ANY_TARGET { 0..self.rules.len() } else { 0..0 };
         let candidates = self.everywhere.iter().chain(named.into_iter().flatten()).copied();
 
@@ -170,7 +172,7 @@ impl CallRules {
     }
 }
 
-/// Evaluates one rule. A restricting rule that cannot be evaluated matches.
+/// Evaluates one rule. If a restricting rule cannot be evaluated, it counts as a match.
 fn evaluate<'a>(
     rule: &'a CompiledRule,
     input: &PolicyInput<'_>,

@@ -68,7 +68,7 @@ pub struct CompiledRule {
     pub tool_steps: u64,
 }
 
-/// A subset of a request's multi-valued parts: its scope and target.
+/// Flags for the two parts of a request that can stand for several values: its scope and target.
 #[derive(Debug, Clone, Copy)]
 pub struct Parts {
     scope: bool,
@@ -81,7 +81,7 @@ impl Parts {
         Self { scope: text.contains("scope"), target: text.contains("target_service") }
     }
 
-    /// Returns the parts in which `input` asks for more than one scope or target.
+    /// Returns the *wide* parts of `input`: those that ask for more than one scope or target.
     pub fn wide_in(input: &PolicyInput<'_>) -> Self {
         Self {
             scope: !matches!(input.scope, [scope] if !scope.contains('*')),
@@ -103,7 +103,8 @@ fn lowercase(patterns: Option<&Vec<String>>) -> Option<Vec<String>> {
 }
 
 impl CompiledRule {
-    /// Compiles a rule. Without `can_parse`, its expressions count as failing.
+    /// Compiles a rule. If `can_parse` is false, the condition and cost are left unparsed, and
+    /// evaluating them is an error.
     pub fn new(policy: &Policy, index: usize, rule: &Rule, can_parse: bool) -> Self {
         let cost = rule.throttle().and_then(|throttle| throttle.cost.as_deref());
         let stage = if rule.tools.is_some() { Stage::Call } else { Stage::Token };
@@ -144,8 +145,8 @@ impl CompiledRule {
         self.resources.as_deref()
     }
 
-    /// Whether the rule's `tools` select this name. Some servers ignore case, so `tools` does too.
-    /// Exceptions stay case-sensitive.
+    /// Whether the rule's `tools` select this name. Matching ignores case, because some servers do.
+    /// `except_tools` is still case-sensitive.
     pub fn selects_tool(&self, lowercase_name: &str) -> bool {
         any(self.tools.as_ref(), |glob| glob.matches(lowercase_name))
     }
@@ -175,7 +176,7 @@ impl CompiledRule {
         })
     }
 
-    /// Whether everything but `tools` and the condition matches. See [`Self::selects_tool`].
+    /// Whether the rule matches, ignoring its condition and `tools` (see [`Self::selects_tool`]).
     pub fn fields_match(&self, input: &PolicyInput<'_>) -> bool {
         let tool = input.call.map_or("", |call| call.tool);
         self.overlaps_resources(input)
@@ -227,7 +228,7 @@ impl CompiledRule {
         }
     }
 
-    /// Whether the rule selects the request's target specifically.
+    /// Whether the rule selects the request's target explicitly, rather than through a catch-all.
     fn names_target(&self, input: &PolicyInput<'_>) -> bool {
         let mut patterns = self.target_services.iter().flatten();
         self.resources.is_some() && self.covers_resource(input)
@@ -239,8 +240,8 @@ impl CompiledRule {
         self.resources.is_some() || self.target_services.is_some() || self.reads.target
     }
 
-    /// Whether this matching rule covers everything `input` asks for. A condition that reads one of
-    /// the `wide` parts may be true because of just one item among several.
+    /// Whether this matching rule covers everything `input` asks for. Returns `false` if the
+    /// condition reads a `wide` part, since it may hold for only one of the scopes or targets.
     pub fn names_all(&self, input: &PolicyInput<'_>, wide: Parts) -> bool {
         self.covers(input) && !self.reads.overlaps(wide)
     }

@@ -2,7 +2,8 @@
 
 use authrai_core::{limits, policy::Rule};
 
-/// Tool patterns, or pieces of them between stars, that are compared in one step.
+/// How many tool patterns can be matched in one step. Each piece between two stars counts as one
+/// more pattern.
 const TOOL_SEARCHES_PER_STEP: u64 = 4;
 
 /// Returns the worst-case cost of `rule` without its expressions.
@@ -21,9 +22,9 @@ pub fn selector_steps(rule: &Rule) -> u64 {
         &rule.model_names,
         &rule.frameworks,
     ];
-    let plain: u64 = plain_lists.into_iter().map(|list| searches(list.as_deref(), 1)).sum();
-    let scopes = searches(rule.scopes.as_deref(), limits::SCOPE_SEARCHES);
-    let groups = searches(rule.groups.as_deref(), limits::SCOPE_SEARCHES)
+    let plain: u64 = plain_lists.into_iter().map(|list| count_searches(list.as_deref(), 1)).sum();
+    let scopes = count_searches(rule.scopes.as_deref(), limits::SCOPE_SEARCHES);
+    let groups = count_searches(rule.groups.as_deref(), limits::SCOPE_SEARCHES)
         * limits::GROUPS_PER_PERSON_MAX.div_ceil(limits::SCOPES_MAX) as u64;
 
     let resources = rule.resources.as_ref().map_or(0, Vec::len) as u64;
@@ -32,10 +33,10 @@ pub fn selector_steps(rule: &Rule) -> u64 {
 
 /// Returns the worst-case cost of matching a tool name against the rule's `tools`.
 pub fn tool_steps(rule: &Rule) -> u64 {
-    searches(rule.tools.as_deref(), 1).div_ceil(TOOL_SEARCHES_PER_STEP)
+    count_searches(rule.tools.as_deref(), 1).div_ceil(TOOL_SEARCHES_PER_STEP)
 }
 
-fn searches(patterns: Option<&[String]>, per_star: u64) -> u64 {
+fn count_searches(patterns: Option<&[String]>, per_star: u64) -> u64 {
     patterns
         .into_iter()
         .flatten()

@@ -48,8 +48,9 @@ impl TargetPattern {
         target == ANY_TARGET || self.matches(target)
     }
 
-    /// Whether a token for `target` can only be used at resources matching the pattern. A star
-    /// before the path does not extend into it, because the requester chooses the path:
+    /// Whether a token for `target` can only be used at resources matching the pattern.
+    ///
+    /// A star in the origin never matches part of the path, because the requester chooses the path:
     /// `https://*.a.example/*` does not cover `https://b.example/.a.example/`.
     pub fn covers(&self, target: &str) -> bool {
         if target == ANY_TARGET {
@@ -68,7 +69,8 @@ impl TargetPattern {
         self.is_specific && self.covers(target)
     }
 
-    /// `https://host/*` includes `https://host`, whose normal form lacks the `/`.
+    /// Matches `target` against the whole pattern. A bare origin is also tried with a trailing `/`,
+    /// which normalization strips, so that `https://host/*` matches `https://host`.
     fn matches(&self, target: &str) -> bool {
         self.whole.matches(target)
             || origin(target) == Some(target) && self.whole.matches(&format!("{target}/"))

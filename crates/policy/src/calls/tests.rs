@@ -269,7 +269,7 @@ fn a_call_that_matches_too_many_throttles_is_denied() {
         decide(&set, call("refund", &arguments))
     };
     assert_eq!(decide(most).throttles.len(), most);
-    assert_eq!(decide(most + 1), denied(at(most as u16)));
+    assert_eq!(decide(most + 1), deny_call(at(most as u16)));
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Determines whether an evaluation error caused a decision.
 //!
-//! A restricting rule that cannot be evaluated matches. To tell whether that made a difference, the
-//! request is decided once more without such rules.
+//! If a restricting rule cannot be evaluated, it counts as a match. To tell whether that made a
+//! difference, the request is decided once more without such rules.
 
 use std::{mem, sync::Arc};
 
@@ -22,7 +22,7 @@ pub fn attribute(
         mem::discriminant(&result.decision) != mem::discriminant(&certain.decision);
 
     match result.decision {
-        // Prefer to report a rule that denies the request without an error.
+        // If a rule that evaluated successfully also denies the request, report that rule.
         PolicyDecision::Deny(_) if matches!(certain.decision, PolicyDecision::Deny(Some(_))) => {
             certain
         }

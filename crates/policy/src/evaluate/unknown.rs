@@ -13,8 +13,9 @@ impl PolicySet {
     /// Decides a request whose call may have arguments that were not recorded. Returns `None` if
     /// the outcome depends on them.
     ///
-    /// Call rules only restrict, so the real outcome lies between two bounds: no undecidable rule
-    /// matches, or all of them do. A cost that reads an unrecorded argument counts as 0.
+    /// Call rules only restrict, so the real outcome lies between two bounds. The mildest assumes
+    /// that none of the rules that need those arguments match, and the strictest assumes that all
+    /// of them do. A cost that reads an unrecorded argument counts as 0.
     pub fn decide_recorded(
         &self,
         input: &PolicyInput<'_>,
@@ -57,7 +58,7 @@ impl PolicySet {
         let anywhere = PolicyInput { target_service: ANY_TARGET, ..*input };
         let mut rules = self.matching_rules(&anywhere);
 
-        // An `allow` rule for one target does not match a request for all.
+        // An `allow` rule for a specific target does not match `any`, so add such rules separately.
         if token_stage(input).is_some() {
             for rule in &self.tokens.rules {
                 if rule.reads_target() && matches!(rule.effect, Effect::Allow(_)) {
@@ -68,8 +69,8 @@ impl PolicySet {
         rules
     }
 
-    /// Whether another target could change `decision`: a rule that reads the target comes before
-    /// the rule that allows or denies.
+    /// Whether a different target could change `decision`. This is the case if the deciding rule,
+    /// or any rule before it, reads the target.
     pub fn depends_on_target(&self, input: &PolicyInput<'_>, decision: PolicyDecision) -> bool {
         let decisive = match decision {
             PolicyDecision::Allow(rule) | PolicyDecision::Deny(rule) => rule,
@@ -82,7 +83,7 @@ impl PolicySet {
             if rule.reads_target() {
                 return true;
             }
-            // Later approval rules can combine with an earlier one.
+            // Keep going past an approval rule, since later rules can add to its requirements.
             if decisive == Some(rule.at) && !matches!(rule.effect, Effect::RequireApproval(_)) {
                 break;
             }
