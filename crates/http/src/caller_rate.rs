@@ -1,4 +1,5 @@
-//! Applies an authenticated caller's own rate limit and its group's limit. The plan sets both.
+//! Applies two rate limits to an authenticated caller: its own, and one that it shares with its
+//! group. The organization's plan sets both.
 //!
 //! A tenant has three groups: keys, people and agents. Each purpose has separate limits, so other
 //! traffic cannot block a revocation.
@@ -28,16 +29,16 @@ use crate::{
 pub enum RatedCaller<'a> {
     /// An organization's API key.
     ApiKey(&'a ApiKey),
-    /// An operator key, which has no plan.
+    /// An operator key. It belongs to no plan, so its limit is fixed.
     Operator(&'a OperatorKey),
     /// A person using a permission in this tenant.
     Person(&'a Person, Tenant),
-    /// A person making a request that needs no permission. These have no group limit, so nobody can
-    /// stop a colleague from consenting or signing out.
+    /// A person making a request that needs no permission. Such requests have no group limit, so
+    /// nobody can use it up to stop a colleague from consenting or signing out.
     SelfService(&'a Person),
     /// An OAuth client.
     Agent(&'a Agent),
-    /// The person, or else the agent, who makes a call with an access token.
+    /// A tool caller with an access token. The ID is the person's, or the agent's if it acts alone.
     ToolCaller([u8; 16], Tenant),
     /// An organization's identity provider calling SCIM.
     Provider(ProviderId, OrgId),
@@ -121,7 +122,8 @@ pub fn count(
 
     if let Some((tenant, kind)) = caller.group() {
         let group_key = BucketKey::Group { purpose, tenant, kind, are_permitted: is_permitted };
-        // One caller must not be able to stop everyone's calls.
+        // For tool calls, the group's limit is a multiple of a single caller's, so that one caller
+        // cannot exhaust it.
         let shares = if purpose == Purpose::Call { limits::CALLER_RATE_SHARES } else { 1 };
         match app.key_rates.take(&group_key, per_second.saturating_mul(shares)) {
             Ok(group_status) => status = status.tighter(group_status),

@@ -77,7 +77,7 @@ capacities! {
 const _: () = assert!(CALL_BYTES.per_key > authrai_node::limits::CALL_BODY_MAX_BYTES);
 
 /// How much of an oversized body is read and discarded, so that the client can read the response.
-/// Twice the route's limit applies if that is more.
+/// If twice the route's body limit is larger, that amount is used instead.
 pub const BODY_DRAIN_MAX_BYTES: usize = 8 * authrai_node::limits::BODY_MAX_BYTES;
 /// Timeout for receiving a request body.
 pub const BODY_TIMEOUT_S: u64 = 15;
@@ -97,20 +97,20 @@ pub const METRICS_UPKEEP_EVERY_S: u64 = 5;
 
 /// JSON limits for any body without tool schemas. Each route's schema tightens them.
 pub const BODY_JSON: Limits = Limits { values: 256 * 1024, depth: 32 };
-/// JSON limits for a body that holds a whole configuration or a resource. Both may include tool
-/// schemas, in which one level of arguments takes up to five levels of JSON.
+/// JSON limits for a body that holds a whole configuration or a resource. These need extra depth
+/// for tool schemas, where each level of nested arguments can take five levels of JSON.
 pub const CONFIGURATION_JSON: Limits = Limits { values: 2 * BODY_JSON.values, depth: 64 };
 /// Maximum JSON values in the body of an unauthenticated route.
 pub const OPEN_BODY_VALUES_MAX: usize = 16 * 1024;
-/// Headroom added to the limits derived from a body's schema, after the value count is doubled. It
-/// lets common mistakes produce a field-level error.
+/// Headroom added to the limits derived from a body's schema, after the value count is doubled. A
+/// slightly oversized body can then still be parsed, and gets a precise field-level error.
 pub const BODY_JSON_MARGIN: Limits = Limits { values: 256, depth: 6 };
 
 /// Maximum size of a body that is processed inline on request threads.
 pub const SHORT_BODY_MAX_BYTES: usize = 128 * 1024;
 /// JSON limits for a body that is processed inline.
 pub const SHORT_BODY_JSON: Limits = Limits { values: 2_048, depth: 8 };
-/// Maximum keys tried against one signature inline.
+/// Maximum keys to try against a signature on a request thread. Larger sets use the CPU pool.
 pub const SHORT_KEYS_MAX: usize = 2;
 
 /// How long a request waits for its CPU pool slot before it gets a 429.
@@ -118,8 +118,8 @@ pub const LONG_WORK_WAIT_MAX_MS: u64 = 5_000;
 /// The pause charged for each [`SHORT_BODY_MAX_BYTES`] chunk of a body, except the first.
 pub const BODY_STEP_PAUSE_MS: u64 = 1;
 
-/// The CPU time that a tenant's plans can use on a node before they are slowed down. Unoptimized
-/// builds need far longer for the same plans.
+/// The CPU time that a tenant's plans can use on a node before they are throttled. Debug builds get
+/// more, because they are much slower than release builds.
 pub const PLAN_BURST_CPU_MS: u64 = if cfg!(debug_assertions) { 100_000 } else { 5_000 };
 /// How long a plan waits for its turn before it gets a 429.
 pub const PLAN_WAIT_MAX_MS: u64 = 15_000;
@@ -130,23 +130,23 @@ pub const URGENT_PER_SECOND_MIN: u32 = 100;
 /// exhaust the shared rate limit.
 pub const URGENT_RESERVED_PER_MINUTE: u32 = 100;
 
-/// How many rate limit and invalid input errors a subnet can get per second before further ones are
-/// delayed.
+/// How many requests per second from one subnet can be rejected as invalid or rate-limited before
+/// the tarpit delays further rejections.
 pub const UNDELAYED_REJECTIONS_PER_SECOND: u32 = 100;
-/// How long such a rejection is delayed, so that the client cannot retry immediately.
+/// How long the tarpit delays a rejection, so that the client cannot retry immediately.
 pub const REJECTION_DELAY_MS: u64 = 500;
 
 /// Maximum sign-ins, consents and refreshes per minute for one person or grant, per node.
 pub const OWN_WRITES_PER_MINUTE: u32 = 120;
-/// Maximum client registrations per person, upstream and node. Upstreams often allow only 20 in
-/// total.
+/// Maximum client registrations per hour for one person at one upstream, per node. It is low
+/// because upstreams often allow only 20 registrations in total.
 pub const UPSTREAM_REGISTRATIONS_PER_HOUR: u32 = 5;
 /// Timeout for a request to an upstream's authorization server. It is generous because abandoning a
 /// refresh can sign the person out.
 pub const UPSTREAM_TIMEOUT_S: u64 = 15;
-/// How long such a request waits for a slot.
+/// How long a request to an upstream waits for a free slot.
 pub const UPSTREAM_SLOT_WAIT_S: u64 = 5;
-/// How long a page's form can be submitted.
+/// How long a form remains valid after its page is rendered.
 pub const FORM_TOKEN_TTL_S: u64 = 600;
 
 /// Request and response bodies up to this size do not count toward [`REQUEST_BYTES`] or
@@ -213,8 +213,8 @@ pub const STALENESS_MAX_S: u64 = 3_600;
 /// How many times a verification rereads the state to decide whether a token has expired or was
 /// issued, before failing. Two attempts are enough unless the leader changes.
 pub const SETTLE_TRIES_MAX: usize = 4;
-/// The longest wait between those attempts. Three waits outlast a leader handover, during which the
-/// bounds on cluster time may be far apart.
+/// The longest wait between the attempts that [`SETTLE_TRIES_MAX`] allows. Three such waits outlast
+/// a leader handover, during which the bounds on cluster time may be far apart.
 pub const SETTLE_WAIT_MAX_MS: u64 = 1_500;
 
 /// Maximum calls per batch.
@@ -223,9 +223,10 @@ pub const CALL_BATCH_MAX: usize = 100;
 pub const CALL_BATCH_MAX_BYTES: usize = 256 * 1024;
 /// Maximum size of a call in a batch, without its token.
 pub const BATCHED_CALL_MAX_BYTES: usize = 16 * 1024;
-/// How many callers' worth of calls an environment can send per second.
+/// An environment's rate limit for tool calls, as a multiple of the limit for a single caller.
 pub const CALLER_RATE_SHARES: u32 = 4;
-/// Shortest `attempt_id` of a call. All of an environment's callers share one namespace.
+/// Minimum length of a call's `attempt_id`. All callers in an environment share one namespace, so
+/// short IDs would collide.
 pub const ATTEMPT_ID_MIN_CHARS: usize = 16;
 /// Longest `attempt_id`.
 pub const ATTEMPT_ID_MAX_CHARS: usize = 200;

@@ -1,12 +1,14 @@
 //! Limits failed authentications per address.
 //!
-//! Many clients can share an address, so failures never block a correct secret: comparing its hash costs
-//! no more than rejecting it. Over the limit, a wrong secret gets a 429, which the tarpit delays.
-//! Signatures are expensive, so an address with too many wrong ones gets no further checks for up to a
-//! second, except for revocations.
+//! Many clients can share an address, so a correct secret is accepted even if its address is over
+//! the limit. Checking a secret's hash costs no more than rejecting the request. A wrong secret
+//! from such an address gets a 429, which the tarpit delays.
 //!
-//! Failures are counted per [`RateLimitKey`] and [`Proof`], so they affect neither another authorization
-//! server nor the other kind of credential.
+//! Signatures are expensive to check. If an address sends too many wrong ones, its signatures are
+//! rejected unchecked for up to a second. Revocations are exempt.
+//!
+//! Failures are counted per [`RateLimitKey`] and [`Proof`]. So failures at one authorization server
+//! do not affect another, and wrong secrets do not count against signatures.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -22,8 +24,8 @@ use crate::{
     request::client::RateLimitKey,
 };
 
-/// Tells a learner that its forwarded request failed authentication. The status is not enough,
-/// because an invalid grant is a 400.
+/// The response header that tells a learner that its forwarded request failed authentication. The
+/// learner cannot tell from the status, because an invalid grant is a 400 rather than a 401.
 pub static FAILED: HeaderName = HeaderName::from_static("authrai-failed-authentication");
 
 type Failures = FailureCounter<(RateLimitKey, Proof)>;
@@ -38,8 +40,8 @@ pub enum Proof {
 }
 
 impl Proof {
-    /// Classifies an OAuth request. A grant's `assertion` is checked only after a client secret has been
-    /// accepted, if the request has one.
+    /// Classifies an OAuth request. If the request has both a client secret and a grant's
+    /// `assertion`, it counts as a secret, because the secret is checked first.
     pub fn of(headers: &HeaderMap, form: &Form) -> Self {
         let has_secret =
             headers.contains_key(header::AUTHORIZATION) || form.get("client_secret").is_some();
@@ -68,7 +70,7 @@ impl AuthFailures {
     pub fn new(limit: u64) -> Self {
         Self {
             limit,
-            // A per-address limit cannot slow an attacker with more addresses than this.
+            // Cap the table. A per-address limit is useless against this many addresses anyway.
             addresses: Arc::new(Mutex::new(Failures::new(limits::RATED_ADDRESSES_MAX))),
             blocking_until: Arc::new(ArcSwap::from_pointee(Instant::now())),
         }
@@ -78,7 +80,8 @@ impl AuthFailures {
     ///
     /// # Errors
     ///
-    /// [`Code::RATE_LIMITED`] for a signature after too many wrong ones, unless the request is urgent.
+    /// [`Code::RATE_LIMITED`] if `proof` is a signature and the address has sent too many wrong
+    /// ones. Urgent requests are always admitted.
     pub fn admit(&self, limit_key: RateLimitKey, proof: Proof) -> Result<(), Problem> {
         if proof == Proof::Secret || limit_key.is_urgent {
             return Ok(());
@@ -93,11 +96,12 @@ impl AuthFailures {
     /// [`Code::RATE_LIMITED`] if the address was already over the limit.
     pub fn fail(&self, limit_key: RateLimitKey, proof: Proof) -> Result<(), Problem> {
         let checked = self.check(limit_key, proof);
-        self.note(limit_key, proof);
+        self.record_failure(limit_key, proof);
         checked
     }
 
-    /// Checks the limit without counting, before work on an attempt that cannot succeed.
+    /// Checks the limit without counting a failure. Call this before spending more work on an
+    /// attempt that is known to fail.
     ///
     /// # Errors
     ///
@@ -118,7 +122,7 @@ impl AuthFailures {
         Err(Code::RATE_LIMITED.problem(detail))
     }
 
-    fn note(&self, limit_key: RateLimitKey, proof: Proof) {
+    fn record_failure(&self, limit_key: RateLimitKey, proof: Proof) {
         // A forwarding node counts its clients' failures itself.
         if self.limit == 0 || limit_key.client.is_node() {
             return;

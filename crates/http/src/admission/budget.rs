@@ -1,5 +1,5 @@
-//! Memory budgets for large bodies. A request body is charged until the request ends, a response
-//! body until its last byte has left every buffer.
+//! Memory budgets for large bodies. A request body is charged until the request ends. A response
+//! body is charged until its last byte has left all buffers.
 //!
 //! Each budget is a [`Limiter`] whose unit is the byte. Small bodies are not charged.
 
@@ -33,7 +33,7 @@ impl ChangesNothing {
     /// Marks `response`. Responses too small to be charged are skipped, because inserting the
     /// marker allocates.
     pub fn mark(mut response: Response) -> Response {
-        if held_by(&response).is_some() {
+        if chargeable_bytes(&response).is_some() {
             response.extensions_mut().insert(Self);
         }
         response
@@ -51,7 +51,8 @@ pub struct Budgets {
     pub requests: Limiter<Client>,
     /// Request bodies from unauthenticated clients.
     pub anonymous_requests: Limiter<Client>,
-    /// Keeps one person or agent from filling their organization's share of `requests` with calls.
+    /// Tool call bodies, keyed by person or agent. This keeps a single caller from using up their
+    /// organization's share of `requests`.
     pub calls: Limiter<[u8; 16]>,
     /// Responses to authenticated clients.
     pub responses: Limiter<Client>,
@@ -60,8 +61,8 @@ pub struct Budgets {
 }
 
 impl Budgets {
-    /// Checks that there is room for the response to a write. Once the write has run, it is too
-    /// late to reject it.
+    /// Checks that there is room for the response to a write. Call this first, because a write
+    /// cannot be rejected after it has run.
     ///
     /// # Errors
     ///
@@ -107,7 +108,8 @@ impl BodyCharge {
         Self(Arc::new(Mutex::new(Charge { client: budget.empty_permit(client), caller: None })))
     }
 
-    /// Moves the charge for an unread body to `org`'s calls, and to its person or agent `caller`.
+    /// Charges the body to `org`'s share for calls and to `caller`, a person or agent ID, instead
+    /// of the original client. The body must not have been read yet.
     pub fn move_to(&self, budgets: &Budgets, org: OrgId, caller: [u8; 16]) {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Charge {
             client: budgets.requests.empty_permit(Client::Calls(org)),
@@ -154,7 +156,7 @@ pub fn charged(
     if response.extensions().get::<Shared>().is_some() {
         return Ok(response);
     }
-    let Some(bytes) = held_by(&response) else { return Ok(response) };
+    let Some(bytes) = chargeable_bytes(&response) else { return Ok(response) };
 
     let charge = match reserved.and_then(|Reserved(charge)| Arc::into_inner(charge)) {
         Some(mut charge) => {
@@ -168,6 +170,7 @@ pub fn charged(
             let mut charge = budgets.responses_to(client).empty_permit(client);
             match charge.grow(bytes) {
                 Err(full) if can_be_rejected => return Err(too_much_unread(full)),
+                // The write may have taken effect, so send its response even over budget.
                 Err(_) => charge.force(bytes),
                 Ok(()) => {}
             }
@@ -190,7 +193,7 @@ pub fn too_much_unread(full: Full) -> Problem {
 }
 
 /// Returns the bytes to charge for `response`, or `None` if it is too small to count.
-fn held_by(response: &Response) -> Option<usize> {
+fn chargeable_bytes(response: &Response) -> Option<usize> {
     let Some(bytes) = response.body().size_hint().exact() else {
         let kind = response.headers().get(header::CONTENT_TYPE).map(HeaderValue::as_bytes);
         return Some(match kind {

@@ -2,7 +2,7 @@
 //! matching many identities.
 //!
 //! Anyone can trigger this work, so it stays off the threads that serve leases and verifications.
-//! Each [`RateLimitKey`] has one [`MeteredSlot`], and so at most an eighth of a CPU.
+//! Each [`RateLimitKey`] has one [`MeteredSlot`], which limits it to an eighth of a CPU.
 
 use std::{io, time::Duration};
 
@@ -15,7 +15,7 @@ use crate::{
     request::client::{Client, RateLimitKey},
 };
 
-/// A key or person, with the share that its request uses.
+/// Identifies a caller in a queue: the client that is charged, and the ID of the key or person.
 pub type CallerKey = (Client, [u8; 16]);
 
 /// A thread pool for CPU-heavy work, with one slot per [`RateLimitKey`]. Clones share the pool.
@@ -24,10 +24,10 @@ pub struct CpuPool {
     waiting: Limiter<RateLimitKey>,
     turns: FairQueue<RateLimitKey>,
     threads: Threads<RateLimitKey>,
-    /// For requests that revoke access, which must not wait for a job that is already running.
+    /// Separate threads for requests that revoke access, so that they never wait for ordinary jobs.
     urgent_threads: Threads<RateLimitKey>,
-    /// Admits one job per caller to `urgent_threads`, so that a stolen key's backlog is never ahead of
-    /// its containment.
+    /// Admits one job per caller to `urgent_threads` at a time. Otherwise, a stolen key could queue
+    /// enough jobs to delay the request that revokes it.
     callers: FairQueue<CallerKey>,
 }
 
@@ -76,7 +76,8 @@ impl CpuPool {
         threads.run(limit_key, 1, work).await.map_err(|_| internal_error())
     }
 
-    /// Runs `work` that a revocation may have to wait for. The request must already be rate-limited.
+    /// Runs `work` on the urgent threads. Use this for work that could hold up a revocation. The
+    /// request must already have been rate-limited.
     ///
     /// # Errors
     ///
@@ -103,23 +104,25 @@ impl CpuPool {
     ///
     /// See [`CpuPool::run`].
     pub async fn pay(&self, limit_key: RateLimitKey, pause: Duration) -> Result<(), Problem> {
-        tokio::spawn(keep(self.turn(limit_key).await?, pause));
+        tokio::spawn(hold_slot(self.turn(limit_key).await?, pause));
         Ok(())
     }
 
     async fn turn(&self, limit_key: RateLimitKey) -> Result<Slot<RateLimitKey>, Problem> {
-        let _waiting = self.waiting.enter(limit_key).map_err(too_much)?;
+        let _waiting = self.waiting.enter(limit_key).map_err(queue_full_error)?;
         let wait_max = Duration::from_millis(limits::LONG_WORK_WAIT_MAX_MS);
-        timeout(wait_max, self.turns.take(limit_key, 1)).await.map_err(|_| too_much(Full::Share))
+        timeout(wait_max, self.turns.take(limit_key, 1))
+            .await
+            .map_err(|_| queue_full_error(Full::Share))
     }
 }
 
-async fn keep(turn: Slot<RateLimitKey>, pause: Duration) {
+async fn hold_slot(turn: Slot<RateLimitKey>, pause: Duration) {
     sleep(pause).await;
     drop(turn);
 }
 
-fn too_much(full: Full) -> Problem {
+fn queue_full_error(full: Full) -> Problem {
     Problem::limit_reached(
         full,
         "This node is processing too many requests with a large body or a token that must be \

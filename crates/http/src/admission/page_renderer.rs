@@ -1,7 +1,7 @@
 //! Renders list pages on dedicated threads.
 //!
-//! A large page costs CPU time, and memory until it is sent. Each request therefore queues per
-//! organization and reserves the maximum page size up front.
+//! A large page takes CPU time to render, and occupies memory until it is sent. Requests therefore
+//! wait in a per-organization queue, and reserve memory for the largest possible page up front.
 
 use std::sync::Arc;
 
@@ -119,7 +119,7 @@ impl PagePermit {
         Ok((Extension(Reserved(Arc::new(charge))), headers, Body::from(json)).into_response())
     }
 
-    /// Runs `work` on a thread, and returns its result with the reserved bytes.
+    /// Runs `work` on a blocking thread. Returns its result and the page's memory reservation.
     async fn run<T: Send + 'static>(
         self,
         work: impl FnOnce() -> ApiResult<T> + Send + 'static,

@@ -1,8 +1,8 @@
 //! Runs configuration plans on dedicated threads, and meters their CPU time.
 //!
-//! A plan can take seconds, so it shares no queue with other work. Each tenant has a token bucket of
-//! CPU time that refills at an eighth of a CPU. The bucket lets a pipeline plan a large configuration
-//! several times in a row, which a pause after every plan would not.
+//! A plan can take seconds, so it shares no queue with other work. Each tenant has a token bucket
+//! of CPU time that refills at an eighth of a CPU. We use a bucket instead of pausing after every
+//! plan, so that a CI pipeline can plan a large configuration several times in a row.
 
 use std::{
     collections::BTreeMap,
@@ -30,7 +30,7 @@ pub struct PlanQueue {
     waiting: Limiter<Tenant>,
     turns: FairQueue<Tenant>,
     threads: Threads<OrgId>,
-    /// When each tenant's bucket will be full again. A missing bucket is full.
+    /// When each tenant's bucket will be full again. Tenants without an entry have a full bucket.
     full_at: Arc<Mutex<BTreeMap<Tenant, Instant>>>,
 }
 
@@ -78,7 +78,7 @@ impl PlanQueue {
         Ok(PlanTurn { queue: self.clone(), tenant, _slot: Arc::new(slot) })
     }
 
-    /// Takes `used` CPU time from `tenant`'s bucket, which can go into debt.
+    /// Deducts `used` CPU time from `tenant`'s bucket. The balance may become negative.
     pub fn charge(&self, tenant: Tenant, used: Duration) {
         let now = Instant::now();
         let mut buckets = self.buckets();
@@ -108,7 +108,8 @@ impl PlanTurn {
     ) -> ApiResult<T> {
         let turn = self.clone();
         let job = self.queue.threads.run(self.tenant.org, 1, move || {
-            // The condition parser would otherwise spawn threads that the meter cannot see.
+            // Run the whole job on the parser's thread. Otherwise, parsing conditions would spawn
+            // threads whose CPU time is not metered.
             authrai_policy::on_parser_stack(|| turn.meter(work))
         });
         job.await.ok().flatten().ok_or_else(internal_error)

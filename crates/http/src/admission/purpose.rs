@@ -1,8 +1,8 @@
 //! Classifies requests by purpose, which selects their rate limits and queues.
 //!
-//! The command table defines which commands are urgent. However, a request is counted before its
-//! command is built, and a learner forwards it without building one. Each route therefore
-//! declares its [`Urgency`], and a test checks that against the table.
+//! The command table defines which commands are urgent. However, a request is rate-limited before
+//! its command is built, and a learner forwards requests without building commands at all. Each
+//! route therefore declares its own [`Urgency`], and a test checks that it agrees with the table.
 
 use authrai_core::limits;
 use authrai_token::json;
@@ -45,8 +45,8 @@ pub enum Urgency {
     IfUpdateOrDelete,
 }
 
-/// Fields of agents, resources, trusted issuers, identity providers and people that restrict
-/// access.
+/// The fields that limit access. They belong to agents, resources, trusted issuers, identity
+/// providers and people.
 const ACCESS_LIMIT_FIELDS: [&str; 25] = [
     "allowed_scope",
     "default_scope",
@@ -110,7 +110,8 @@ fn is_denial(policy: &Value) -> bool {
     rules.is_some_and(|rules| rules.iter().all(|rule| rule["effect"] == "deny"))
 }
 
-/// Stores the request's purpose in its extensions. `otherwise` applies unless it is urgent.
+/// Stores the request's purpose in its extensions: [`Purpose::Urgent`] if the request meets
+/// `urgency`, or else `otherwise`.
 ///
 /// # Errors
 ///
@@ -153,6 +154,7 @@ async fn read_body(request: Request, is_urgent: fn(&Value) -> bool) -> (bool, Re
                 buffer.extend_from_slice(&bytes);
             }
             last => {
+                // The body is too large or unreadable. Put back what was read, for the handler.
                 let consumed = stream::iter([Ok(buffer.into()), last]);
                 let body = Body::from_stream(consumed.chain(chunks));
                 return (false, Request::from_parts(parts, body));

@@ -1,4 +1,5 @@
-//! Per-node rate limits for callers, caller groups and addresses that verify tokens.
+//! Per-node rate limits. They apply per caller, per group of callers and, for token verification,
+//! per address.
 //!
 //! Each limit is a token bucket (GCRA) that holds one second of requests. Headers follow
 //! draft-ietf-httpapi-ratelimit-headers-11. Each node counts separately, unlike quotas and policy
@@ -46,7 +47,7 @@ impl RateStatus {
         }
     }
 
-    /// Returns the status with fewer remaining requests.
+    /// Returns whichever of the two statuses has fewer remaining requests.
     pub fn tighter(self, other: Self) -> Self {
         if other.remaining < self.remaining { other } else { self }
     }
@@ -185,9 +186,11 @@ impl AddressRates {
         }
     }
 
-    /// Counts a request from `client`. Returns `None` if the table is full: a per-address limit
-    /// cannot slow an attacker with that many addresses, and rejecting new ones would hurt
-    /// legitimate clients.
+    /// Counts a request from `client`.
+    ///
+    /// Returns `None` if the address table is full, in which case the request should be allowed. A
+    /// per-address limit cannot slow an attacker with that many addresses, and rejecting new
+    /// addresses would hurt legitimate clients.
     fn take(&self, client: Client) -> Option<Result<RateStatus, RateStatus>> {
         let taken = self.limiter.take_bounded(&client, limits::RATED_ADDRESSES_MAX)?;
         Some(RateStatus::of(self.per_second, taken))

@@ -17,7 +17,7 @@ pub struct SignatureChecks {
 
 impl Default for SignatureChecks {
     fn default() -> Self {
-        // Forged tokens from one subnet must leave CPUs free for valid ones.
+        // Cap each subnet, so that a flood of forged tokens leaves CPUs free for valid ones.
         let threads = limits::SIGNATURE_THREADS.per_key_at_most(half_the_cpus());
         Self { waiting: Limiter::new(limits::SIGNATURE_CHECKS), turns: FairQueue::new(threads) }
     }
@@ -55,7 +55,7 @@ impl SignatureChecks {
     ) -> T {
         let _turn = self.turns.take(client.into(), 1).await;
         let result = check();
-        // Yields before the next turn begins.
+        // Yield while still holding the turn, so that other tasks can run before the next check.
         tokio::task::yield_now().await;
         result
     }

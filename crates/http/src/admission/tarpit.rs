@@ -11,8 +11,8 @@ use axum::http::StatusCode;
 use super::rate::AddressRates;
 use crate::{limits, request::client::Client};
 
-/// Returns whether `status` counts toward the tarpit: rate limiting or invalid input. No other
-/// limit covers invalid input, because it identifies no caller.
+/// Returns whether `status` counts toward the tarpit, which covers rate limit errors and invalid
+/// input. An invalid request identifies no caller, so no other limit applies to it.
 pub fn counts(status: StatusCode) -> bool {
     matches!(
         status,

@@ -27,7 +27,8 @@ use crate::{
     request::{client::Client, context::context_of},
 };
 
-/// A valid access token, verified before its call is read. Its target has not been checked yet.
+/// A valid access token. It is verified before the request body is read, so its target has not yet
+/// been checked against the call.
 pub struct AccessToken {
     pub text: String,
     pub tenant: Tenant,
@@ -41,7 +42,7 @@ impl FromRequestParts<App> for AccessToken {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, app: &App) -> ApiResult<Self> {
-        let text = bearer(&parts.headers).map_err(|_| missing())?;
+        let text = bearer(&parts.headers).map_err(|_| missing_token())?;
         let client = Client::anonymous(&parts.extensions);
         let holder = Verifier::for_call(app, client).verify(any_target(text), holder_in).await?;
         if holder.is_err()
@@ -67,8 +68,8 @@ impl AccessToken {
         Self { text, tenant, agent, person, context }
     }
 
-    /// Verifies the token of a batched call, which must then be [counted](Self::count). Returns `None`
-    /// if that takes more than one lookup.
+    /// Verifies the token of a batched call. Returns `None` if a single lookup is not enough to
+    /// verify it. On success, use [`Self::count`] to apply the rate limit.
     ///
     /// # Errors
     ///
@@ -86,7 +87,8 @@ impl AccessToken {
     /// [`Code::RATE_LIMITED`].
     pub fn count(&self, app: &App, extensions: &Extensions) -> ApiResult<()> {
         let caller = RatedCaller::ToolCaller(self.caller(), self.tenant);
-        caller_rate::count(app, caller, true, extensions)
+        let is_permitted = true;
+        caller_rate::count(app, caller, is_permitted, extensions)
     }
 
     /// Returns the ID that the call is charged to: the person's, or else the agent's.
@@ -94,19 +96,19 @@ impl AccessToken {
         caller_id(self.agent, self.person)
     }
 
-    /// Returns the latest view. It has the token, but may be too old to show a revocation, so the
-    /// core must check the token again before anything is granted.
+    /// Returns the latest view. The view is new enough to contain the token, but may be missing a
+    /// revocation, so the core must check the token again before anything is granted.
     pub fn view(&self, app: &App) -> Arc<View> {
         Arc::clone(&app.views.without_lease())
     }
 
-    /// Checks further conditions in a view from [`Self::view`].
+    /// Checks the token against further `conditions`. `view` should come from [`Self::view`].
     ///
     /// # Errors
     ///
     /// [`Code::INVALID_TOKEN`].
     pub fn check<'a>(view: &'a View, conditions: &VerifyRequest<'_>) -> ApiResult<Valid<'a>> {
-        valid(decide_hit(view, 0, conditions).unwrap_or(Verdict::Invalid(Reason::Expired)))
+        require_valid(decide_hit(view, 0, conditions).unwrap_or(Verdict::Invalid(Reason::Expired)))
     }
 
     /// Returns the context for the caller's commands.
@@ -128,16 +130,16 @@ pub struct CallShare {
 }
 
 impl CallShare {
-    /// Looks up a valid token in this node's latest view. That view may be missing a revocation, so
-    /// this authenticates nobody.
+    /// Finds the share for a token by looking it up in this node's latest view. That view may be
+    /// missing a revocation, so do not use this for authentication.
     pub fn of_token(app: &App, text: &str) -> Option<Self> {
         let view = app.views.without_lease();
         let valid = AccessToken::check(&view, &any_target(text).request).ok()?;
         Some(Holder::of(&valid).share())
     }
 
-    /// Charges a request whose body is unread to this share, and returns its new client. Until now it
-    /// was charged to its address, which all callers of a tool server share.
+    /// Charges the request to this share instead of to its address, which is the same for all users
+    /// of a tool server. Returns the new client. The body must not have been read yet.
     pub fn charge(self, app: &App, extensions: &mut Extensions) -> Client {
         let client = Client::Calls(self.org);
         let _ = Notes::of(extensions).client.set(client);
@@ -174,7 +176,7 @@ fn caller_id(agent: AgentId, person: Option<PersonId>) -> [u8; 16] {
 }
 
 fn holder_in(VerifyOutcome { verdict, .. }: VerifyOutcome<'_>) -> ApiResult<Holder> {
-    Ok(Holder::of(&valid(verdict)?))
+    Ok(Holder::of(&require_valid(verdict)?))
 }
 
 fn any_target(token: &str) -> VerifyParams<'_> {
@@ -182,16 +184,16 @@ fn any_target(token: &str) -> VerifyParams<'_> {
     VerifyParams { request, max_staleness: None }
 }
 
-fn valid(verdict: Verdict<'_>) -> ApiResult<Valid<'_>> {
+fn require_valid(verdict: Verdict<'_>) -> ApiResult<Valid<'_>> {
     match verdict {
         Verdict::Valid(valid) => Ok(valid),
-        Verdict::Invalid(reason) => Err(invalid_token(explained(reason))),
+        Verdict::Invalid(reason) => Err(invalid_token(explain_reason(reason))),
         Verdict::Unseen => Err(invalid_token(Reason::NotIssued.as_str())),
     }
 }
 
-/// Explains the reasons that point to a mistake in the request.
-fn explained(reason: Reason) -> &'static str {
+/// Returns the name of `reason`, followed by advice if it suggests a mistake in the request.
+fn explain_reason(reason: Reason) -> &'static str {
     match reason {
         Reason::Malformed => "malformed. Send the agent's access token, not an API key",
         Reason::WrongTarget => "wrong_target. Set target_service to the resource that it is for",
@@ -200,7 +202,7 @@ fn explained(reason: Reason) -> &'static str {
     }
 }
 
-fn missing() -> Problem {
+fn missing_token() -> Problem {
     let detail = "Send the caller's access token in one Authorization: Bearer header.";
     Code::MISSING_TOKEN
         .problem(detail)

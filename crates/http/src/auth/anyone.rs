@@ -1,5 +1,5 @@
-//! The extractor for routes that need no key. A valid key still determines whose limits apply and
-//! how much `AuthRAI-Min-Index` reveals.
+//! The extractor for routes that need no key. If a request has a valid key anyway, it counts toward
+//! that organization's limits, and an `AuthRAI-Min-Index` error may reveal the log's length.
 
 use axum::{extract::FromRequestParts, http::request::Parts};
 

@@ -1,8 +1,8 @@
 //! Authenticates callers and checks their permissions.
 //!
 //! Authorization is expressed in types. A handler that takes a [`Caller`] runs only for a valid API
-//! key or session with the required permissions, and one that takes an [`Operator`] only for a
-//! valid operator key.
+//! key or session with the required permissions. A handler that takes an [`Operator`] runs only for
+//! a valid operator key.
 
 use std::{fmt::Display, marker::PhantomData, sync::Arc};
 
@@ -76,13 +76,14 @@ impl<P, K> Caller<P, K> {
         let scope = check(&principal)?;
 
         let context = principal.context(credential.hash, &parts.extensions);
-        if wait_for_min_index(app, waiter(&context), &parts.headers).await? {
+        if wait_for_min_index(app, client_to_charge(&context), &parts.headers).await? {
             // The caller may have lost a permission while waiting.
             principal = Principal::authenticate(app, &credential)?;
             check(&principal)?;
         }
 
-        let idempotency = IdempotencyKey::read(parts, &sender(&principal), credential.text)?;
+        let idempotency =
+            IdempotencyKey::read(parts, &idempotency_namespace(&principal), credential.text)?;
         if let Principal::ApiKey(key) = &principal {
             app.key_use.note(key.id, clock::now_ms());
         }
@@ -142,7 +143,7 @@ impl<P, K> Caller<P, K> {
 
     /// Returns the client that this request is charged to in the node's queues.
     pub fn client(&self) -> Client {
-        waiter(&self.context)
+        client_to_charge(&self.context)
     }
 
     /// Returns whether the request revokes or restricts access.
@@ -150,12 +151,13 @@ impl<P, K> Caller<P, K> {
         self.context.lane.is_urgent
     }
 
-    /// Identifies the caller in queues where an organization's callers take turns.
+    /// Returns the caller's key for queues that serve an organization's callers round-robin.
     pub fn queue_key(&self) -> CallerKey {
         (self.client(), self.principal.id())
     }
 
-    /// Runs `work`, which scans many records. It is queued like a list, unless the request is urgent.
+    /// Runs `work`, which scans many records. It shares the queue for list pages, unless the
+    /// request is urgent.
     pub async fn scan<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
@@ -172,12 +174,12 @@ impl<P, K> Caller<P, K> {
         kind: ResourceKind,
         search: impl Fn(&State) -> Option<T>,
     ) -> ApiResult<T> {
-        find(&self.app, waiter(&self.context), || Ok(search(&self.view().state)))
+        find(&self.app, client_to_charge(&self.context), || Ok(search(&self.view().state)))
             .await?
             .ok_or_else(|| error::not_found(kind))
     }
 
-    /// Renders the page that `make` selects, with the names that the caller may see.
+    /// Renders the page that `make` builds, adding the display names that the caller may see.
     pub async fn list<T: Serialize>(
         &self,
         make: impl FnOnce(&State) -> List<T> + Send + 'static,
@@ -201,7 +203,7 @@ impl<P, K> Caller<P, K> {
 }
 
 /// Returns the client to charge while a request waits for this node to catch up.
-fn waiter(context: &RequestContext) -> Client {
+fn client_to_charge(context: &RequestContext) -> Client {
     if context.lane.is_urgent {
         Client::Urgent(context.org)
     } else {
@@ -209,9 +211,9 @@ fn waiter(context: &RequestContext) -> Client {
     }
 }
 
-/// Returns the ID that scopes a principal's `Idempotency-Key`s. A person has one per environment,
-/// so a response from one is never replayed in the other.
-fn sender(principal: &Principal) -> Vec<u8> {
+/// Returns the namespace for a principal's `Idempotency-Key`s. A person has a separate namespace in
+/// each environment, so a test response is never replayed for a live request, or vice versa.
+fn idempotency_namespace(principal: &Principal) -> Vec<u8> {
     match principal {
         Principal::Person(_, environment, _) => {
             [principal.id().as_slice(), environment.as_str().as_bytes()].concat()
@@ -247,11 +249,12 @@ impl<P> Caller<P> {
     ///
     /// # Errors
     ///
-    /// [`Code::MISSING_PERMISSION`], naming the first that the caller lacks.
+    /// [`Code::MISSING_PERMISSION`], naming the first permission that the caller lacks.
     pub fn require(&self, needed: impl IntoIterator<Item = Permission>) -> ApiResult<()> {
         for permission in needed {
             if !self.permissions().contains(permission) {
-                return Err(lacks(&self.principal, permission, false));
+                let requires_all = false;
+                return Err(missing_permission(&self.principal, permission, requires_all));
             }
         }
         Ok(())
@@ -295,7 +298,8 @@ impl<P> Caller<P> {
 }
 
 impl<P: Requires> Caller<perm::OrNamed<P>> {
-    /// Checks the caller's permissions. Call this when the record does not name the caller.
+    /// Checks that the caller has the permissions `P`. The extractor admits any person, so the
+    /// handler must call this unless the requested record names that person.
     ///
     /// # Errors
     ///
@@ -345,7 +349,7 @@ impl FromRequestParts<App> for AnyCaller {
 }
 
 /// Reads a request's credential. Sessions are accepted only under `/v1/`, and only if the request
-/// cannot be cross-site.
+/// passes the CSRF check.
 fn credential_of<'a>(app: &App, parts: &'a Parts) -> ApiResult<Credential<'a>> {
     if !parts.uri.path().starts_with("/v1/") {
         return Credential::of_key(&parts.headers);
@@ -373,7 +377,7 @@ fn require_permissions<P: Requires>(principal: &Principal) -> ApiResult<Tenant> 
     if !is_exempt && let Some(missing) = P::permissions().find(|needed| !held.contains(*needed)) {
         let requires_all =
             P::permissions().collect::<Permissions>() == Permissions::administrative();
-        return Err(lacks(principal, missing, requires_all));
+        return Err(missing_permission(principal, missing, requires_all));
     }
 
     let tenant = principal.tenant();
@@ -420,8 +424,8 @@ pub fn identify(app: &App, parts: &Parts) -> ApiResult<Principal> {
     Ok(principal)
 }
 
-/// Returns the caller's current read access, if its credential is still valid and has permission
-/// `P` or is an operator key.
+/// Authenticates the caller again and returns their current read access. Returns `None` if the
+/// credential is no longer valid or lacks the permissions `P`. Operator keys need no permissions.
 pub fn still_permitted<P: Requires>(app: &App, headers: &HeaderMap) -> Option<Reader> {
     principal_in(app, headers).filter(permits::<P>).map(|principal| principal.reader())
 }
@@ -452,6 +456,7 @@ pub fn recheck(app: &App, headers: &HeaderMap) -> ApiResult<()> {
 /// Checks an operator key against local state without a lease, then applies its rate limit.
 pub fn admit_known_operator(app: &App, parts: &Parts) -> ApiResult<()> {
     let credential = Credential::of_key(&parts.headers)?;
+    // There is no cluster time without a lease. Passing 0 makes `look_up` use the state's clock.
     match Principal::look_up(&app.views.without_lease().state, 0, &credential) {
         Ok(operator @ Principal::Operator(_)) => {
             operator.count(app, Permissions::default(), &parts.extensions)
@@ -460,6 +465,7 @@ pub fn admit_known_operator(app: &App, parts: &Parts) -> ApiResult<()> {
     }
 }
 
+/// Authenticates without a lease, checking expiry against the state's own clock.
 fn last_known(app: &App, headers: &HeaderMap) -> ApiResult<Principal> {
     Principal::look_up(&app.views.without_lease().state, 0, &Credential::read(app, headers)?)
 }
@@ -481,7 +487,11 @@ fn wrong_kind(expected: &str, actual: &str) -> Problem {
         .problem(format!("This operation requires {expected}, but you used {actual}."))
 }
 
-fn lacks(principal: &Principal, permission: Permission, requires_all: bool) -> Problem {
+fn missing_permission(
+    principal: &Principal,
+    permission: Permission,
+    requires_all: bool,
+) -> Problem {
     let permission = permission.as_str();
     Code::MISSING_PERMISSION.problem(match (principal.signed_in(), requires_all) {
         (None, false) => {

@@ -1,15 +1,16 @@
 //! Session cookies and CSRF protection.
 //!
-//! All organizations share one origin, so a person has one cookie per organization. A key session
-//! has a single cookie, which is ignored if any person's cookie is present.
+//! All organizations share one origin, so a person has one cookie per organization. A *key session*
+//! is started by signing in with a key. It has a single cookie, which is ignored if any person's
+//! cookie is present.
 //!
 //! Other sites cannot plant a cookie. Over HTTPS we accept only cookies with the `__Host-` prefix,
 //! which browsers do not let any other host set (RFC 6265bis, section 4.1.3.2). Plain HTTP has no
 //! such protection, but requests with duplicate cookie names are rejected.
 //!
-//! Cookies ignore ports (RFC 6265, section 8.5), and MCP hosts receive their codes on other
-//! loopback ports. On loopback and plain HTTP, cookies are therefore scoped to the paths that read
-//! them, and browser sessions also need a proof (`session_proof.rs`).
+//! Browsers send cookies to every port on a host (RFC 6265, section 8.5), and MCP hosts listen for
+//! authorization codes on other loopback ports. On loopback and plain HTTP, cookies are therefore
+//! scoped to the paths that read them, and browser sessions also need a proof (`session_proof.rs`).
 
 use authrai_core::{id::OrgId, limits::SESSION_TTL_S};
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, header};
@@ -22,8 +23,8 @@ use crate::{
     problem::{Code, Problem},
 };
 
-/// The header required on cookie-authenticated writes. It also carries the browser's
-/// space-separated session proofs, and a new proof in responses.
+/// The header required on cookie-authenticated writes. In a request, it also carries the browser's
+/// session proofs, separated by spaces. In a response, it carries a newly issued proof.
 pub const SESSION_HEADER: HeaderName = HeaderName::from_static("authrai-session");
 /// The cookie name for key sessions.
 const OF_KEY: &str = "authrai_session";
@@ -34,7 +35,7 @@ const OF_PERSON: &str = "authrai_person_";
 const PERSON_PATHS: [&str; 6] =
     ["/v1", "/sign-in", "/approvals", "/oauth/authorize", "/o", "/upstreams"];
 
-/// Who a cookie signs in.
+/// The owner of a session cookie.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CookieOwner {
     Key,
@@ -111,7 +112,8 @@ pub fn all<'a>(
 /// Parses `name=value`, and strips the required `prefix` from the name.
 fn parse_pair<'a>(pair: &'a [u8], prefix: &str) -> Option<(&'a str, &'a str)> {
     let pair = str::from_utf8(pair).ok()?;
-    // The parser trims Unicode whitespace, but browsers treat it as part of the name.
+    // Ignore cookies with Unicode whitespace. The parser would trim it, but browsers treat it as
+    // part of the name, so it could be used to bypass their rules for the prefix.
     if pair.contains(|c: char| c.is_whitespace() && !c.is_ascii_whitespace()) {
         return None;
     }
@@ -134,7 +136,8 @@ fn is_browser_loopback(url: &Url) -> bool {
     })
 }
 
-/// Returns whether cookies are limited to paths. `__Host-` cookies cannot be.
+/// Returns whether cookies are scoped to specific paths. If so, they cannot use the `__Host-`
+/// prefix, which requires `Path=/`.
 pub(super) fn uses_paths(app: &App) -> bool {
     !is_https(app) || Url::parse(&app.public_url).is_ok_and(|url| is_browser_loopback(&url))
 }
@@ -215,8 +218,8 @@ fn write(
     header
 }
 
-/// Checks that an API request is read-only or has our custom header. Browsers send that header
-/// cross-site only if CORS allows it, which no node does.
+/// Checks that an API request is read-only or has our custom header. Browsers send a custom header
+/// cross-site only if the server allows it through CORS, and nodes never do.
 ///
 /// # Errors
 ///
@@ -254,7 +257,7 @@ fn is_own_origin(app: &App, headers: &HeaderMap, origin: &str) -> bool {
     is_under(&app.public_url, origin) || header_text(headers, "host") == Some(host)
 }
 
-/// Returns a header's value, which is empty unless it is visible ASCII.
+/// Returns a header's value, or an empty string if the value is not visible ASCII.
 fn header_text<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
     headers.get(name).map(|value| value.to_str().unwrap_or_default())
 }

@@ -28,7 +28,7 @@ const ENVIRONMENT: HeaderName = HeaderName::from_static("authrai-environment");
 /// Selects one of a browser's sessions.
 const ORGANIZATION: HeaderName = HeaderName::from_static("authrai-organization");
 
-/// What a secret claims to be.
+/// The kind of credential that a secret appears to be, before it is validated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Claim {
     ApiKey,
@@ -57,7 +57,8 @@ impl<'a> Credential<'a> {
         }
 
         let cookies = Cookies::of(app, headers);
-        // A valid key cookie has already been converted to an `Authorization` header.
+        // A valid key cookie would already have been converted to an `Authorization` header, so
+        // this one must be invalid.
         if cookies.are_of_key() {
             return Err(session_ended());
         }
@@ -128,7 +129,7 @@ pub fn presented(headers: &HeaderMap) -> HeaderMap {
 ///
 /// [`Code::INVALID_HEADER`].
 pub fn named_organization(headers: &HeaderMap) -> Result<Option<OrgId>, Problem> {
-    single(headers, &ORGANIZATION, "an organization ID", |text| text.parse().ok())
+    parse_single_header(headers, &ORGANIZATION, "an organization ID", |text| text.parse().ok())
 }
 
 /// Parses the `AuthRAI-Environment` header.
@@ -137,15 +138,15 @@ pub fn named_organization(headers: &HeaderMap) -> Result<Option<OrgId>, Problem>
 ///
 /// [`Code::INVALID_HEADER`].
 pub fn named_environment(headers: &HeaderMap) -> Result<Option<Environment>, Problem> {
-    single(headers, &ENVIRONMENT, "live or test", |text| {
+    parse_single_header(headers, &ENVIRONMENT, "live or test", |text| {
         Environment::ALL.into_iter().find(|environment| environment.as_str() == text)
     })
 }
 
-/// Selects the organization whose session to use. Ended sessions are included, so a page's requests
-/// never silently switch to another organization.
+/// Chooses which organization's session to use. Cookies for expired or revoked sessions still
+/// count, so a page's requests never silently switch to another organization.
 fn select_organization(cookies: &Cookies<'_>, headers: &HeaderMap) -> Result<OrgId, Problem> {
-    let (first, _) = cookies.of_people().next().ok_or_else(missing)?;
+    let (first, _) = cookies.of_people().next().ok_or_else(missing_key)?;
     if let Some(named) = named_organization(headers)? {
         return Ok(named);
     }
@@ -160,7 +161,7 @@ fn select_organization(cookies: &Cookies<'_>, headers: &HeaderMap) -> Result<Org
 }
 
 /// Reads a header that may appear at most once.
-fn single<T>(
+fn parse_single_header<T>(
     headers: &HeaderMap,
     name: &HeaderName,
     expected: &str,
@@ -185,7 +186,7 @@ fn single<T>(
 /// If there is none, or more than one.
 pub fn bearer(headers: &HeaderMap) -> Result<&str, Problem> {
     let mut values = headers.get_all(header::AUTHORIZATION).iter();
-    let value = values.next().ok_or_else(missing)?;
+    let value = values.next().ok_or_else(missing_key)?;
     if values.next().is_some() {
         return Err(invalid_key(
             "The request has more than one Authorization header. Send only one.",
@@ -194,11 +195,11 @@ pub fn bearer(headers: &HeaderMap) -> Result<&str, Problem> {
 
     match value.to_str().ok().and_then(|value| value.trim().split_once(' ')) {
         Some((scheme, text)) if scheme.eq_ignore_ascii_case("bearer") => Ok(text.trim()),
-        _ => Err(missing()),
+        _ => Err(missing_key()),
     }
 }
 
-fn missing() -> Problem {
+fn missing_key() -> Problem {
     Code::MISSING_API_KEY.problem(
         "Send the header Authorization: Bearer <key> with an API key (rai_pk_…), or an operator \
          key (rai_op_…) for operator routes. People sign in at /sign-in.",

@@ -1,4 +1,5 @@
-//! Authenticates a resource's gateway by its secret. The log checks the secret again.
+//! Authenticates a resource's gateway by its secret. The state machine checks the secret again when
+//! it applies the gateway's commands.
 
 use authrai_core::{Hash, Rejection, State, id::Tenant};
 use authrai_node::actors::{CommandError, Lane, RequestContext};

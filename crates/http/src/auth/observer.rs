@@ -1,4 +1,4 @@
-//! The extractor for the cluster status, which operators can read from a node without a lease.
+//! The extractor for the cluster status, which operators can read even if the node has no lease.
 
 use axum::{extract::FromRequestParts, http::request::Parts};
 
@@ -13,8 +13,10 @@ use crate::{
     problem::{Code, Problem},
 };
 
-/// An operator reading the cluster status. Without a lease, the key must be valid in the last known
-/// state. Any other key gets a 503, because it may be newer than that state.
+/// An operator reading the cluster status.
+///
+/// If this node has no lease, the key is checked against its last known state. An unknown key then
+/// gets a 503 rather than a 401, because the key may have been created since.
 pub struct Observer {
     /// The node that serves the request.
     pub app: App,
@@ -29,7 +31,7 @@ impl FromRequestParts<App> for Observer {
         if app.handle.may_serve() || parts.headers.contains_key(&MIN_INDEX) {
             match Operator::from_request_parts(parts, app).await {
                 Ok(_) => return Ok(Self { app: app.clone(), stale: Stale(false) }),
-                // The lease just expired.
+                // The lease has just expired. Fall back to the last known state below.
                 Err(problem)
                     if problem.code == Code::VERIFICATION_UNAVAILABLE
                         && !parts.headers.contains_key(&MIN_INDEX) => {}

@@ -8,7 +8,8 @@ pub trait Requires: Send + Sync + 'static {
     const TAKES_A_PERSON: bool = false;
     /// Whether any person is admitted, leaving the permission check to the handler.
     const ADMITS_ANY_PERSON: bool = false;
-    /// Whether the caller must act in the live environment, even if its permissions exist in both.
+    /// Whether the caller must act in the live environment, even if the permissions alone would
+    /// allow the test environment.
     const TAKES_LIVE: bool = false;
 
     /// Returns the required permissions. The caller must have all of them.

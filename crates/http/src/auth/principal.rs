@@ -54,7 +54,8 @@ impl Principal {
         Self::look_up(&serving.view().state, serving.now().latest_ms, credential)
     }
 
-    /// Authenticates a credential against `state` at `now_ms`.
+    /// Authenticates a credential against `state`. Expiry is checked at `now_ms` or at the state's
+    /// own clock, whichever is later.
     ///
     /// # Errors
     ///
@@ -68,8 +69,8 @@ impl Principal {
         let at = now_ms.max(state.clock);
 
         match credential.claim {
-            Claim::ApiKey => api_key(state, at, hash),
-            Claim::Session(tenant) => person(state, at, hash, tenant),
+            Claim::ApiKey => authenticate_api_key(state, at, hash),
+            Claim::Session(tenant) => authenticate_person(state, at, hash, tenant),
             Claim::OperatorKey => {
                 let key = state.operator_keys.by_secret(hash).ok_or_else(unknown_key)?;
                 Ok(Self::Operator(Arc::clone(key)))
@@ -88,7 +89,7 @@ impl Principal {
         }
     }
 
-    /// Returns the permissions in that tenant. An operator has none.
+    /// Returns the principal's permissions in its tenant. An operator has none.
     pub fn permissions(&self) -> Permissions {
         match self {
             Self::ApiKey(key) => key.permissions,
@@ -126,7 +127,8 @@ impl Principal {
         Client::Organization(self.tenant().org)
     }
 
-    /// Counts a request that requires `needed` toward the principal's rate limits.
+    /// Counts a request toward the principal's rate limits. `needed` is the set of permissions that
+    /// the request requires.
     ///
     /// # Errors
     ///
@@ -179,7 +181,7 @@ impl Principal {
     }
 }
 
-fn api_key(state: &State, at: Millis, hash: &Hash) -> Result<Principal, Problem> {
+fn authenticate_api_key(state: &State, at: Millis, hash: &Hash) -> Result<Principal, Problem> {
     let key = state.authenticate_key(hash, at).ok_or_else(unknown_key)?;
     match state.organizations.status(key.tenant.org) {
         OrganizationStatus::Suspended => Err(error::organization_suspended()),
@@ -189,7 +191,12 @@ fn api_key(state: &State, at: Millis, hash: &Hash) -> Result<Principal, Problem>
     }
 }
 
-fn person(state: &State, at: Millis, hash: &Hash, tenant: Tenant) -> Result<Principal, Problem> {
+fn authenticate_person(
+    state: &State,
+    at: Millis,
+    hash: &Hash,
+    tenant: Tenant,
+) -> Result<Principal, Problem> {
     let session = state
         .sessions
         .by_secret(hash)

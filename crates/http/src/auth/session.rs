@@ -49,7 +49,7 @@ pub fn was_minted(app: &App, org: OrgId, cookie: &str) -> bool {
     let (text, _) = session_proof::split(cookie);
     let Ok((_, bytes)) = secrets::parse(text) else { return false };
 
-    // Comparing hashes leaks no timing information about the MAC.
+    // Compare hashes rather than the secrets, so that timing reveals nothing about the MAC.
     let expected = secret_from(app, org, &bytes[..16]);
     expected.hash() == Secret::from_bytes(KeyKind::Session, &bytes).hash()
 }
@@ -95,18 +95,18 @@ impl SignedIn {
         Ok(principal.signed_in().cloned())
     }
 
-    /// Returns the context for the person's commands in `environment`. The core resolves the
-    /// permissions.
+    /// Returns the context for the person's commands in `environment`. No permissions are needed
+    /// here, because the core looks them up itself.
     pub fn context(&self, parts: &Parts, environment: Environment) -> RequestContext {
         let principal = Principal::Person(self.clone(), environment, Permissions::default());
         principal.context(self.session.secret_hash, &parts.extensions)
     }
 
-    /// Returns the CSRF token for a form with this `purpose` and the content `bound_to`.
+    /// Returns a CSRF token that is valid only for this `purpose` and the form data in `bound_to`.
     pub fn form_token(&self, app: &App, purpose: &str, bound_to: &[u8]) -> ApiResult<String> {
         let expires_s = (cluster_time_s(app) + FORM_TOKEN_TTL_S).to_be_bytes();
         let mac =
-            app.key_file.active()?.mac(FORM_TOKEN, &self.signed(purpose, bound_to, &expires_s));
+            app.key_file.active()?.mac(FORM_TOKEN, &self.mac_inputs(purpose, bound_to, &expires_s));
         Ok(URL_SAFE_NO_PAD.encode([expires_s.as_slice(), &mac].concat()))
     }
 
@@ -132,7 +132,7 @@ impl SignedIn {
         let token = URL_SAFE_NO_PAD.decode(token).unwrap_or_default();
         let key = app.key_file.active()?;
         let genuine = token.split_first_chunk().filter(|(expires_s, mac)| {
-            key.has_mac(FORM_TOKEN, &self.signed(purpose, bound_to, expires_s), mac)
+            key.has_mac(FORM_TOKEN, &self.mac_inputs(purpose, bound_to, expires_s), mac)
         });
 
         match genuine.map(|(expires_s, _)| Seconds::from_be_bytes(*expires_s)) {
@@ -151,7 +151,7 @@ impl SignedIn {
     }
 
     /// Returns the inputs to a form token's MAC.
-    fn signed<'a>(
+    fn mac_inputs<'a>(
         &'a self,
         purpose: &'a str,
         bound_to: &'a [u8],

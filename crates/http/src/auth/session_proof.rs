@@ -26,18 +26,19 @@ pub const FIELD: &str = "session_proofs";
 /// ones.
 const PROOFS_MAX: usize = 20;
 
-/// Returns whether the request comes from a browser that can share this server's cookies with other
-/// ports. Only browsers send `Sec-Fetch-Dest`, and a page can neither remove nor forge it.
+/// Returns whether a new session needs a proof: the client is a browser, and it may send our
+/// cookies to other ports. Browsers are recognized by `Sec-Fetch-Dest`, which a page can neither
+/// remove nor forge.
 pub fn is_needed(app: &App, headers: &HeaderMap) -> bool {
     headers.contains_key("sec-fetch-dest") && cookies::uses_paths(app)
 }
 
-/// Returns the proof for a session that this request starts, if it needs one.
+/// Generates a proof for a new session, or returns `None` if the session does not need one.
 pub fn mint(app: &App, headers: &HeaderMap) -> Option<String> {
     is_needed(app, headers).then(|| hex::encode(*secrets::random::<16>()))
 }
 
-/// Returns the suffix that binds a cookie to `proof`. It is empty without one.
+/// Returns the suffix that binds a cookie to `proof`, or an empty string if there is no proof.
 pub fn suffix(proof: Option<&str>) -> String {
     proof.map(|proof| format!(".{}", hex::encode(Sha256::digest(proof)))).unwrap_or_default()
 }
@@ -52,7 +53,7 @@ pub fn in_headers(headers: &HeaderMap) -> Option<&str> {
     headers.get(cookies::SESSION_HEADER)?.to_str().ok()
 }
 
-/// Checks that a bound cookie comes with its proof.
+/// If `cookie` is bound to a proof, checks that the proof is among the space-separated `proofs`.
 ///
 /// # Errors
 ///

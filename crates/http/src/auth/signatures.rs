@@ -1,7 +1,7 @@
 //! Checks a JWT's signature against a set of keys.
 //!
-//! The tenant controls how many keys there are, and anyone can send a JWT. Small jobs are queued on
-//! the request threads, and larger ones run on the CPU pool.
+//! This can be expensive, since the tenant controls the number of keys and anyone can send a JWT.
+//! Cheap checks are queued on the request threads, and the rest run on the CPU pool.
 
 use authrai_protocol::oauth::Jws;
 use authrai_token::{NamedKey, PublicKey};
