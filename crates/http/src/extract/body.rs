@@ -68,7 +68,8 @@ impl<S: Send + Sync, T: FromFields> FromRequest<S> for Json<T> {
         let (parts, body) = request.into_parts();
         check_content_type(&parts.headers)?;
         let bytes = receive(&parts, body).await?;
-        read(&parts, bytes, false).await.map(Self)
+        let is_signed = false;
+        read(&parts, bytes, is_signed).await.map(Self)
     }
 }
 
@@ -82,12 +83,13 @@ impl<S: Send + Sync, T: FromFields> FromRequest<S> for OptionalBody<T> {
     async fn from_request(request: Request, _: &S) -> Result<Self, Problem> {
         let (parts, body) = request.into_parts();
         let bytes = receive(&parts, body).await?;
+        let is_signed = false;
         if bytes.is_empty() {
-            return read(&parts, b"{}".to_vec(), false).await.map(Self);
+            return read(&parts, b"{}".to_vec(), is_signed).await.map(Self);
         }
 
         check_content_type(&parts.headers)?;
-        read(&parts, bytes, false).await.map(Self)
+        read(&parts, bytes, is_signed).await.map(Self)
     }
 }
 
@@ -96,14 +98,14 @@ impl<S: Send + Sync, T: FromFields> FromRequest<S> for OptionalBody<T> {
 pub struct LargeBody {
     /// The body's memory charge.
     pub charge: BodyCharge,
-    /// The pool that parses it.
+    /// The pool that parses the body.
     pub work: CpuPool,
-    /// The client charged for both.
+    /// The client that is charged for the memory and the parsing.
     pub client: Client,
 }
 
 impl LargeBody {
-    /// Returns whether the request was already rate-limited, here or on the forwarding node.
+    /// Returns whether this node or the forwarding node has already applied a rate limit.
     fn is_rate_counted(&self, extensions: &Extensions) -> bool {
         self.client.is_node() || Notes::of(extensions).rate.get().is_some()
     }
@@ -210,7 +212,7 @@ pub fn check_content_type(headers: &HeaderMap) -> Result<(), Problem> {
     Err(Code::WRONG_CONTENT_TYPE.problem(detail))
 }
 
-/// Returns how much to read of a body that exceeds `max_bytes`.
+/// Returns how many bytes of an oversized body to drain before giving up.
 fn drain_max_bytes(max_bytes: usize) -> usize {
     limits::BODY_DRAIN_MAX_BYTES.max(2 * max_bytes)
 }
@@ -246,6 +248,8 @@ async fn collect(
     {
         let Ok(data) = frame.map_err(|error| incomplete(&error))?.into_data() else { continue };
         received += data.len();
+
+        // If no rate limit covers the request, throttle the upload with one pause per chunk.
         while received > paid
             && let Some(large) = unpaid
         {

@@ -38,14 +38,14 @@ impl BodyLimit {
         extensions.get().copied().unwrap_or(Self::DEFAULT)
     }
 
-    /// Stores the limit for the body extractors. Skips the default, which saves an allocation.
+    /// Stores the limit for the body extractors. The default is not stored, to save an allocation.
     pub fn attach(self, extensions: &mut Extensions) {
         if self != Self::DEFAULT {
             extensions.insert(self);
         }
     }
 
-    /// Derives the JSON limits from the request schema of `operation`, unless they are declared.
+    /// Derives the JSON limits from `operation`'s request schema, unless the route sets its own.
     pub fn fit_to_schema(&mut self, document: &Value, operation: &Value) {
         let Some(schema) = operation["requestBody"]["content"]["application/json"].get("schema")
         else {
@@ -56,7 +56,7 @@ impl BodyLimit {
             return;
         }
 
-        let Limits { values, depth } = largest(document, schema);
+        let Limits { values, depth } = max_size(document, schema);
         let values_max = if is_open(operation) { OPEN_BODY_VALUES_MAX } else { BODY_JSON.values };
         self.json = Some(Limits {
             values: (2 * values + BODY_JSON_MARGIN.values).min(values_max),
@@ -76,56 +76,56 @@ fn members(object: &Value) -> impl Iterator<Item = (&String, &Value)> {
 }
 
 /// Returns the size of the largest value that `schema` permits, up to [`BODY_JSON`].
-fn largest(document: &Value, schema: &Value) -> Limits {
+fn max_size(document: &Value, schema: &Value) -> Limits {
     let reference = schema["$ref"].as_str().map(|text| text.trim_start_matches('#'));
     if let Some(target) = reference.and_then(|pointer| document.pointer(pointer)) {
-        return largest(document, target);
+        return max_size(document, target);
     }
     if schema["additionalProperties"] == true {
         return BODY_JSON;
     }
 
     let object = members(&schema["properties"])
-        .map(|(_, property)| largest(document, property))
-        .chain(repeated(document, &schema["additionalProperties"], &schema["maxProperties"]))
-        .reduce(both)
-        .map(|contents| nested(OBJECT_VALUES, contents));
-    let array = repeated(document, &schema["items"], &schema["maxItems"])
-        .map(|contents| nested(1, contents));
-    let intersection = largest_of_each(document, &schema["allOf"]).reduce(both);
+        .map(|(_, property)| max_size(document, property))
+        .chain(repeated_size(document, &schema["additionalProperties"], &schema["maxProperties"]))
+        .reduce(add_sizes)
+        .map(|contents| container_size(OBJECT_VALUES, contents));
+    let array = repeated_size(document, &schema["items"], &schema["maxItems"])
+        .map(|contents| container_size(1, contents));
+    let intersection = max_size_of_each(document, &schema["allOf"]).reduce(add_sizes);
 
     [object, array, intersection]
         .into_iter()
         .flatten()
-        .chain(largest_of_each(document, &schema["oneOf"]))
-        .chain(largest_of_each(document, &schema["anyOf"]))
-        .fold(Limits { values: 1, depth: 0 }, either)
+        .chain(max_size_of_each(document, &schema["oneOf"]))
+        .chain(max_size_of_each(document, &schema["anyOf"]))
+        .fold(Limits { values: 1, depth: 0 }, larger_size)
 }
 
-fn largest_of_each(document: &Value, schemas: &Value) -> impl Iterator<Item = Limits> {
-    schemas.as_array().into_iter().flatten().map(|schema| largest(document, schema))
+fn max_size_of_each(document: &Value, schemas: &Value) -> impl Iterator<Item = Limits> {
+    schemas.as_array().into_iter().flatten().map(|schema| max_size(document, schema))
 }
 
 /// Returns the size of `count` values that match `schema`, or `None` if there is no schema.
-fn repeated(document: &Value, schema: &Value, count: &Value) -> Option<Limits> {
+fn repeated_size(document: &Value, schema: &Value, count: &Value) -> Option<Limits> {
     if !schema.is_object() {
         return None;
     }
 
-    let item = largest(document, schema);
+    let item = max_size(document, schema);
     let count = count.as_f64().map_or(BODY_JSON.values, |count| count as usize);
     Some(Limits { values: item.values.saturating_mul(count).min(BODY_JSON.values), ..item })
 }
 
 /// Returns the size of a container that itself counts as `overhead` values.
-fn nested(overhead: usize, contents: Limits) -> Limits {
+fn container_size(overhead: usize, contents: Limits) -> Limits {
     Limits { values: overhead + contents.values, depth: contents.depth + 1 }
 }
 
-fn both(left: Limits, right: Limits) -> Limits {
+fn add_sizes(left: Limits, right: Limits) -> Limits {
     Limits { values: left.values + right.values, depth: left.depth.max(right.depth) }
 }
 
-fn either(left: Limits, right: Limits) -> Limits {
+fn larger_size(left: Limits, right: Limits) -> Limits {
     Limits { values: left.values.max(right.values), depth: left.depth.max(right.depth) }
 }

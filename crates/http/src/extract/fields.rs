@@ -20,7 +20,7 @@ pub trait FromFields: Sized + Send + 'static {
     fn read(fields: &mut Fields) -> Option<Self>;
 }
 
-/// An object with the fields of both.
+/// Reads the fields of both `A` and `B` from the same object.
 impl<A: FromFields, B: FromFields> FromFields for (A, B) {
     fn read(fields: &mut Fields) -> Option<Self> {
         // Read both before the first `?`, so that every error is reported.
@@ -181,11 +181,13 @@ pub fn object<T: FromFields>(value: Value) -> Checked<T> {
 /// Accepts an [`object`] whose verbatim fields come from `source`, the JSON of `value`.
 pub fn object_with_source<T: FromFields>(value: Value, source: Option<&str>) -> Checked<T> {
     read_inner(value, source.map(Vec::from)).map_err(|FieldErrors(errors)| {
-        FieldErrors(errors.into_iter().map(|(path, message)| (nested(&path), message)).collect())
+        FieldErrors(
+            errors.into_iter().map(|(path, message)| (to_subpath(&path), message)).collect(),
+        )
     })
 }
 
-fn nested(path: &str) -> String {
+fn to_subpath(path: &str) -> String {
     if path.is_empty() || path.starts_with('[') { path.into() } else { format!(".{path}") }
 }
 
@@ -309,8 +311,8 @@ impl Fields {
         self.check_verbatim(name, value, rule)
     }
 
-    /// Reads a field whose absence must be deliberate. A null is more likely an unset variable, or a
-    /// YAML key whose items are commented out.
+    /// Reads a field that may be omitted but must not be null. A null is probably a mistake, such
+    /// as an unset variable or a YAML key whose items are commented out.
     pub fn omittable<T>(
         &mut self,
         name: &str,
@@ -363,7 +365,8 @@ impl Fields {
         self.errors.0.is_empty()
     }
 
-    /// Scans the source again, so only requests that have the field pay for it.
+    /// Returns a field's original JSON text. The source is reparsed on demand, so that requests
+    /// without the field do no extra work.
     fn source_of(&self, name: &str) -> Option<&str> {
         let mut members: BTreeMap<String, &RawValue> =
             serde_json::from_slice(self.source.as_deref()?).ok()?;

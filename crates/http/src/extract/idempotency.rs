@@ -1,8 +1,8 @@
 //! `Idempotency-Key` support: a retried request gets the original response.
 //!
 //! A request is identified by caller, route and header; the state machine compares the bodies.
-//! Secrets in the response are encrypted under the caller's own secret, so only the same key can
-//! read them again. Handlers opt in with `idempotent_context`.
+//! Secrets in the response are encrypted under the caller's own secret, so only the same credential
+//! can read them again. Handlers opt in with `idempotent_context`.
 
 use std::sync::Arc;
 
@@ -32,8 +32,8 @@ pub struct IdempotencyKey {
 }
 
 impl IdempotencyKey {
-    /// Reads the header of a POST. `id` and `secret` identify the caller's key, or the person and
-    /// their session.
+    /// Reads the `Idempotency-Key` header of a POST. `id` identifies the caller, and `secret` is
+    /// their key or session secret.
     ///
     /// # Errors
     ///
@@ -43,8 +43,8 @@ impl IdempotencyKey {
             return Ok(None);
         }
 
-        let Some(name) = header(&parts.headers)? else { return Ok(None) };
-        let key = ReplayKey::derive(secret, record(id, parts.uri.path(), name));
+        let Some(name) = read_header(&parts.headers)? else { return Ok(None) };
+        let key = ReplayKey::derive(secret, record_hash(id, parts.uri.path(), name));
         Ok(Some(Self { key, notes: Notes::of(&parts.extensions) }))
     }
 
@@ -57,7 +57,7 @@ impl IdempotencyKey {
 }
 
 /// Returns the value of the header: 1 to 255 visible ASCII characters.
-fn header(headers: &HeaderMap) -> Result<Option<&[u8]>, Problem> {
+fn read_header(headers: &HeaderMap) -> Result<Option<&[u8]>, Problem> {
     let mut values = headers.get_all(&IDEMPOTENCY_KEY).iter();
     let Some(value) = values.next() else { return Ok(None) };
     let is_valid = (1..=limits::IDEMPOTENCY_KEY_MAX_BYTES).contains(&value.len())
@@ -74,9 +74,9 @@ fn header(headers: &HeaderMap) -> Result<Option<&[u8]>, Problem> {
     )))
 }
 
-fn record(id: &[u8], path: &str, name: &[u8]) -> Hash {
-    // Unambiguous: an ID starts with 16 random bytes, and a path starts with a slash and contains
-    // no NUL.
+fn record_hash(id: &[u8], path: &str, name: &[u8]) -> Hash {
+    // The concatenation is unambiguous: an ID starts with 16 random bytes, and a path starts with a
+    // slash and contains no NUL.
     Sha256::new()
         .chain_update(id)
         .chain_update(path)
@@ -86,8 +86,10 @@ fn record(id: &[u8], path: &str, name: &[u8]) -> Hash {
         .into()
 }
 
-/// Hashes the canonical JSON of a body, so member order does not matter, along with whether the
-/// agent signed the request. If that form would round a number, hashes the body's `source` instead.
+/// Hashes a body together with `is_signed`, which says whether the agent signed the request.
+///
+/// The JSON is canonicalized first, so member order does not matter. If canonicalizing would round
+/// a number, the body's original `source` is hashed instead.
 pub fn digest(body: &Value, source: &[u8], is_signed: bool) -> Hash {
     let canonical = if is_exact(body) { serde_json_canonicalizer::to_vec(body).ok() } else { None };
     let json = canonical.as_deref().unwrap_or(source);

@@ -11,7 +11,7 @@ pub mod rules;
 pub mod signed;
 pub mod unknown_parameters;
 
-// What most handlers and DTOs need.
+// Re-export the items that most handlers and DTOs need.
 pub use body::{Json, OptionalBody};
 pub use fields::{Checked, Fields, FromFields, request_body};
 pub use pagination::{List, Page};

@@ -79,7 +79,7 @@ pub struct List<T> {
 }
 
 impl<T: Serialize> List<T> {
-    /// Builds a page from as many of the `found` items as fit.
+    /// Builds a page from the `found` items, stopping early at the page's size limit.
     pub fn of<Id: Display, R>(
         span: &Span<Id>,
         found: Found<Id, R>,
@@ -115,7 +115,7 @@ impl<T: Serialize> List<T> {
         }
     }
 
-    /// Adds the names that `reader` may see.
+    /// Adds the display names of the referenced objects that `reader` may see.
     pub fn named(self, state: &State, reader: &Reader) -> Self {
         let readable = Names::of(state, reader, &self.data);
         Self { names: [self.names, readable].into_iter().collect(), ..self }

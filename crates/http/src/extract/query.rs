@@ -27,7 +27,7 @@ impl FromQuery for () {
     fn read(_: &mut Parameters) {}
 }
 
-/// Reads the first part before the second.
+/// Reads the parameters of `T` and then those of `U` from the same query string.
 impl<T: FromQuery, U: FromQuery> FromQuery for (T, U) {
     fn read(parameters: &mut Parameters) -> Self {
         (T::read(parameters), U::read(parameters))
@@ -169,7 +169,7 @@ impl<'a> Parameters<'a> {
         self.read_with(name, |text| text.parse().map_err(|_| format!("must be {expected}")))
     }
 
-    /// Reads a string of `chars` characters without control characters.
+    /// Reads a string that has no control characters and whose length is within `chars`.
     pub fn text(&mut self, name: &str, chars: RangeInclusive<usize>) -> Option<String> {
         self.read_with(name, |text| rules::check_line(text, &chars).map(|()| text.to_owned()))
     }

@@ -57,8 +57,8 @@ path_ids! {
     GrantId => Grant,
 }
 
-/// Returns the 404 for a malformed ID. It must not claim that the resource does not exist, because
-/// the value may be an existing resource's secret.
+/// Returns the 404 for a malformed ID. The message must not claim that the resource does not exist,
+/// because the caller may have sent an existing resource's secret instead of its ID.
 fn not_an_id(error: ParseIdError) -> Problem {
     Code::NOT_FOUND.problem(format!(
         "The path contains a value that is {error}. Use the ID shown in the list, not a name, \

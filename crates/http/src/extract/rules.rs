@@ -24,8 +24,8 @@ pub fn string(value: Value) -> Checked<String> {
     }
 }
 
-/// Accepts a string of `chars` characters without control characters. It may be blank only if the
-/// range includes 0.
+/// Accepts a string that has no control characters and whose length is within `chars`. The string
+/// may be blank only if that range includes 0.
 pub fn text(chars: RangeInclusive<usize>) -> impl Fn(Value) -> Checked<String> {
     move |value| {
         let text = string(value)?;
@@ -131,7 +131,7 @@ pub fn one_of<T: Copy, const N: usize>(
     }
 }
 
-/// Accepts a string in configuration value syntax.
+/// Accepts a string with the same syntax as a node configuration setting of type `T`.
 pub fn setting<T: authrai_node::config::Setting>(value: Value) -> Checked<T> {
     Ok(T::parse(&string(value)?).ok_or_else(|| format!("must be {}", T::EXPECTED))?)
 }

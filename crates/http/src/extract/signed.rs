@@ -25,7 +25,7 @@ use crate::{
 pub struct SignedBody<T> {
     /// The valid body.
     pub body: T,
-    /// A signature that covers the body. [`verify`] checks the key.
+    /// A signature that covers the body. It is untrusted until it has passed [`verify`].
     pub signature: Option<RequestSignature>,
 }
 
@@ -50,7 +50,7 @@ fn read_signature(
     let input = joined_header(headers, "signature-input")?;
     let signature = joined_header(headers, "signature")?;
     let digest = joined_header(headers, "content-digest")?;
-    let fields = if input.is_some() { fields(uri, headers) } else { Vec::new() };
+    let fields = if input.is_some() { signable_headers(uri, headers) } else { Vec::new() };
 
     let message = Message {
         method: method.as_str(),
@@ -62,7 +62,7 @@ fn read_signature(
         content_digest: digest.as_deref(),
         body,
     };
-    RequestSignature::read(&message).map_err(|error| invalid(&error))
+    RequestSignature::read(&message).map_err(|error| invalid_signature(&error))
 }
 
 /// Returns all values of a header, joined with commas.
@@ -77,8 +77,9 @@ fn joined_header(headers: &HeaderMap, name: &str) -> Result<Option<String>, Prob
     }
 }
 
-/// Returns the headers whose values are visible ASCII. HTTP/2 carries the host in the URI.
-fn fields<'a>(uri: &Uri, headers: &'a HeaderMap) -> Vec<(&'a str, String)> {
+/// Returns the headers whose values are visible ASCII. If there is no `Host` header, as in HTTP/2,
+/// adds one from the URI.
+fn signable_headers<'a>(uri: &Uri, headers: &'a HeaderMap) -> Vec<(&'a str, String)> {
     let mut fields = Vec::new();
     for name in headers.keys() {
         let lines: Result<Vec<_>, _> =
@@ -96,9 +97,11 @@ fn fields<'a>(uri: &Uri, headers: &'a HeaderMap) -> Vec<(&'a str, String)> {
     fields
 }
 
-/// Checks that the signature is from `agent` and unexpired at `now_s`, which must not be ahead of
-/// the log's time. Returns the data to include in the command. The state machine rechecks the time,
-/// except on a retry.
+/// Checks that `agent` made the signature and that it has not expired. Returns the data to include
+/// in the command.
+///
+/// `now_s` must not be ahead of the log's time. The state machine checks expiry again, except on a
+/// retry.
 pub fn verify(
     app: &App,
     signature: &RequestSignature,
@@ -115,7 +118,7 @@ pub fn verify(
     signature
         .verify(&agent.public_key)
         .inspect_err(|_| app.wrong_secrets.note(agent))
-        .map_err(|error| invalid(&error))?;
+        .map_err(|error| invalid_signature(&error))?;
 
     let is_expired = now_s > signature.created_s.saturating_add(limits::SIGNATURE_WINDOW_S)
         || signature.expires_s.is_some_and(|end| now_s >= end);
@@ -131,7 +134,7 @@ pub fn verify(
     })
 }
 
-fn invalid(error: &signature::Error) -> Problem {
+fn invalid_signature(error: &signature::Error) -> Problem {
     Code::INVALID_SIGNATURE
         .problem(format!("The request's signature is not valid: {error}. No token was issued."))
 }

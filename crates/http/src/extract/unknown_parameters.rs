@@ -20,8 +20,8 @@ use super::{
 };
 use crate::{problem::Problem, request::route::Route};
 
-/// The largest body that is parsed to list its fields in the error. Kept small because the caller
-/// is not yet authenticated.
+/// An unexpected body up to this size is parsed, so that the error can list its fields. The limit
+/// is small because the caller is not yet authenticated.
 const NAMED_MAX_BYTES: usize = 1_024;
 
 /// The API's routes by path, used to find those without query parameters or a body. Cheap to clone.
@@ -92,7 +92,8 @@ async fn expect_no_fields(request: Request) -> Result<Request, Problem> {
         return Err(Problem::invalid_field("body", "must be empty: this route takes no body"));
     }
     if !matches!(bytes.trim_ascii(), b"" | b"{}") {
-        read::<NoFields>(&parts, bytes, false).await?;
+        let is_signed = false;
+        read::<NoFields>(&parts, bytes, is_signed).await?;
     }
     Ok(Request::from_parts(parts, Body::empty()))
 }

@@ -1,5 +1,6 @@
-//! Explains why a token request or a call was denied, and how to grant it. Real requests and simulations
-//! share these messages.
+//! Explains why a token request or a call was denied, and how to grant it. Real requests and
+//! simulations share these messages. The messages about calls are written for the language model
+//! that made the call.
 
 use authrai_core::{
     State,
@@ -18,7 +19,8 @@ use super::{
     error::{policy_denied, policy_throttled},
 };
 
-/// The only reason for which an approval rule denies a request. The rule's `message` would mislead.
+/// The message for a request that an approval rule denies, which only happens when there is no
+/// person to ask. It replaces the rule's own `message`, which would be misleading here.
 pub const NO_SUBJECT: &str = "A policy requires confirmation by the person the agent is acting for, \
                           but the agent is not acting for a person.";
 
@@ -32,7 +34,9 @@ pub fn denied(
     let agent = &parties.agent;
     let target = &request.target_service;
     let mut problem = match (Baseline::of(state, RequestRef::Token(request), parties), rule) {
-        (Baseline::Excluded(why), _) => return Code::POLICY_DENIED.problem(excluded(target, why)),
+        (Baseline::Excluded(why), _) => {
+            return Code::POLICY_DENIED.problem(exclusion_message(target, why));
+        }
         (Baseline::Environment(_) | Baseline::Covered, None) if !parties.on_approval.is_empty() => {
             Code::POLICY_DENIED.problem(format!(
                 "The person allowed {} only with an approval, but the approval rules do not cover \
@@ -67,7 +71,7 @@ pub fn denied(
 /// Returns the error for a token that `rule` denies, or that no rule allows.
 pub fn by_rule(state: &State, rule: Option<RuleRef>) -> Problem {
     if rule.is_some_and(|rule| state.policies.asks_subject(rule)) {
-        return preceded_by(Some(NO_SUBJECT.to_owned()), policy_denied(rule));
+        return prepend_message(Some(NO_SUBJECT.to_owned()), policy_denied(rule));
     }
 
     let message = match rule.and_then(|at| state.policies.rule_at(at)) {
@@ -75,7 +79,7 @@ pub fn by_rule(state: &State, rule: Option<RuleRef>) -> Problem {
         Some(Rule { tools: Some(_), .. }) => Some(call_message(state, rule)),
         _ => None,
     };
-    preceded_by(message, policy_denied(rule))
+    prepend_message(message, policy_denied(rule))
 }
 
 /// Returns the error for a token that is denied because a rule could not be evaluated.
@@ -102,20 +106,20 @@ pub fn unevaluated_throttle_message(error: &EvaluationError) -> String {
     )
 }
 
-/// Returns the error for a throttled token request. `error` is why the throttle applies, if it could
-/// not be evaluated.
+/// Returns the error for a throttled token request. `error` is set if the throttle applies only
+/// because its rule could not be evaluated.
 pub fn by_throttle(state: &State, by: &Throttled, error: Option<&EvaluationError>) -> Problem {
     if let Some(error) = error {
-        return preceded_by(Some(unevaluated_throttle_message(error)), policy_throttled(by));
+        return prepend_message(Some(unevaluated_throttle_message(error)), policy_throttled(by));
     }
 
     let rule = state.policies.rule_at(by.rule);
     let is_explained = rule.is_some_and(|rule| rule.message.is_some() || rule.tools.is_some());
     let message = is_explained.then(|| throttle_message(state, by));
-    preceded_by(message, policy_throttled(by))
+    prepend_message(message, policy_throttled(by))
 }
 
-fn preceded_by(message: Option<String>, problem: Problem) -> Problem {
+fn prepend_message(message: Option<String>, problem: Problem) -> Problem {
     match message {
         Some(message) => {
             Problem { detail: format!("{message} {}", problem.detail).into(), ..problem }
@@ -155,21 +159,22 @@ pub fn throttle_message(state: &State, by: &Throttled) -> String {
     };
 
     let unit = state.budget_unit(by.rule);
-    let cost = amount(by.cost, unit);
+    let cost = format_amount(by.cost, unit);
     match throttle.filter(|throttle| by.cost > throttle.limit) {
         Some(throttle) => format!(
             "This call costs {cost}, which is more than the whole {budget} of {}.",
-            amount(throttle.limit, unit)
+            format_amount(throttle.limit, unit)
         ),
         None => format!(
             "This call costs {cost}, but the {budget} has {} left. It resets {}.",
-            amount(by.remaining, unit),
+            format_amount(by.remaining, unit),
             reset_time(throttle, by)
         ),
     }
 }
 
-/// Says when a budget resets. A model knows neither the time nor the zone, so it gets both forms.
+/// Describes when a budget resets. For a calendar budget, gives both the relative and the local
+/// time, because a language model knows neither the current time nor the time zone.
 fn reset_time(throttle: Option<&Throttle>, by: &Throttled) -> String {
     let calendar = throttle.and_then(|throttle| throttle.schedule.calendar());
     match calendar.and_then(|calendar| local_time(calendar, by.until)) {
@@ -178,11 +183,11 @@ fn reset_time(throttle: Option<&Throttle>, by: &Throttled) -> String {
     }
 }
 
-fn amount(amount: u64, unit: Option<&Unit>) -> String {
+fn format_amount(amount: u64, unit: Option<&Unit>) -> String {
     unit.map_or_else(|| amount.to_string(), |unit| unit.format(&amount.to_string()))
 }
 
-/// Explains why the resource rules out a call of a hidden tool.
+/// Returns the denial message if `request` calls a tool that its resource hides.
 pub fn hidden_tool(state: &State, tenant: Tenant, request: RequestRef<'_>) -> Option<String> {
     let resource = state.resources.at(tenant, request.target_service())?;
     let tool = resource.tool(&request.call()?.tool).filter(|tool| tool.hidden)?;
@@ -192,7 +197,7 @@ pub fn hidden_tool(state: &State, tenant: Tenant, request: RequestRef<'_>) -> Op
     ))
 }
 
-/// Explains a denial that no policy could prevent.
+/// Explains a denial that comes from a built-in check rather than from a policy's rule.
 pub fn not_allowed(part: Rejected) -> String {
     match part {
         Rejected::Tool => "The resource does not list this tool.".to_owned(),
@@ -230,7 +235,7 @@ pub fn not_granted(agent: AgentId) -> Problem {
     ))
 }
 
-fn excluded(target: &str, why: Exclusion) -> String {
+fn exclusion_message(target: &str, why: Exclusion) -> String {
     match why {
         Exclusion::Unregistered => format!(
             "A token on behalf of a person must be for a registered resource, but this one is \

@@ -269,7 +269,8 @@ impl From<Rejection> for Problem {
     }
 }
 
-/// Returns the error for a key suspended by a restore, directly or through its creator.
+/// Returns the error for a key that was suspended after a restore from backup, or whose creator
+/// was.
 pub fn api_key_suspended() -> Problem {
     Code::API_KEY_SUSPENDED.unchanged(
         "The key is suspended because the cluster was restored from a backup, which \
@@ -288,7 +289,7 @@ pub fn organization_suspended() -> Problem {
     )
 }
 
-/// Most limits free up within minutes as items expire.
+/// The `Retry-After` for a reached limit. Most limits free up within minutes as items expire.
 const LIMIT_RETRY_AFTER_S: u64 = 60;
 
 /// Returns the 404 for a resource that does not exist or that the caller cannot see.
@@ -403,8 +404,9 @@ pub fn reviewer_message(reason: Option<&str>) -> String {
     }
 }
 
-/// Adds advice to the error for a token request whose approval is closed. During a cooldown,
-/// retrying without an approval ID still matches the closed approval.
+/// Adds retry advice to the error for a token request whose approval can no longer be used. After a
+/// denial or expiry there is a cooldown, during which a retry gets the same error even if it omits
+/// the approval ID.
 pub fn with_approval_advice(problem: Problem, has_approval_id: bool) -> Problem {
     let cooldown_s = match problem.code {
         Code::APPROVAL_DENIED => Some(limits::APPROVAL_DENIAL_COOLDOWN_S),

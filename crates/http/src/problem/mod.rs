@@ -84,7 +84,7 @@ pub enum Extension {
     Challenge(String),
     /// The `scimType` of a SCIM error.
     ScimType(&'static str),
-    /// The detail without its assurance that nothing changed. See [`Code::unchanged`].
+    /// The detail without the sentence "No changes were made." See [`Code::unchanged`].
     Explanation(String),
 }
 
@@ -204,8 +204,8 @@ impl Code {
         }
     }
 
-    /// Creates the problem for a command that had no effect, and says so between the sentences in
-    /// `cause` and those in `advice`, if any.
+    /// Creates the problem for a command that had no effect. The detail is `cause`, then "No
+    /// changes were made.", then `advice`, which may be empty.
     pub fn unchanged(self, cause: &str, advice: &str) -> Problem {
         let space = if advice.is_empty() { "" } else { " " };
         self.problem(format!("{cause} No changes were made.{space}{advice}"))
@@ -246,8 +246,8 @@ impl Problem {
         Self::invalid(vec![FieldError { field: field.into(), message: message.into() }])
     }
 
-    /// Returns the error for an exhausted limit, using the `node` or `client` message as
-    /// appropriate.
+    /// Returns the error for an exhausted limit. Uses the `node` message if the whole node is at
+    /// its limit, and the `client` message if only the client's share is.
     pub fn limit_reached(full: Full, node: &'static str, client: &'static str) -> Self {
         match full {
             Full::Node => Code::OVERLOADED.problem(node),
@@ -316,7 +316,8 @@ impl Problem {
             "request_id": request_id,
         });
 
-        // The detail may quote a reviewer or a rule in any language.
+        // The detail may quote a reviewer or a rule in any language. If the filter above dropped
+        // non-ASCII characters, also send the full text.
         if !self.detail.is_ascii() {
             body["detail"] = json!(self.detail);
         }

@@ -6,7 +6,7 @@ use authrai_token::target::normalized;
 
 use super::{ApiResult, Code};
 
-/// Maximum resources compared for a suggestion. Any caller can cause this work.
+/// Maximum resources to compare when looking for a suggestion, since any caller can trigger this.
 const COMPARED_MAX: usize = 100;
 
 /// Checks that `target` is the identifier of one of `tenant`'s resources.
@@ -24,11 +24,11 @@ pub fn check(state: &State, tenant: Tenant, target: &str) -> ApiResult<()> {
          protect its calls. {}",
         quoted(target),
         tenant.environment.as_str(),
-        fix(state, tenant, target)
+        suggest_fix(state, tenant, target)
     )))
 }
 
-fn fix(state: &State, tenant: Tenant, target: &str) -> String {
+fn suggest_fix(state: &State, tenant: Tenant, target: &str) -> String {
     if let Some(resource) = state.resources.by_name(tenant, target) {
         return format!("It is a resource's name; use its identifier, {}.", resource.identifier);
     }
@@ -42,6 +42,7 @@ fn fix(state: &State, tenant: Tenant, target: &str) -> String {
     let similar = nearest(&folded, spellings.iter().map(String::as_str))
         .and_then(|similar| spellings.iter().position(|spelling| spelling == similar));
 
+    // Each resource has two entries in `spellings`.
     match similar.map(|index| resources[index / 2]) {
         Some(resource) => format!(
             "Did you mean {} ({})? Otherwise, register it with `authrai apply`.",
@@ -52,7 +53,7 @@ fn fix(state: &State, tenant: Tenant, target: &str) -> String {
     }
 }
 
-/// A common scheme would make any two URLs look alike.
+/// Strips a URL's scheme, since a shared `https://` would make any two URLs look similar.
 fn without_scheme(url: &str) -> String {
     url.split_once("://").map_or(url, |(_, rest)| rest).to_owned()
 }

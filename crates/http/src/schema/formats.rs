@@ -9,7 +9,8 @@ use utoipa::openapi::{
 
 use super::builders::{list, map, not_blank, object, set, string};
 
-/// Names of visible ASCII characters except `"`, `\`, `.`, `,` and `*`.
+/// A scope: dot-separated names, optionally ending in `*`. A name may contain any visible ASCII
+/// character except `"`, `\`, `.`, `,` and `*`.
 pub(super) const SCOPE: &str = "^(\\*|[!#-)+\\-/-\\[\\]-~]+(\\.[!#-)+\\-/-\\[\\]-~]+)*(\\.\\*)?)$";
 /// Like [`SCOPE`], without a trailing `*`.
 pub(super) const EXACT_SCOPE: &str = "^[!#-)+\\-/-\\[\\]-~]+(\\.[!#-)+\\-/-\\[\\]-~]+)*$";

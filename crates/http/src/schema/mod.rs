@@ -1,7 +1,7 @@
 //! OpenAPI schemas for field values, built from the same limits as validation.
 //!
-//! Each schema is a type. Some wrap a response field's value, and DTOs refer to the others with
-//! `value_type`.
+//! Each schema is a type. Some of these types wrap a response field's value. The others are only
+//! markers, which DTOs refer to with `value_type`.
 
 pub mod builders;
 mod declare;

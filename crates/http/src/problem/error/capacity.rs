@@ -1,4 +1,4 @@
-//! Errors for a full cluster, and for exhausted shares of it.
+//! Errors for when the cluster is full, or a caller has used up its share of the capacity.
 
 use authrai_core::{
     billing::rest_of_day_s,
