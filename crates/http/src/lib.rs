@@ -1,4 +1,5 @@
-//! What all handlers share: errors, admission control, freshness, extractors and authentication.
+//! Shared building blocks for HTTP handlers: errors, admission control, freshness, extractors and
+//! authentication.
 //!
 //! Each module imports only those before it: `schema`, `problem`, `objects`, `request`, `peers`,
 //! `admission`, `app`, `caller_rate`, `metrics`, `freshness`, `extract`, `auth`.

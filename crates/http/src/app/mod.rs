@@ -112,7 +112,8 @@ pub struct Parts {
     pub cpu_pool: CpuPool,
     /// The queue for configuration plans.
     pub plan_queue: PlanQueue,
-    /// The queue for applies. They can revoke access, so they do not wait for plans.
+    /// The queue for applying configurations. It is separate from `plan_queue`, because an apply
+    /// can revoke access and must not wait behind plans.
     pub apply_queue: PlanQueue,
     /// Slows down clients that ignore errors.
     pub tarpit: Tarpit,

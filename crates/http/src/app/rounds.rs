@@ -1,8 +1,8 @@
-//! Coalesces read-index rounds to the leader across waiting requests.
+//! Lets concurrent requests share a *round*: one round trip to fetch the leader's commit index.
 //!
-//! A round serves only requests that arrived before it began, so one round is in flight and at most
-//! one is queued. Organizations and unauthenticated clients use separate queues with per-client
-//! shares, so no client can starve another.
+//! A round can only serve requests that arrived before it began. Requests that arrive while one is
+//! in flight all share the next round. Organizations and unauthenticated clients use separate
+//! queues with per-client shares, so no client can starve another.
 
 use std::{
     future::Future,
@@ -48,11 +48,11 @@ impl<T: Clone + Send + Sync + 'static> Rounds<T> {
         }
 
         let in_flight = Arc::clone(&self.in_flight);
-        // Weak, because the queue holds the round.
+        // The queue owns the round, so a strong reference would form a cycle.
         let queued = Arc::downgrade(&self.queued);
         let in_turn = async move {
             let _in_flight = in_flight.lock().await;
-            // Later requests need a later round.
+            // Dequeue this round as it starts, so that later requests queue a new one.
             if let Some(queued) = queued.upgrade() {
                 *queued.lock().unwrap_or_else(PoisonError::into_inner) = None;
             }

@@ -54,18 +54,21 @@ impl PublishedViews {
     }
 
     /// Loads this node's latest view, which may be missing a revocation that another node has
-    /// acknowledged. Never use it to verify a token or, outside `last_known`, to authenticate a
+    /// acknowledged.
+    ///
+    /// Never use this view to verify a token. Only `last_known` may use it to authenticate a
     /// caller. After authentication, use the caller's `view` method instead.
     pub fn without_lease(&self) -> LatestView {
         self.0.load()
     }
 }
 
-/// A view loaded under a lease, or after one expired if the request accepts staleness.
+/// A view that was loaded while this node held a lease. If the request accepts stale results, the
+/// lease may already have expired.
 ///
-/// Token and key expiry uses the later of two clocks: cluster time, which leases carry from the
-/// leader, and the timestamp of the view's newest log entry. The local wall clock is never read, so
-/// a wrong one cannot extend a token's lifetime.
+/// Token and key expiry is checked against cluster time, which the leader sends with each lease, or
+/// against the timestamp of the view's newest log entry if that is later. The local wall clock is
+/// never read, so setting it wrong cannot extend a token's lifetime.
 pub struct Serving {
     now: TimeBounds,
     stale_s: Option<u64>,

@@ -16,12 +16,12 @@ use crate::{app::App, caller_rate::count_write, problem::Problem};
 ///
 /// # Errors
 ///
-/// If holders of such secrets exceed their rate limit, or the cluster cannot commit.
+/// If `org` has retried too many revocations, or the cluster cannot commit.
 pub async fn await_all_nodes(app: &App, org: OrgId) -> Result<(), Problem> {
     count_write(app, org.0, "retried revocations in one organization")?;
 
-    // This command is only a barrier. The core rejects it because a node proposed it, but every
-    // node must still see it first.
+    // This dummy command serves only as a barrier. The core rejects it because a node proposed it,
+    // but the rejection is not returned until every node has seen the command.
     let context = RequestContext { org, ..app.requests.node_context() };
     match app.requests.propose(context, EndSession(SessionId([0; 16]))).await {
         Ok(_) | Err(CommandError::Rejected(_)) => Ok(()),

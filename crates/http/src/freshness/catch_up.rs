@@ -30,8 +30,10 @@ pub async fn catch_up(app: &App, client: Client) -> Result<(), Problem> {
     wait_applied(app, committed).await
 }
 
-/// Like [`catch_up`], for a client that has presented one of `org`'s secrets. Requests with wrong
-/// secrets can fill the share for its `address`, so it falls back to the share for `org`'s calls.
+/// Like [`catch_up`], for a client that has presented one of `org`'s secrets.
+///
+/// Other clients at the same `address` can fill its share of the queue by sending wrong secrets. If
+/// that share is full, this uses the share for `org`'s calls instead.
 pub async fn catch_up_with_secret(app: &App, address: Client, org: OrgId) -> Result<(), Problem> {
     let permit = app
         .rounds
@@ -44,8 +46,8 @@ pub async fn catch_up_with_secret(app: &App, address: Client, org: OrgId) -> Res
 }
 
 /// Runs `search`. If it finds nothing, catches up and searches again, because the record may have
-/// just been created through another node. Without a lease this fails immediately, since there may
-/// be no leader to wait for.
+/// just been created through another node. If this node has no lease, returns an error instead of
+/// catching up, since there may be no leader to wait for.
 pub async fn find<T>(
     app: &App,
     client: Client,
@@ -115,7 +117,8 @@ pub async fn catch_up_for_min_index(
 const FAR_FACTOR: u128 = 1_024;
 
 /// Rounds `last` up to a power of [`FAR_FACTOR`], and returns whether `index` is more than
-/// [`FAR_FACTOR`] times the result. Probing with many indexes reveals only the rounded value.
+/// [`FAR_FACTOR`] times the result. The rounding keeps a client from finding the log's exact length
+/// by probing with different indexes.
 fn is_far_beyond(index: u64, last: u64) -> bool {
     let mut power = FAR_FACTOR;
     while power < u128::from(last) {

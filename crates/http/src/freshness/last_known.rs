@@ -1,5 +1,5 @@
-//! Responses served from the last known state without a lease: public keys, OAuth metadata and
-//! cluster status.
+//! Lets a node that has no lease serve public keys, OAuth metadata and the cluster status from its
+//! last known state.
 //!
 //! None of them grants or changes anything, and each is marked as possibly stale. All other routes
 //! need a lease.

@@ -46,8 +46,8 @@ pub fn unavailable(app: &App) -> Problem {
     problem.with(reason.map(|reason| Extension::NotReady(reason.name())))
 }
 
-/// Returns operator advice for a node that is not ready. Any client can read it, so positions,
-/// numbers and other nodes' names go only to the log.
+/// Returns operator advice for a node that is not ready. Any client can read the advice, so it
+/// omits details such as log positions and other nodes' names. Those are only logged.
 pub fn advice(reason: &NotReady) -> Cow<'static, str> {
     let advice = match reason {
         NotReady::Stopping

@@ -1,10 +1,12 @@
 //! Verifies tokens against this node's in-memory view.
 //!
-//! Three cases cost more than one lookup. An unknown token has its signature checked to determine
-//! why it is invalid. An unknown token with a valid signature triggers a shared read-index round.
-//! If a token's expiry falls within the uncertainty of cluster time, the node waits about 100 ms
-//! and looks it up again, because no node may report a token as valid after another has reported it
-//! expired.
+//! Most tokens need a single lookup. Three cases cost more:
+//!
+//! - If the token is unknown, its signature is checked to determine why it is invalid.
+//! - If the token is unknown but its signature is valid, the node catches up with the leader.
+//! - If cluster time is too uncertain to tell whether the token has expired, the node waits about
+//!   100 ms and tries again. This ensures that no node reports a token as valid after another has
+//!   reported it as expired.
 //!
 //! Without a lease, a node serves only requests that set `max_staleness`, and never waits.
 
@@ -62,7 +64,7 @@ pub struct Verifier<'a> {
     permit: Option<Permit<RateLimitKey>>,
     /// Whether this node has applied every entry that was committed before the request.
     has_caught_up: bool,
-    /// Whether the agents actor should slow down when this work is delayed.
+    /// Whether the agents actor should slow down its own work if this verification is delayed.
     has_priority: bool,
 }
 
@@ -72,13 +74,13 @@ impl<'a> Verifier<'a> {
         Self { app, client, permit: None, has_caught_up: false, has_priority: true }
     }
 
-    /// Creates a verifier for the token of a call. Without priority, because calls would otherwise
-    /// slow themselves down.
+    /// Creates a verifier for a tool call's token. It has no priority over the agents actor, since
+    /// slowing down that actor would slow down the calls themselves.
     pub const fn for_call(app: &'a App, client: Client) -> Self {
         Self { app, client, permit: None, has_caught_up: false, has_priority: false }
     }
 
-    /// Verifies a token, counts the verdict, and passes it to `render`.
+    /// Verifies a token, records the verdict in the metrics, and passes it to `render`.
     ///
     /// # Errors
     ///
@@ -185,7 +187,7 @@ impl<'a> Verifier<'a> {
 
         let Some(verdict) = decide(view, now.latest_ms) else { return Ok(Evaluation::Unknown) };
         match &verdict {
-            // The token and its signing key may be newer than the view.
+            // A stale view may predate the token or its signing key, so there is no safe verdict.
             Verdict::Unseen | Verdict::Invalid(Reason::UnknownKey) if stale_s.is_some() => {
                 return Err(unavailable(app));
             }

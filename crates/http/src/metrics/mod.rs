@@ -60,8 +60,8 @@ const DISK_TOTAL: &str = "authrai_disk_total_bytes";
 const DISK_FULL_IN: &str = "authrai_disk_full_in_seconds";
 const CERTIFICATE_END: &str = "authrai_certificate_expiry_timestamp_seconds";
 
-/// Buckets for revocation latency, in seconds. They cover waits for a single message, a failed
-/// round, and a full lease.
+/// Buckets for revocation latency, in seconds. A revocation may wait for a single message, for a
+/// failed round to be retried, or for a lease to expire, and the buckets cover all three.
 const REVOKE_WAIT_BUCKETS_S: &[f64] =
     &[0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.5, 1.0, 2.1, 5.0, 30.0];
 
@@ -238,7 +238,7 @@ async fn render(State(app): State<App>) -> impl IntoResponse {
     ([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], text)
 }
 
-/// Registers every series whose labels are known. See `requests::register`.
+/// Initializes every series with known labels to zero. See `requests::register` for the reason.
 pub fn register(routes: &[Route]) {
     requests::register(routes);
     for reason in ShedReason::ALL {

@@ -20,7 +20,7 @@ struct Cells<const N: usize> {
     counts: [AtomicU64; N],
 }
 
-/// A copy owned by one thread. Its counts are kept after it is dropped.
+/// One thread's copy of a key's counters. Its counts remain in the totals after it is dropped.
 pub struct LocalCounters<const N: usize>(Arc<Cells<N>>);
 
 impl<K: Ord + Clone, const N: usize> Counters<K, N> {
@@ -65,6 +65,7 @@ impl<const N: usize> LocalCounters<N> {
     /// Adds `number` to the counter at `index`, if there is one.
     pub fn add(&mut self, index: usize, number: u64) {
         if let Some(cell) = self.0.counts.get(index) {
+            // Only this thread writes to the cell, so it needs no atomic read-modify-write.
             cell.store(cell.load(Ordering::Relaxed) + number, Ordering::Relaxed);
         }
     }

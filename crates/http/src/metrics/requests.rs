@@ -39,7 +39,7 @@ struct Labels {
 
 /// Latency buckets and their sum, per set of labels.
 static RESPONSES: Counters<Labels, { SUM + 1 }> = Counters::new();
-/// Valid verdicts, followed by one counter per reason.
+/// One counter for valid tokens, followed by one for each reason that a token can be invalid.
 static BY_VERDICT: Counters<(), { 1 + Reason::ALL.len() }> = Counters::new();
 
 /// Registers the series for `routes` and for verdicts.

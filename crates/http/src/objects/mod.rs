@@ -7,7 +7,7 @@ use ulid::Ulid;
 
 use super::schema::HISTORY_PREFIXES;
 
-/// Whether `text` is the ID of an event or of an object with a history.
+/// Whether `text` is the ID of an audit event, or of an object that has an audit history.
 pub fn is_id(text: &str) -> bool {
     let Some((prefix, ulid)) = text.split_once('_') else { return false };
     (prefix == "evt" || HISTORY_PREFIXES.contains(&prefix))

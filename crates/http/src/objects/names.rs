@@ -1,7 +1,7 @@
 //! Display names of the objects that a response refers to.
 //!
-//! IDs and URLs are found by scanning the response's JSON, so DTOs need not list their references
-//! and events stay exactly as they were hashed.
+//! IDs and URLs are found by scanning the response's JSON, so DTOs need not list their references.
+//! The names are returned separately, so audit events stay exactly as they were when hashed.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -51,7 +51,7 @@ impl Names {
     }
 
     /// Returns the names for these IDs and URLs in `tenant`, regardless of the caller's
-    /// permissions. Never falls back to an email address.
+    /// permissions. A person without a name is omitted, rather than shown by email address.
     pub fn revealed(state: &State, tenant: Tenant, keys: impl IntoIterator<Item = String>) -> Self {
         let reader = Reader::administrator(tenant);
         let names = keys.into_iter().filter_map(|key| {
@@ -61,7 +61,7 @@ impl Names {
         Self(names.collect())
     }
 
-    /// Adds names, each with its ID.
+    /// Adds `(ID, name)` pairs.
     #[must_use]
     pub fn and(mut self, names: impl IntoIterator<Item = (String, String)>) -> Self {
         self.0.extend(names);

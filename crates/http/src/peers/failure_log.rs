@@ -1,4 +1,4 @@
-//! Keeps recent sign-in and SCIM failures for the provider check.
+//! Keeps recent sign-in and SCIM failures, which are shown when an identity provider is checked.
 //!
 //! Anyone can cause a failure, so failures stay in bounded memory and never reach the replicated
 //! log. Each topic has its own bound, so that a flood of one kind cannot evict the others.

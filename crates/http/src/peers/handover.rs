@@ -86,8 +86,8 @@ pub struct Keys {
 }
 
 impl Keys {
-    /// Returns whether this node has the requested key version, or the active one if none is
-    /// requested.
+    /// Returns whether this node has the requested key version. An empty `version` means the active
+    /// key.
     fn has(&self, version: &[u8]) -> bool {
         match version.try_into() {
             Ok(version) => self.file.get(u32::from_be_bytes(version)).is_some(),
@@ -150,7 +150,7 @@ pub async fn fetch<M: Machine>(
     Ok(keys)
 }
 
-/// Requests the key file once this node is a voter, however long that takes.
+/// Waits indefinitely for this node to become a voter, then requests the key file.
 async fn request_key_file<M: Machine>(
     handle: &Handle<M>,
     node_id: u64,
@@ -172,7 +172,7 @@ async fn request_key_file<M: Machine>(
     loop {
         let left = deadline.saturating_duration_since(Instant::now());
         match handle.query_voter(vec![KEY_FILE], left).await {
-            // Receiving the file twice is harmless.
+            // The outcome is unknown. Retry, since receiving the file twice is harmless.
             Err(PeerQueryError::Unknown) if Instant::now() < deadline => sleep(POLL_INTERVAL).await,
             result => return result.map(Zeroizing::new),
         }

@@ -1,7 +1,7 @@
 //! Counts wrong secrets and signatures per agent.
 //!
-//! Anyone can cause these failures, so they never reach the log. Each node counts in memory, and a
-//! report adds up the counts from all voters.
+//! Anyone can cause these failures, so they are never written to the replicated log. Each node
+//! counts them in memory, and a report adds up the counts from all voters.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -40,7 +40,7 @@ pub struct Report {
     pub is_complete: bool,
 }
 
-/// Failures per hour, from the hour of `last_at` backward.
+/// Hourly failure counts, newest first. `hours[0]` is the hour that contains `last_at`.
 #[derive(Default)]
 struct History {
     hours: [u32; HOURS],
@@ -72,7 +72,7 @@ struct Tenants {
 }
 
 impl Tenants {
-    /// Once an hour, drops tenants without recent failures, including deleted ones.
+    /// Once an hour, drops tenants that have no recent failures. This also clears deleted tenants.
     fn sweep(&mut self, now: Millis) {
         let hour = now / HOUR_MS;
         if self.swept_hour != hour {

@@ -12,7 +12,8 @@ use crate::{
 /// Awaits `receiving` under the body timeout.
 pub async fn in_time<T>(receiving: impl Future<Output = T>) -> Result<T, Problem> {
     let mut receiving = pin!(receiving);
-    // Skip the timer, which all threads share, since most bodies arrive with their headers.
+    // Most bodies arrive with their headers, so poll once before registering a timeout. This avoids
+    // contention on the timer, which all threads share.
     if let Poll::Ready(received) = poll!(receiving.as_mut()) {
         return Ok(received);
     }

@@ -19,12 +19,13 @@ pub enum Client {
     Organization(OrgId),
     /// An organization's urgent requests, which have a separate share.
     Urgent(OrgId),
-    /// The holders of an organization's access tokens. Their share is separate, so that they cannot
-    /// block its administrators.
+    /// Tool calls made with an organization's access tokens. They have a separate share, so that
+    /// they cannot crowd out the organization's administrators.
     Calls(OrgId),
-    /// An organization's configuration plans, which hold large bodies while they wait.
+    /// An organization's requests to plan a configuration. They have a separate share, because they
+    /// hold large bodies in memory while queued.
     Plans(OrgId),
-    /// An organization's applies, which do too.
+    /// An organization's requests to apply a configuration. Like plans, they hold large bodies.
     Applies(OrgId),
     /// An unauthenticated client's subnet. See [`network`].
     Anonymous(IpAddr),
@@ -59,10 +60,10 @@ pub fn address(extensions: &Extensions) -> Option<IpAddr> {
     extensions.get::<ForwardedFor>().map(|ForwardedFor(ip)| ip.to_canonical())
 }
 
-/// Who is charged, up front, for checking a credential or reading a body.
+/// Identifies who is charged for checking a credential or reading a body.
 ///
-/// Many clients can share an address, so the key also separates authorization servers from each
-/// other, and revocations from other requests.
+/// Many clients can share an address. To limit their effect on each other, each authorization
+/// server is counted separately, and so are revocations.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RateLimitKey {
     pub client: Client,
@@ -111,7 +112,7 @@ impl Client {
         matches!(self, Self::Node(_))
     }
 
-    /// Picks the value that applies to this kind of client.
+    /// Returns `organization` if the client is authenticated, and `anonymous` otherwise.
     pub fn choose<T>(self, organization: T, anonymous: T) -> T {
         match self {
             Self::Organization(_)

@@ -40,7 +40,7 @@ pub struct Route {
     pub has_query: bool,
     /// Whether the route takes a body.
     pub has_body: bool,
-    /// Its response statuses.
+    /// The response statuses that are documented for the route.
     pub statuses: Vec<u16>,
 }
 
