@@ -67,8 +67,8 @@ pub struct Target {
 }
 
 impl Target {
-    /// Reads the request's target. Defaults to the exchanged token's (`parent`) or the
-    /// assertion's (`claimed`).
+    /// Reads the request's target. If the request names none, uses the target of the token being
+    /// exchanged (`parent`), or else the one in the assertion (`claimed`).
     ///
     /// # Errors
     ///
@@ -228,7 +228,8 @@ fn granted_scopes(
     Ok(scope)
 }
 
-/// Drops the scopes outside `allowed`. If none remain, the error blames `label`.
+/// Drops the scopes outside `allowed`. If none remain, returns an error that refers to `allowed` as
+/// `label`.
 fn narrow(scope: &[String], allowed: &[String], label: &str) -> Result<Vec<String>, Problem> {
     let kept = within(scope, allowed);
     if kept.is_empty()

@@ -68,7 +68,8 @@ pub async fn identify_person(
         expires_s: jws.time("exp").unwrap_or_default(),
     };
 
-    // The core also rejects a replay, but only after it reaches the log.
+    // Check for a replay here. The core also rejects replays, but only after they have been written
+    // to the log.
     let serving = serve(app)?;
     asserted.check(&serving.view().state, serving.now().latest_ms, &client.agent).map_err(|_| {
         invalid_grant(
@@ -114,7 +115,8 @@ fn is_issuer(provider: &IdentityProvider, jws: &Jws<'_>) -> bool {
         && jws.text("iss") == Some(&provider.issuer)
 }
 
-/// Returns the person with this account, once this node has their record. Usually needs no write.
+/// Returns the person with this account, creating them if necessary, and waits until this node has
+/// their record. This usually needs no write.
 async fn admit(
     request: &Request<'_>,
     client: &AgentClient,

@@ -2,8 +2,8 @@
 //! it runs on.
 //!
 //! Credentials are checked against a leased view, so a rotated key or revoked agent fails on every
-//! node immediately. Anyone can trigger a signature check, so clients are served round-robin, and
-//! addresses with many wrong signatures are rejected first.
+//! node immediately. Anyone can trigger a signature check, so clients are served round-robin. If an
+//! address has sent many invalid signatures, its requests are rejected before the check.
 
 use std::sync::Arc;
 
@@ -87,7 +87,8 @@ fn encoded_basic(headers: &HeaderMap) -> Option<&[u8]> {
 
 /// Converts an API key sent as HTTP Basic credentials to a bearer header.
 pub fn bearer_of_basic(headers: &HeaderMap) -> Option<HeaderValue> {
-    // "key" in Base64. Filtering on it avoids decoding an agent's credentials twice.
+    // API key IDs start with "key", which is `a2V5` in Base64. Checking this prefix avoids decoding
+    // an agent's credentials twice.
     if !encoded_basic(headers)?.starts_with(b"a2V5") {
         return None;
     }
@@ -211,8 +212,8 @@ impl Request<'_> {
         Ok(())
     }
 
-    /// Returns the context for an agent's command. `credential` is `None` only if the command
-    /// itself carries it.
+    /// Returns the context for an agent's command. `credential` is `None` only if the credential is
+    /// part of the command itself.
     pub fn context(&self, agent: AgentId, credential: Option<Credential>) -> RequestContext {
         let context = context_of(Actor::Agent(agent), self.server.tenant.org, self.extensions);
         let is_test = self.server.tenant.environment == Environment::Test;
@@ -269,7 +270,8 @@ impl Request<'_> {
             // Timing leaks only the hash, which does not reveal the secret, so this need not be
             // constant-time.
             Some(hash) => hash == *Sha256::digest(secret),
-            // No secret is correct for this agent. Deriving the key only improves the error.
+            // This agent has no secret, so authentication always fails. We derive a public key from
+            // the presented secret only to return a more helpful error.
             None => {
                 self.app.auth_failures.check(self.limit_key(), Proof::Secret)?;
                 Box::pin(checks.run(self.limit_key(), || is_private_half(secret, &agent))).await?

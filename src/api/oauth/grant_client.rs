@@ -188,7 +188,8 @@ impl Request<'_> {
             ClientProof::Keys(keys) => Ok(keys),
             ClientProof::KeysAt(url) => {
                 let fetched = self.app.trusted_keys.at(self.server.tenant.org, &url, key_id).await;
-                // Any other error would make the host discard its tokens.
+                // Report a temporary failure, because any other error would make the host discard
+                // its tokens.
                 fetched.map(|set| Arc::unwrap_or_clone(set).keys).map_err(|error| {
                     Code::ISSUER_UNREACHABLE.problem(format!(
                         "Cannot fetch the keys at the client's jwks_uri: {error}. Retry shortly."

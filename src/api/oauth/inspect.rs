@@ -28,15 +28,16 @@ use serde::Serialize;
 use super::{error::as_error, request::read_form, server::Server};
 use crate::api::oauth::caller::{authenticate, token_in};
 
-/// Returns whether the token is the agent's own, derived from its own, or issued for its resource.
+/// Returns whether `agent` may see the token: the agent holds it, holds a token that it was derived
+/// from, or serves the resource that it was issued for.
 fn sees(state: &authrai_core::State, agent: AgentId, valid: &Valid<'_>) -> bool {
     let tenant = valid.agent.tenant;
     let target = &*valid.access.target_service;
 
     valid.agent.id == agent
         || valid.delegation_chain.as_ref().is_some_and(|chain| chain.holders.contains(&agent))
-        // Most targets are already normalized, and normalizing costs more than the verification
-        // itself.
+        // Try the target as written first. Most targets are already normalized, and normalizing
+        // costs more than the verification itself.
         || state.is_service_at(tenant, target, agent)
         || target == ANY_TARGET && state.is_service(tenant, agent)
         || state.is_service_at(tenant, &normalized(target), agent)

@@ -77,7 +77,8 @@ fn common_members(issuer: &str, public_url: &str) -> Value {
         "authorization_response_iss_parameter_supported": true,
         "client_id_metadata_document_supported": true,
         "grant_types_supported": grants,
-        // A public client has no credential, and a workload sends its token as the grant.
+        // `none` covers public clients, which have no credential, and workloads, which send their
+        // token as the grant.
         "token_endpoint_auth_methods_supported": methods_or_none,
         "token_endpoint_auth_signing_alg_values_supported": algorithms,
         "introspection_endpoint_auth_methods_supported": methods_or_key,

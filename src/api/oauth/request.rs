@@ -134,7 +134,8 @@ pub fn read_form(parts: &Parts, body: &[u8]) -> Result<Form, Problem> {
         // The RFCs allow repeating both (RFC 8707, section 2; RFC 8693, section 2.1), but our
         // tokens have one target.
         "resource" | "audience" => Problem::invalid_field(name, "can specify only one resource"),
-        // Any other name could be a misplaced secret.
+        // Echo the name only if it looks like a parameter name. Anything else could be a misplaced
+        // secret.
         _ if name.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_') => {
             invalid_request(format!("{name} occurs more than once."))
         }

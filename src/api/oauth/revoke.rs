@@ -1,10 +1,10 @@
 //! Token revocation (RFC 7009): an access token with its descendants, or a refresh token with its
 //! grant.
 //!
-//! An API key can revoke any token in its tenant, and an agent can revoke its own. A host or public
-//! client holds no credential for its agent, which may be shared, so it can revoke only tokens from
-//! its own grants, by presenting them. The response is sent only once no node can report the token
-//! as valid.
+//! An API key can revoke any token in its tenant, and an agent can revoke its own tokens. A host or
+//! public client holds no credential for its agent, and may share that agent with other clients. It
+//! can therefore revoke only tokens from its own grants, by presenting them. The response is not
+//! sent until every node has stopped reporting the token as valid.
 
 use std::sync::Arc;
 

@@ -15,7 +15,7 @@ use axum::{extract::FromRequestParts, http::request::Parts};
 
 /// The well-known metadata path (RFC 8414, section 3).
 pub const METADATA: &str = "/.well-known/oauth-authorization-server";
-/// The same for OpenID Connect Discovery 1.0, section 4.
+/// The well-known metadata path for OpenID Connect Discovery 1.0 (section 4).
 pub const OPENID_METADATA: &str = "/.well-known/openid-configuration";
 
 /// An authorization server.

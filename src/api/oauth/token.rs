@@ -113,7 +113,8 @@ async fn respond(
         CommandError::Rejected(Rejection::ApprovalWrongStatus(ApprovalStatus::Pending)) => {
             still_pending(request, client, approval)
         }
-        // A guard passes this error to the model, which must not be told how to ask again.
+        // Omit the advice on requesting a new approval. A guard passes this error to the model,
+        // which must not be told how to ask again.
         _ if has_call => error.into(),
         _ => error::with_approval_advice(error.into(), approval.is_some()),
     })?;
@@ -167,7 +168,8 @@ fn delegation_denied(
 
     match Baseline::of(state, RequestRef::Token(token), &parties) {
         Baseline::Excluded(Exclusion::Unregistered) => as_error(problem, 400, "invalid_target"),
-        // The host then sends the person to the consent page, which explains how to get access.
+        // On `invalid_grant`, the host sends the person to the consent page, which explains how to
+        // get access.
         Baseline::Excluded(_) if token.source.has_consent() => {
             as_error(problem, 400, "invalid_grant")
         }

@@ -42,8 +42,8 @@ pub struct WorkloadAgent {
     pub bounds: Bounds,
 }
 
-/// Returns a token's enabled issuer. A match on `iss` takes precedence over a trust domain, which
-/// is matched by `sub`.
+/// Returns the enabled trusted issuer for a token. An issuer that matches `iss` takes precedence
+/// over a SPIFFE trust domain that matches `sub`.
 pub fn issuer_of(state: &State, tenant: Tenant, jws: &Jws<'_>) -> Option<Arc<TrustedIssuer>> {
     state
         .trusted_issuers

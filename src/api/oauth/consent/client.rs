@@ -37,11 +37,11 @@ const UNVERIFIED: &str = "unverified";
 
 /// Who vouches for a client's name.
 pub enum NameAuthority {
-    /// The organization created its agent.
+    /// The organization does, because it created the client's agent.
     Organization,
-    /// This host serves its metadata document.
+    /// This host does, because it serves the client's metadata document.
     Host(String),
-    /// Anyone can register any name.
+    /// Nobody does, because a client can register with any name.
     Nobody,
 }
 
@@ -54,7 +54,8 @@ pub struct Client {
     /// created yet.
     pub agent: Arc<Agent>,
     pub new_host: Option<NewHost>,
-    /// The redirect URIs in its fetched document, which revoking the host will block.
+    /// The redirect URIs in the client's metadata document. If the host is later revoked, these
+    /// URIs are blocked.
     pub document_redirects: Vec<String>,
 }
 
@@ -172,6 +173,7 @@ impl Lookup<'_> {
             self.check_not_blocked(&redirect)?;
         }
 
+        // Put the URIs that match this request first, so that truncation keeps them.
         let mut document_redirects = document.redirect_uris.clone();
         document_redirects.sort_by_key(|uri| !redirect.matches(uri));
         document_redirects.truncate(REDIRECT_URIS_MAX);
@@ -213,7 +215,8 @@ impl Lookup<'_> {
         }
     }
 
-    /// Rejects a revoked or paused host that returns under another `client_id`.
+    /// Rejects a redirect URI that belongs to a revoked or paused host. The host could otherwise
+    /// reconnect under another `client_id`.
     fn check_not_blocked(&self, redirect: &Redirect) -> Result<(), ConsentError> {
         match blocked_host(self.state, self.server.tenant, redirect.as_str()) {
             Some(host) => self.check_active(host),
@@ -293,7 +296,8 @@ impl Lookup<'_> {
     }
 }
 
-/// Returns how a pinned client authenticates. Such a client never has its agent's secret.
+/// Returns how a pinned client authenticates. A client is pinned if its agent lists its redirect
+/// URIs, so that no metadata document is fetched. Such a client never has its agent's secret.
 fn pinned_proof(agent: &Agent) -> Result<ClientProof, ConsentError> {
     match (agent.client.public_client, agent.client.keys.as_slice()) {
         (true, _) => Ok(ClientProof::None(())),

@@ -18,8 +18,8 @@ use crate::{
     limits::CLIENT_DOCUMENT_MAX_BYTES,
 };
 
-/// Returns the document at `url`, which `org` allows. A fetch counts toward the rate limit of
-/// `person`.
+/// Returns the document at `url`. The caller must have checked that `org` allows the URL. A fetch
+/// counts toward the rate limit of `person`.
 ///
 /// # Errors
 ///

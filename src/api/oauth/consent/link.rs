@@ -1,8 +1,9 @@
 //! Connects a person's account at an upstream, after they have consented here.
 //!
-//! The grant stays pending while they sign in there. The callback requires the session that
-//! consented, so nobody can have a victim complete their flow. It has one path per resource, so a code
-//! for one resource is never sent to another's token endpoint (RFC 9700, section 4.4.2).
+//! The grant stays pending while the person signs in at the upstream. The callback requires the
+//! same session that gave the consent, so an attacker cannot start a flow and trick a victim into
+//! completing it. Each resource has its own callback path, so a code for one resource is never sent
+//! to another resource's token endpoint (RFC 9700, section 4.4.2).
 
 use authrai_core::{
     Rejection,
@@ -58,7 +59,7 @@ pub struct HostRequest {
     pub return_to: String,
 }
 
-/// A sign-in at an upstream, which is sealed in the pending grant.
+/// The state of an ongoing sign-in at an upstream. It is stored, encrypted, in the pending grant.
 #[derive(Serialize, Deserialize)]
 pub struct Attempt {
     host: HostRequest,
@@ -85,7 +86,8 @@ impl Attempt {
 
         let mut attempt = Self { host, verifier: random_string(), client: None };
         if upstream.settings.client_id.is_none() {
-            // Developers reconnect often, and nobody else depends on their quota at the upstream.
+            // Skip the registration limit in development. Developers reconnect often, and nobody
+            // else depends on their quota at the upstream.
             if !is_development {
                 app.upstreams.count_registration(person, resource.id)?;
             }
@@ -131,8 +133,9 @@ pub async fn callback(
     let response = Box::pin(respond(&app, id, &parts)).await?;
     Ok(match response {
         Some(response) => response,
-        // Redirect to clear the address bar: if a victim copied this URL to whoever started the
-        // flow, it would still work. The empty fragment stops browsers from keeping the old one.
+        // Redirect to remove the code from the address bar. If a victim sent this URL to the
+        // attacker who started the flow, the attacker could still use it. The empty fragment stops
+        // browsers from keeping the previous fragment.
         None if parts.uri.query() != Some("ended") => {
             see_other(&format!("{}?ended#", parts.uri.path()))
         }
@@ -155,7 +158,8 @@ async fn respond(app: &App, id: ResourceId, parts: &Parts) -> ApiResult<Option<R
     let Some(signed_in) = SignedIn::find(app, parts, tenant.org)? else { return Ok(None) };
     let Some(upstream) = UpstreamClient::of(app, &resource)? else { return Ok(None) };
 
-    // Until the state is consumed, reloading the page can still succeed.
+    // Run the steps that can fail temporarily before consuming the `state` parameter, so that the
+    // person can retry by reloading the page.
     catch_up(app, Client::Organization(tenant.org)).await?;
     app.key_file.active()?;
     let _slot = app.upstreams.slot(&resource).await?;

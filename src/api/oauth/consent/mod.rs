@@ -205,7 +205,7 @@ impl ConsentRequest<'_> {
         Ok(self.redirect(request, client, ("code", &code.text())))
     }
 
-    /// Checks that an account can be connected, before the person is asked for it.
+    /// Checks that an upstream account can be connected, before the person is asked to connect one.
     fn check_upstream(&self, resource: &ProtectedResource) -> ApiResult<()> {
         if resource.upstream.is_none() {
             return Ok(());
@@ -221,7 +221,8 @@ impl ConsentRequest<'_> {
         Ok(())
     }
 
-    /// Creates a pending grant, and redirects to the upstream. The consent's code is never sent.
+    /// Creates a pending grant, and redirects to the upstream. The authorization code for `consent`
+    /// is never sent to the client, because the callback issues the code.
     async fn start_link(
         &self,
         request: &Parameters,
@@ -321,8 +322,9 @@ impl ConsentRequest<'_> {
         let context = signed_in.context(parts, server.tenant.environment);
         let grant = app.requests.propose_if_it_changes(context, consent).await?;
 
-        // The grant must record who allowed its redirect URI, and cannot if the URI was removed
-        // since we checked it. In that case, withhold the code, so that the grant expires unused.
+        // The grant must record who allowed its redirect URI. That is impossible if the URI was
+        // removed after we checked it. In that case, withhold the code, so that the grant expires
+        // unused.
         let checked = self.state.redirect_allowed_by(&client.record, &client.agent);
         if !grant.link_issuers.derives_from(checked) {
             return Err(Code::CONFLICT.problem(

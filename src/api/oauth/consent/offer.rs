@@ -32,7 +32,8 @@ pub struct OfferedScope {
     pub name: String,
     pub description: Option<String>,
     pub terms: ScopeAvailability,
-    /// Set if the scope may be restricted only because the person's groups are unknown.
+    /// Why the person's groups are unknown. Set if that might be the reason that the scope is
+    /// restricted.
     pub unknown_groups: Option<UnknownGroups>,
     /// The tools that the scope lets the client call. Those that may need approval come first.
     pub tools: Vec<OfferedTool>,
@@ -51,7 +52,7 @@ pub enum ScopeAvailability {
     Allowed,
     /// Each use needs an approval.
     OnApproval,
-    /// Denied by the named policy or, if `None`, not allowed by any.
+    /// The named policy denies the scope. `None` means that no policy allows it.
     Unavailable(Option<String>),
 }
 

@@ -31,7 +31,7 @@ pub const NO_SCOPE: &str = "Check at least one scope that does not ask each time
 pub const NO_KEY: &str =
     "Enter your API key exactly as it was issued, without spaces or a prefix such as Bearer.";
 
-/// Longer tool lists start collapsed.
+/// A list with more tools than this starts collapsed.
 const TOOLS_EXPANDED_MAX: usize = 5;
 
 /// Returns the field name for a scope's checkbox.
@@ -173,7 +173,8 @@ impl ConsentPage<'_> {
         }
     }
 
-    /// Showing the page again must not restore a scope that the person unchecked.
+    /// Returns whether the scope's box is checked. If the page is shown again, scopes that the
+    /// person unchecked must stay unchecked.
     fn is_checked(&self, scope: &OfferedScope) -> bool {
         self.rejected.is_none_or(|(form, _)| form.get(&checkbox(&scope.name)).is_some())
     }

@@ -68,8 +68,8 @@ impl Parameters {
         })
     }
 
-    /// Returns a canonical encoding of everything that the person consents to. The resource implies
-    /// the tenant.
+    /// Returns a canonical encoding of everything that the person consents to. The tenant is
+    /// omitted, because the resource ID determines it.
     pub fn binding(&self) -> Vec<u8> {
         let mut text = Serializer::new(String::new());
         text.append_pair("client_id", &self.client_id)

@@ -6,7 +6,7 @@ use authrai_http::problem::ApiResult;
 use super::{parameters, rejections};
 use crate::api::oauth::{client_auth::AgentClient, request::Request};
 
-/// Builds the token request. Client authentication is the whole grant.
+/// Builds the token request. This grant type needs no proof beyond client authentication.
 pub(super) async fn read(request: &Request<'_>, client: &AgentClient) -> ApiResult<TokenRequest> {
     let source = parameters::source(request, client, GrantType::ClientCredentials);
     rejections::read_or_record(request, client, source, None).await

@@ -153,10 +153,11 @@ impl Consented {
         count_write(request.app, self.grant.id.0, "requests for one grant")?;
         let person = client.view(request.app).state.people.get(&self.grant.person).cloned();
         if let Some(person) = person {
+            let is_permitted = true;
             caller_rate::count(
                 request.app,
                 RatedCaller::SelfService(&person),
-                true,
+                is_permitted,
                 request.extensions,
             )?;
         }
@@ -218,7 +219,8 @@ async fn allowed_part(
     let baseline =
         Baseline::of(&client.view(request.app).state, RequestRef::Token(&token), &parties);
     if matches!(baseline, Baseline::Excluded(_)) {
-        // The whole request is denied, and recorded like any other denial.
+        // Keep all scopes, so that the whole request is denied later and recorded like any other
+        // denial.
         return Ok(token);
     }
 
@@ -231,7 +233,8 @@ async fn allowed_part(
         .collect();
 
     if scope.is_empty() {
-        // A request for just this scope is denied and recorded with the evaluation error.
+        // If a scope was denied because of an evaluation error, request only that scope. The
+        // request is then denied, and the denial is recorded with the error.
         let unevaluated = results.iter().find(|(_, result)| {
             matches!(result.decision, PolicyDecision::Deny(_)) && result.error.is_some()
         });

@@ -81,8 +81,8 @@ pub(super) fn claims_consent(form: &Form) -> bool {
     matches!(read_kind(form), Ok(GrantType::AuthorizationCode | GrantType::RefreshToken))
 }
 
-/// Rejects parameters that this grant type would ignore, which would give the client more access
-/// than it asked for.
+/// Rejects parameters that do not apply to this grant type. Ignoring them would give the client
+/// more access than it asked for.
 fn check_nothing_is_ignored(form: &Form, kind: GrantType) -> ApiResult<()> {
     for (name, grant) in [
         ("subject_token", GrantType::TokenExchange),

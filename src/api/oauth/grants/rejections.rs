@@ -1,5 +1,6 @@
-//! Records requests for access that an authenticated client is not allowed. They are rejected
-//! before policy evaluation, so a hijacked agent could otherwise probe without leaving a trace.
+//! Records attempts by authenticated clients to get access that they may not have. Such requests
+//! are rejected before policy evaluation, so a hijacked agent could otherwise probe without leaving
+//! a trace.
 
 use std::slice;
 
