@@ -1,4 +1,5 @@
-//! The agents that tests can use: those in the files, those that a test describes, and an unnamed one.
+//! The agents that tests can use: those defined in the configuration files, those that a test
+//! describes inline, and an unnamed default agent.
 
 use std::collections::BTreeMap;
 

@@ -1,9 +1,9 @@
 //! Checks a configuration and runs its tests, without a node.
 //!
-//! Nothing here decides anything. The API's planner applies the configuration to an empty state, and
-//! a [`Sandbox`] puts each request through the policies and the core. `step` resolves a test's names,
-//! `requests` acts as its clients, `observation` interprets the replies, and `runner` compares them
-//! with what the test expects.
+//! This module makes no access decisions of its own. The API's planner applies the configuration to
+//! an empty state, and a [`Sandbox`] puts each request through the policies and the core. `step`
+//! resolves the names in a test, `requests` plays the role of the clients, `observation` interprets
+//! the replies, and `runner` compares them with what the test expects.
 
 mod agents;
 mod observation;

@@ -38,9 +38,10 @@ pub(super) struct Observation {
     pub(super) cause: Cause,
     /// The evaluation error that caused the outcome, if any.
     pub(super) error: Option<Arc<EvaluationError>>,
-    /// Evaluation errors that made other rules match, such as a budget that was then charged.
+    /// Evaluation errors that made other rules count as a match. For example, a budget rule that
+    /// cannot be evaluated is still charged.
     pub(super) other_errors: Vec<Arc<EvaluationError>>,
-    /// The rules that give the request this outcome without an error.
+    /// The rules that were evaluated without an error and that give the request this outcome.
     pub(super) triggered: Vec<RuleRef>,
     /// The token, if one was issued.
     pub(super) token: Option<IssuedToken>,
@@ -88,7 +89,8 @@ impl Observation {
         let triggered = triggered(state, &explanation, outcome, rule);
         let own_error = rule.and_then(|rule| explanation.result.error_of(rule)).cloned();
 
-        // An allow rule lifts neither a call rule nor a throttle.
+        // An allow rule that failed to evaluate explains the outcome only if it could have changed
+        // it. Allow rules cannot override a call rule or a throttle.
         let is_liftable = matches!(outcome, Outcome::Denied | Outcome::Pending)
             && !triggered.iter().any(|rule| is_call_rule(state, *rule));
         let error = match own_error {
@@ -155,7 +157,8 @@ impl Observation {
     }
 }
 
-/// Returns the matching rules that cause `outcome` on their own, the `deciding` one first.
+/// Returns the matching rules that would each be enough to cause `outcome`. The `deciding` rule
+/// comes first.
 fn triggered(
     state: &State,
     explanation: &Explanation,
@@ -168,7 +171,8 @@ fn triggered(
             (Outcome::Pending, PolicyDecision::RequireApproval(required)) => {
                 required.as_slice().contains(&matched.at)
             }
-            // Priority can shadow a token rule, but every matching call rule applies.
+            // A token rule can be overridden by one with higher priority, but every matching call
+            // rule applies.
             (Outcome::Denied, _) => {
                 matched.effect == Effect::Deny(()) && is_call_rule(state, matched.at)
             }
@@ -188,7 +192,7 @@ fn is_call_rule(state: &State, at: RuleRef) -> bool {
     state.policies.rule_at(at).is_some_and(|rule| rule.tools.is_some())
 }
 
-/// Returns what a problem says, including its first invalid field.
+/// Describes the problem's first invalid field, or returns its detail if it has none.
 pub(super) fn sentence(problem: &Problem) -> String {
     match problem.errors.first() {
         Some(error) => format!("The {} {}.", error.field, error.message),

@@ -15,8 +15,8 @@ use authrai_node::actors::{CommandError, Sandbox};
 use authrai_wire::configuration::test_case::TestPerson;
 use sha2::{Digest, Sha256};
 
-/// Creates one identity provider per role, because a person cannot sign in without a role and a
-/// test's `groups` must be exactly the person's.
+/// Creates one identity provider per role, with that role as its default. A person needs a role to
+/// sign in, and mapping the role from a group would give them a group that the test does not list.
 pub(super) fn create_providers(sandbox: &mut Sandbox) -> Result<(), CommandError> {
     for role in Role::ALL {
         let settings = ProviderSettings {
@@ -100,7 +100,7 @@ impl People {
     }
 }
 
-/// Returns an account that is linked at once, because tests never reach the upstream.
+/// Returns an account that is already linked, because tests never contact the upstream.
 fn upstream_account(sandbox: &Sandbox, resource: ResourceId) -> Option<NewAccount> {
     let upstream = sandbox.state().resources.get(&resource)?.upstream.as_ref()?.settings.digest();
     Some(NewAccount { upstream, sealed: Sealed::default(), state_hash: None })

@@ -50,7 +50,8 @@ impl Requests {
         Self { sandbox, people: People::default() }
     }
 
-    /// Gets the token that `step` presents, through each agent that delegates it.
+    /// Gets the token that `step` presents. If the token is delegated, each agent in the chain
+    /// requests its own token in turn.
     pub(super) fn prepare(&mut self, step: &Step) -> ApiResult<Access> {
         self.sandbox.advance_to(step.time);
 
@@ -62,11 +63,13 @@ impl Requests {
             let parent = token.map(|token| token.id);
             let decided = self.request_token(step, hop, parent)?;
 
-            // Allow rules cannot refer to an unnamed agent.
+            // Allow rules cannot refer to an unnamed agent, so if its token is denied only by
+            // default, the test continues as if the token had been granted.
             let is_unnamed = step.holders.len() == 1 && !step.names_agent;
             let issued = match decided.outcome {
                 Outcome::Allowed => decided.clone(),
-                // A call rule may stop the call even after the token's approval.
+                // Continue as if the token had been approved, because a call rule may still stop
+                // the call.
                 Outcome::Pending => self.assume_token(step, hop, parent)?,
                 Outcome::Denied if is_unnamed && decided.cause == Cause::Default => {
                     self.assume_token(step, hop, parent)?

@@ -133,7 +133,8 @@ impl<'a> Runner<'a> {
         }
 
         let (_, mut observed) = self.perform(&mut requests, &test.own)?;
-        // The budget may be spent only because it matched an earlier request through an error.
+        // If the deciding rule matched an earlier request through an evaluation error, that error
+        // may be the only reason why its budget is exhausted. Report it as the cause.
         if let Some(error) =
             earlier_errors.into_iter().find(|error| observed.cause == Cause::Rule(error.rule))
         {

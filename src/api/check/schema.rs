@@ -1,4 +1,5 @@
-//! The JSON Schema of the `tests` section, which the OpenAPI document lacks because no route takes it.
+//! The JSON Schema of the `tests` section. No route accepts that section, so the OpenAPI document
+//! does not describe it.
 
 use authrai_wire::configuration::test_case::{TestRequest, TestSection};
 use serde_json::{Map, Value, json};
@@ -13,7 +14,8 @@ pub fn schemas() -> (Value, Map<String, Value>) {
     let mut named: Map<String, Value> =
         referenced.into_iter().map(|(name, schema)| (name, json!(schema))).collect();
 
-    // `allOf` cannot combine objects that forbid unknown fields.
+    // Copy the request's fields into each entry, because `allOf` cannot combine objects that forbid
+    // unknown fields.
     let request = json!(TestRequest::schema());
     for entry in ["Test", "EarlierRequest"] {
         for (field, schema) in request["properties"].as_object().into_iter().flatten() {

@@ -22,7 +22,7 @@ use super::agents::Agents;
 
 /// A request with its names resolved, and the outcome that it must have.
 pub(super) struct Step {
-    /// Its entry in the configuration.
+    /// The path of this step in the configuration, such as `tests[3]`.
     pub(super) path: String,
     pub(super) expect: Outcome,
     pub(super) repeat: u64,
@@ -71,7 +71,7 @@ impl Step {
         resource.tool(&call.parsed.tool).is_some_and(|tool| tool.hidden)
     }
 
-    /// Returns the call to which the token of the holder at `hop` is bound, if any.
+    /// Returns the call if the agent at index `hop` of `holders` requests a token bound to it.
     pub(super) fn bound_call(&self, hop: usize) -> Option<&TestCall> {
         let is_last_hop = hop + 1 == self.holders.len();
         if self.single_use && is_last_hop { self.call.as_ref() } else { None }
@@ -146,7 +146,7 @@ impl Step {
     }
 }
 
-/// Fills the fields that an entry of `before` omits from the `test` itself.
+/// Completes an entry of `before`. Fields that the entry omits are taken from the `test` itself.
 pub(super) fn inherit(earlier: TestRequest, test: &TestRequest) -> TestRequest {
     let mut base = test.clone();
     base.unlisted = None;
@@ -235,7 +235,7 @@ fn literal_target(state: &State, target: String) -> ApiResult<String> {
     Err(Problem::invalid_field("target_service", message))
 }
 
-/// A name in a request that its resource does not list.
+/// A scope, tool or argument that a request names but that the resource does not list.
 struct Unlisted {
     field: String,
     message: String,

@@ -33,15 +33,15 @@ pub struct Endpoint {
 pub enum Forwarding {
     /// The node that receives the request always handles it.
     Never,
-    /// If it authenticates with a key cookie, which only voters can decrypt.
+    /// Forwarded if the request authenticates with a key cookie, which only voters can decrypt.
     IfKeyCookie,
-    /// If it authenticates with an assertion, because consuming one is a write.
+    /// Forwarded if the request authenticates with an assertion, because consuming one is a write.
     IfAssertion,
-    /// Always, within the client's limit.
+    /// Always forwarded, and counted toward the client's forwarding limit.
     Always,
-    /// Always, within the limit of the access token's holder.
+    /// Always forwarded, and counted toward the forwarding limit of the access token's holder.
     AsCall,
-    /// Always, with each call counted as for [`Self::AsCall`].
+    /// Always forwarded. Each call in the batch is counted as for [`Self::AsCall`].
     AsCallBatch,
 }
 
@@ -51,7 +51,8 @@ pub enum Retry {
     /// The request is idempotent, possibly thanks to an `attempt_id` in its body. The OpenAPI
     /// document marks it `x-repeatable`.
     Safe,
-    /// Only with an `Idempotency-Key`, because it creates an object or a secret.
+    /// The request creates an object or a secret, so a retry is safe only with an
+    /// `Idempotency-Key`.
     WithKey,
     /// Clients must not retry automatically.
     Never,

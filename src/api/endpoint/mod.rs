@@ -1,4 +1,4 @@
-//! What a route declares about itself: its urgency, forwarding, body limit and retry safety.
+//! The properties that each route declares: urgency, forwarding, body limit and retry safety.
 //!
 //! The layers need these before the handler runs, and a learner needs them without running it.
 //! [`Routes`] therefore accepts a handler only together with its [`Endpoint`].

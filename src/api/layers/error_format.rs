@@ -18,7 +18,7 @@ use crate::api::pages::layout::Page;
 pub enum ErrorFormat {
     /// `application/problem+json`.
     Problem,
-    /// A problem that is never a 5xx, for authorization server metadata.
+    /// Problem details for the authorization server metadata routes, which never return a 5xx.
     Metadata,
     /// An HTML page.
     Page,

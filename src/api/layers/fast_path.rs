@@ -73,7 +73,8 @@ impl FastRoute {
     /// Returns whether any of the router's layers would act on the request.
     fn needs_layers(self, app: &App, request: &Request) -> bool {
         let headers = request.headers();
-        // Without the header, the body may hold an assertion, and consuming one requires a write.
+        // Without an `Authorization` header, the client may authenticate with an assertion in the
+        // body. Consuming an assertion requires a write.
         let may_write = self == Self::Introspect && !headers.contains_key(header::AUTHORIZATION);
         (may_write && !app.voter)
             || trace::continues_trace(headers)

@@ -124,7 +124,8 @@ fn endpoint_of(endpoints: &Endpoints, request: &Request) -> Endpoint {
         return *endpoint;
     }
 
-    // A write with the wrong method gets its 405 from the node that would handle the right one.
+    // If a write uses the wrong HTTP method, the 405 should come from the node that would have
+    // handled the correct method.
     if !method.is_safe()
         && let Some(sibling) = endpoints.first_non_get(route)
     {
@@ -174,13 +175,14 @@ pub async fn forward_writes(
     let forwarded = async {
         malformed::check(&request)?;
         let request = purpose::mark(request, endpoint.urgency, endpoint.purpose).await?;
-        unless_aborted(&app, false, forward(&app, &forwarding, &endpoint, request, &id)).await?
+        let is_safe = false;
+        unless_aborted(&app, is_safe, forward(&app, &forwarding, &endpoint, request, &id)).await?
     };
     forwarded.await.unwrap_or_else(|problem| format.finish(problem, id.as_str()))
 }
 
-/// Returns the key or person ID if `headers` carry a valid credential. OAuth clients may send a key
-/// as HTTP Basic credentials.
+/// Returns the ID of the API key or person if `headers` carry a valid credential. OAuth clients may
+/// send a key as HTTP Basic credentials.
 fn caller_of(app: &App, headers: &HeaderMap) -> Option<[u8; 16]> {
     match oauth::bearer_of_basic(headers) {
         Some(bearer) => {
@@ -244,7 +246,8 @@ async fn forward(
     let mut body = receive(&parts, body).await?;
 
     let is_agent = oauth::is_endpoint(parts.uri.path()) && !has_key(app, &parts.headers);
-    // The voter rejects an invalid form before it checks any signature.
+    // An invalid form does not count as a signature attempt, because the voter rejects it before
+    // checking any signature.
     let form = if is_agent { oauth::read_form(&parts, &body).ok() } else { None };
     let proof = form.map_or(Proof::Secret, |form| Proof::of(&parts.headers, &form));
     app.auth_failures.admit(limit_key, proof)?;
@@ -352,8 +355,8 @@ async fn read_your_writes(app: &App, headers: &HeaderMap) {
     }
 }
 
-/// Resolves once all other voters have stopped accepting requests for a while because they are
-/// shutting down.
+/// Resolves once no other voter has accepted a request for `STOP_WITH_OTHERS_MS`, as happens when
+/// they are all shutting down.
 pub async fn other_voters_stop(handle: &Handle<AuthMachine>) {
     let head = Head {
         method: "GET".to_owned(),

@@ -13,8 +13,9 @@ use authrai_sys::fair::{FairQueue, Full, Limiter, Permit, Slot};
 use authrai_wire::call_batch::{BatchedCall, DecideCallBatch};
 use tokio::time::timeout;
 
-/// A placeholder for a batched call that is not forwarded. A voter responds to its unknown token
-/// with `send_alone`, so the response can be relayed unchanged.
+/// A placeholder for a batched call that is not forwarded. The voter does not recognize the empty
+/// token, so it responds to this call with `send_alone`. That lets the learner relay the batch
+/// response unchanged.
 const WITHHELD_CALL: &str = r#"{"token":"","call":{}}"#;
 
 /// Limits on forwarded requests. Organizations, their calls and unauthenticated clients have separate
@@ -30,7 +31,8 @@ pub struct ForwardingLimits {
     pub urgent: FairQueue<UrgentCaller>,
 }
 
-/// The sender of an urgent request, with its key or person ID if the credential is valid.
+/// The sender of an urgent request. Includes the ID of the API key or person if the credential is
+/// valid.
 type UrgentCaller = (RateLimitKey, Option<[u8; 16]>);
 
 /// Permission to forward one request or call, released on drop.
@@ -54,7 +56,8 @@ impl Default for ForwardingLimits {
 }
 
 impl ForwardingLimits {
-    /// Admits a call within its caller's `share`, or any other request within that of `client`.
+    /// Admits a request. A call counts toward its caller's `share`, and any other request counts
+    /// toward the limit for `client`.
     pub fn enter(&self, client: Client, share: Option<CallShare>) -> ApiResult<ForwardingPermit> {
         if let Some(CallShare { org, caller }) = share {
             return Ok(ForwardingPermit::Call {
@@ -67,8 +70,9 @@ impl ForwardingLimits {
         Ok(ForwardingPermit::Request { _client: limiter.enter(client).map_err(too_many)? })
     }
 
-    /// Admits a small request that only a voter can authenticate. Wrong secrets may have filled its
-    /// address's share, so it waits instead of being rejected.
+    /// Admits a small request that only a voter can authenticate. If its address is at the limit,
+    /// the request waits for a slot, because requests with wrong secrets may be what filled the
+    /// limit.
     pub async fn enter_or_wait(&self, limit_key: RateLimitKey) -> ApiResult<ForwardingPermit> {
         let rejection = match self.enter(limit_key.client, None) {
             Ok(permit) => return Ok(permit),
@@ -80,9 +84,9 @@ impl ForwardingLimits {
         Ok(ForwardingPermit::Overflow { _slot: slot.map_err(|_| rejection)? })
     }
 
-    /// Admits each call of a batch separately, and withholds from `body` those that exceed a limit.
-    /// `share_of` looks up a token. A batch with unknown tokens, or without any admitted call, counts
-    /// as one request of `client`.
+    /// Admits each call in a batch separately. Calls that exceed a limit are replaced in `body`
+    /// with a placeholder. `share_of` returns the share for a token. If the batch has unknown
+    /// tokens, or if no call is admitted, it counts as one request from `client`.
     pub fn enter_batch(
         &self,
         client: Client,

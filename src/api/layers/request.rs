@@ -258,7 +258,8 @@ async fn within_time<F: Future>(
     is_safe: bool,
     mut work: Pin<&mut F>,
 ) -> Result<F::Output, Problem> {
-    // Verifications rarely wait, so skip the timer, which all threads share.
+    // Most verifications finish on the first poll. Avoid starting a timeout for them, because all
+    // threads share the runtime's timer.
     if let Poll::Ready(output) = poll!(work.as_mut()) {
         return Ok(output);
     }

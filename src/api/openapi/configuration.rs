@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value};
 
-/// Each entry's schema, and the request whose fields it also has.
+/// Pairs each entry's schema with the request schema that it extends.
 const EXTENDED: [(&str, &str); 4] = [
     ("ConfiguredAgent", "CreateAgent"),
     ("ConfiguredResource", "CreateResource"),
@@ -10,7 +10,8 @@ const EXTENDED: [(&str, &str); 4] = [
     ("ConfiguredIssuer", "CreateTrustedIssuer"),
 ];
 
-/// Copies the fields, because `allOf` cannot combine objects that forbid unknown ones.
+/// Copies each request's fields into the entry that extends it. `allOf` would not work, because it
+/// cannot combine objects that forbid unknown fields.
 pub fn extend_entries(schemas: &mut Map<String, Value>) {
     for (name, base) in EXTENDED {
         let base = schemas.get(base).cloned().unwrap_or_default();

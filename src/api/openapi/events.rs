@@ -1,9 +1,9 @@
 //! Schemas for audit and webhook events: a union discriminated by event name, so that generated
 //! clients know the type of `data`.
 //!
-//! The core's catalog has the shapes. Shape `X` yields the schemas `XData` for the audit log and
-//! `XMessage` for webhooks. Event `a.b` has the schema `ABEvent`, which includes its message
-//! template.
+//! The core's catalog defines the shape of each event's data. Shape `X` yields the schemas `XData`
+//! for the audit log and `XMessage` for webhooks. Event `a.b` has the schema `ABEvent`, which
+//! includes its message template.
 
 use authrai_core::{
     catalog::{

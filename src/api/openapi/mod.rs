@@ -461,7 +461,7 @@ fn error_statuses(path: &str, endpoint: &Endpoint, access: &Access, operation: &
     }
 
     let is_write = is_write(endpoint, access);
-    // A simulation's body refers to an agent.
+    // A request body can also refer to a missing object, such as the agent in a simulation.
     if path.contains('{') || is_write || has_body && !access.is_public() {
         statuses.push(404);
     }

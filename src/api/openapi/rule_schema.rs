@@ -1,5 +1,6 @@
-//! The policy rule schema: one object per effect, with only the fields that it allows and the
-//! template that the CLI and the dashboard render it with.
+//! The policy rule schema, which has one object type per effect. Each type has only the fields that
+//! its effect allows. It also has a template, which the CLI and the dashboard use to render the
+//! rule as a sentence.
 //!
 //! utoipa would describe a rule as one object with the fields of all effects.
 
@@ -146,7 +147,8 @@ fn of_effect(combined: &Value, effect: &str, sentence: Value) -> Value {
     rule["properties"]["effect"] = json!({"type": "string", "enum": [effect]});
     rule["required"] = json!(required);
     if effect == "throttle" {
-        // Code generators would turn a `oneOf` into two types.
+        // A throttle needs either `window_seconds` or `period`. Express that with `if`, because
+        // code generators would turn a `oneOf` into two types.
         rule["if"] = json!({"required": ["window_seconds"]});
         rule["then"] =
             json!({"not": {"anyOf": [{"required": ["period"]}, {"required": ["time_zone"]}]}});
