@@ -105,7 +105,7 @@ impl Page {
         Self { banner: Some(banner), ..self }
     }
 
-    /// Adds a script. The page can run no others.
+    /// Adds an inline script. The CSP blocks all scripts except those added this way.
     pub(super) fn script(mut self, script: &'static str) -> Self {
         self.scripts.push(script);
         self

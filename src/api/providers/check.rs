@@ -168,8 +168,8 @@ fn lacks(list: Option<&[String]>, item: &str) -> bool {
     list.is_some_and(|list| !list.iter().any(|entry| entry == item))
 }
 
-/// Presents a dummy code. Providers authenticate the client first, so the error reveals a wrong
-/// secret.
+/// Tests the client credentials by redeeming a dummy code. Most providers authenticate the client
+/// before they check the code, so the error shows whether the secret is wrong.
 async fn check_client(client: &ProviderClient<'_>, report: &mut CheckedProvider) -> ApiResult<()> {
     let dummy = hex::encode(*secrets::random::<32>());
     if let Err(why) = client.authorization_url("", "", &dummy) {

@@ -37,7 +37,8 @@ pub struct Charge {
 
 impl Default for CodeExchangeLimiter {
     fn default() -> Self {
-        // Every code must be charged. Only recent charges use memory.
+        // Do not cap the number of entries, because every code must be charged. Only recent charges
+        // use memory.
         Self(Arc::new(Mutex::new(FailureCounter::new(usize::MAX))))
     }
 }

@@ -1,6 +1,7 @@
-//! Renders a call's arguments, in the layout that the API gives them.
+//! Renders a call's arguments, using the same layout as the API.
 //!
-//! The agent controls every name and value, so they follow the facts that the node vouches for.
+//! The agent controls every name and value, so the page shows them below the facts that the node
+//! has verified.
 
 use authrai_sys::{
     units::{counted, number},
@@ -13,7 +14,7 @@ use maud::{Markup, html};
 const ANNOUNCED_MAX: usize = 5;
 const ANNOUNCED_MAX_CHARS: usize = 30;
 
-/// Renders the card that lists all arguments. A call without arguments has none.
+/// Renders the card that lists all arguments. Renders nothing if the call has no arguments.
 pub fn card(approval: &Approval) -> Markup {
     html! {
         @if !approval.arguments.is_empty() {

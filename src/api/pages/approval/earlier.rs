@@ -16,8 +16,9 @@ const DAY_MS: Millis = 86_400_000;
 const APPROVED: [ApprovalStatus; 3] =
     [ApprovalStatus::Approved, ApprovalStatus::Consumed, ApprovalStatus::Expired];
 
-/// Summarizes the last 24 hours of the agent's decided requests for the same tool or, without a
-/// call, a common scope. Returns `None` if there are none.
+/// Summarizes how the agent's similar requests from the last 24 hours were decided. For a call,
+/// similar requests are those for the same tool. For a token request, they are those that share a
+/// scope with it. Returns `None` if there are none.
 pub fn decisions(state: &State, at: Millis, approval: &Approval) -> Option<String> {
     let denials = count_similar(state, at, approval, &[ApprovalStatus::Denied]);
     let approvals = count_similar(state, at, approval, &APPROVED);

@@ -1,4 +1,4 @@
-//! Renders what a request asks for in one sentence, and quotes what others wrote about it.
+//! Renders a one-sentence summary of a request, and quotes text written by agents and reviewers.
 
 use authrai_core::{State, approval::Approval, limits};
 use authrai_node::call_summary::{SummaryPart, SummaryPartKind, summary};
@@ -17,7 +17,7 @@ pub fn words(text: &str) -> Markup {
     untrusted_whole(&format!("“{shown}”"))
 }
 
-/// Renders what is asked for, in one sentence.
+/// Renders a one-sentence summary of the request.
 pub fn headline(state: &State, approval: &Approval) -> Markup {
     html! {
         @match summary(state, approval) {

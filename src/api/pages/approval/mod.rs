@@ -1,11 +1,12 @@
 //! The page where a person approves or denies a call or a token request.
 //!
 //! The link is shared through chat tools, so it grants no access by itself. The page is visible
-//! only to people who can read approvals and to the people whom this one names. To anyone else, the
-//! approval does not exist. The core decides who can approve.
+//! only to people who can read approvals and to people named in this approval. Anyone else is told
+//! that the approval does not exist. The core decides who can approve.
 //!
-//! After a decision, the person is sent to the next request that they can approve. That page reports
-//! on the previous request from the current state, so a forged `after` cannot fake an outcome.
+//! After a decision, the person is redirected to the next request that they can approve. The
+//! `after` query parameter identifies the request that they just decided. The page reads that
+//! request's outcome from the current state, so a forged `after` cannot fake an outcome.
 
 mod arguments;
 mod earlier;
@@ -97,8 +98,8 @@ impl<'a> ApprovalViewer<'a> {
         })
         .await?;
 
-        // To an unauthenticated client, an unknown ID looks like an approval in the root
-        // organization.
+        // Treat an unknown ID like an approval in the root organization, so that an unauthenticated
+        // client is sent to sign in either way.
         let tenant = tenant
             .or_else(|| app.root.tenant(&app.views.without_lease().state))
             .ok_or_else(not_shown)?;
@@ -152,8 +153,8 @@ impl<'a> ApprovalViewer<'a> {
         Viewed { status: approval.status_at(at), approval, shown, has_reviewed }
     }
 
-    /// Finds the person's other requests. This scans all pending approvals, so it shares the queue
-    /// for list requests.
+    /// Finds the other requests that the person can approve. This scans all pending approvals, so
+    /// it waits in the same queue as the API's list requests.
     async fn queue(&self) -> ApiResult<Queue> {
         let view = self.view();
         let at = now_ms(self.app, &view.state);
@@ -212,7 +213,8 @@ impl<'a> ApprovalViewer<'a> {
         self.form_token(DENY).map(Some)
     }
 
-    /// Applies a submitted form and redirects to the next request or, if there is none, the result.
+    /// Applies a submitted form and redirects to the next request. If no other request is waiting,
+    /// redirects to the result of this one.
     async fn decide<C>(&self, purpose: &str, form: &Form, command: C) -> ApiResult<Response>
     where
         C: Decide + Into<Action> + Clone,

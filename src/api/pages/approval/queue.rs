@@ -14,8 +14,9 @@ pub struct Queue {
 }
 
 impl Queue {
-    /// Scans the pending approvals. They are visited oldest first, starting after `current`. A
-    /// person's own requests and other people's are not interleaved.
+    /// Scans the pending approvals. The person sees them oldest first, starting after `current` and
+    /// wrapping around. Requests made on the person's own behalf form one group, and the rest form
+    /// another. The group that `current` belongs to comes first.
     pub fn after(viewer: &Viewer<'_>, person: Party, current: &Approval) -> Self {
         let state = viewer.state;
         let is_own = current.is_on_behalf_of(person);

@@ -1,4 +1,4 @@
-//! Shows why a request needs approval, who must still give it, and the budgets that it would use.
+//! Shows why a request needs approval, who must still approve it, and which budgets it would use.
 
 use authrai_core::{
     State,
@@ -11,9 +11,9 @@ use maud::{Markup, html};
 
 use crate::api::pages::layout::{name, untrusted, untrusted_whole};
 
-/// Further budgets are collapsed, so that they do not push the arguments away.
+/// Budgets beyond this number are collapsed, so that they do not push the arguments down the page.
 const BUDGETS_SHOWN_MAX: usize = 2;
-/// Longer conditions are collapsed.
+/// A condition longer than this is collapsed.
 const CONDITION_SHOWN_MAX_CHARS: usize = 120;
 
 /// Renders each requirement with its reasons, and then the budgets.
@@ -114,7 +114,8 @@ fn budget_row(budget: &ApprovalBudget) -> Markup {
     }
 }
 
-/// Draws what is spent, and what the request adds. The CSP allows no inline styles, hence the SVG.
+/// Draws a bar with the amount already spent and the cost of this request. It uses SVG because the
+/// CSP allows no inline styles.
 fn meter(spent: u64, cost: u64, limit: u64) -> Markup {
     let percent =
         |amount: u64| format!("{}%", (amount.saturating_mul(100) / limit.max(1)).min(100));

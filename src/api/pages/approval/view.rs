@@ -29,9 +29,9 @@ use crate::api::pages::layout::{Page, name, untrusted, untrusted_whole};
 
 const KEYS: &str = include_str!("keys.js");
 
-/// What the person can do with an approval.
+/// The actions that the person can take on an approval.
 pub struct AvailableActions {
-    /// The approve form's token, if their review would count.
+    /// The CSRF token for the approve form. `None` if the person's review would not count.
     pub approve: Option<String>,
     pub can_deny: bool,
     /// Whether the person can read other approvals, and so may see how they were decided.
@@ -140,7 +140,8 @@ fn client(ApprovalClient { name, verified, host }: &ApprovalClient) -> Markup {
     }
 }
 
-/// Names are not unique, so this adds the owner and the end of the ID.
+/// Renders an agent's name. Names are not unique, so this adds the owner and the last characters of
+/// the ID.
 fn agent(state: &State, id: AgentId) -> Markup {
     let agent = state.agents.get(&id);
     let text = id.to_string();
@@ -153,12 +154,13 @@ fn agent(state: &State, id: AgentId) -> Markup {
     }
 }
 
-/// Renders the card with the facts that the node vouches for. A call's headline says what matters,
-/// so the rest is collapsed.
+/// Renders the card with the facts that the node has verified. For a call, the headline already
+/// describes the action, so the technical details are collapsed.
 fn facts(state: &State, approval: &Approval) -> Markup {
     let resource = state.resources.at(approval.tenant, &approval.target_service);
     let tool = approval.call.as_ref().and_then(|call| resource?.tool(&call.tool));
-    // Without a summary, the title is the headline.
+    // Show the tool's title above the headline. If the tool has no summary, its title is already
+    // the headline.
     let eyebrow = tool.filter(|tool| tool.summary.is_some()).and_then(|tool| tool.title.as_ref());
 
     html! {
@@ -246,7 +248,8 @@ fn buttons(viewed: &Viewed, choices: &AvailableActions) -> Markup {
                 summary { "Add a comment" }
                 label.field {
                     "Comment (optional)"
-                    // In an `input`, the Enter key would approve the request.
+                    // Use a `textarea`, because pressing Enter in an `input` would approve the
+                    // request.
                     textarea name="comment" form="review" rows="2" maxlength=(limits::DESCRIPTION_MAX_CHARS) {}
                 }
                 p.muted.small { "It is saved with your approval. The audit log keeps it permanently, so leave out personal data." }
@@ -264,7 +267,8 @@ fn buttons(viewed: &Viewed, choices: &AvailableActions) -> Markup {
                 @if let Some(token) = &choices.approve {
                     form method="post" action={ (path) "/approve" } id="review" {
                         input type="hidden" name=(FORM_TOKEN_FIELD) value=(token);
-                        // Firefox would restore the disabled state after a reload.
+                        // Without `autocomplete="off"`, Firefox would keep the button disabled
+                        // after a reload.
                         button.primary aria-keyshortcuts="a" autocomplete="off" { "Approve" (key("A")) }
                     }
                 }

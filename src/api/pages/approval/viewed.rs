@@ -10,7 +10,7 @@ use authrai_core::{
 /// An approval, as one person sees it.
 pub struct Viewed {
     pub approval: Arc<Approval>,
-    /// What the API would return to that person.
+    /// The approval as the API would return it to that person.
     pub shown: authrai_wire::approval::Approval,
     pub status: ApprovalStatus,
     /// Whether the person has already approved, and their approval still counts.

@@ -20,7 +20,7 @@ use crate::limits::ATTEMPTS_PER_BROWSER_MAX;
 const PURPOSE: &[u8] = b"sign-in attempt";
 
 pub(super) struct Attempt {
-    /// Which cookie slot it uses.
+    /// The index of the cookie that stores this attempt.
     slot: usize,
     provider: ProviderId,
     seed: Zeroizing<[u8; 32]>,

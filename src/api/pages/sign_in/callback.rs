@@ -56,7 +56,8 @@ pub(super) async fn finish(
     let query = Form::read(parts.uri.query().unwrap_or_default().as_bytes()).unwrap_or_default();
     let state = query.get("state").unwrap_or_default();
 
-    // Without the key, this node would mistake a valid cookie for a missing one.
+    // Fail early if this node lacks the active key. It could not decrypt the cookie, and would
+    // report a valid cookie as missing.
     app.key_file.active()?;
     let Some(attempt) = Attempt::find(&app, &parts.headers, id, state) else {
         return fail(&app, &provider, not_started(&query), &ReturnTo::read(None));

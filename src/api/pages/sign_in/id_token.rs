@@ -81,8 +81,8 @@ async fn check_signature(
     let mut keys = app.trusted_keys.of(KeySource::from(provider), key_id).await?;
     let mut is_signed = is_signed_by_named(app, limit_key, jws, &keys).await?;
 
-    // The token came directly from the provider, so an unauthenticated client cannot trigger this
-    // fetch.
+    // The provider may have rotated its keys, so fetch them again. The token came directly from the
+    // provider, so an unauthenticated client cannot trigger this fetch.
     if !is_signed && provider.settings.keys.is_empty() {
         keys = app.trusted_keys.refresh_keys(provider).await?;
         is_signed = is_signed_by_named(app, limit_key, jws, &keys).await?

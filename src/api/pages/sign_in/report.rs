@@ -1,4 +1,4 @@
-//! Describes failed sign-ins for the provider's check, without personal data.
+//! Records failed sign-ins for `authrai provider check` to report. Personal data is left out.
 
 use authrai_core::{PersonRejection, id::ProviderId};
 use authrai_http::{app::App, peers::failure_log::FailureKind};
