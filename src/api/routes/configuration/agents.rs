@@ -55,8 +55,9 @@ pub(super) fn plan(planner: &mut Planner, entries: Vec<(CreateAgent, ConfiguredA
     });
 }
 
-/// Returns the phase for creating or revoking an agent. An MCP host's agent belongs in the switch:
-/// it also restricts the host, which would otherwise connect under the environment's settings.
+/// Returns the phase for creating or revoking an agent. For an MCP host's agent, that is always
+/// [`Phase::Switch`], because the agent restricts access as well as granting it. Without an agent,
+/// the host would connect under the environment's settings.
 const fn phase_of(client: &ClientSettings, usual: Phase) -> Phase {
     if client.metadata_url.is_some() { Phase::Switch } else { usual }
 }

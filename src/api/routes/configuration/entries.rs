@@ -1,8 +1,9 @@
 //! Packs changes into log entries, so that stopping after any of them is safe.
 //!
-//! One entry is atomic. If the changes need several, each leaves the environment with a subset of
-//! either the old or the new access. Removals come first, then one entry switches from old to new,
-//! and additions come last.
+//! Each entry is applied atomically. If the changes need several entries, the access granted after
+//! each entry is a subset of what either the old or the new configuration grants. Removals come
+//! first. Then a single entry, called the switch, moves from the old configuration to the new one.
+//! Additions come last.
 
 use std::collections::BTreeSet;
 
@@ -15,17 +16,18 @@ use authrai_core::{
 };
 use authrai_http::problem::{ApiResult, Problem};
 
-/// When a change can be made.
+/// The stage of an apply in which a change is safe to make.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Phase {
     /// Only revokes access.
     Removal,
-    /// Changes one agent. It must be part of the switch, if there is one: an agent with its new owner
-    /// could gain access under the old policies, and the other way round.
+    /// Changes one agent. If the plan has a switch, this change must be part of it. Otherwise the
+    /// agent could gain access by having its new owner under the old policies, or its old owner
+    /// under the new ones.
     Agent,
-    /// May both grant and restrict, for any agent.
+    /// May both grant and restrict access, for any agent.
     Switch,
-    /// Grants only what the new configuration does.
+    /// Grants only access that the new configuration also grants.
     Addition,
 }
 
@@ -38,7 +40,7 @@ pub(super) struct Step {
 }
 
 impl Step {
-    /// Bounds both the step's audit data and its decoded size.
+    /// Returns an upper bound on both the size of the step's audit data and its decoded size.
     fn weight(&self) -> usize {
         self.bytes + 2 * codec::encoded_len(&self.change)
     }

@@ -113,7 +113,8 @@ pub(super) fn policy(state: &State, policy: &Policy) -> Entry {
     )
 }
 
-/// Shows only the URL's origin, because its path may be secret in any format.
+/// Describes a webhook. Only the URL's origin is shown, because the path may contain a secret
+/// regardless of the webhook's format.
 pub(super) fn webhook(state: &State, webhook: &Webhook) -> Entry {
     let url = if has_secret_url(webhook) {
         origin_only(&webhook.url) + "/…"
@@ -146,7 +147,8 @@ fn has_secret_url(webhook: &Webhook) -> bool {
     webhook.format.is_chat() || webhook.url.trim_end_matches('/') != origin_only(&webhook.url)
 }
 
-/// `audience` is the tenant's own issuer.
+/// Describes a trusted issuer. `audience` is the default audience, which is the tenant's own issuer
+/// URL.
 pub(super) fn issuer(issuer: &TrustedIssuer, audience: &str) -> Entry {
     let defaults = json!({
         "audiences": [audience],
@@ -160,7 +162,8 @@ pub(super) fn issuer(issuer: &TrustedIssuer, audience: &str) -> Entry {
         .with("jwks_uri", masked_jwks_uri(issuer).or_else(|| issuer.jwks_uri.clone()))
 }
 
-/// Returns the `jwks_uri` without its query, if it has one. A query may hold a token.
+/// Returns the `jwks_uri` with its query masked, because a query may hold a token. Returns `None`
+/// if there is nothing to mask.
 fn masked_jwks_uri(issuer: &TrustedIssuer) -> Option<String> {
     let url = issuer.jwks_uri.as_ref()?;
     let public = without_secrets(url);
@@ -183,11 +186,11 @@ pub(super) fn identities_at<'a>(
     })
 }
 
-/// Returns the `sections` of `tenant`'s configuration. `audience` is its issuer.
+/// Returns the `sections` of `tenant`'s configuration. `audience` is the tenant's issuer URL.
 ///
 /// # Errors
 ///
-/// If it is too large to be applied.
+/// If the document would be too large to apply.
 pub(super) fn document(
     state: &State,
     tenant: Tenant,

@@ -1,4 +1,5 @@
-//! Runs the checker on a plan's result, and places its findings in the configuration.
+//! Runs the policy checker on the state that a plan produces, and maps each finding to a path in
+//! the configuration.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +15,8 @@ use super::{leftovers, planner::Planner};
 /// Rejects the errors that the plan introduces, and adds all other findings about the objects that
 /// the configuration lists or affects. Call this after planning every section.
 pub(super) fn check(planner: &mut Planner) {
-    // The result lacks whatever failed, so findings about it would mislead.
+    // Entries that failed are missing from the planned state, so findings about that state would be
+    // misleading.
     if planner.has_errors() {
         return;
     }
@@ -48,7 +50,8 @@ pub(super) fn check(planner: &mut Planner) {
     leftovers::check(planner, &before, &after);
 }
 
-/// Like [`check`] for an offline plan. It cannot tell which errors are new, so all of them count.
+/// Like [`check`], but for an offline plan. There is no earlier state to compare with, so every
+/// error is treated as new.
 pub(super) fn check_offline(planner: &mut Planner, known: Known) {
     if planner.has_errors() {
         return;

@@ -141,7 +141,8 @@ fn replacing(old: &TrustedIssuer, new: trust::CreateTrustedIssuer) -> UpdateTrus
         id: old.id,
         name: Some(new.name),
         audiences: Some(new.audiences),
-        // An export lacks the keys that were skipped.
+        // An export omits the keys that were skipped, so keep the record of them unless the keys
+        // change.
         skipped_keys: (new.keys != old.keys).then_some(new.skipped_keys),
         keys: Some(new.keys),
         jwks_uri: Some(new.jwks_uri),

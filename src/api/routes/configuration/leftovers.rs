@@ -1,7 +1,7 @@
 //! Detects renames that a plan would mistake for additions.
 //!
-//! An entry without an `id` that matches nothing creates an object, and the old one stays. The rules
-//! then protect only one of the two.
+//! If a renamed entry has no `id`, it may match nothing. The plan then creates a new object and
+//! keeps the old one, and the rules protect only one of the two.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,8 +26,9 @@ pub(super) fn check(planner: &mut Planner, before: &State, after: &State) {
     warn_about_unlisted_agents(planner, before, after);
 }
 
-/// Finds a new resource that has the tools of an unlisted one, but not all its rules, as when a
-/// gateway's upstream is renamed.
+/// Looks for a new resource that shares its tools with an existing resource that the configuration
+/// does not list. The new resource is reported if it lacks some of the existing one's rules. This
+/// happens when a gateway's upstream is renamed.
 fn check_copied_resources(planner: &mut Planner, before: &State, after: &State) {
     let tenant = planner.tenant;
     let rules = rules_by_resource(after, tenant);
@@ -84,7 +85,7 @@ fn check_copied_resources(planner: &mut Planner, before: &State, after: &State) 
     }
 }
 
-/// What a new resource has in common with an old one.
+/// The tools that a new resource has in common with an old one.
 struct Overlap<'a> {
     old: &'a ProtectedResource,
     /// The number of tools with the same name.
@@ -99,8 +100,8 @@ impl Overlap<'_> {
         2 * count >= self.old.tools.as_ref().map_or(0, Vec::len)
     }
 
-    /// Whether the host and the scopes match too. A second instance of a server would have
-    /// different scopes.
+    /// Whether `new` looks like a copy: it has the same host, and at least half of the old tools
+    /// match in scope and signature. A second instance of a server would have different scopes.
     fn is_copy(&self, new: &ProtectedResource) -> bool {
         self.old.key.split('/').nth(2) == new.key.split('/').nth(2) && self.is_half(self.copies)
     }
@@ -136,8 +137,9 @@ fn warn_about_unlisted_agents(planner: &mut Planner, before: &State, after: &Sta
     }
 }
 
-/// An entry whose name and identifier both change is a new resource. Its rules would move to it,
-/// and leave the old one registered and unprotected.
+/// Warns about resources that stay registered but lose their rules. If an entry's name and
+/// identifier both change, the plan creates a new resource. The rules then move to the new resource
+/// and leave the old one unprotected.
 fn warn_about_abandoned_resources(planner: &mut Planner, before: &State, after: &State) {
     let tenant = planner.tenant;
     let rules = rules_by_resource(after, tenant);

@@ -14,7 +14,7 @@ use authrai_sys::{spelling::nearest, untrusted::quoted};
 
 /// Maximum IDs listed in an error.
 const CANDIDATES_MAX: usize = 5;
-/// Maximum names compared for a suggestion, which is slow.
+/// Maximum names compared when looking for a spelling suggestion. Each comparison is slow.
 const SUGGESTED_MAX: usize = 1_000;
 
 /// The objects of one kind, by name or URL.

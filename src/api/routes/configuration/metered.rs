@@ -20,7 +20,7 @@ pub(super) async fn admit<P, T: FromFields>(
 ) -> ApiResult<(PlanTurn, T)> {
     let (parts, body) = request.into_parts();
     body::check_content_type(&parts.headers)?;
-    // Receive it first, so that a slow upload does not hold the turn.
+    // Receive the body first, so that a slow upload does not keep other requests waiting.
     let bytes = body::receive(&parts, body).await?;
 
     let turn = queue.turn(caller.tenant()).await?;
@@ -31,7 +31,8 @@ pub(super) async fn admit<P, T: FromFields>(
     Ok((turn, parsed))
 }
 
-/// Returns the queue for an apply. A read-only caller's apply can only ever be a plan.
+/// Returns the queue for an apply. A read-only caller cannot change anything, so their request goes
+/// to the queue for plans.
 pub(super) fn apply_queue<P>(caller: &Caller<P>) -> &PlanQueue {
     let permissions = caller.permissions();
     let can_write = Permission::ALL.into_iter().any(|permission| {

@@ -115,7 +115,7 @@ async fn plan(caller: Caller<perm::PerSection>, request: Request) -> ApiResult<R
     let (Planned { mut plan, .. }, _) =
         prepare(&caller, turn.clone(), body.configuration, body.prune, body.overwrite).await?;
 
-    // An apply generates its own IDs.
+    // Omit the IDs of new objects, because an apply would generate different ones.
     for change in &mut plan.changes {
         if change.action == PlannedAction::Create {
             change.id = None;
@@ -203,7 +203,8 @@ async fn commit(caller: &Caller<perm::PerSection>, entry: ApplyChanges) -> ApiRe
     Ok(caller.app.requests.agents().change(caller.context(), entry).await?.index)
 }
 
-/// Adds to `problem` that `done` of `count` entries were already committed.
+/// Extends the detail of `problem` to say that `done` of the `count` entries were already
+/// committed.
 fn interrupted(problem: Problem, done: usize, count: usize) -> Problem {
     if done == 0 {
         return problem;

@@ -1,7 +1,8 @@
 //! Applies a configuration to an empty state, for `authrai check`.
 //!
-//! The files may refer to objects that exist only in their real environment. Such an agent gets a
-//! stand-in, and such a resource leaves its rules unchecked.
+//! The files may refer to objects that exist only in the real environment. A missing agent is
+//! replaced with a placeholder, called a stand-in. If the files define no resources, rules that
+//! name a resource are left unchecked.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -44,7 +45,7 @@ pub struct Applied {
     pub policy_paths: BTreeMap<PolicyId, String>,
 }
 
-/// Plans `configuration` against the state of a new `sandbox`, to which it adds the stand-ins.
+/// Adds the stand-in agents to a new `sandbox`, and plans `configuration` against its state.
 ///
 /// # Errors
 ///
@@ -72,7 +73,8 @@ pub fn apply(sandbox: &mut Sandbox, mut configuration: Configuration) -> ApiResu
     };
     let policies = policies::check(&mut configuration, &names)?;
 
-    // A rule's pattern can match an agent's ID, so a random one could change a test's outcome.
+    // Use deterministic IDs. A rule's pattern can match an agent's ID, so a random ID could change
+    // a test's outcome.
     assign_agent_ids(sandbox, &mut configuration);
 
     let mut planner = Planner::offline(sandbox.state(), tenant, Sandbox::URL.into());

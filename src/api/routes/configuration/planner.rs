@@ -72,7 +72,7 @@ pub(super) struct Planner {
 pub(super) struct Planned {
     pub(super) plan: ConfigurationPlan,
     pub(super) entries: Vec<ApplyChanges>,
-    /// The permissions that the caller lacks for it.
+    /// The permissions that the plan requires but the caller lacks.
     pub(super) missing: Vec<Permission>,
 }
 
@@ -81,7 +81,7 @@ pub(super) struct Subject<'a> {
     pub(super) kind: ConfiguredKind,
     pub(super) name: String,
     pub(super) id: Option<String>,
-    /// Its entry, or for a deletion its section.
+    /// The path of the object's entry. For a deletion, this is the path of its section.
     pub(super) path: &'a str,
 }
 
@@ -115,8 +115,9 @@ impl Planner {
         }
     }
 
-    /// Creates a planner that only builds the resulting state, starting from one without the
-    /// configured objects. It keeps the entries' IDs, and ignores the size limits of an apply.
+    /// Creates a planner that only builds the resulting state. `state` must not contain the
+    /// configured objects yet. The planner keeps the entries' IDs, and ignores the size limits of
+    /// an apply.
     pub(super) fn offline(state: &State, tenant: Tenant, issuer: String) -> Self {
         Self {
             app: None,
@@ -159,7 +160,8 @@ impl Planner {
     ) -> (Vec<Match<Id>>, Vec<Id>) {
         let (mut matches, unlisted) = existing.assign(entries);
         if self.is_offline() {
-            // An ID belongs to the real environment, so here its object is new.
+            // An entry's ID refers to the real environment, so an offline plan treats the object as
+            // new.
             let mut seen = BTreeSet::new();
             for (matched, (id, _)) in matches.iter_mut().zip(entries) {
                 if let Some(id) = id {
@@ -258,7 +260,8 @@ impl Planner {
         self.changes.push(PlannedChange { action, kind, name, id, path, fields, revokes: None });
     }
 
-    /// Adds a secret `field` to the last change, where masking may have hidden the difference.
+    /// Marks a secret `field` as changed in the last recorded change. Its old and new values may
+    /// look the same once they are masked.
     pub(super) fn record_hidden(&mut self, field: &str) {
         if let Some(change) = self.changes.last_mut()
             && change.fields.iter().all(|shown| shown.field != field)
@@ -271,7 +274,8 @@ impl Planner {
         }
     }
 
-    /// Moves an agent's creation into the switch, which refers to it.
+    /// Moves an agent's creation into [`Phase::Switch`], because a change in that phase refers to
+    /// the agent.
     pub(super) fn create_early(&mut self, agent: AgentId) {
         for step in &mut self.steps {
             if let Change::CreateAgent(CreateAgent { id, .. })
@@ -319,8 +323,8 @@ impl Planner {
         self.remark(PlanWarningLevel::Warning, path, message);
     }
 
-    /// Reports a secret URL that the entry at `path` does not supply. A caller who lacks `write` is
-    /// not expected to know it.
+    /// Reports that the entry at `path` does not supply its secret URL. A caller without the
+    /// `write` permission is not expected to know the URL, and gets only a note.
     pub(super) fn skip_url(&mut self, path: &str, variable: Option<&str>, write: Permission) {
         self.skip_secret(path, "URL", variable, [write].into_iter().collect());
     }
@@ -350,7 +354,8 @@ impl Planner {
         self.uncompared += 1;
     }
 
-    /// Each level has its own limit, so that notes cannot hide a warning.
+    /// Adds a warning or a note. Each level has its own limit, so that notes cannot crowd out a
+    /// warning.
     pub(super) fn remark(&mut self, level: PlanWarningLevel, path: String, message: String) {
         let count = self.warnings.iter().filter(|warning| warning.level == level).count();
         if count < PLAN_WARNINGS_MAX {
@@ -400,7 +405,7 @@ impl Planner {
         }
     }
 
-    /// Takes the warnings, most serious first, or all errors.
+    /// Takes the warnings, most serious first. If any errors were recorded, returns those instead.
     pub(super) fn conclude(&mut self) -> ApiResult<Vec<PlanWarning>> {
         if !self.errors.is_empty() {
             self.errors.truncate(limits::FIELD_ERRORS_MAX);

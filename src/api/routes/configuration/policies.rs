@@ -58,7 +58,8 @@ pub(super) fn check(
     if errors.is_empty() { Ok(Some(checked)) } else { Err(Problem::invalid(errors)) }
 }
 
-/// Keeps the entry's ID for offline plans, because IDs determine the order of policies.
+/// Builds an [`Entry`]. The command keeps the configured ID, which matters for offline plans
+/// because IDs determine the order of policies.
 fn entry(policy: &CreatePolicy, extra: &ConfiguredPolicy, rules: CheckedRules) -> Entry {
     let id = extra.id.unwrap_or_else(|| PolicyId::from_ulid(mint::ulid()));
     (extra.id, policy.to_command(id, rules))
@@ -89,7 +90,8 @@ pub(super) fn plan(planner: &mut Planner, entries: Vec<Entry>) {
             if old.is_none_or(|old| old.rules != new.rules.rules) {
                 check_agent_names(&agents, &new.rules)?;
             } else if let Err(problem) = check_agent_names(&agents, &new.rules) {
-                // The rules are stored already, and an export must stay valid.
+                // Only warn, because these rules are already stored, and applying an unchanged
+                // export must succeed.
                 for FieldError { field, message } in problem.errors {
                     planner.warn(format!("{path}.{field}"), message + ".");
                 }
@@ -168,7 +170,8 @@ fn apply(planner: &mut Planner, changes: Vec<(Target, PolicyChange)>) {
             path = entry_path;
             error.field = field;
         }
-        return planner.fail(path, problem);
+        planner.fail(path, problem);
+        return;
     }
     if planner.is_offline() {
         return;
@@ -179,7 +182,8 @@ fn apply(planner: &mut Planner, changes: Vec<(Target, PolicyChange)>) {
         let new = planner.state().policies.get(id).cloned();
         let Some(name) = new.as_ref().or(old.as_ref()).map(|policy| &policy.name) else { continue };
 
-        // Export against an empty state to get IDs: a replay could resolve names differently.
+        // Export against an empty state, so that rules refer to resources by ID. A replay could
+        // resolve names differently.
         let policy = new.as_deref().map(|new| export::policy(&State::default(), new).fields);
         planner.policy_changes.push(match (&old, policy) {
             (None, policy) => json!({"action": "create", "policy": policy}),

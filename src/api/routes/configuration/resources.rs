@@ -26,8 +26,8 @@ use super::{
 };
 use crate::api::routes::resources::check_identifier;
 
-/// The section's entries, each with the resource that it describes. Policies need their IDs before
-/// anything is planned.
+/// The section's entries, each matched with the resource that it describes. Matching happens before
+/// planning, because policies need the resource IDs.
 pub(super) struct Matched {
     entries: Vec<MatchedEntry>,
     /// The existing resources that no entry describes.
@@ -87,7 +87,8 @@ impl Matched {
         Self { entries: matched, unlisted: unlisted.into_iter().collect() }
     }
 
-    /// Like [`Self::new`] for a `state` without resources, in which entries keep their IDs.
+    /// Like [`Self::new`], but for a `state` that has no resources. Each entry keeps its configured
+    /// ID.
     pub(super) fn offline(
         state: &State,
         tenant: Tenant,

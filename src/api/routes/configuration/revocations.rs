@@ -1,4 +1,5 @@
-//! Counts what a plan revokes by creating, moving or deleting resources, or changing their upstreams.
+//! Counts the tokens, grants and approvals that a plan revokes when it creates, moves or deletes a
+//! resource, or changes its upstream.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +12,8 @@ use authrai_core::{
 use authrai_token::target::normalized;
 use authrai_wire::configuration::plan::{ConfiguredKind, PlannedChange, Revocations};
 
-/// Fills in `revokes` for the `changes` that lead from `before` to `after` at `at`.
+/// Fills in `revokes` for the `changes` that turn `before` into `after`. `at` is the time of the
+/// plan.
 pub(super) fn count(
     changes: &mut [PlannedChange],
     before: &State,

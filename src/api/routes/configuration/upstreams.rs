@@ -12,8 +12,8 @@ use sha2::{Digest, Sha256};
 use super::planner::Planner;
 use crate::api::routes::upstream_settings::{check_urls, seal};
 
-/// Returns the upstream for the command of the entry at `path`. It has a client secret only if the
-/// stored one must be replaced.
+/// Returns the upstream to use in the command for the entry at `path`. The result includes a client
+/// secret only if the stored secret must be replaced.
 pub(super) fn plan(
     planner: &mut Planner,
     path: &str,
@@ -40,7 +40,8 @@ pub(super) fn plan(
     Ok(Arc::new(Upstream { settings: new.settings.clone(), client_secret: None }))
 }
 
-/// Checks what does not depend on a node. Nothing reads the secret, so only its presence matters.
+/// Runs the checks that need no node. An offline plan never reads the client secret, so it stores a
+/// placeholder.
 fn check_offline(new: &NewUpstream) -> ApiResult<Arc<Upstream>> {
     check_urls(&new.settings, &PrivateHosts::All)?;
 

@@ -56,10 +56,10 @@ pub(super) fn plan(planner: &mut Planner, entries: Vec<ConfiguredWebhook>, names
     );
 }
 
-/// Rejects a plan that deletes a resource by which a webhook still filters. Call this after planning
-/// every section.
+/// Rejects a plan that deletes a resource that is still in a webhook's filter. Call this after
+/// planning every section.
 pub(super) fn check_deleted_resources(planner: &mut Planner) {
-    // A webhook whose entry failed still has its old filter.
+    // A webhook whose entry failed still has its old filter, which could cause a false error here.
     if planner.has_errors() {
         return;
     }
@@ -75,8 +75,9 @@ pub(super) fn check_deleted_resources(planner: &mut Planner) {
     }
 }
 
-/// Checks what does not depend on the node or on the existing webhook, which may supply the URL and
-/// the format. Webhooks affect no decision, so none is created.
+/// Runs the checks that need neither a node nor the existing webhook. The entry may omit its URL
+/// and format, because the existing webhook could supply them. No webhook is created, since
+/// webhooks do not affect access decisions.
 fn check_offline(entry: ConfiguredWebhook, names: &ResourceNames) -> ApiResult<()> {
     resolve_resources(entry.resources.as_deref(), names)?;
 
