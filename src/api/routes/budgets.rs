@@ -37,7 +37,8 @@ async fn list(
     caller: Caller<perm::PoliciesRead>,
     Query(filter): Query<BudgetFilter>,
 ) -> ApiResult<Response> {
-    // A lease does not cover what was spent through another node.
+    // Catch up first, because a lease does not guarantee that this node has seen spending through
+    // other nodes.
     catch_up(&caller.app, caller.client()).await?;
 
     let permit = caller.app.pages.permit(caller.org()).await?;

@@ -1,4 +1,4 @@
-//! Proposes a write only if the checker accepts its result.
+//! Proposes a write only if the policy checker accepts the state that it would produce.
 //!
 //! The check runs on this node's state, outside the log. The command carries the policy epoch of
 //! that state, and the core rejects it if a policy or a resource has changed since. The node then
@@ -21,8 +21,8 @@ use authrai_wire::policy::{finding, warning::PolicyWarning};
 
 use crate::limits::CHECK_ATTEMPTS_MAX;
 
-/// An epoch that no tenant reaches. A command that carries it can be rejected, or replayed for its
-/// `Idempotency-Key`, but never changes anything.
+/// A policy epoch that no tenant ever reaches. A command with this epoch never changes anything.
+/// The core either rejects it or replays the earlier response for its `Idempotency-Key`.
 const NO_EPOCH: u64 = u64::MAX;
 
 /// One write to a policy, a resource or an agent's name.
@@ -68,8 +68,8 @@ impl<'a, P> CheckedWrite<'a, P> {
         Ok(completed)
     }
 
-    /// Like [`Self::propose`], and also returns the warnings. Some compare the states before and after
-    /// the write, so no later check would find them.
+    /// Like [`Self::propose`], but also returns the warnings. Some warnings come from comparing the
+    /// states before and after the write, so a later check could not find them.
     pub(super) async fn propose_with_warnings<C>(
         self,
         command: C,
@@ -132,7 +132,8 @@ async fn check<P>(
         return Ok((epoch, Outcome::Rejected(Rejection::PolicyChanged(id).into())));
     }
 
-    // Even an ordinary write holds the tenant's turn, which a revocation may be waiting for.
+    // Run the check as urgent even for an ordinary write. The tenant's writes take turns, so a
+    // revocation may be waiting for this one to finish.
     let outcome = caller
         .app
         .cpu_pool
@@ -164,7 +165,8 @@ fn evaluate(before: &State, tenant: Tenant, permissions: Permissions, action: &A
         return Outcome::Rejected(Problem::invalid(errors));
     }
 
-    // Warnings about a policy come last, since the policy itself shows them too.
+    // Warnings about a policy come last, because the caller can also get them by reading that
+    // policy.
     findings.retain(|finding| finding.level == Level::Warning && reader.can_read_policies);
     findings.sort_by_key(|finding| matches!(finding.subject, Subject::Policy(_)));
     let warnings = findings.into_iter().filter_map(|finding| {

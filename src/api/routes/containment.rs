@@ -118,7 +118,8 @@ async fn contain_actor(
     scope.contain_and_report(&operator, name).await
 }
 
-/// Whose footprint to find, and from when.
+/// Selects the footprint to inspect: the objects that `party` created or may know the secrets of,
+/// from the time `since` onward.
 #[derive(Clone, Copy)]
 pub(super) struct Scope {
     pub(super) org: OrgId,
@@ -163,8 +164,9 @@ impl Scope {
             Party::Person(_) => not_found(PersonId::KIND),
         };
 
-        // Fall back to the footprint. The event may be pruned, the log may be busy, and a key that
-        // was revoked with its creator has no event.
+        // Fall back to the party's footprint, and use its ID as the name. The deletion event may
+        // have been pruned, or the audit log may be busy. A key that was revoked together with its
+        // creator has no deletion event at all.
         let all_time = Self { since: 0, ..self };
         let name = all_time.inspect(caller, |footprint| {
             footprint.has_traces().then(|| footprint.party.to_string())
@@ -203,7 +205,8 @@ impl Scope {
             .await
     }
 
-    /// Rejects a caller who could be the thief, and who would lose access halfway.
+    /// Rejects a caller whose own access derives from the party. Such a caller could be the thief,
+    /// and would lose access halfway through the containment.
     pub(super) fn check_independent<P>(self, caller: &Caller<P>) -> ApiResult<()> {
         let Self { org, party, since } = self;
         let view = caller.view();
@@ -248,8 +251,9 @@ impl Scope {
 
     /// Cuts off the party, and suspends its footprint.
     ///
-    /// A credential can be used between being found and being suspended, so this repeats until it
-    /// finds none. The first entry quarantines every key and person that could make more.
+    /// A thief can use a credential after we find it but before we suspend it, so this repeats
+    /// until it finds no more credentials. The first log entry quarantines every key and person
+    /// that could create new ones.
     pub(super) async fn contain<P, K>(
         self,
         caller: &Caller<P, K>,

@@ -197,7 +197,7 @@ async fn delete(
     Id(id): Id<ResourceId>,
 ) -> WriteResult<Deleted> {
     if blocks_deletion(&caller, id).is_some() {
-        // This node may not have seen the change that frees the resource.
+        // The webhook's filter may have just been changed through another node.
         catch_up(&caller.app, caller.client()).await?;
         if let Some(message) = blocks_deletion(&caller, id) {
             return Err(Problem::invalid_field("id", message));

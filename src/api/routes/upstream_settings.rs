@@ -81,7 +81,8 @@ fn check_field(name: &str, url: &str, allowed: &PrivateHosts) -> ApiResult<Url> 
     let parsed =
         check_url(url, allowed).map_err(|why| Problem::invalid_field(field.clone(), why))?;
 
-    // The consent page shows the host as it is written, so no other spelling may disguise it.
+    // The consent page shows the host as it is written, so reject alternative spellings that could
+    // disguise it.
     let start = &parsed[..Position::AfterHost];
     if !url.to_ascii_lowercase().starts_with(start) {
         return Err(Problem::invalid_field(
@@ -92,7 +93,8 @@ fn check_field(name: &str, url: &str, allowed: &PrivateHosts) -> ApiResult<Url> 
     Ok(parsed)
 }
 
-/// Also rejects reserved query parameters, which a server could prefer to those that a node sends.
+/// Like [`check_field`], but also rejects reserved query parameters. The upstream server might use
+/// their values instead of the ones that this node sends.
 fn check_endpoint(name: &str, url: &str, allowed: &PrivateHosts) -> ApiResult<()> {
     for (parameter, _) in check_field(name, url, allowed)?.query_pairs() {
         if OAuthSettings::is_reserved(&parameter) {

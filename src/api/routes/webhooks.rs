@@ -54,8 +54,8 @@ pub(super) fn check_url(app: &App, url: &str) -> ApiResult<()> {
     app.requests.check_webhook_url(url).map_err(|fault| Problem::invalid_field("url", fault))
 }
 
-/// Returns the resources that a filter can name. If the request has one, they include those that
-/// another node has just registered.
+/// Returns the resources that a webhook's filter can name. If the request has a filter, this
+/// catches up first, to include resources that were just registered through another node.
 async fn resource_names<P>(caller: &Caller<P>, has_filter: bool) -> ApiResult<ResourceNames> {
     if !has_filter {
         return Ok(ResourceNames::configured(std::iter::empty()));
@@ -177,7 +177,8 @@ async fn update(
     let moved = match body.url {
         Some(url) => {
             check_url(&caller.app, &url)?;
-            // A chat's URL is compared with the current one, and sealed for its next version.
+            // Catch up to get the current webhook. For a chat webhook, the new URL is compared with
+            // the stored one, and then encrypted for the next version.
             catch_up(&caller.app, Client::Organization(caller.org())).await?;
             let webhook = find_webhook(&caller, id).await?;
             caller.app.requests.webhook_move(&webhook, url)?

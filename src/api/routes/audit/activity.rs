@@ -1,4 +1,5 @@
-//! Routes that list tool calls: everyone's for an auditor, and their own for any person.
+//! Routes that list tool calls. An auditor can list all calls, and any person can list the calls
+//! made on their behalf.
 
 use std::time::Duration;
 

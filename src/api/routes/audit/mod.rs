@@ -179,7 +179,8 @@ async fn query(
         .await
 }
 
-/// Returns the ID and name of the filter's actor if that is a deleted API key, as after a leak.
+/// If the filter's actor is a deleted API key, returns its ID and name. Such a filter is typical
+/// when someone investigates a leaked key.
 async fn name_of_deleted_actor(
     Auditor { app, tenant, reader, .. }: &Auditor,
     filter: &Filter,
@@ -276,7 +277,7 @@ async fn export(
     let export = app.audit.export(tenant, filter, format).await?;
     let bounds = export.bounds();
 
-    // Once the first chunk is sent, an error can no longer change the status.
+    // Read the first chunk before responding, so that an early error can still set the status.
     let first = app.audit.piece(tenant, export).await?;
     let note = checkpoints::signed(app, tenant, &bounds.head).await?;
 

@@ -96,7 +96,7 @@ async fn back_up(operator: Operator, presented: HeaderMap) -> ApiResult<Response
     Ok((headers, body).into_response())
 }
 
-/// A backup takes minutes.
+/// The retry delay when too many backups are running. It is long because a backup takes minutes.
 const RETRY_AFTER_S: u64 = 60;
 
 /// Streams the backup in chunks. Fails if the node shuts down or the operator key is deleted.

@@ -226,7 +226,8 @@ async fn confirm_clock(operator: Operator) -> ApiResult<Json<ConfirmedClock>> {
     tracing::warn!(operator = %operator.id(), "an operator is confirming the wall clock");
     operator.app.handle.confirm_clock().await;
     if operator.app.voter {
-        // Before the confirmation, the cluster may have been rejecting all writes.
+        // Record the operation only now, because the cluster may reject all writes until the clock
+        // is confirmed.
         let node_id = operator.app.handle.status().node_id;
         operator.record(ClusterOperation::ClockConfirmed(node_id)).await?;
     }

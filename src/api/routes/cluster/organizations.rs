@@ -137,7 +137,7 @@ async fn update(
     catch_up(app, Client::Organization(operator.org())).await?;
     check_organization(app, &operator.view().state, change).await?;
 
-    // This goes first because it may be rejected.
+    // Update the record first, so that the retention stays unchanged if this update is rejected.
     if changes_record {
         operator.propose(update).await?;
     }

@@ -72,7 +72,8 @@ async fn update(
     let plans = plan_change(&view.state, plans, default_plan.as_deref())?;
     retention::check_cluster(app, &view.state, &audit).await?;
 
-    // The core can still reject the plans, so the irreversible part comes last.
+    // The core may still reject the plans, so propose them first. The audit settings come last,
+    // because their effects cannot be undone.
     if let Some(plans) = plans {
         operator.propose(plans).await?;
     }

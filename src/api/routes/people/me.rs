@@ -120,7 +120,8 @@ async fn end_session(
     Id(id): Id<SessionId>,
 ) -> WriteResult<Deleted> {
     let person = caller.signed_in().person.id;
-    // No permission is required, so only an existing session may cause a log entry.
+    // This route requires no permission, so check that the session exists before writing to the
+    // log.
     caller.find(SessionId::KIND, |state| state.sessions.find(person, id).map(drop)).await?;
     Ok(Deleted::reply(caller.propose(session::EndSession(id)).await?, id))
 }

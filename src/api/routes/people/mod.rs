@@ -230,8 +230,8 @@ async fn offboard(
     Ok(Reply::ok(Completed { index, value: report.await?, replayed }))
 }
 
-/// Finds a person. An erased one counts while credentials derive from them, so that erasure cannot
-/// prevent containment.
+/// Finds a person. An erased person is still found as long as any credentials derive from them, so
+/// that erasure cannot prevent containment.
 async fn find_even_if_erased<P>(
     caller: &Caller<P>,
     id: PersonId,

@@ -202,7 +202,7 @@ fn open(cookie_key: &Key, cookie: &str, now_ms: u64) -> Option<Zeroizing<String>
 }
 
 /// Returns whether the request authenticates with a key cookie, which only a node with the key file
-/// can decrypt. Starting and ending a session do not need it.
+/// can decrypt. Requests that start or end a session never authenticate with that cookie.
 pub fn has_key_cookie(app: &App, request: &Request) -> bool {
     let headers = request.headers();
     let path = request.uri().path();

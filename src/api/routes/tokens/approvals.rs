@@ -26,8 +26,8 @@ use utoipa_axum::routes;
 
 use crate::api::endpoint::{Endpoint, Retry, Routes, Urgency};
 
-// A search that is cut short returns the ID of the last approval that it examined, which the caller
-// may not be allowed to see.
+// A search must be able to cover all of a tenant's approvals. If it stopped early, it would return
+// the ID of the last approval that it examined, which the caller may not be allowed to see.
 const _: () = assert!(SEARCHED_MAX_ITEMS >= APPROVALS_PER_TENANT_MAX);
 
 pub(crate) fn router() -> Routes {

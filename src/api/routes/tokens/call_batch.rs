@@ -1,7 +1,8 @@
 //! The route that decides several calls in one request.
 //!
-//! A batch mixes callers who do not trust each other, and they all wait for one response. So a call
-//! that would have to wait for anything but the log fails with `send_alone` instead.
+//! A batch mixes callers who do not trust each other, and they all wait for the same response, so
+//! no call may delay the others. If a call would have to wait for anything other than the log, it
+//! fails with `send_alone`.
 
 use std::{
     sync::Arc,
@@ -94,7 +95,7 @@ async fn decide_batch(
         rates.check(client)?;
     }
 
-    // Loaded after the tokens were verified, so that it has them all.
+    // Load the view after verifying the tokens, so that it contains all of them.
     let view = Arc::clone(&app.views.without_lease());
     let mut batch = CallBatch::with_capacity(app.requests.agents(), authenticated.len());
     let mut calls = Vec::with_capacity(authenticated.len());
@@ -107,9 +108,11 @@ async fn decide_batch(
     respond(&app, calls).await
 }
 
-/// Explains an invalid envelope like any other invalid body.
+/// Returns the error for a body that could not be split into calls. It uses the ordinary body
+/// parser, so that the error looks like those of other routes.
 async fn invalid_envelope(parts: &Parts, bytes: &[u8]) -> Problem {
-    match body::read::<DecideCallBatch>(parts, bytes.to_vec(), false).await {
+    let is_signed = false;
+    match body::read::<DecideCallBatch>(parts, bytes.to_vec(), is_signed).await {
         Ok(_) => Problem::invalid_field("calls", "must be the only field"),
         Err(problem) => problem,
     }
@@ -208,7 +211,8 @@ fn send_alone(reason: &str) -> Problem {
     Problem { retry_after_s: None, ..Code::SEND_ALONE.problem(detail) }
 }
 
-/// Yields by elapsed time, because a call's size says little about the cost of its rules.
+/// Yields to the runtime after each [`TIME_SLICE`]. It measures elapsed time, because a call's size
+/// says little about the cost of its rules.
 struct TimeSlice {
     started: Instant,
 }

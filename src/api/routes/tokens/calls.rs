@@ -54,8 +54,8 @@ pub(crate) fn router() -> Routes {
         .route(routes!(get), Endpoint::READ.with_purpose(Purpose::Call))
 }
 
-/// A caller whose call this node has capacity for. An overloaded node sheds other calls before
-/// reading their bodies.
+/// An authenticated caller that has passed this node's capacity check. Because this is an
+/// extractor, an overloaded node rejects calls before reading their bodies.
 struct Admitted(AccessToken);
 
 impl FromRequestParts<App> for Admitted {
@@ -235,7 +235,8 @@ async fn rejected<'a>(
         other => approval_denial(&other).ok_or(other)?,
     };
 
-    // Naming the approval lets the list of calls give the reviewer's reason.
+    // Record the approval's ID with the denial, so that the activity list can show the reviewer's
+    // reason.
     let mut request = request.clone();
     if is_reviewers_denial && request.approval.is_none() {
         request.approval = token.view(app).state.denied_approval_of(token.tenant, &request);
@@ -293,7 +294,8 @@ async fn get(
         .map(Json)
 }
 
-/// Renders an approval that `token` could use. It may be newer than this node's view.
+/// Renders an approval that `token` could use. If the approval is not found, catches up and looks
+/// again, because it may be newer than this node's view.
 async fn find<T>(
     app: &App,
     token: &AccessToken,

@@ -151,7 +151,8 @@ pub(crate) async fn forward_auth(
     let (Parts { headers, extensions, .. }, _) = request.into_parts();
     reject_lookalikes(&headers)?;
 
-    // The other headers are the client's, meant for the upstream service, and are ignored here.
+    // Only `Authorization` is read below. The remaining headers come from the client and are meant
+    // for the upstream service.
     let client = Client::anonymous(&extensions);
     let resource = match &conditions.resource {
         Some(name) => Some(find_resource(&app, client, name, &conditions).await?),
@@ -274,7 +275,8 @@ async fn find_resource(
                 conditions.org.is_none_or(|org| org == resource.tenant.org)
                     && conditions.env.is_none_or(|env| env == resource.tenant.environment)
             }),
-            // Most proxies use the normalized URL, and normalizing costs more than the verdict.
+            // Try the URL as written first. Most proxies send it already normalized, and
+            // normalizing costs more than the verification itself.
             ResourceLookup::UrlIn(tenant) => resources
                 .with_identifier(tenant, name)
                 .or_else(|| resources.with_identifier(tenant, &resource_key(name)?)),
@@ -308,7 +310,7 @@ fn bearer(headers: &HeaderMap) -> Option<&str> {
     scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
 }
 
-/// What to tell a client whose token is missing or insufficient.
+/// The requirements reported to a client whose token is missing or insufficient.
 struct TokenRequirements<'a> {
     scopes: &'a [String],
     /// The resource's identifier, if it is registered.
@@ -364,7 +366,7 @@ fn describe(valid: &Valid<'_>, state: &authrai_core::State) -> Option<Response> 
 
     let mut response = Response::default();
     let headers = response.headers_mut();
-    // The layer adds two more.
+    // Reserve room for the headers below, plus the two that the request middleware adds.
     headers.reserve(16);
     macro_rules! put {
         ($name:literal, $text:expr) => {

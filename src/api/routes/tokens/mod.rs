@@ -69,8 +69,8 @@ pub(crate) fn router() -> Routes {
         .route(routes!(revoke), Endpoint::write(Urgency::Urgent, Retry::Safe))
 }
 
-/// A caller whose token request this node has capacity for. An overloaded node sheds other requests
-/// before reading their bodies.
+/// An authenticated caller that has passed this node's capacity check. Because this is an
+/// extractor, an overloaded node rejects token requests before reading their bodies.
 struct Admitted(Caller<perm::TokensIssue>);
 
 impl FromRequestParts<App> for Admitted {
@@ -308,7 +308,8 @@ async fn revoke(
         TokenRef::Text(fingerprint) => fingerprint.id,
     };
     let grant = caller.view().state.tokens.get(&id).and_then(TokenRecord::renewed_by);
-    // Count first, since a revoked grant's tokens are no longer counted.
+    // If this also revokes a grant, count the derived tokens beforehand. The count skips the tokens
+    // of a revoked grant.
     let counted = grant.is_some().then(|| count_derived(&caller, id));
 
     let completed = caller.propose(authrai_core::token::RevokeToken(token)).await?;
@@ -331,7 +332,8 @@ async fn revoke_grant(
     let revoke = RevokeRefreshToken(secret.grant, secret.hash());
     let index = match app.requests.propose(caller.context(), revoke).await {
         Ok(completed) => completed.index,
-        // A revoked grant leaves no record, so only the MAC shows that this is a retry.
+        // This may be a retry of a revocation that succeeded. A revoked grant leaves no record, so
+        // only the secret's MAC can show that the grant existed.
         Err(error @ CommandError::Rejected(Rejection::NotFound(_))) => {
             catch_up(app, caller.client()).await?;
             let view = caller.view();

@@ -82,7 +82,8 @@ async fn release(
     catch_up(&app, Client::Calls(tenant.org)).await?;
     let status = exchange.status()?;
     let caller = RatedCaller::ToolCaller(status.grant.person.0, tenant);
-    caller_rate::count(&app, caller, true, &extensions)?;
+    let is_permitted = true;
+    caller_rate::count(&app, caller, is_permitted, &extensions)?;
 
     if status.step != NextStep::Release {
         let _permit = app.upstreams.admit_waiter(tenant.org)?;
@@ -118,7 +119,8 @@ struct Exchange<'a> {
     rejected_generation: Option<u64>,
 }
 
-/// An account as one view shows it. Only the log can authorize its release.
+/// An account's status in this node's view. The status alone does not authorize releasing the
+/// upstream token: that requires a command in the log.
 struct AccountStatus {
     resource: Arc<ProtectedResource>,
     grant: Arc<Grant>,
@@ -151,7 +153,8 @@ impl Exchange<'_> {
             let status = self.status()?;
             match status.step {
                 NextStep::Release => return Ok(()),
-                // A token that lasts only a moment would otherwise be refreshed forever.
+                // The token was refreshed, but is already due again. Release it anyway, or a very
+                // short-lived token would be refreshed forever.
                 NextStep::Refresh if status.generation > generation => return Ok(()),
                 NextStep::Refresh => self.refresh(status).run().await?,
                 NextStep::Wait(_) => {}

@@ -91,7 +91,7 @@ pub(crate) async fn verify_batch(
             tokio::task::yield_now().await;
         }
 
-        // A batch is never empty.
+        // A batch is never empty, so the opening bracket is always written.
         text.push(if index == 0 { b'[' } else { b',' });
         verifier
             .verify(request.to_verify_params(), |outcome| {
@@ -137,13 +137,15 @@ async fn consume(
     let context = context_of(app.requests.node_context().actor, tenant.org, &extensions);
     app.requests.consume(tenant, context, command).await?;
 
-    // The log may have rejected the token for a reason that no longer applies, such as a pause.
+    // Verify again to learn the outcome. The token can still be valid and unconsumed if the log
+    // rejected it for a reason that no longer applies, such as a paused agent. The client then gets
+    // a 503 and can retry.
     let response = Verifier::new(&app, client).verify(params, respond_if_settled).await?;
     response.map_err(|_| unavailable(&app))
 }
 
-/// Returns the response, or the token's tenant if its validity depends on this attempt winning in
-/// the log.
+/// Returns the response if the verdict is final. If the token is valid but unconsumed, returns its
+/// tenant instead, because this attempt must first consume the token through the log.
 fn respond_if_settled(outcome: VerifyOutcome<'_>) -> Result<Response, Tenant> {
     match &outcome.verdict {
         Verdict::Valid(valid) if valid.is_unconsumed => Err(valid.agent.tenant),
