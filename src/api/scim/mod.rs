@@ -80,7 +80,8 @@ async fn route(provider: Provider, method: &Method, body: Body) -> Response {
 
 /// Handles requests that neither read nor change a user.
 fn without_users(provider: &Provider, method: &str, path: &[&str]) -> ApiResult<Response> {
-    provider.count(false)?;
+    let deactivates = false;
+    provider.count(deactivates)?;
 
     Ok(match (method, path) {
         (_, ["users"]) => wrong_method("GET, POST"),

@@ -160,7 +160,14 @@ impl Provider {
     pub fn count(&self, deactivates: bool) -> ApiResult<()> {
         let mut extensions = self.parts.extensions.clone();
         extensions.insert(if deactivates { Purpose::Urgent } else { Purpose::Ordinary });
-        caller_rate::count(&self.app, RatedCaller::Provider(self.id, self.org), true, &extensions)
+
+        let is_permitted = true;
+        caller_rate::count(
+            &self.app,
+            RatedCaller::Provider(self.id, self.org),
+            is_permitted,
+            &extensions,
+        )
     }
 
     /// Parses the body as JSON, regardless of the declared content type.

@@ -17,22 +17,26 @@ use serde_json::Value;
 use super::provider::Provider;
 
 pub fn get(provider: &Provider) -> ApiResult<Json<Value>> {
-    provider.count(false)?;
+    let deactivates = false;
+    provider.count(deactivates)?;
     Ok(Json(provider.show(&*provider.user()?)))
 }
 
 pub async fn list(provider: Provider) -> ApiResult<Response> {
-    provider.count(false)?;
+    let deactivates = false;
+    provider.count(deactivates)?;
     run_search(&provider, &provider.query()).await
 }
 
 /// Searches with the parameters in the body.
 pub async fn search(provider: Provider, body: Body) -> ApiResult<Response> {
-    provider.count(false)?;
+    let deactivates = false;
+    provider.count(deactivates)?;
     run_search(&provider, &provider.read(body).await?).await
 }
 
-/// Runs a search. Unfiltered pages run on the CPU pool, because they skip over all preceding users.
+/// Runs a search. Indexed lookups run inline, and all other searches run on the CPU pool. Even an
+/// unfiltered page can be slow, because it skips over all preceding users.
 async fn run_search(provider: &Provider, parameters: &Value) -> ApiResult<Response> {
     let search = Search::read(parameters)?;
     let is_indexed = search.id().is_some() || search.key().is_some();

@@ -1,8 +1,9 @@
 //! Creates, updates and deletes SCIM users (RFC 7644, sections 3.3, 3.5 and 3.6).
 //!
 //! A deactivation is never lost. It runs first, as its own command, so no other part of the request
-//! can block it. It is proposed even if this node has already applied it: the request may be a
-//! retry of one that has not reached every node yet, and only a command waits for all nodes.
+//! can block it. It is proposed even if this node has already applied it, because the request may
+//! be a retry of a deactivation that has not reached every node yet. Proposing the command again
+//! makes the response wait for all nodes.
 
 use std::sync::Arc;
 
@@ -50,8 +51,11 @@ pub async fn patch(provider: Provider, body: Body) -> ApiResult<Json<Value>> {
 }
 
 pub async fn delete(provider: Provider) -> ApiResult<StatusCode> {
-    provider.count(true)?;
-    end(&provider, true).await?;
+    let deactivates = true;
+    provider.count(deactivates)?;
+
+    let deletes = true;
+    end(&provider, deletes).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -67,7 +71,8 @@ async fn update(provider: &Provider, changes: &Changes) -> ApiResult<Json<Value>
     or_end_subject(provider, changes, updated).await
 }
 
-/// If `result` is a failed deactivation, locks out the account with its `externalId` anyway.
+/// Passes `result` through. If the request was a deactivation and it failed, first locks out the
+/// account that has the request's `externalId`.
 async fn or_end_subject<T>(
     provider: &Provider,
     changes: &Changes,
@@ -89,7 +94,8 @@ async fn or_end_subject<T>(
 
 async fn end_and_store(provider: &Provider, changes: &Changes) -> ApiResult<Json<Value>> {
     if changes.deactivates() {
-        end(provider, false).await?;
+        let deletes = false;
+        end(provider, deletes).await?;
     }
 
     match store(provider, changes, || provider.user().map(Some)).await {

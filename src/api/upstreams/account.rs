@@ -1,4 +1,4 @@
-//! What a grant's account contains, and how it is encrypted.
+//! The upstream credentials stored with a grant, and their encryption.
 
 use authrai_core::{
     Millis,

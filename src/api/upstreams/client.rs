@@ -205,7 +205,7 @@ impl<'a> UpstreamClient<'a> {
 }
 
 async fn receive(mut response: Response) -> Result<UpstreamResponse, UpstreamError> {
-    // These are temporary, whatever error their body names.
+    // Treat 429 and 5xx responses as temporary, regardless of the error in the body.
     let status = response.status();
     if status == StatusCode::TOO_MANY_REQUESTS || status.is_server_error() {
         let retry_after = response.headers().get(header::RETRY_AFTER);

@@ -1,6 +1,8 @@
-//! The node as an OAuth client of upstreams, at which people use their own accounts.
+//! The node's OAuth client for upstreams, the external services where people use their own
+//! accounts.
 //!
-//! No type that holds a credential implements `Debug`, and no error quotes a token endpoint.
+//! To keep credentials out of logs, no type that holds one implements `Debug`, and no error quotes
+//! a token endpoint's response.
 
 pub mod account;
 pub mod client;

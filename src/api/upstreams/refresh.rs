@@ -1,7 +1,8 @@
 //! Refreshes an account: commit a claim, call the token endpoint once, and commit the result.
 //!
-//! Many upstreams revoke an account when a refresh token is used twice. The claim therefore comes
-//! first, and the work runs in a task that neither a disconnect nor a request timeout cancels.
+//! Many upstreams revoke an account when a refresh token is used twice. A node therefore first
+//! commits a claim, which gives it the exclusive right to refresh the account. The work runs in its
+//! own task, so that a client disconnect or a request timeout cannot cancel it.
 
 use std::{sync::Arc, time::Duration};
 
@@ -29,7 +30,8 @@ use super::{
 };
 use crate::limits::{REFRESH_COMMIT_MAX_S, REFRESH_POLL_MS};
 
-/// A claim that takes longer to commit could expire during the request to the upstream.
+/// The time allowed for committing a claim. If committing takes longer than this, the claim could
+/// expire during the request to the upstream.
 const CLAIM_AGE_MAX: Duration = Duration::from_secs(REFRESH_CLAIM_S - UPSTREAM_TIMEOUT_S);
 
 /// One attempt to refresh an account.
@@ -50,8 +52,8 @@ enum Outcome {
 }
 
 impl Refresh {
-    /// Runs the attempt. Also succeeds if another attempt has the claim, or if the grant was revoked,
-    /// so the caller must read the account again.
+    /// Runs the attempt. Success does not mean that the token was refreshed: another attempt may
+    /// hold the claim, or the grant may have been revoked. The caller must read the account again.
     pub async fn run(self) -> ApiResult<()> {
         let slot = self.app.upstreams.slot(&self.resource).await?;
 
@@ -100,20 +102,23 @@ impl Refresh {
         let previous: Credentials = account::open(&self.app, &self.resource, grant)?;
         let has_own_client = previous.client.is_some();
         let Some(client) = UpstreamClient::of(&self.app, &self.resource)? else {
-            // The upstream rejected a personal API key.
+            // Without OAuth, the credential is a personal API key that the upstream has rejected.
+            // It cannot be refreshed.
             return Ok(Outcome::Disconnected);
         };
 
         match client.refresh(previous).await {
             Ok(issued) => Ok(Outcome::Refreshed(Box::new(issued))),
             Err(UpstreamError::InvalidGrant) => Ok(Outcome::Disconnected),
-            // An administrator can repair a preregistered client without signing everyone out.
+            // Disconnect only if the client was registered for this grant. An administrator can
+            // repair a preregistered client without signing everyone out.
             Err(UpstreamError::InvalidClient) if has_own_client => Ok(Outcome::Disconnected),
             Err(error) => Err(unavailable(&client.host, &error)),
         }
     }
 
-    /// Retries through leader changes, because this task may hold the only valid refresh token.
+    /// Commits the outcome. Retries temporary failures, such as a leader change, because this task
+    /// may hold the only valid refresh token.
     async fn commit(&self, outcome: &Outcome) -> ApiResult<()> {
         let deadline = Instant::now() + Duration::from_secs(REFRESH_COMMIT_MAX_S);
         loop {
@@ -136,7 +141,7 @@ impl Refresh {
     async fn propose(&self, outcome: &Outcome) -> ApiResult<()> {
         let grant = self.grant;
         let claim = self.command.claim;
-        // Ordinary traffic must not delay the result until the claim has expired.
+        // Use the urgent lane, or ordinary traffic could delay the result past the claim's expiry.
         let mut context = self.context.clone();
         context.lane.is_urgent = true;
 

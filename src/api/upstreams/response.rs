@@ -13,7 +13,8 @@ use crate::{
     limits::{REFRESH_MARGIN_MS, UPSTREAM_FIELD_MAX_BYTES, UPSTREAM_TOKEN_MAX_BYTES},
 };
 
-/// The errors for a dead code or refresh token: RFC 6749's and 6750's, then GitHub's and Slack's.
+/// The errors that mean a code or refresh token is no longer valid. The first two come from RFC
+/// 6749 and RFC 6750, and the rest from GitHub and Slack.
 const GRANT_ERRORS: [&str; 5] = [
     "invalid_grant",
     "invalid_token",
@@ -70,7 +71,8 @@ impl UpstreamResponse {
     /// authentication method.
     pub(super) fn client(&self, requested: AuthMethod) -> Result<ClientCredentials, UpstreamError> {
         if self.is_error() {
-            // The request contained no secret that the server could echo.
+            // Quoting the error is safe, because the request contained no secret that the server
+            // could echo.
             let description = self.text("error_description").unwrap_or_default();
             let error = match self.text("error") {
                 Some(error) => quote(error, description),
@@ -111,14 +113,12 @@ impl UpstreamResponse {
 
         let access_token = self.text("access_token").filter(|token| is_header_safe(token));
         let refresh_token = self.bounded("refresh_token", UPSTREAM_TOKEN_MAX_BYTES)?;
+        // Ignore an oversized scope, because failing here would lose a rotated refresh token.
+        let scope = self.bounded("scope", UPSTREAM_FIELD_MAX_BYTES).unwrap_or_default();
         let credentials = Credentials {
             access_token: access_token.ok_or(UpstreamError::Unusable("access_token"))?.to_owned(),
             refresh_token: refresh_token.or(previous.refresh_token),
-            // An oversized scope is no reason to lose a rotated refresh token.
-            scope: self
-                .bounded("scope", UPSTREAM_FIELD_MAX_BYTES)
-                .unwrap_or(None)
-                .or(previous.scope),
+            scope: scope.or(previous.scope),
             client: previous.client,
         };
 
@@ -130,7 +130,8 @@ impl UpstreamResponse {
         Ok(Issued { credentials, refresh_at })
     }
 
-    /// GitHub and Slack report errors with status 200.
+    /// Returns whether the response is an error. The status alone is not enough, because GitHub and
+    /// Slack report errors with status 200.
     fn is_error(&self) -> bool {
         !self.status.is_success() || self.text("error").is_some()
     }
@@ -146,7 +147,8 @@ impl UpstreamResponse {
         UpstreamError::Rejected { status: self.status, error: error.to_owned() }
     }
 
-    /// Some servers send `expires_in` as a string, or as 0 for a token that never expires.
+    /// Returns the token's lifetime, if it has a usable one. Some servers send `expires_in` as a
+    /// string, or as 0 for a token that never expires.
     fn lifetime_ms(&self) -> Option<Millis> {
         let seconds: f64 = match &self.fields["expires_in"] {
             Value::String(text) => text.trim().parse().ok()?,
