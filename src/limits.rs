@@ -40,8 +40,8 @@ pub const METRICS_CONNECTIONS_MAX: usize = 64;
 
 /// Maximum OAuth request body size, not counting `authorization_details`.
 pub const FORM_MAX_BYTES: usize = 64 * 1024;
-/// Maximum size of `authorization_details` in a form. Escaping can make the arguments that a
-/// reviewer is shown four times as large.
+/// Maximum size of `authorization_details` in a form. It leaves room for escaping, which can make
+/// the arguments four times as large as the text shown to a reviewer.
 pub const FORM_DETAILS_MAX_BYTES: usize = 256 * 1024;
 
 /// Maximum query string size for an authorization request.
@@ -57,7 +57,8 @@ pub const REGISTRATION_JSON: Limits = Limits { values: 512, depth: 8 };
 
 /// Maximum people examined per search page, which is as many as an organization can have.
 pub const PEOPLE_SEARCHED_MAX: usize = authrai_core::limits::PEOPLE_PER_ORGANIZATION_MAX;
-/// Maximum audit data of a plan's changes, which bounds its memory and its response.
+/// Maximum size of the audit data for a plan's changes. This bounds the plan's memory use and the
+/// size of the response.
 pub const PLAN_MAX_BYTES: usize = 12 * 1024 * 1024;
 /// Maximum warnings in a plan.
 pub const PLAN_WARNINGS_MAX: usize = 100;
@@ -91,8 +92,8 @@ pub const CODE_MAX_BYTES: usize = 8 * 1024;
 
 /// Maximum failed authorization code exchanges per second for one address, per node.
 pub const WRONG_CODES_PER_ADDRESS_PER_SECOND: u64 = 10;
-/// Maximum failed exchanges per second for one provider, across all addresses. Beyond it, only
-/// addresses with no failed exchange get through.
+/// Maximum failed exchanges per second for one provider, across all addresses. Once this limit is
+/// reached, only addresses with no recent failed exchange get through.
 pub const WRONG_CODES_PER_PROVIDER_PER_SECOND: u64 = 30;
 
 /// Maximum administrators listed on the page shown to a person with no role.
@@ -118,11 +119,13 @@ pub const CHECK_ATTEMPTS_MAX: usize = 20;
 pub const UPSTREAM_TOKEN_MAX_BYTES: usize = 12 * 1024;
 /// Maximum size of a client ID, client secret or scope that an upstream returns.
 pub const UPSTREAM_FIELD_MAX_BYTES: usize = 2 * 1024;
-/// How long before its expiry an upstream token is refreshed, up to half of its lifetime.
+/// How long before expiry an upstream token is refreshed. The margin is capped at half of the
+/// token's lifetime.
 pub const REFRESH_MARGIN_MS: u64 = 60_000;
 /// How long a gateway's request waits for a refresh.
 pub const REFRESH_WAIT_MAX_S: u64 = 20;
-/// How often a node checks for another node's refresh, or retries storing its own.
+/// How often a node checks whether another node has finished a refresh, and how often it retries
+/// storing the result of its own refresh.
 pub const REFRESH_POLL_MS: u64 = 50;
 /// How long a node keeps trying to store the result of a refresh.
 pub const REFRESH_COMMIT_MAX_S: u64 = 3_600;

@@ -118,7 +118,8 @@ fn activate_newest_key(
         return Ok(None);
     }
 
-    // The active key is lost, or the backup would reject this one as superseded.
+    // Generate a new key if the file's newest one is too old. Either the active key is lost, or the
+    // restored state would reject the file's key as superseded.
     if key.version() < versions.reserved {
         let version = versions.reserved.saturating_add(1);
         key = key_file.generate(version).map_err(|error| error.to_string())?;

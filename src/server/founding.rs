@@ -19,7 +19,8 @@ pub(super) struct Secrets {
 }
 
 impl Secrets {
-    /// Loads the secrets of a listed voter. Once the node has run, the files may be gone.
+    /// Loads the founding secrets if `founding.members` lists this node as a voter. Unreadable
+    /// files are an error only on the first start, because they may be removed afterward.
     pub(super) fn load(config: &Config, is_fresh: bool) -> Result<Option<Self>, StartError> {
         if !config.listed_self().is_some_and(|member| member.voter) {
             return Ok(None);
@@ -69,7 +70,8 @@ fn read_hash(path: &Path) -> Result<KeyHash, StartError> {
     KeyHash::parse(&text).ok_or_else(|| unusable("it is not the hash of a key"))
 }
 
-/// Returns what the founders compare before they form a cluster.
+/// Returns the settings that the founding voters compare with each other before they form a
+/// cluster.
 pub(super) fn settings(config: &Config, secrets: Option<&Secrets>) -> Founding {
     let secrets = secrets.map(|Secrets { key_file, operator_key }| {
         key_file.newest().mac("founding", &[&operator_key.hash])
@@ -92,8 +94,8 @@ pub fn join_targets(config: &Config) -> Option<Vec<JoinTarget>> {
     Some(targets)
 }
 
-/// Waits until the new cluster has its settings and its first operator key. Whichever founder leads
-/// creates them, so the setup survives the loss of a leader.
+/// Waits until the new cluster has its settings and its first operator key. They are created by
+/// whichever founder is currently the leader, so the setup survives a leader change.
 pub(super) async fn set_up(app: &App, config: &Config, operator_key: &KeyHash) {
     while !app.requests.views().load().state.is_set_up() {
         if app.handle.may_serve() && app.handle.status().leader == Some(config.node_id) {

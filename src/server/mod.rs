@@ -109,7 +109,8 @@ impl Server {
         mode: BootstrapMode,
         skip_entries: Vec<SkipEntry>,
     ) -> Result<Self, StartError> {
-        // Check these now, since an operator can enable the archive at any time.
+        // Check the archive's environment variables even if it is off, because an operator can
+        // enable it at any time.
         variables::check(variables::AWS)?;
         variables::check(variables::CERTIFICATES)?;
 

@@ -30,7 +30,8 @@ pub enum BootstrapMode {
     Allowed,
     /// Fail.
     Forbidden,
-    /// Join these members' cluster as a new node, or found it if `founding.members` says so.
+    /// Join the cluster that these members belong to. If `founding.members` lists this node as a
+    /// voter, it may create the cluster together with them instead.
     Joining(Vec<JoinTarget>),
 }
 
@@ -46,7 +47,7 @@ enum LocalKeys {
     Usable(KeyFile),
     /// The node receives the file when it becomes a voter.
     Missing,
-    /// The other voters can provide a copy.
+    /// The file is lost, but the other voters can provide a copy.
     Lost(KeyFileError),
 }
 
@@ -71,7 +72,8 @@ pub(super) async fn open(
         ));
     }
 
-    // A new key file could not decrypt existing signing keys.
+    // Only a node without signing keys counts as fresh and may get a new key file, because a new
+    // file could not decrypt existing signing keys.
     let is_fresh = !config.data_dir.join(SIGNING_KEYS).exists();
     let secrets = Secrets::load(config, is_fresh)?;
     let keys = local_keys(config, &mode, is_fresh)?;
@@ -80,8 +82,10 @@ pub(super) async fn open(
     let storage = authrai_cluster::Config { skip_entries, founding, ..storage(config)? };
     let machine = AuthMachine::new(views.clone());
     let node = match mode {
-        BootstrapMode::Allowed => Box::pin(Node::start(storage, machine, true)).await?,
-        BootstrapMode::Forbidden => Box::pin(Node::start(storage, machine, false)).await?,
+        BootstrapMode::Allowed | BootstrapMode::Forbidden => {
+            let may_bootstrap = mode == BootstrapMode::Allowed;
+            Box::pin(Node::start(storage, machine, may_bootstrap)).await?
+        }
         BootstrapMode::Joining(targets) => {
             let is_listed = config.listed_self().is_some();
             Box::pin(Node::join(storage, machine, targets, |node| {
@@ -91,8 +95,9 @@ pub(super) async fn open(
         }
     };
 
-    // After a rotation the first key file is incomplete, so a voter that joins later fetches the
-    // current one. A node that was restored from a backup has nobody to ask.
+    // The founding key file lacks the keys from later rotations, so a voter that joins later
+    // fetches the current file instead. A sole voter, such as one restored from a backup, has no
+    // peer to ask and must use the founding file.
     let is_alone = node.handle().is_voter(config.node_id) && !node.has_other_voters();
     let key_file = match (keys, &secrets) {
         (LocalKeys::Usable(key_file), _) => Ok(key_file),

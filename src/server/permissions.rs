@@ -69,8 +69,9 @@ fn make_private(dir: &Path, mode: u32) -> Result<(), String> {
         .map_err(|error| format!("the modes of its contents cannot be changed: {error}"))
 }
 
-/// Restricts everything in `dir` to its owner. A mounted secret cannot be changed if it is
-/// read-only or owned by another user, so it relies on the permissions of `dir`.
+/// Restricts everything in `dir` to its owner. Skips files whose mode cannot be changed, such as a
+/// mounted secret that is read-only or owned by another user. The permissions of `dir` still
+/// protect those files.
 fn restrict_contents(dir: &Path) -> io::Result<()> {
     for entry in fs::read_dir(dir)? {
         let entry = entry?;
