@@ -86,7 +86,7 @@ impl Observation {
             }
         };
 
-        let triggered = triggered(state, &explanation, outcome, rule);
+        let triggered = triggered_rules(state, &explanation, outcome, rule);
         let own_error = rule.and_then(|rule| explanation.result.error_of(rule)).cloned();
 
         // An allow rule that failed to evaluate explains the outcome only if it could have changed
@@ -141,7 +141,7 @@ impl Observation {
         };
 
         let problem = Problem::from(rejection);
-        if is_denial { Ok(Self::rejected(stage, sentence(&problem))) } else { Err(problem) }
+        if is_denial { Ok(Self::rejected(stage, describe_problem(&problem))) } else { Err(problem) }
     }
 
     const fn rejected(stage: Stage, reason: String) -> Self {
@@ -159,7 +159,7 @@ impl Observation {
 
 /// Returns the matching rules that would each be enough to cause `outcome`. The `deciding` rule
 /// comes first.
-fn triggered(
+fn triggered_rules(
     state: &State,
     explanation: &Explanation,
     outcome: Outcome,
@@ -193,7 +193,7 @@ fn is_call_rule(state: &State, at: RuleRef) -> bool {
 }
 
 /// Describes the problem's first invalid field, or returns its detail if it has none.
-pub(super) fn sentence(problem: &Problem) -> String {
+pub(super) fn describe_problem(problem: &Problem) -> String {
     match problem.errors.first() {
         Some(error) => format!("The {} {}.", error.field, error.message),
         None => problem.detail.to_string(),

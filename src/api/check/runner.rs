@@ -12,7 +12,7 @@ use authrai_wire::{
 
 use super::{
     agents::Agents,
-    observation::{Cause, Observation, Stage, sentence},
+    observation::{Cause, Observation, Stage, describe_problem},
     people,
     report::{NamedRule, TestResult},
     requests::Requests,
@@ -124,7 +124,7 @@ impl<'a> Runner<'a> {
                 } else {
                     format!("Earlier request {attempt} of {} went wrong.", step.repeat)
                 };
-                let problem = format!("{which} {}", mismatch(step, &observed));
+                let problem = format!("{which} {}", describe_mismatch(step, &observed));
                 return Ok(self.result(test.name, step, &observed, Some(problem)));
             }
             if observed.outcome == Outcome::Allowed {
@@ -218,7 +218,7 @@ fn check_sequence(before: &[Step], own: &Step) -> Result<(), FieldError> {
 /// Returns why the test fails, if it does.
 fn failure_reason(test: &ResolvedTest, observed: &Observation) -> Option<String> {
     if observed.outcome != test.own.expect {
-        return Some(mismatch(&test.own, observed));
+        return Some(describe_mismatch(&test.own, observed));
     }
 
     let outcome = observed.outcome.as_str();
@@ -234,7 +234,7 @@ fn failure_reason(test: &ResolvedTest, observed: &Observation) -> Option<String>
     }
 }
 
-fn mismatch(step: &Step, observed: &Observation) -> String {
+fn describe_mismatch(step: &Step, observed: &Observation) -> String {
     let subject = match (observed.stage, &step.call) {
         (Stage::Call, _) => "the call",
         (Stage::Token, Some(_)) => "the token for the call",
@@ -262,5 +262,8 @@ fn reason(step: &Step, observed: &Observation) -> Option<String> {
 }
 
 fn cannot_run(path: &str, problem: &Problem) -> FieldError {
-    FieldError { field: path.to_owned(), message: format!("cannot be run. {}", sentence(problem)) }
+    FieldError {
+        field: path.to_owned(),
+        message: format!("cannot be run. {}", describe_problem(problem)),
+    }
 }

@@ -128,9 +128,9 @@ pub async fn around<F: Future<Output = Response>>(
     let response = match malformed::check(&request) {
         Ok(()) => {
             let work = pin!(AssertUnwindSafe(handle(request)).catch_unwind());
-            within_time(app, method.is_safe(), work)
+            run_with_timeout(app, method.is_safe(), work)
                 .await
-                .and_then(|output| output.map_err(|_| panicked(route, &id)))
+                .and_then(|output| output.map_err(|_| report_panic(route, &id)))
         }
         Err(problem) => Err(problem),
     };
@@ -191,7 +191,7 @@ fn attach_notes(request: &mut Request, format: ErrorFormat) -> Option<Arc<Notes>
     Some(notes)
 }
 
-fn panicked(route: &str, id: &RequestId) -> Problem {
+fn report_panic(route: &str, id: &RequestId) -> Problem {
     span(id).in_scope(|| log_limited!(error, route, "a handler panicked", route));
     internal_error()
 }
@@ -253,7 +253,7 @@ pub fn charge_body(app: &App, share: Share, request: &mut Request) -> Option<Bod
     Some(charge)
 }
 
-async fn within_time<F: Future>(
+async fn run_with_timeout<F: Future>(
     app: &App,
     is_safe: bool,
     mut work: Pin<&mut F>,
@@ -289,12 +289,12 @@ pub async fn unless_aborted<T>(
     tokio::select! {
         biased;
         output = work => Ok(output),
-        () = app.aborting.cancelled() => Err(aborted(is_safe)),
+        () = app.aborting.cancelled() => Err(shutdown_error(is_safe)),
     }
 }
 
 /// Returns the error for a request that shutdown aborted.
-fn aborted(is_safe: bool) -> Problem {
+fn shutdown_error(is_safe: bool) -> Problem {
     if is_safe {
         return shutting_down();
     }

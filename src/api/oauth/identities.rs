@@ -25,7 +25,7 @@ use crate::limits;
 /// # Errors
 ///
 /// If the client has too many requests in flight.
-pub async fn identified(
+pub async fn match_identities(
     app: &App,
     limit_key: RateLimitKey,
     issuer: &TrustedIssuer,
@@ -43,7 +43,7 @@ pub async fn identified(
     if identities.iter().map(|identity| identity.claims.len()).sum::<usize>() <= max_claims {
         return app
             .signature_checks
-            .run(limit_key, || matching(&view.state, &identities, &jws.claims))
+            .run(limit_key, || filter_by_claims(&view.state, &identities, &jws.claims))
             .await;
     }
 
@@ -55,7 +55,7 @@ pub async fn identified(
     let claims = jws.claims.clone();
     Box::pin(app.cpu_pool.run(limit_key, move || {
         let state = &views.without_lease().state;
-        matching(state, &candidates(state, issuer, agent, usize::MAX), &claims)
+        filter_by_claims(state, &candidates(state, issuer, agent, usize::MAX), &claims)
     }))
     .await
 }
@@ -79,7 +79,7 @@ fn candidates(
     }
 }
 
-fn matching(
+fn filter_by_claims(
     state: &State,
     candidates: &[Arc<Identity>],
     claims: &Map<String, Value>,

@@ -30,7 +30,7 @@ use crate::api::oauth::caller::{authenticate, token_in};
 
 /// Returns whether `agent` may see the token: the agent holds it, holds a token that it was derived
 /// from, or serves the resource that it was issued for.
-fn sees(state: &authrai_core::State, agent: AgentId, valid: &Valid<'_>) -> bool {
+fn can_see_token(state: &authrai_core::State, agent: AgentId, valid: &Valid<'_>) -> bool {
     let tenant = valid.agent.tenant;
     let target = &*valid.access.target_service;
 
@@ -75,7 +75,7 @@ pub async fn introspect(
     Verifier::new(&app, client)
         .verify(params, |VerifyOutcome { verdict, state, .. }| match verdict {
             Verdict::Valid(valid)
-                if caller.agent.is_none_or(|agent| sees(state, agent, &valid)) =>
+                if caller.agent.is_none_or(|agent| can_see_token(state, agent, &valid)) =>
             {
                 Json(ActiveToken::new(&valid, state, &server)).into_response()
             }

@@ -38,8 +38,8 @@ pub async fn register(
         return Err(as_error(Code::FORBIDDEN.problem(TURNED_OFF), 403, "access_denied"));
     }
 
-    let client = Registration::read(&metadata, &allowed.redirects).map_err(rejected)?;
-    let id = client.id(&app.key_file, &server.issuer).map_err(rejected)?;
+    let client = Registration::read(&metadata, &allowed.redirects).map_err(registration_error)?;
+    let id = client.id(&app.key_file, &server.issuer).map_err(registration_error)?;
     let method = secret_method(&metadata);
 
     let mut response = json!({
@@ -84,7 +84,7 @@ fn read_metadata(body: &[u8]) -> ApiResult<Value> {
     }
 }
 
-fn rejected(error: RegistrationError) -> Problem {
+fn registration_error(error: RegistrationError) -> Problem {
     match error {
         RegistrationError::NoRedirect => {
             let detail = "redirect_uris has no URI that this organization allows. By default, it \

@@ -19,7 +19,7 @@ use authrai_wire::trust::CheckedToken;
 use serde_json::Map;
 
 use super::workload::{self, is_signed, no_keys, proof, remove_wide};
-use crate::api::oauth::identities::identified;
+use crate::api::oauth::identities::match_identities;
 
 /// Returns all problems with a token from `issuer`, and the agent that could use it.
 pub async fn try_token(
@@ -43,7 +43,7 @@ pub async fn try_token(
     }
     problems.extend(signature_problems(app, client, issuer, &jws).await?);
 
-    let matched = of_workload(app, client, issuer, &jws, &mut problems).await?;
+    let matched = match_workload(app, client, issuer, &jws, &mut problems).await?;
     if let Some((agent, identity)) = &matched {
         problems.extend(agent_problems(app, agent));
         if problems.is_empty() {
@@ -130,7 +130,7 @@ fn proof_problem(
 }
 
 /// Returns the first agent that a workload token matches, with the matching identity.
-async fn of_workload(
+async fn match_workload(
     app: &App,
     client: Client,
     issuer: &TrustedIssuer,
@@ -138,7 +138,7 @@ async fn of_workload(
     problems: &mut Vec<String>,
 ) -> Result<Option<(Arc<Agent>, IdentityId)>, Problem> {
     problems.extend(Bounds::of_workload(jws).err());
-    let mut matches = identified(app, client.into(), issuer, jws, None).await?;
+    let mut matches = match_identities(app, client.into(), issuer, jws, None).await?;
     let state = &app.views.without_lease().state;
     let too_wide = remove_wide(state, issuer, &mut matches);
 

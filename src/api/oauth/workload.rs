@@ -29,7 +29,7 @@ use super::{
     error::{as_error, invalid_client},
     request::Request,
 };
-use crate::api::{oauth::identities::identified, providers::client::too_many_fetches};
+use crate::api::{oauth::identities::match_identities, providers::client::too_many_fetches};
 
 /// An agent authenticated by a trusted issuer.
 pub struct WorkloadAgent {
@@ -190,10 +190,10 @@ async fn match_agent(
     client_id: Option<&str>,
 ) -> Result<(Arc<Agent>, IdentityId), Problem> {
     let app = request.app;
-    let mut matches = identified(app, request.limit_key(), issuer, jws, client_id).await?;
+    let mut matches = match_identities(app, request.limit_key(), issuer, jws, client_id).await?;
     if matches.is_empty() {
         catch_up(app, request.client()).await?;
-        matches = identified(app, request.limit_key(), issuer, jws, client_id).await?;
+        matches = match_identities(app, request.limit_key(), issuer, jws, client_id).await?;
     }
 
     if let Some(why) = remove_wide(&app.views.without_lease().state, issuer, &mut matches) {

@@ -48,7 +48,7 @@ pub async fn check(
 
     let mut is_discovered = true;
     if let Some(client_id) = &provider.settings.client_id {
-        match fetched(app.trusted_keys.refresh_metadata(provider).await)? {
+        match split_fetch_error(app.trusted_keys.refresh_metadata(provider).await)? {
             Ok(metadata) => {
                 check_metadata(provider, &metadata, &mut report);
                 check_client(&ProviderClient { app, provider, client_id, metadata }, &mut report)
@@ -73,7 +73,7 @@ pub async fn check(
 }
 
 /// Returns a provider failure as the inner error, and this node's own overload as the outer one.
-fn fetched<T>(result: Result<T, CacheError>) -> ApiResult<Result<T, FetchFailure>> {
+fn split_fetch_error<T>(result: Result<T, CacheError>) -> ApiResult<Result<T, FetchFailure>> {
     match result {
         Ok(document) => Ok(Ok(document)),
         Err(CacheError::Fetch(why)) => Ok(Err(why)),
@@ -246,7 +246,7 @@ async fn check_keys(
     provider: &IdentityProvider,
     report: &mut CheckedProvider,
 ) -> ApiResult<()> {
-    match fetched(app.trusted_keys.refresh_keys(provider).await)? {
+    match split_fetch_error(app.trusted_keys.refresh_keys(provider).await)? {
         Err(why) => {
             report.problem(sentence(&why.detail), format!("{REACH} Or set the keys in `jwks`."));
         }

@@ -80,7 +80,10 @@ async fn check<P, T: Send + 'static>(
 }
 
 /// Describes a policy with its warnings.
-async fn linted<P>(caller: &Caller<P>, policy: Arc<policy::Policy>) -> ApiResult<Policy> {
+async fn describe_with_warnings<P>(
+    caller: &Caller<P>,
+    policy: Arc<policy::Policy>,
+) -> ApiResult<Policy> {
     let view = caller.view();
     caller
         .scan(move || {
@@ -92,11 +95,11 @@ async fn linted<P>(caller: &Caller<P>, policy: Arc<policy::Policy>) -> ApiResult
 
 /// Describes a policy after a write. Warnings are best effort, since the write has already
 /// succeeded.
-async fn written<P>(
+async fn describe_after_write<P>(
     caller: &Caller<P>,
     completed: Completed<Arc<policy::Policy>>,
 ) -> Completed<Policy> {
-    let linted = linted(caller, Arc::clone(&completed.value)).await;
+    let linted = describe_with_warnings(caller, Arc::clone(&completed.value)).await;
     completed.map(|policy| linted.unwrap_or_else(|_| Policy::new(&policy, &caller.view().state)))
 }
 
@@ -129,7 +132,7 @@ async fn create(
     } else {
         caller.propose_once(create).await?
     };
-    Ok(Reply::created(written(&caller, completed).await))
+    Ok(Reply::created(describe_after_write(&caller, completed).await))
 }
 
 /// List policies
@@ -199,7 +202,7 @@ async fn get(caller: Caller<perm::PoliciesRead>, Id(id): Id<PolicyId>) -> ApiRes
     let policy = caller
         .find(PolicyId::KIND, |state| state.policies.find(caller.tenant(), id).cloned())
         .await?;
-    linted(&caller, policy).await.map(Json)
+    describe_with_warnings(&caller, policy).await.map(Json)
 }
 
 /// Update a policy
@@ -236,7 +239,7 @@ async fn update(
     } else {
         caller.propose(update).await?
     };
-    Ok(Reply::ok(written(&caller, completed).await))
+    Ok(Reply::ok(describe_after_write(&caller, completed).await))
 }
 
 /// Delete a policy

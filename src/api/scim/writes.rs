@@ -55,7 +55,7 @@ pub async fn delete(provider: Provider) -> ApiResult<StatusCode> {
     provider.count(deactivates)?;
 
     let deletes = true;
-    end(&provider, deletes).await?;
+    end_user(&provider, deletes).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -95,7 +95,7 @@ async fn or_end_subject<T>(
 async fn end_and_store(provider: &Provider, changes: &Changes) -> ApiResult<Json<Value>> {
     if changes.deactivates() {
         let deletes = false;
-        end(provider, deletes).await?;
+        end_user(provider, deletes).await?;
     }
 
     match store(provider, changes, || provider.user().map(Some)).await {
@@ -112,7 +112,7 @@ async fn end_and_store(provider: &Provider, changes: &Changes) -> ApiResult<Json
 }
 
 /// Deactivates or deletes the user in the path.
-async fn end(provider: &Provider, deletes: bool) -> ApiResult<()> {
+async fn end_user(provider: &Provider, deletes: bool) -> ApiResult<()> {
     let command = EndScimUser { id: provider.user_id()?, deletes };
     provider.app.requests.propose(provider.context(), command).await.map(drop).map_err(explain)
 }

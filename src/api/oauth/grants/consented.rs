@@ -76,17 +76,17 @@ impl Consented {
         let grant = state
             .grants
             .find(request.server.tenant, used.grant)
-            .ok_or_else(|| ended(GrantRejection::Ended))?;
+            .ok_or_else(|| grant_ended_error(GrantRejection::Ended))?;
         let now = now_ms(app, state);
         request.count_failure(check_issued(request, grant, &used))?;
 
         let is_reused = match grant.used(&used, now, key.version()) {
             Ok(_) => false,
             Err(GrantRejection::Reused) => true,
-            Err(rejection) => return Err(ended(rejection)),
+            Err(rejection) => return Err(grant_ended_error(rejection)),
         };
         if !state.is_live(grant, now) {
-            return Err(ended(GrantRejection::Ended));
+            return Err(grant_ended_error(GrantRejection::Ended));
         }
 
         Ok(Self { grant: Arc::clone(grant), used, refresh_token, is_reused })
@@ -108,7 +108,7 @@ impl Consented {
         let app = request.app;
         wait_applied(app, index).await?;
         let grant = client.view(app).state.grants.get(&self.grant.id).cloned();
-        let generation = grant.ok_or_else(|| ended(GrantRejection::Ended))?.generation;
+        let generation = grant.ok_or_else(|| grant_ended_error(GrantRejection::Ended))?.generation;
 
         let key = app.key_file.active()?;
         Ok(self.refresh_token.refresh_token(&key, &request.server.issuer, generation).text())
@@ -137,7 +137,9 @@ impl Consented {
         if client.id.starts_with(REGISTERED_PREFIX)
             && let Some(host) = blocked_host(state, tenant, &client.redirect_uri)
         {
-            return Err(inactive(app, host).unwrap_or_else(|| ended(GrantRejection::Ended)));
+            return Err(
+                inactive(app, host).unwrap_or_else(|| grant_ended_error(GrantRejection::Ended))
+            );
         }
         Ok(())
     }
@@ -201,12 +203,12 @@ impl Consented {
             None => resource.token_ttl_s,
         };
 
-        allowed_part(request, client, token).await
+        keep_allowed_scopes(request, client, token).await
     }
 }
 
 /// Drops scopes that policies deny or that require approval.
-async fn allowed_part(
+async fn keep_allowed_scopes(
     request: &Request<'_>,
     client: &AgentClient,
     token: TokenRequest,
@@ -358,10 +360,10 @@ pub async fn reject_grant(
             Err(error) => return error.into(),
         }
     }
-    ended(rejection)
+    grant_ended_error(rejection)
 }
 
-fn ended(rejection: GrantRejection) -> Problem {
+fn grant_ended_error(rejection: GrantRejection) -> Problem {
     let cause = match rejection {
         GrantRejection::Expired => {
             "The grant has expired, or its code was not used within a minute."

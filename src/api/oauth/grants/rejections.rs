@@ -35,7 +35,7 @@ pub(super) async fn read_or_record(
     if let Some(part) = part
         && is_access_attempt(request, client, part, &scope)
     {
-        let attempt = attempt(request.form, client, source, scope);
+        let attempt = build_attempt(request.form, client, source, scope);
         Box::pin(record(request, client, attempt, DenialReason::NotAllowed(part))).await;
     }
     result
@@ -70,7 +70,7 @@ pub(super) async fn record_unknown_subject(
     client: &AgentClient,
     source: TokenSource,
 ) {
-    let attempt = attempt(request.form, client, source, named_scopes(request.form));
+    let attempt = build_attempt(request.form, client, source, named_scopes(request.form));
     record(request, client, attempt, DenialReason::NotAllowed(Rejected::SubjectToken)).await;
 }
 
@@ -128,7 +128,7 @@ fn dropped_scopes(form: &Form, client: &AgentClient) -> Vec<String> {
 
 /// Builds the token request to record. Malformed parameters fall back to their defaults, so a
 /// client cannot use them to avoid being recorded.
-fn attempt(
+fn build_attempt(
     form: &Form,
     client: &AgentClient,
     source: TokenSource,

@@ -12,7 +12,7 @@ use super::arguments;
 use crate::api::pages::layout::{untrusted, untrusted_whole};
 
 /// Quotes untrusted text. It is truncated only if escaping makes it too long.
-pub fn words(text: &str) -> Markup {
+pub fn quote_untrusted(text: &str) -> Markup {
     let shown = shortened(&line(text), limits::DESCRIPTION_MAX_CHARS);
     untrusted_whole(&format!("“{shown}”"))
 }
@@ -23,7 +23,7 @@ pub fn headline(state: &State, approval: &Approval) -> Markup {
         @match summary(state, approval) {
             Some(parts) => { @for part in &parts { (summary_part(part)) } }
             None if approval.single_use => { "Get access once" }
-            None => { "Get access" @if let Some(ttl_s) = approval.ttl_s { " for " (exactly(ttl_s)) } }
+            None => { "Get access" @if let Some(ttl_s) = approval.ttl_s { " for " (format_exact_duration(ttl_s)) } }
         }
     }
 }
@@ -40,7 +40,7 @@ fn summary_part(SummaryPart { kind, text }: &SummaryPart) -> Markup {
 }
 
 /// Formats a duration in the largest unit that divides it evenly.
-pub fn exactly(seconds: u64) -> String {
+pub fn format_exact_duration(seconds: u64) -> String {
     if seconds >= 3600 && seconds.is_multiple_of(3600) {
         counted(seconds / 3600, "hour")
     } else if seconds > 60 && seconds.is_multiple_of(60) {

@@ -9,7 +9,7 @@ use authrai_wire::approval::name_of;
 use maud::{Markup, html};
 
 use super::{
-    headline::{headline, words},
+    headline::{headline, quote_untrusted},
     viewed::Viewed,
 };
 use crate::api::pages::layout::name;
@@ -126,6 +126,6 @@ fn denial(state: &State, approval: &Approval) -> Markup {
         } @else {
             "No token will be issued."
         }
-        @if let Some(reason) = &approval.reason { br; (words(reason)) }
+        @if let Some(reason) = &approval.reason { br; (quote_untrusted(reason)) }
     }
 }

@@ -19,7 +19,7 @@ use maud::{Markup, html};
 
 use super::{
     arguments, earlier,
-    headline::{exactly, headline, words},
+    headline::{format_exact_duration, headline, quote_untrusted},
     outcome,
     queue::Queue,
     requirements,
@@ -65,11 +65,11 @@ pub fn request(
         (arguments::card(shown))
         div #end {}
         @if let Some(intent) = approval.intent.as_ref().filter(|intent| !intent.is_empty()) {
-            div.card.quote { p.muted { "The agent's own words (unverified)" } p { (words(intent)) } }
+            div.card.quote { p.muted { "The agent's own words (unverified)" } p { (quote_untrusted(intent)) } }
         }
         @for review in &approval.reviews {
             @if let Some(comment) = &review.comment {
-                p { (name(name_of(state, review.by), &review.by)) " commented: " (words(comment)) }
+                p { (name(name_of(state, review.by), &review.by)) " commented: " (quote_untrusted(comment)) }
             }
         }
         @if let Some(earlier) = earlier { p.muted { (earlier) } }
@@ -82,7 +82,7 @@ pub fn request(
     }
     if status.is_open() {
         let seconds = approval.expires_at.saturating_sub(at) / 1000;
-        page = page.aside(format!("expires in {}", roughly(seconds)));
+        page = page.aside(format!("expires in {}", format_rough_duration(seconds)));
     }
     page
 }
@@ -188,7 +188,7 @@ fn access(state: &State, approval: &Approval) -> Markup {
                 dt { "Tool" } dd { code { (call.tool) } }
             } @else if let Some(ttl_s) = approval.ttl_s {
                 dt { "Valid for" }
-                dd { (exactly(ttl_s)) @if !approval.single_use { span.muted { "any number of times" } } }
+                dd { (format_exact_duration(ttl_s)) @if !approval.single_use { span.muted { "any number of times" } } }
             }
             @if let Some(other) = approval.source.as_ref().and_then(|source| source.may_act) {
                 dt { "Can delegate to" } dd { (agent(state, other)) }
@@ -297,7 +297,7 @@ fn remaining(queue: &Queue, is_undecided: bool) -> Markup {
 }
 
 /// Formats a duration, rounded down.
-fn roughly(seconds: u64) -> String {
+fn format_rough_duration(seconds: u64) -> String {
     match seconds {
         ..120 => format!("{seconds} s"),
         120..7_200 => format!("{} min", seconds / 60),

@@ -21,7 +21,11 @@ use authrai_node::limits;
 /// # Errors
 ///
 /// 503 if neither this node nor a voter can sign.
-pub(super) async fn signed(app: &App, tenant: Tenant, head: &Head) -> Result<String, Problem> {
+pub(super) async fn sign_checkpoint(
+    app: &App,
+    tenant: Tenant,
+    head: &Head,
+) -> Result<String, Problem> {
     if app.voter {
         return Ok(app.log_signer.checkpoint(&app.views.without_lease().state, tenant, head)?);
     }
@@ -51,7 +55,7 @@ impl QueryHandler for CheckpointRequests {
             }
 
             let head = app.audit.head_at(tenant, size).await.ok()?;
-            signed(&app, tenant, &head).await.ok().map(String::into_bytes)
+            sign_checkpoint(&app, tenant, &head).await.ok().map(String::into_bytes)
         })
     }
 }

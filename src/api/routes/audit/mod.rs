@@ -279,7 +279,7 @@ async fn export(
 
     // Read the first chunk before responding, so that an early error can still set the status.
     let first = app.audit.piece(tenant, export).await?;
-    let note = checkpoints::signed(app, tenant, &bounds.head).await?;
+    let note = checkpoints::sign_checkpoint(app, tenant, &bounds.head).await?;
 
     let Tenant { org, environment } = tenant;
     let name = format!("audit-{org}-{environment}-{}.{}", bounds.head.seq, format.as_str());

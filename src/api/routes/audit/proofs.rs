@@ -67,7 +67,7 @@ fn head_from(auditor: &Auditor, parameter: &str, size: u64) -> Result<Head, Prob
 async fn checkpoint(auditor: Auditor, Query(chain): Query<ChainQuery>) -> ApiResult<String> {
     let auditor = auditor.of(&chain)?;
     let chain = auditor.view().state.chain(auditor.tenant);
-    checkpoints::signed(&auditor.app, auditor.tenant, &chain.head).await
+    checkpoints::sign_checkpoint(&auditor.app, auditor.tenant, &chain.head).await
 }
 
 /// Get an event's receipt
@@ -100,7 +100,7 @@ async fn receipt(
     let Auditor { app, tenant, .. } = auditor;
     let _permit = app.audit.waiting_permit(tenant)?;
     let (entry, path) = app.audit.receipt(tenant, seq, head.seq).await?;
-    let checkpoint = checkpoints::signed(&app, tenant, &head).await?;
+    let checkpoint = checkpoints::sign_checkpoint(&app, tenant, &head).await?;
     Ok(Receipt { extra: entry.json().into_bytes(), index: seq - 1, path, checkpoint }.to_string())
 }
 

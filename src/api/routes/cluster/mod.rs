@@ -136,7 +136,7 @@ async fn admit_node(
         Some(true) => handle.replace_member(admission, &by, CHANGE_WITHIN).await,
         Some(false) | None => handle.admit_member(admission, &by, CHANGE_WITHIN).await,
     };
-    changed(&operator, node_id, admitted).await
+    respond_to_member_change(&operator, node_id, admitted).await
 }
 
 /// Remove a node
@@ -157,7 +157,7 @@ async fn remove_node(operator: Operator, Path(id): Path<String>) -> WriteResult<
     tracing::warn!(operator = %operator.id(), node_id, "an operator is removing a node");
     operator.record(ClusterOperation::NodeRemovalOrdered(node_id)).await?;
     let removed = operator.app.handle.remove_member(node_id, CHANGE_WITHIN).await;
-    changed(&operator, node_id, removed).await
+    respond_to_member_change(&operator, node_id, removed).await
 }
 
 /// Transfer leadership
@@ -178,7 +178,7 @@ async fn transfer_leader(
     tracing::warn!(operator = %operator.id(), node_id, "an operator is transferring leadership");
     operator.record(ClusterOperation::LeaderChangeOrdered(node_id)).await?;
     let transferred = operator.app.handle.transfer_leader(node_id, CHANGE_WITHIN).await;
-    changed(&operator, node_id, transferred).await
+    respond_to_member_change(&operator, node_id, transferred).await
 }
 
 /// Activate a new version
@@ -236,7 +236,7 @@ async fn confirm_clock(operator: Operator) -> ApiResult<Json<ConfirmedClock>> {
 
 /// Builds the response to a membership change. The log index comes from the leader, because this
 /// node may be lagging, and a removed node never catches up.
-async fn changed(
+async fn respond_to_member_change(
     operator: &Operator,
     node_id: u64,
     result: Result<(), MemberError>,

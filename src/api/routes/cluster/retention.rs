@@ -35,9 +35,14 @@ pub(super) async fn check_cluster(
     if let Some(new) = change.shortens_to(state) {
         let archives = change.archive_url.as_ref().unwrap_or(&state.audit.archive_url).is_some();
         let old = state.audit.retention;
-        let loss =
-            loss(app, state, |org| !state.audit.retention_of.contains_key(&org), new, archives)
-                .await;
+        let loss = describe_loss(
+            app,
+            state,
+            |org| !state.audit.retention_of.contains_key(&org),
+            new,
+            archives,
+        )
+        .await;
         effects.push(format!("This shortens the cluster's retention from {old} to {new}. {loss}"));
     }
 
@@ -56,7 +61,8 @@ pub(super) async fn check_organization(
     let Some(new) = change.shortens_to(state) else { return Ok(()) };
     let Some(org) = state.organizations.get(&change.org) else { return Ok(()) };
 
-    let loss = loss(app, state, |id| id == org.id, new, state.audit.archive_url.is_some()).await;
+    let loss =
+        describe_loss(app, state, |id| id == org.id, new, state.audit.archive_url.is_some()).await;
     let name = &org.name;
     let old = state.retention(org.id);
     Err(confirmation_required(format!(
@@ -65,7 +71,7 @@ pub(super) async fn check_organization(
 }
 
 /// Describes what `retention` would remove from the logs of the affected organizations.
-async fn loss(
+async fn describe_loss(
     app: &App,
     state: &State,
     is_affected: impl Fn(OrgId) -> bool,

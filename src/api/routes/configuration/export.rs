@@ -207,27 +207,27 @@ pub(super) fn document(
             Section::Agents => {
                 let entries = managed_agents(state, tenant)
                     .map(|agent| exported_agent(state, &agents, agent));
-                sorted(entries, &mut room)?
+                collect_sorted(entries, &mut room)?
             }
             Section::Resources => {
                 let entries = state
                     .resources
                     .list(&tenant)
                     .map(|resource| exported_resource(state, &agents, resource));
-                sorted(entries, &mut room)?
+                collect_sorted(entries, &mut room)?
             }
-            Section::Policies => sorted(exported_policies(state, &tenant), &mut room)?,
+            Section::Policies => collect_sorted(exported_policies(state, &tenant), &mut room)?,
             Section::Webhooks => {
                 let entries =
                     state.webhooks.list(&tenant).map(|webhook| exported_webhook(state, webhook));
-                sorted(entries, &mut room)?
+                collect_sorted(entries, &mut room)?
             }
             Section::TrustedIssuers => {
                 let entries = state.trusted_issuers.list(&tenant).map(|issuer| {
                     exported_issuer(state, issuer, audience)
                         .with("identities", exported_identities(state, &agents, issuer))
                 });
-                sorted(entries, &mut room)?
+                collect_sorted(entries, &mut room)?
             }
         };
     }
@@ -254,7 +254,7 @@ fn exported_identities(state: &State, agents: &Index<AgentId>, issuer: &TrustedI
 }
 
 /// Formats `name` for use in an environment variable's name.
-fn variable(name: &str) -> String {
+fn to_variable_name(name: &str) -> String {
     name.to_ascii_uppercase().replace(|c: char| !c.is_ascii_alphanumeric(), "_")
 }
 
@@ -264,10 +264,10 @@ fn exported_resource(state: &State, agents: &Index<AgentId>, stored: &ProtectedR
         return entry;
     }
 
-    let mut name = variable(&stored.name);
+    let mut name = to_variable_name(&stored.name);
     let mut resources = state.resources.list(&stored.tenant);
-    if resources.any(|other| other.id != stored.id && variable(&other.name) == name) {
-        name = variable(&stored.id.to_string());
+    if resources.any(|other| other.id != stored.id && to_variable_name(&other.name) == name) {
+        name = to_variable_name(&stored.id.to_string());
     }
 
     entry.fields["upstream"]["client_secret_env"] = format!("UPSTREAM_{name}_CLIENT_SECRET").into();
@@ -280,10 +280,10 @@ fn exported_issuer(state: &State, trusted: &TrustedIssuer, audience: &str) -> En
         return entry;
     }
 
-    let mut name = variable(&trusted.name);
+    let mut name = to_variable_name(&trusted.name);
     let mut issuers = state.trusted_issuers.list(&trusted.tenant);
-    if issuers.any(|other| other.id != trusted.id && variable(&other.name) == name) {
-        name = variable(&trusted.id.to_string());
+    if issuers.any(|other| other.id != trusted.id && to_variable_name(&other.name) == name) {
+        name = to_variable_name(&trusted.id.to_string());
     }
     entry.with("jwks_uri", ()).with("jwks_uri_env", format!("ISSUER_{name}_JWKS_URI"))
 }
@@ -303,14 +303,14 @@ fn exported_webhook(state: &State, stored: &Webhook) -> Entry {
     }
 
     let name = unique_name
-        .map(|name| variable(name))
-        .filter(|name| other_names.iter().all(|other| variable(other) != *name))
-        .unwrap_or_else(|| variable(&stored.id.to_string()));
+        .map(|name| to_variable_name(name))
+        .filter(|name| other_names.iter().all(|other| to_variable_name(other) != *name))
+        .unwrap_or_else(|| to_variable_name(&stored.id.to_string()));
     entry.with("url", ()).with("url_env", format!("WEBHOOK_{name}_URL"))
 }
 
 /// Lists entries by name, so that exports are stable. Subtracts their size from `room`.
-fn sorted(entries: impl Iterator<Item = Entry>, room: &mut usize) -> ApiResult<Value> {
+fn collect_sorted(entries: impl Iterator<Item = Entry>, room: &mut usize) -> ApiResult<Value> {
     let mut values = Vec::new();
     for entry in entries.map(Entry::short).map(Value::from) {
         *room = room.checked_sub(written_bytes(&entry)).ok_or_else(|| {

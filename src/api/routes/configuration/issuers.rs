@@ -117,7 +117,10 @@ fn plan_issuer(
     let change = match old {
         Some(old) => {
             check_unchanged("kind", old.kind, new.kind, "issuer")?;
-            Change::UpdateTrustedIssuer(UpdateTrustedIssuer { enabled, ..replacing(old, new) })
+            Change::UpdateTrustedIssuer(UpdateTrustedIssuer {
+                enabled,
+                ..build_full_update(old, new)
+            })
         }
         None => Change::CreateTrustedIssuer(new),
     };
@@ -136,7 +139,7 @@ fn plan_issuer(
 }
 
 /// Returns the update that sets every field as `new` would.
-fn replacing(old: &TrustedIssuer, new: trust::CreateTrustedIssuer) -> UpdateTrustedIssuer {
+fn build_full_update(old: &TrustedIssuer, new: trust::CreateTrustedIssuer) -> UpdateTrustedIssuer {
     UpdateTrustedIssuer {
         id: old.id,
         name: Some(new.name),

@@ -161,7 +161,7 @@ async fn apply(
     let count = entries.len();
     for (done, entry) in entries.into_iter().enumerate() {
         index =
-            commit(&caller, entry).await.map_err(|problem| interrupted(problem, done, count))?;
+            commit(&caller, entry).await.map_err(|problem| add_progress(problem, done, count))?;
     }
     Ok(Reply::ok(Completed { index, value: plan, replayed: false }))
 }
@@ -205,7 +205,7 @@ async fn commit(caller: &Caller<perm::PerSection>, entry: ApplyChanges) -> ApiRe
 
 /// Extends the detail of `problem` to say that `done` of the `count` entries were already
 /// committed.
-fn interrupted(problem: Problem, done: usize, count: usize) -> Problem {
+fn add_progress(problem: Problem, done: usize, count: usize) -> Problem {
     if done == 0 {
         return problem;
     }

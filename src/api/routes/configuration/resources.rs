@@ -161,7 +161,7 @@ fn plan_entry(
     }
 
     let change = match old {
-        Some(_) => Change::UpdateResource(replacing(new)),
+        Some(_) => Change::UpdateResource(build_full_update(new)),
         None => Change::CreateResource(new),
     };
     let is_changed = planner.make(subject, Phase::Switch, change, |state| {
@@ -174,7 +174,7 @@ fn plan_entry(
 }
 
 /// Returns the update that sets every field as `new` would.
-fn replacing(new: protected_resource::CreateResource) -> UpdateResource {
+fn build_full_update(new: protected_resource::CreateResource) -> UpdateResource {
     UpdateResource {
         id: new.id,
         identifier: Some(Identifier { url: new.identifier, key: new.key }),

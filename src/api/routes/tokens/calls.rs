@@ -141,7 +141,7 @@ impl<'a> CheckedCall<'a> {
         let completed = match outcome {
             Ok(completed) => completed,
             Err(CommandError::Rejected(why)) => {
-                return Box::pin(rejected(app, token, request, why)).await;
+                return Box::pin(handle_rejection(app, token, request, why)).await;
             }
             Err(error) => return Err(error.into()),
         };
@@ -213,7 +213,7 @@ pub(in crate::api) fn request_for(
 
 /// Turns the core's rejection into a decision if it concerns the call's approval, and records the
 /// denial.
-async fn rejected<'a>(
+async fn handle_rejection<'a>(
     app: &App,
     token: &AccessToken,
     request: &CallRequest,

@@ -377,7 +377,7 @@ fn describe(valid: &Valid<'_>, state: &authrai_core::State) -> Option<Response> 
 
     let id = agent.id.text();
     let (subject, holders) = match delegation_chain {
-        Some(chain) => (&*chain.subject(), &*list(chain.holders.iter().map(|id| id.text()))),
+        Some(chain) => (&*chain.subject(), &*encode_list(chain.holders.iter().map(|id| id.text()))),
         None => (&*id, &*id),
     };
     put!("agent", id);
@@ -388,16 +388,16 @@ fn describe(valid: &Valid<'_>, state: &authrai_core::State) -> Option<Response> 
     put!("scope", valid.access.scope.join(" "));
     put!("delegation", holders);
     put!("expires", rfc3339::short_seconds(valid.expires_at));
-    put!("grant", list(on_behalf_of.and_then(|person| person.grant).map(GrantId::text)));
-    put!("email", list(email));
-    put!("name", list(name));
-    put!("groups", list(groups.unwrap_or_default()));
-    put!("sub-id", list(sub_id.into_iter().flat_map(|sub_id| [sub_id.iss, sub_id.sub])));
+    put!("grant", encode_list(on_behalf_of.and_then(|person| person.grant).map(GrantId::text)));
+    put!("email", encode_list(email));
+    put!("name", encode_list(name));
+    put!("groups", encode_list(groups.unwrap_or_default()));
+    put!("sub-id", encode_list(sub_id.into_iter().flat_map(|sub_id| [sub_id.iss, sub_id.sub])));
     Some(response)
 }
 
 /// Encodes arbitrary strings as one header value.
-fn list(texts: impl IntoIterator<Item: Deref<Target = str>>) -> String {
+fn encode_list(texts: impl IntoIterator<Item: Deref<Target = str>>) -> String {
     let mut value = String::new();
     for (index, text) in texts.into_iter().enumerate() {
         if index > 0 {
