@@ -69,7 +69,7 @@ impl Access {
     /// # Errors
     /// If the context cannot be read.
     pub fn of(flags: &ArgMatches, by_operator: bool) -> Result<Self, Failure> {
-        // Agent commands have no such flag.
+        // Use `try_get_one`, because agent commands have no `--context` flag.
         let named = flags.try_get_one::<String>("context").ok().flatten();
         let is_overridden =
             named.is_some() && flags.value_source("url") == Some(ValueSource::EnvVariable);

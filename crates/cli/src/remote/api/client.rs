@@ -22,7 +22,7 @@ use crate::{
     pasted, verbatim,
 };
 
-/// The largest page that every list returns.
+/// The largest page size that all list endpoints accept.
 const PAGE_MAX: usize = 100;
 
 /// The result of a request that may require confirmation.
@@ -108,8 +108,11 @@ impl Client {
     /// # Errors
     /// If no node responds or the request is rejected.
     pub async fn open(&self, request: &Request) -> Result<Response, Failure> {
-        self.successful(&request.path, self.prepare(request).stream().timeout(http::PAUSE_MAX))
-            .await
+        self.send_expecting_success(
+            &request.path,
+            self.prepare(request).stream().timeout(http::PAUSE_MAX),
+        )
+        .await
     }
 
     /// Sends a request, and returns the JSON body of a successful response.
@@ -117,7 +120,7 @@ impl Client {
     /// # Errors
     /// As [`Client::open`].
     pub async fn send(&self, request: &Request) -> Result<Value, Failure> {
-        let response = self.successful(&request.path, self.prepare(request)).await?;
+        let response = self.send_expecting_success(&request.path, self.prepare(request)).await?;
         http::json_of(&self.url, response).await
     }
 
@@ -179,7 +182,7 @@ impl Client {
     /// # Errors
     /// As [`Client::open`].
     pub async fn text(&self, request: &Request) -> Result<String, Failure> {
-        let response = self.successful(&request.path, self.prepare(request)).await?;
+        let response = self.send_expecting_success(&request.path, self.prepare(request)).await?;
         response.text().await.map_err(|error| http::no_response(&self.url, &error))
     }
 
@@ -201,7 +204,7 @@ impl Client {
         if is_retryable(request) { prepared } else { prepared.once() }
     }
 
-    async fn successful(
+    async fn send_expecting_success(
         &self,
         path: &str,
         request: authrai_client::Request,
@@ -247,8 +250,8 @@ impl Client {
         Failure::new(exit, message)
     }
 
-    /// Fetches a page and advances `request` to the next one, or to `None` after the last. Paging
-    /// never skips an item that stays in the list throughout.
+    /// Fetches a page and advances `request` to the next one, or to `None` after the last. An item
+    /// that is in the list from the first request to the last is never skipped.
     ///
     /// # Errors
     /// As [`Client::open`].
@@ -309,7 +312,7 @@ impl Client {
         while let Some(page) = self.next_page(&mut request).await? {
             data.extend_from_slice(render::items(&page["data"]));
             names.extend(page["names"].as_object().cloned().unwrap_or_default());
-            // Later pages may count items that were added after the first.
+            // Keep the first page's values, because later pages may also count newly added items.
             for field in ["totals", "complete_from"] {
                 if let Some(value) = page.get(field) {
                     merged.entry(field).or_insert_with(|| value.clone());
@@ -323,7 +326,8 @@ impl Client {
     }
 }
 
-/// Says why a key cannot be sent. The node diagnoses all other invalid keys.
+/// Returns the reason if a key is too malformed to send. Any other problem with a key is left for
+/// the node to report.
 fn key_defect(key: &str) -> Option<&'static str> {
     if !key.bytes().all(|byte| byte.is_ascii_graphic()) {
         Some("is truncated or contains invalid characters")

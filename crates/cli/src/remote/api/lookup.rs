@@ -27,8 +27,8 @@ use crate::{
 /// Maximum number of candidates listed in a message.
 const CANDIDATES_MAX: usize = 10;
 
-/// How many characters at each end of an unknown name are used to search a long list for
-/// suggestions. Numbered names differ only at the end.
+/// To find suggestions for an unknown name, long lists are searched for this many of its first and
+/// last characters. The last ones matter for numbered names, such as `worker-17`.
 const STEM_CHARS: usize = 3;
 
 /// Terminal statuses. The name of such an object may be reused.
@@ -110,7 +110,7 @@ pub async fn id(
 ) -> Result<String, Failure> {
     let given = given.trim();
     if pasted::is_secret(given) {
-        return of_secret(flags, nouns, &pasted::secret(given)).await;
+        return resolve_secret(flags, nouns, &pasted::secret(given)).await;
     }
 
     // An actor can also be a node or the cluster's initial setup.
@@ -119,11 +119,11 @@ pub async fn id(
         return check_kind(nouns, given);
     }
 
-    let similar = containing(flags, nouns, given).await?;
-    match named(&similar, given, how)[..] {
+    let similar = fetch_candidates(flags, nouns, given).await?;
+    match find_best_matches(&similar, given, how)[..] {
         [only] => Ok(id_of(&only.item).to_owned()),
-        [] => Err(unknown(flags, nouns, given, similar).await),
-        ref several => Err(ambiguous(given, several)),
+        [] => Err(unknown_name_error(flags, nouns, given, similar).await),
+        ref several => Err(ambiguous_name_error(given, several)),
     }
 }
 
@@ -136,7 +136,7 @@ pub async fn id_of_agent(flags: &ArgMatches, given: &str) -> Result<String, Fail
         let message = format!(
             "{} is not an agent ID, and looking up a name needs an API key. Pass the ID from \
              `authrai agent list`",
-            safe(given)
+            sanitize_name(given)
         );
         return Err(Failure::new(Exit::Usage, message));
     }
@@ -144,8 +144,8 @@ pub async fn id_of_agent(flags: &ArgMatches, given: &str) -> Result<String, Fail
     id(flags, nouns::with_prefix("agent").as_slice(), given, Match::Exact).await
 }
 
-/// Returns the query for the audit log selected by the [`flag::chain`] flags, or an empty query
-/// without them.
+/// Returns the query parameters for the audit log selected by the [`flag::chain`] flags. The result
+/// is empty if those flags were not given.
 ///
 /// # Errors
 /// Fails if the lookup fails, or the name does not match exactly one object.
@@ -155,7 +155,8 @@ pub async fn chain_query(flags: &ArgMatches) -> Result<Vec<(String, String)>, Fa
     Ok(vec![("organization_id".into(), org), ("environment".into(), environment.to_string())])
 }
 
-/// Resolves `given`, an ID or an exact `name`, against `items`. `what` is the noun for one item.
+/// Resolves `given`, an ID or an exact name, to the ID of one of `items`. Error messages use `what`
+/// as the noun for an item.
 ///
 /// # Errors
 /// If the name is unknown or ambiguous.
@@ -166,31 +167,34 @@ pub fn among(what: &str, items: &[Value], given: &str) -> Result<String, Failure
 
     let candidates: Vec<_> =
         items.iter().map(|item| Candidate { noun: &nouns::ANY, item: item.clone() }).collect();
-    match named(&candidates, given, Match::Exact)[..] {
+    match find_best_matches(&candidates, given, Match::Exact)[..] {
         [only] => Ok(id_of(&only.item).to_owned()),
         [] => {
             let others = if candidates.is_empty() {
                 "There are none".to_owned()
             } else {
-                format!("Choose one of these:{}", lines(&candidates.iter().collect::<Vec<_>>()))
+                format!(
+                    "Choose one of these:{}",
+                    format_candidates(&candidates.iter().collect::<Vec<_>>())
+                )
             };
-            let message = format!("there is no {what} named {}. {others}", safe(given));
+            let message = format!("there is no {what} named {}. {others}", sanitize_name(given));
             Err(Failure::new(Exit::Negative, message))
         }
-        ref several => Err(ambiguous(given, several)),
+        ref several => Err(ambiguous_name_error(given, several)),
     }
 }
 
 /// Sanitizes a name for a message.
-fn safe(given: &str) -> String {
+fn sanitize_name(given: &str) -> String {
     if pasted::is_secret(given) { "SECRET".into() } else { quoted(given) }
 }
 
 /// Returns a warning if another unrevoked agent has the same name as `agent`.
 pub async fn namesakes(flags: &ArgMatches, Agent { id, name, .. }: &Agent) -> Option<String> {
-    let mut agents = containing(flags, &[nouns::with_prefix("agent")?], name).await.ok()?;
+    let mut agents = fetch_candidates(flags, &[nouns::with_prefix("agent")?], name).await.ok()?;
     agents.retain(|other| id_of(&other.item) != id && !other.has_ended());
-    let others = named(&agents, name, Match::Exact);
+    let others = find_best_matches(&agents, name, Match::Exact);
     if others.is_empty() {
         return None;
     }
@@ -199,7 +203,7 @@ pub async fn namesakes(flags: &ArgMatches, Agent { id, name, .. }: &Agent) -> Op
         "the name {} already belongs to another agent:{}\nRefer to these agents by ID until you \
          rename one: authrai agent update {} --name NAME",
         quoted(name),
-        lines(&others),
+        format_candidates(&others),
         word(id)
     ))
 }
@@ -208,10 +212,12 @@ pub async fn namesakes(flags: &ArgMatches, Agent { id, name, .. }: &Agent) -> Op
 fn check_kind(nouns: &[&Noun], id: &str) -> Result<String, Failure> {
     match nouns::prefix_of(id).and_then(nouns::with_prefix) {
         Some(other) if nouns.iter().all(|noun| noun.prefix != other.prefix) => {
-            let expected = with_article(&words(nouns));
+            let expected = with_article(&describe_nouns(nouns));
             let other = with_article(other.word);
-            let message =
-                format!("{id} is {other}, but this command needs {expected}. {}", listed(nouns));
+            let message = format!(
+                "{id} is {other}, but this command needs {expected}. {}",
+                listing_hint(nouns)
+            );
             Err(Failure::new(Exit::Usage, message))
         }
         _ => Ok(id.to_owned()),
@@ -220,7 +226,11 @@ fn check_kind(nouns: &[&Noun], id: &str) -> Result<String, Failure> {
 
 /// Returns the ID of the object that a secret belongs to. The secret goes in the body, because
 /// proxies log URLs.
-async fn of_secret(flags: &ArgMatches, nouns: &[&Noun], secret: &str) -> Result<String, Failure> {
+async fn resolve_secret(
+    flags: &ArgMatches,
+    nouns: &[&Noun],
+    secret: &str,
+) -> Result<String, Failure> {
     if let Some(id) = authrai_token::peek_id(secret) {
         return check_kind(nouns, &word(&String::from_utf8_lossy(&id)));
     }
@@ -228,16 +238,19 @@ async fn of_secret(flags: &ArgMatches, nouns: &[&Noun], secret: &str) -> Result<
     let request = Request::post("/v1/search", json!({"q": secret}));
     let results: SearchResults = Client::new(flags, false)?.fetch(&request).await?;
     let Some(owner) = results.data.first() else {
-        let message =
-            format!("this secret does not belong to any {} here. {}", words(nouns), listed(nouns));
+        let message = format!(
+            "this secret does not belong to any {} here. {}",
+            describe_nouns(nouns),
+            listing_hint(nouns)
+        );
         return Err(Failure::new(Exit::Negative, message));
     };
     check_kind(nouns, &owner.id)
 }
 
-/// Returns a superset of the objects whose names contain `part`. Given several nouns, skips those
-/// the key cannot read.
-async fn containing(
+/// Returns all objects whose names contain `part`, and possibly others. If there are several nouns,
+/// skips any noun whose objects the key is not allowed to list.
+async fn fetch_candidates(
     flags: &ArgMatches,
     nouns: &[&'static Noun],
     part: &str,
@@ -264,33 +277,39 @@ async fn containing(
 
 async fn list_all(flags: &ArgMatches, noun: &Noun, part: &str) -> Result<Value, Failure> {
     let client = Client::new(flags, noun.is_of_operators())?;
-    client.with_permission_hint(PERMISSION_HINT).all(list(noun, part)).await
+    client.with_permission_hint(PERMISSION_HINT).all(list_request(noun, part)).await
 }
 
 /// Builds the list request. Lists that may be long are filtered by the node.
-fn list(noun: &Noun, part: &str) -> Request {
+fn list_request(noun: &Noun, part: &str) -> Request {
     let request = Request::get(noun.list).or_query("limit", "100");
     let is_long = matches!(noun.prefix, "agent" | "usr");
     if is_long && !part.trim().is_empty() { request.or_query("q", part) } else { request }
 }
 
 /// Returns the matches with the best [`Candidate::rank`].
-fn named<'a>(candidates: &'a [Candidate], name: &str, how: Match) -> Vec<&'a Candidate> {
+fn find_best_matches<'a>(
+    candidates: &'a [Candidate],
+    name: &str,
+    how: Match,
+) -> Vec<&'a Candidate> {
     let matching = candidates.iter().filter(|candidate| candidate.is_named(name, how));
     let best = matching.clone().map(|candidate| candidate.rank(name)).min();
     matching.filter(|candidate| Some(candidate.rank(name)) == best).collect()
 }
 
-fn ambiguous(name: &str, candidates: &[&Candidate]) -> Failure {
+fn ambiguous_name_error(name: &str, candidates: &[&Candidate]) -> Failure {
     let name = quoted(name);
     let count = candidates.len();
-    let message =
-        format!("{name} is ambiguous. Use the ID of one of these {count}:{}", lines(candidates));
+    let message = format!(
+        "{name} is ambiguous. Use the ID of one of these {count}:{}",
+        format_candidates(candidates)
+    );
     Failure::new(Exit::Usage, message)
 }
 
 /// Builds the error for an unknown name, with suggestions.
-async fn unknown(
+async fn unknown_name_error(
     flags: &ArgMatches,
     nouns: &[&'static Noun],
     name: &str,
@@ -302,7 +321,7 @@ async fn unknown(
     }
     if pasted::is_masked(name) {
         let message =
-            format!("this is only part of a secret. Pass a name or an ID: {}", listed(nouns));
+            format!("this is only part of a secret. Pass a name or an ID: {}", listing_hint(nouns));
         return Failure::new(Exit::Usage, message);
     }
     let is_partial_id = nouns.iter().any(|noun| name.starts_with(&format!("{}_0", noun.prefix)));
@@ -310,8 +329,8 @@ async fn unknown(
         let message = format!(
             "{} is not the full ID of {}. {}",
             quoted(name),
-            with_article(&words(nouns)),
-            listed(nouns)
+            with_article(&describe_nouns(nouns)),
+            listing_hint(nouns)
         );
         return Failure::new(Exit::Usage, message);
     }
@@ -320,7 +339,7 @@ async fn unknown(
     let stem: String = name.chars().take(STEM_CHARS).collect();
     let end: String = name.chars().skip(name.chars().count().saturating_sub(STEM_CHARS)).collect();
     for part in [stem.as_str(), end.as_str(), ""] {
-        let page = fetch_hint(flags, noun, &list(noun, part)).await.unwrap_or_default();
+        let page = fetch_hint(flags, noun, &list_request(noun, part)).await.unwrap_or_default();
         candidates.extend(Candidate::all(noun, &page));
     }
 
@@ -330,13 +349,15 @@ async fn unknown(
         None => String::new(),
     };
 
-    let similar: Vec<String> = similar(name, &candidates).iter().map(|name| quoted(name)).collect();
+    let similar: Vec<String> =
+        suggest_names(name, &candidates).iter().map(|name| quoted(name)).collect();
     let remedy = if similar.is_empty() {
-        listed(nouns)
+        listing_hint(nouns)
     } else {
         format!("Did you mean {}?", similar.join(" or "))
     };
-    let message = format!("there is no {} named {}{place}. {remedy}", words(nouns), quoted(name));
+    let message =
+        format!("there is no {} named {}{place}. {remedy}", describe_nouns(nouns), quoted(name));
     Failure::new(Exit::Negative, message)
 }
 
@@ -350,8 +371,8 @@ async fn fetch_hint<T: DeserializeOwned>(
     client.fetch(request).await.ok()
 }
 
-/// Returns the closest spelling to `name`, and some names that contain it.
-fn similar(name: &str, candidates: &[Candidate]) -> Vec<String> {
+/// Returns suggestions for `name`: a few names that contain it, and the name spelled most like it.
+fn suggest_names(name: &str, candidates: &[Candidate]) -> Vec<String> {
     let names: Vec<String> =
         candidates.iter().flat_map(|candidate| candidate.noun.names_of(&candidate.item)).collect();
     let lower = name.to_lowercase();
@@ -368,13 +389,13 @@ fn similar(name: &str, candidates: &[Candidate]) -> Vec<String> {
     similar
 }
 
-fn lines(candidates: &[&Candidate]) -> String {
+fn format_candidates(candidates: &[&Candidate]) -> String {
     let more = if candidates.len() > CANDIDATES_MAX { "\n  …" } else { "" };
     candidates.iter().take(CANDIDATES_MAX).map(|candidate| candidate.line()).collect::<String>()
         + more
 }
 
-fn words(nouns: &[&Noun]) -> String {
+fn describe_nouns(nouns: &[&Noun]) -> String {
     match nouns {
         [_] | [_, _] => nouns.iter().map(|noun| noun.word).collect::<Vec<_>>().join(" or "),
         _ => "object".into(),
@@ -385,7 +406,7 @@ fn with_article(word: &str) -> String {
     format!("{} {word}", if word.starts_with(['a', 'A', 'i', 'o']) { "an" } else { "a" })
 }
 
-fn listed(nouns: &[&Noun]) -> String {
+fn listing_hint(nouns: &[&Noun]) -> String {
     match nouns {
         [noun] => format!("`authrai {}` shows them", noun.command),
         _ => "`authrai search TEXT` finds any object".into(),

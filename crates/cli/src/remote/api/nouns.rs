@@ -13,11 +13,11 @@ pub const ID_FIELDS: [&str; 3] = ["id", "token_id", "kid"];
 pub struct Noun {
     /// The ID prefix, without the underscore.
     pub prefix: &'static str,
-    /// Its name in a sentence.
+    /// The word for this kind of object in messages, such as "API key".
     pub word: &'static str,
     /// The command that lists the objects.
     pub command: &'static str,
-    /// The list route, or empty if it requires another ID.
+    /// The route that lists the objects. Empty if that route requires the ID of a parent object.
     pub list: &'static str,
     /// Fields that name an object, most common first.
     pub names: &'static [&'static str],

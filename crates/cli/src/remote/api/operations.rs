@@ -15,7 +15,8 @@ pub struct Operation {
     pub positional: Option<&'static str>,
     /// Table columns. On a narrow terminal, those after `|` are dropped from right to left.
     pub columns: &'static [&'static str],
-    /// Replaces the body's flags, for a command such as `agent pause`.
+    /// A fixed request body, for a command such as `agent pause`. If set, the command has no flags
+    /// for body fields.
     pub preset: Option<Preset>,
 }
 
@@ -36,8 +37,8 @@ impl Preset {
 }
 
 impl Operation {
-    /// Returns whether the response is paginated. A search and the list of budgets return only the top
-    /// results.
+    /// Returns whether the response is paginated. Searches and the budget list are not, because
+    /// they return only the top results.
     pub fn has_pages(&self) -> bool {
         !self.columns.is_empty() && !["search", "listBudgets"].contains(&self.id)
     }
@@ -102,7 +103,8 @@ pub const ABOUT: [(&str, &str); 16] = [
     ("org", "Create, suspend and delete organizations (for operators)"),
 ];
 
-/// Every operation that has a command. Without columns, the result is shown field by field.
+/// Every operation that has a command. If an operation lists no columns, its result is shown field
+/// by field instead of as a table.
 pub const OPERATIONS: &[Operation] = operations! {
     agent "list" listAgents [name status owner last_token_at | id created_at framework];
     agent "get" getAgent [];

@@ -72,7 +72,7 @@ pub fn message(problem: &Problem, context: &Context<'_>) -> String {
     message
 }
 
-/// Returns the problem's detail, unless that is only useful to API callers.
+/// Returns the problem's detail. A detail that only suits API callers is reworded for CLI users.
 fn summary(problem: &Problem, terms: &Terms) -> String {
     let detail = untrusted::line(&problem.detail);
     match problem.code.as_str() {

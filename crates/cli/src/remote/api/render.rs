@@ -54,7 +54,8 @@ pub fn print_response(response: &Value, is_list: bool, format: Format) -> Result
 const LEADING: [&str; 8] =
     ["name", "id", "effect", "agent", "owner", "identifier", "issuer", "description"];
 
-/// A value that double-quotes strings with hidden characters, so that YAML can escape them.
+/// Serializes a value as YAML. Strings that contain hidden characters are double-quoted, because
+/// YAML allows escapes only inside double quotes.
 struct Yaml<'a>(&'a Value);
 
 impl Serialize for Yaml<'_> {
@@ -80,7 +81,8 @@ impl Serialize for Yaml<'_> {
     }
 }
 
-/// A call with its member order. A number that cannot be written exactly becomes a string.
+/// Serializes a tool call as YAML, preserving the order of its members. A number that cannot be
+/// written exactly becomes a string.
 struct CallYaml<'a>(&'a Verbatim<'a>);
 
 impl Serialize for CallYaml<'_> {
@@ -132,7 +134,8 @@ fn quiet(response: &Value, is_list: bool) -> String {
     }
 }
 
-/// Returns the first of `keys` that `item` has. A value with an ellipsis is only a masked hint.
+/// Returns the value of the first of `keys` that `item` has. Skips values that contain an ellipsis,
+/// because those are masked secrets.
 fn quiet_line(item: &Value, keys: &[&str]) -> String {
     keys.iter()
         .filter_map(|key| item[key].as_str())

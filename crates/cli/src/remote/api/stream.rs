@@ -24,7 +24,8 @@ pub struct Stream<'a> {
 }
 
 impl<'a> Stream<'a> {
-    /// Opens the stream after event `seq`, or after the latest event by default.
+    /// Opens the stream, starting after the event whose `seq` is `after`. If `after` is `None`,
+    /// only new events are streamed.
     ///
     /// # Errors
     /// If no node responds or the request is rejected.

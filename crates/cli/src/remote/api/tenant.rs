@@ -15,7 +15,8 @@ const ISSUER: &str = "AUTHRAI_ISSUER";
 /// Sets `organization_id` and `environment` in a request's `body`, unless flags already did.
 ///
 /// The organization comes from `AUTHRAI_ORGANIZATION`, the issuer or the API key, in that order. If
-/// the issuer or key belongs to it, that also determines the environment. The default is `live`.
+/// the issuer or key belongs to that organization, it also determines the environment. Otherwise
+/// the environment is `live`.
 ///
 /// # Errors
 /// If nothing names an organization, or the key is rejected.

@@ -33,7 +33,7 @@ pub fn is_agent(given: &str) -> bool {
 /// Returns the ID of the agent's only pending request.
 ///
 /// # Errors
-/// If the agent is unknown or ambiguous, or has no or several pending requests.
+/// If the agent is unknown or ambiguous, or does not have exactly one pending request.
 pub async fn of_agent(flags: &ArgMatches, given: &str, how: Match) -> Result<String, Failure> {
     let agent = lookup::id(flags, nouns::with_prefix("agent").as_slice(), given, how).await?;
     let request = Request::get("/v1/approvals")
@@ -66,8 +66,8 @@ pub async fn of_agent(flags: &ArgMatches, given: &str, how: Match) -> Result<Str
     Err(Failure::new(Exit::Usage, message))
 }
 
-/// Shows the request that `approve` would approve and asks for confirmation, if the reviewer named
-/// only its agent. The agent may have replaced the request that the reviewer saw earlier.
+/// If the reviewer named an agent instead of an approval ID, shows the pending request and asks for
+/// confirmation. The agent may have replaced the request that the reviewer saw earlier.
 ///
 /// # Errors
 /// If the request cannot be read, or as [`Confirm::warn`].

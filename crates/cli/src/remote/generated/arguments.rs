@@ -119,7 +119,8 @@ impl Input<'_> {
             return target(flags).await;
         }
 
-        // A bulk command has only some of a list's flags.
+        // The flag may be undefined, because a bulk command has only some of the list command's
+        // flags.
         let Ok(Some(texts)) = flags.try_get_many::<String>(&self.flag()) else { return Ok(None) };
         let value = self.kind.read(&self.label(), &texts.collect::<Vec<_>>())?;
         Ok(Some(match (&self.kind, value.as_str()) {
@@ -175,7 +176,8 @@ fn body_fields<'a>(command: &Operation, operation: &'a Value) -> Vec<Input<'a>> 
     let mut inputs = Vec::new();
     let properties = variants.iter().filter_map(|variant| variant["properties"].as_object());
     for (name, schema) in properties.flatten() {
-        // The prompt or --yes sets `confirm`, and policy changes are left to `authrai plan`.
+        // These fields get no flag. `confirm` is set by the prompt or `--yes`, and proposed policy
+        // `changes` are tested with `authrai plan`.
         if name == "confirm" || name == "changes" {
             continue;
         }
@@ -273,13 +275,13 @@ impl<'a> Described<'a> {
             match input.value(flags, how).await? {
                 Some(Value::Object(pairs)) => {
                     for (key, value) in &pairs {
-                        query.push((format!("{name}.{key}"), plain(value)));
+                        query.push((format!("{name}.{key}"), format_for_url(value)));
                     }
                 }
                 Some(Value::Array(items)) => {
-                    query.extend(items.iter().map(|item| (name.to_owned(), plain(item))));
+                    query.extend(items.iter().map(|item| (name.to_owned(), format_for_url(item))));
                 }
-                Some(value) => query.push((name.to_owned(), plain(&value))),
+                Some(value) => query.push((name.to_owned(), format_for_url(&value))),
                 None => {}
             }
         }
@@ -364,7 +366,7 @@ pub fn command(operation: &Operation) -> Command {
         ));
     }
 
-    // Every write accepts the flag, so scripts need not know which ones prompt.
+    // Every write command accepts `--yes`, so scripts need not know which commands prompt.
     with_flags(if described.method == "get" { command } else { Confirm::add_to(command) })
 }
 
@@ -385,7 +387,7 @@ pub async fn read(operation: &Operation, flags: &ArgMatches) -> Result<Request, 
     let mut path = described.path.to_owned();
     for input in &described.in_path {
         let value = input.value(flags, how).await?.unwrap_or_default();
-        let segment = utf8_percent_encode(&plain(&value), NON_ALPHANUMERIC).to_string();
+        let segment = utf8_percent_encode(&format_for_url(&value), NON_ALPHANUMERIC).to_string();
         path = path.replace(&format!("{{{}}}", input.name), &segment);
     }
 
@@ -424,11 +426,12 @@ pub fn check_filters(request: &Request) -> Result<(), Failure> {
 }
 
 /// Formats a value for use in a URL.
-fn plain(value: &Value) -> String {
+fn format_for_url(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
-/// Returns how errors refer to the parts of `request`. Fields from a file keep their names.
+/// Returns the names that error messages use for the parts of `request`. A field is named by its
+/// flag, unless its value came from a file.
 pub fn terms(operation: &Operation, flags: &ArgMatches, request: &Request) -> Terms {
     let Some(described) = Described::find(operation) else { return Terms::default() };
     let has_file = !described.in_body.is_empty() && flags.contains_id("file");
@@ -482,7 +485,7 @@ mod tests {
             let Some(preset) = preset else { continue };
             let body: serde_json::Map<String, Value> = serde_json::from_str(preset.body).unwrap();
             let (field, value) = body.iter().next().unwrap();
-            let flag = format!("--{}={}", field.replace('_', "-"), plain(value));
+            let flag = format!("--{}={}", field.replace('_', "-"), format_for_url(value));
             let list = format!("{noun} list");
             let prefix = nouns::ALL.iter().find(|it| it.command == list).unwrap().prefix;
             let id = AGENT.replace("agent", prefix);

@@ -1,6 +1,7 @@
 //! Pauses, resumes or revokes several agents with one confirmation.
 //!
-//! The API has no bulk endpoint, so each agent takes one request. The transport waits out a 429.
+//! The API has no bulk endpoint, so one request is sent per agent. On a 429 response, the transport
+//! waits and retries.
 
 use std::{
     cell::Cell,
@@ -69,10 +70,10 @@ impl Action {
         }
     }
 
-    /// Returns the command's action, unless it names exactly one agent.
+    /// Returns the bulk action to run, or `None` if the command names exactly one agent.
     pub fn requested(operation: &Operation, flags: &ArgMatches) -> Option<Self> {
         let action = Self::of(operation)?;
-        (named(flags).len() != 1).then_some(action)
+        (agent_arguments(flags).len() != 1).then_some(action)
     }
 
     /// Returns the statuses in which the action would have no effect.
@@ -85,8 +86,8 @@ impl Action {
     }
 
     fn warning(self, agents: &[Selected]) -> String {
-        let count = number_of(agents.len());
-        let list = listed(agents);
+        let count = format_agent_count(agents.len());
+        let list = format_agent_list(agents);
         let caution = "This cannot be undone.";
         match self {
             Self::Pause => format!("This pauses {count}:{list}"),
@@ -97,7 +98,7 @@ impl Action {
     }
 
     fn success(self, agents: usize) -> String {
-        let count = number_of(agents);
+        let count = format_agent_count(agents);
         match self {
             Self::Pause => format!("Paused {count}."),
             Self::Resume => format!("Resumed {count}."),
@@ -154,13 +155,14 @@ pub fn with_selection(mut command: Command, operation: &Operation) -> Command {
 /// Applies `action` to every selected agent, and reports those for which it failed.
 ///
 /// # Errors
-/// If the selection is invalid or not confirmed, in which case nothing changes, or a request fails.
+/// If the selection is invalid or the user does not confirm it; nothing is changed in these cases.
+/// Also fails if the request for any agent fails.
 pub async fn run(operation: &Operation, action: Action, flags: &ArgMatches) -> Result<(), Failure> {
     let client = Client::new(flags, false)?;
-    let mut agents = if named(flags).is_empty() {
-        matching(&client, flags).await?
+    let mut agents = if agent_arguments(flags).is_empty() {
+        fetch_matching_agents(&client, flags).await?
     } else {
-        resolved(&client, flags).await?
+        resolve_agents(&client, flags).await?
     };
 
     let matched = agents.len();
@@ -192,22 +194,23 @@ pub async fn run(operation: &Operation, action: Action, flags: &ArgMatches) -> R
         Format::Table if changed.is_empty() => {}
         Format::Table => styled::show(&[Look::Good.of("✓") + " " + action.success(changed.len())])?,
         format => {
-            render::print_response(&json!({"data": changed, "failures": failed}), true, format)?;
+            let is_list = true;
+            render::print_response(&json!({"data": changed, "failures": failed}), is_list, format)?;
         }
     }
 
     if failed.is_empty() { Ok(()) } else { Err(Failure::new(exit, report(&failed, total))) }
 }
 
-fn named(flags: &ArgMatches) -> Vec<&String> {
+fn agent_arguments(flags: &ArgMatches) -> Vec<&String> {
     flags.get_many::<String>("id").into_iter().flatten().collect()
 }
 
-/// Returns the named agents, each once.
-async fn resolved(client: &Client, flags: &ArgMatches) -> Result<Vec<Selected>, Failure> {
+/// Resolves the agents named on the command line, and removes duplicates.
+async fn resolve_agents(client: &Client, flags: &ArgMatches) -> Result<Vec<Selected>, Failure> {
     let mut ids = Vec::new();
     let mut seen = HashSet::new();
-    for given in named(flags) {
+    for given in agent_arguments(flags) {
         let id = lookup::id_of_agent(flags, given).await?;
         if seen.insert(id.clone()) {
             ids.push(id);
@@ -226,7 +229,10 @@ async fn resolved(client: &Client, flags: &ArgMatches) -> Result<Vec<Selected>, 
 }
 
 /// Returns the agents that match the filters.
-async fn matching(client: &Client, flags: &ArgMatches) -> Result<Vec<Selected>, Failure> {
+async fn fetch_matching_agents(
+    client: &Client,
+    flags: &ArgMatches,
+) -> Result<Vec<Selected>, Failure> {
     let request = arguments::read(operations::with_id("listAgents"), flags).await?;
     // An unset shell variable must not select every agent.
     if request.query.is_empty() || request.query.iter().any(|(_, value)| value.trim().is_empty()) {
@@ -258,7 +264,8 @@ async fn send(
     let bar = &progress::of_items(agents.len());
     let is_down = &Cell::new(false);
     let requests = agents.iter().map(|agent| async move {
-        // Otherwise, each remaining request would wait for its own timeout.
+        // Fail fast once the node is down, or each remaining request would wait for its own
+        // timeout.
         if is_down.get() {
             let message = "Not attempted, because the node became unavailable.";
             return Err(Failure::new(Exit::Unavailable, message));
@@ -291,15 +298,15 @@ fn report(failed: &[Failed], total: usize) -> String {
     }
 
     let count = units::number(failed.len() as u64);
-    let mut report = format!("the command failed for {count} of {}.", number_of(total));
+    let mut report = format!("the command failed for {count} of {}.", format_agent_count(total));
     for (cause, agents) in causes.iter().take(LISTED_MAX) {
-        report += &format!("\n{cause}{}", listed(agents));
+        report += &format!("\n{cause}{}", format_agent_list(agents));
     }
     report + "\nIt is safe to run it again. `-o json` lists every failure."
 }
 
-/// Returns a line for each of the first agents.
-fn listed(agents: &[Selected]) -> String {
+/// Formats up to [`LISTED_MAX`] agents, one per line, followed by a count of the rest.
+fn format_agent_list(agents: &[Selected]) -> String {
     let mut list = String::new();
     for agent in agents.iter().take(LISTED_MAX) {
         list.push('\n');
@@ -314,6 +321,6 @@ fn listed(agents: &[Selected]) -> String {
     list
 }
 
-fn number_of(agents: usize) -> String {
+fn format_agent_count(agents: usize) -> String {
     counted(units::number(agents as u64), "agent")
 }

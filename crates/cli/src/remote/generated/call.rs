@@ -38,7 +38,8 @@ const REVOKES_KEYS: [&str; 4] =
 const WARNING_ABOUT_RULES: [&str; 5] =
     ["createPolicy", "updatePolicy", "getPolicy", "updateAgent", "updateResource"];
 
-/// The list sections of a configuration file, none of which is a field of a create request.
+/// The list sections of a configuration file. No create request has a field with one of these
+/// names, so they reveal a configuration file that was passed to `create` by mistake.
 const SECTIONS: [&str; 5] = ["agents", "resources", "policies", "webhooks", "trusted_issuers"];
 
 /// Returns the command of `operation`.
@@ -100,13 +101,14 @@ async fn prepare(
     flags: &ArgMatches,
     format: Format,
 ) -> Result<Request, Failure> {
-    let mut request = adapted(operation, arguments::read(operation, flags).await?, format);
+    let mut request = adapt_request(operation, arguments::read(operation, flags).await?, format);
     arguments::check_filters(&request)?;
-    if let Some(mistake) = mistake(operation, &request) {
+    if let Some(mistake) = find_usage_mistake(operation, &request) {
         return Err(Failure::new(Exit::Usage, mistake));
     }
 
-    // A resource belongs to one tenant, although another can register the same URL.
+    // Another tenant can register a resource with the same URL, so verifying a token for a resource
+    // must also check the token's tenant.
     let verifies_for_resource = operation.id == "verifyToken"
         && matches!(flags.try_contains_id(arguments::RESOURCE), Ok(true))
         && tenant::is_configured(flags);
@@ -172,7 +174,7 @@ async fn warn_if_locked_out(client: &Client) {
 }
 
 /// Adjusts the request for interactive use.
-fn adapted(operation: &Operation, request: Request, format: Format) -> Request {
+fn adapt_request(operation: &Operation, request: Request, format: Format) -> Request {
     match (operation.id, request.parameter("q").filter(|query| pasted::is_secret(query))) {
         // Send a secret in the body, because proxies log URLs.
         ("search", Some(secret)) => {
@@ -194,7 +196,7 @@ fn adapted(operation: &Operation, request: Request, format: Format) -> Request {
 }
 
 /// Detects usage mistakes that would produce a misleading response.
-fn mistake(operation: &Operation, request: &Request) -> Option<String> {
+fn find_usage_mistake(operation: &Operation, request: &Request) -> Option<String> {
     let body = request.body.clone().unwrap_or_default();
     let token = body["token"].as_str().unwrap_or_default();
     let is_id = token.parse::<TokenId>().is_ok();
@@ -229,7 +231,7 @@ fn mistake(operation: &Operation, request: &Request) -> Option<String> {
     })
 }
 
-/// Returns why the request's time range is necessarily empty, if it is.
+/// Returns an error message if the request's time range is reversed or starts in the future.
 fn empty_period(request: &Request) -> Option<String> {
     let from = request.parameter("from")?;
     let from_ms = rfc3339::parse_ms(from)?;

@@ -64,7 +64,8 @@ fn code_span(code: &str, label: &dyn Fn(&str) -> Option<String>) -> String {
     }
 }
 
-/// Adds a unit to the default in the help for a value in seconds.
+/// Rewrites the default in a duration flag's help from a bare number of seconds to a duration with
+/// a unit.
 pub fn with_unit(help: &str) -> String {
     let mut result = String::new();
     for sentence in help.split_inclusive(". ") {

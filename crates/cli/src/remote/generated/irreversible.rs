@@ -76,7 +76,7 @@ pub async fn confirm(
         return confirm_move(client, request, flags).await;
     }
 
-    // Reads have no effect, and no `--yes` flag to look up.
+    // Check this first, because read-only commands do not define the `--yes` flag.
     let Some(effect) = effect(operation) else { return Ok(()) };
     if Confirm::of(flags).yes {
         return Ok(());
@@ -87,7 +87,7 @@ pub async fn confirm(
     {
         Box::pin(preview(client, operation, request)).await?;
     }
-    let effect = effect.replace("{}", &object(client, request).await);
+    let effect = effect.replace("{}", &describe_object(client, request).await);
     Confirm::of(flags).ask(&format!("This {effect}."))
 }
 
@@ -113,7 +113,7 @@ async fn confirm_move(
     Confirm::of(flags).ask(&format!(
         "This moves the resource {} to {}, and revokes all tokens, grants and approvals for its old \
          and new identifier.",
-        object(client, update).await,
+        describe_object(client, update).await,
         render::text(new)
     ))
 }
@@ -126,7 +126,7 @@ fn preview_of(operation: &Operation) -> Option<&'static Operation> {
     }
 }
 
-/// Shows what `request` would revoke. A preview has the same path.
+/// Shows what `request` would revoke. The preview is a GET request to the same path.
 async fn preview(client: &Client, operation: &Operation, request: &Request) -> Result<(), Failure> {
     let mut preview = Request::get(&request.path);
     if let Some(since) = request.body.as_ref().and_then(|body| body["since"].as_str()) {
@@ -164,7 +164,7 @@ pub async fn send(
 }
 
 /// Describes the last object in the request's path, by name if the key can look that up.
-async fn object(client: &Client, request: &Request) -> String {
+async fn describe_object(client: &Client, request: &Request) -> String {
     let path = percent_decode_str(&request.path).decode_utf8_lossy();
     let id = path.rsplit('/').find(|part| nouns::prefix_of(part).is_some()).unwrap_or_default();
     names::with_name(client, id).await

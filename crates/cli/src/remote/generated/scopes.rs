@@ -1,6 +1,7 @@
-//! `--add-scope` and `--remove-scope`, which edit the list that an update otherwise replaces.
+//! `--add-scope` and `--remove-scope`, which edit a list of scopes instead of replacing all of it.
 //!
-//! An agent without an `allowed_scope` has no limit, so these flags never create or remove the list.
+//! An agent without an `allowed_scope` list may request any scope. Creating or removing the list
+//! would affect scopes that the user did not name, so these flags never do either.
 
 use authrai_sys::{spelling::nearest, untrusted::word};
 use authrai_token::scope::{self, covers};

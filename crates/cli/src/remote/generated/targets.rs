@@ -25,7 +25,8 @@ use crate::{
     remote::api::{access::Access, client::Client, request::Request},
 };
 
-/// A node without a quorum cannot list resources, but may still verify tokens.
+/// Timeout for listing resources. A node without a quorum cannot list them, but may still verify
+/// tokens, so the lookup must not block the command for long.
 const LONGEST_WAIT: Duration = Duration::from_secs(10);
 
 /// What to do with a value that is neither a URL nor a registered resource.
@@ -53,7 +54,7 @@ pub async fn url_of(flags: &ArgMatches, given: &str) -> Result<String, Failure> 
 /// warns if it is not registered.
 ///
 /// # Errors
-/// If `unknown` rejects a name that does not resolve, or that the key cannot look up.
+/// If `unknown` is [`Unknown::Reject`], and the name is not registered or cannot be looked up.
 pub async fn resolve(flags: &ArgMatches, given: &str, unknown: Unknown) -> Result<String, Failure> {
     if given == ANY_TARGET || pasted::is_secret(given) {
         return Ok(given.to_owned());
@@ -106,7 +107,8 @@ async fn resources(flags: &ArgMatches) -> Result<Items<Resource>, Failure> {
 
     let client = Client::new(flags, false)?;
     let lookup = async {
-        // An operator who names an organization does not mean the resources of their own API key.
+        // The API key lists only its own organization's resources. Those are the wrong ones if an
+        // operator has selected a different organization.
         if let Ok(Some(organization)) = flags.try_get_one::<String>("organization-id") {
             let identity = client.identity().await?;
             if identity.organization_id.as_ref() != Some(organization) {
@@ -125,12 +127,13 @@ fn is_url(given: &str) -> bool {
     !given.contains(char::is_whitespace) && Url::parse(given).is_ok()
 }
 
-/// Names are unique in an environment, ignoring case.
+/// Returns whether `given` is the resource's ID or name. Case can be ignored, because no two names
+/// in an environment differ only in case.
 fn is_named(resource: &Resource, given: &str) -> bool {
     resource.id == given || resource.name.to_lowercase() == given.to_lowercase()
 }
 
-/// Lowercases a name and drops its scheme, which would make all URLs look alike.
+/// Lowercases a name and drops any URL scheme. The shared scheme would make all URLs look similar.
 fn comparable(name: &str) -> String {
     name.rsplit("://").next().unwrap_or_default().to_lowercase()
 }

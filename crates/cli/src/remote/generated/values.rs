@@ -224,12 +224,12 @@ fn items(text: &str) -> Vec<String> {
     text.split(',').map(str::trim).filter(|item| !item.is_empty()).map(str::to_owned).collect()
 }
 
-/// Scopes cannot contain spaces, and OAuth uses spaces to separate them.
+/// Splits a list of scopes at commas and also at spaces, which OAuth uses as the separator.
 fn scopes(text: &str) -> Vec<String> {
     items(text).iter().flat_map(|item| item.split_whitespace()).map(str::to_owned).collect()
 }
 
-/// Returns the scopes given for `flag`, which the command need not have.
+/// Returns the scopes given for `flag`, or an empty list if the command has no such flag.
 pub fn scopes_of(flags: &ArgMatches, flag: &str) -> Vec<String> {
     let Ok(Some(texts)) = flags.try_get_many::<String>(flag) else { return Vec::new() };
     texts.flat_map(|text| scopes(text)).collect()
@@ -268,7 +268,7 @@ fn is_document(text: &str) -> bool {
     text.trim_start().starts_with(['{', '[', '@'])
 }
 
-/// Reads one call, or a list of one, from JSON or `@FILE`.
+/// Reads a call from inline JSON or `@FILE`. A bare object is wrapped in an array.
 fn call(label: &str, given: &str) -> Result<Value, Failure> {
     let file = given.strip_prefix('@').map(read_text).transpose()?;
     let json = file.as_deref().unwrap_or(given);
