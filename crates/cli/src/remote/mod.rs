@@ -42,8 +42,8 @@ const COMBINED: [Combined; 4] = [
     ("webhook", follow::listen_command),
 ];
 
-/// Adds this module's commands to `program`. Generating commands takes most of the CLI's startup
-/// time, so `only` can limit the generated ones to a noun.
+/// Adds this module's commands to `program`. If `only` names a noun, commands are generated for
+/// that noun alone, because generating all of them takes most of the CLI's startup time.
 pub fn extend(program: Command, only: Option<&str>) -> Command {
     let mut program = program
         .subcommand(login::command())

@@ -26,12 +26,12 @@ const CLOCK_OFF_MAX_S: u64 = 2;
 /// How many log entries a healthy member may lag behind.
 const LAG_MAX: u64 = 10_000;
 
-/// The fraction of the disk that should be free: one tenth, or 10 GiB on a large disk.
+/// One tenth of the disk should be free. On a large disk, [`DISK_FREE_ENOUGH`] bytes suffice.
 const DISK_FREE_PART: u64 = 10;
 const DISK_FREE_ENOUGH: u64 = 10 << 30;
 /// Warn if the disk will fill up within two weeks.
 const DISK_LEFT_MIN_DAYS: f64 = 14.0;
-/// Below this limit, a node accepts fewer connections than the configured default.
+/// With an open file limit below this, a node cannot accept the default number of connections.
 const OPEN_FILES_MIN: u64 = 20_480;
 /// Warn two weeks before a certificate expires.
 const CERTIFICATE_LEFT_MIN_S: u64 = 14 * 24 * 3600;
@@ -94,14 +94,15 @@ pub async fn run(flags: &ArgMatches) -> Result<(), Failure> {
     let has_operator_key = as_operator.is_ok();
     let client = as_operator.or_else(|_| Client::new(flags, false))?;
 
-    let mut checks = vec![connection(&client), version(&client).await?, clock(&client).await?];
-    checks.push(readiness(&client).await);
+    let mut checks =
+        vec![check_connection(&client), check_version(&client).await?, check_clock(&client).await?];
+    checks.push(check_readiness(&client).await);
     match client.fetch::<Cluster>(&Request::get("/v1/cluster")).await {
         Ok(cluster) => {
-            checks.extend(members(&cluster.members));
-            checks.extend(machine(&cluster.node));
-            checks.push(capacity(&cluster.capacity));
-            checks.extend(archive(&cluster.audit));
+            checks.extend(check_members(&cluster.members));
+            checks.extend(check_machine(&cluster.node));
+            checks.push(check_capacity(&cluster.capacity));
+            checks.extend(check_archive(&cluster.audit));
         }
         Err(failure) => checks.push(without_status(has_operator_key, failure)),
     }
@@ -115,8 +116,8 @@ pub async fn run(flags: &ArgMatches) -> Result<(), Failure> {
     }
 }
 
-/// Returns a single result in place of all checks that need the cluster status, when the status is
-/// unavailable.
+/// Reports that the cluster status is unavailable. This one result replaces all the checks that
+/// need the status.
 fn without_status(has_operator_key: bool, failure: Failure) -> Check {
     let what = "members, disk, limits and certificates";
     if has_operator_key {
@@ -125,14 +126,14 @@ fn without_status(has_operator_key: bool, failure: Failure) -> Check {
     Check::skipped(what, "this needs an operator key")
 }
 
-fn connection(client: &Client) -> Check {
+fn check_connection(client: &Client) -> Check {
     let is_safe =
         client.url.split(',').all(|url| url.starts_with("https://") || pasted::is_local(url));
     let remedy = "Keys are sent in plain text. Set tls.certificate_file, or use an https proxy.";
     Check::new("connection", &client.url, (!is_safe).then(|| remedy.into()))
 }
 
-async fn version(client: &Client) -> Result<Check, Failure> {
+async fn check_version(client: &Client) -> Result<Check, Failure> {
     let node = session::version_of(client).await?;
     let cli = env!("CARGO_PKG_VERSION");
     let remedy =
@@ -141,7 +142,7 @@ async fn version(client: &Client) -> Result<Check, Failure> {
 }
 
 /// Measures clock skew from a response's `Date` header, which has one-second resolution.
-async fn clock(client: &Client) -> Result<Check, Failure> {
+async fn check_clock(client: &Client) -> Result<Check, Failure> {
     let response = client.open(&Request::get("/healthz")).await?;
     let date =
         response.headers().get("date").and_then(|date| date.to_str().ok()).unwrap_or_default();
@@ -157,7 +158,7 @@ async fn clock(client: &Client) -> Result<Check, Failure> {
     Ok(Check::new("clock", format!("{skew_s} s apart from this machine"), remedy))
 }
 
-async fn readiness(client: &Client) -> Check {
+async fn check_readiness(client: &Client) -> Check {
     let readiness: Readiness = match client.fetch(&Request::get("/readyz")).await {
         Ok(readiness) => readiness,
         Err(failure) => return Check::new("node", "not ready", Some(failure.message)),
@@ -172,7 +173,7 @@ async fn readiness(client: &Client) -> Check {
 }
 
 /// Checks the cluster's capacity, at the same threshold as the `AuthraiCapacityLow` alert.
-fn capacity(capacity: &ClusterCapacity) -> Check {
+fn check_capacity(capacity: &ClusterCapacity) -> Check {
     let ClusterCapacity {
         memory_used_bytes: memory,
         memory_bytes: Some(memory_max),
@@ -203,17 +204,20 @@ fn capacity(capacity: &ClusterCapacity) -> Check {
 }
 
 /// Checks the responding node's host.
-fn machine(node: &ClusterNode) -> Vec<Check> {
-    let mut checks =
-        vec![disk(node), forecast(node.disk_forecast.as_ref()), open_files(node.open_files_max)];
-    checks.extend(node.certificates.iter().map(certificate));
+fn check_machine(node: &ClusterNode) -> Vec<Check> {
+    let mut checks = vec![
+        check_disk(node),
+        check_disk_forecast(node.disk_forecast.as_ref()),
+        check_open_files(node.open_files_max),
+    ];
+    checks.extend(node.certificates.iter().map(check_certificate));
     checks
 }
 
-fn disk(node: &ClusterNode) -> Check {
+fn check_disk(node: &ClusterNode) -> Check {
     let free = node.disk_free_bytes;
     let total = node.disk_total_bytes;
-    // A new snapshot is written before the previous one is deleted.
+    // Leave room for extra snapshots, because a new one is written before the old one is deleted.
     let needed = (total / DISK_FREE_PART).min(DISK_FREE_ENOUGH).max(3 * node.snapshot_bytes);
 
     let remedy = (free < needed).then(|| {
@@ -226,7 +230,7 @@ fn disk(node: &ClusterNode) -> Check {
     Check::new("disk", format!("{} of {} MiB free", free >> 20, total >> 20), remedy)
 }
 
-fn open_files(limit: u64) -> Check {
+fn check_open_files(limit: u64) -> Check {
     let remedy = (limit < OPEN_FILES_MIN).then(|| {
         format!("Raise it to {OPEN_FILES_MIN} or more: LimitNOFILE= in systemd, or ulimit -n.")
     });
@@ -234,7 +238,7 @@ fn open_files(limit: u64) -> Check {
 }
 
 /// Reports how many days remain until the audit log fills the disk.
-fn forecast(forecast: Option<&DiskForecast>) -> Check {
+fn check_disk_forecast(forecast: Option<&DiskForecast>) -> Check {
     let what = "disk forecast";
     let Some(forecast) = forecast else {
         return Check::skipped(what, "the node has not measured its audit log yet");
@@ -259,7 +263,7 @@ fn forecast(forecast: Option<&DiskForecast>) -> Check {
 }
 
 /// Checks that old audit events are being archived and pruned.
-fn archive(audit: &ClusterAudit) -> Vec<Check> {
+fn check_archive(audit: &ClusterAudit) -> Vec<Check> {
     let (archive, fate) = match &audit.archive_url {
         Some(url) => (format!("{url}, pending events: {}", audit.backlog_events), "archived"),
         None => ("none".to_owned(), "permanently deleted"),
@@ -292,7 +296,7 @@ fn retention_hold(hold: &RetentionHold) -> Check {
     Check::new("retention", problem, Some(remedy.to_owned()))
 }
 
-fn certificate(certificate: &NodeCertificate) -> Check {
+fn check_certificate(certificate: &NodeCertificate) -> Check {
     let expiry = word(&certificate.expires_at);
     let expiry_s = rfc3339::parse_ms(&expiry).unwrap_or_default() / 1000;
     let remedy = (expiry_s < now_ms() / 1000 + CERTIFICATE_LEFT_MIN_S).then(|| {
@@ -308,7 +312,7 @@ fn certificate(certificate: &NodeCertificate) -> Check {
     )
 }
 
-fn members(members: &[ClusterMember]) -> Vec<Check> {
+fn check_members(members: &[ClusterMember]) -> Vec<Check> {
     let voters = members.iter().filter(|member| member.voter).count();
     let remedy = (voters == 2).then(|| {
         "A two-voter cluster cannot tolerate a failure. Add a third: authrai cluster join"
@@ -316,12 +320,12 @@ fn members(members: &[ClusterMember]) -> Vec<Check> {
     });
 
     let mut checks = vec![Check::new("voters", voters, remedy)];
-    checks.extend(members.iter().map(member));
-    checks.extend(members.iter().filter_map(round_trips));
+    checks.extend(members.iter().map(check_member));
+    checks.extend(members.iter().filter_map(check_round_trips));
     checks
 }
 
-fn member(member: &ClusterMember) -> Check {
+fn check_member(member: &ClusterMember) -> Check {
     let subject = format!("node {}", member.id);
     let Some(role) = &member.role else {
         let remedy = format!("Start it, and check that {} is reachable.", word(&member.address));
@@ -344,7 +348,7 @@ fn member(member: &ClusterMember) -> Check {
 }
 
 /// Compares a member's measured round-trip times with what its timeouts allow.
-fn round_trips(member: &ClusterMember) -> Option<Check> {
+fn check_round_trips(member: &ClusterMember) -> Option<Check> {
     let max_ms = member.round_trip_max_ms?;
     let longest_ms = member.round_trips.iter().map(|trip| trip.microseconds).max()? / 1000;
     let remedy = (longest_ms > max_ms).then(|| {

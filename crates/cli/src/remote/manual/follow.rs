@@ -104,7 +104,7 @@ pub async fn tail(flags: &ArgMatches) -> Result<(), Failure> {
     let default = if format == Format::Table && after.is_none() { EARLIER_EVENTS } else { 0 };
     let earlier = flags.get_one::<u8>("lines").copied().unwrap_or(default);
 
-    // Open the stream first, so that no event falls between the page and the stream.
+    // Open the stream before fetching past events, so that no event is missed between the two.
     let mut stream = Stream::open(&client, after).await?;
     let page: AuditPage = client.fetch(&filter.newest(earlier.max(1))).await?;
     if format == Format::Table && io::stderr().is_terminal() {
@@ -115,7 +115,7 @@ pub async fn tail(flags: &ArgMatches) -> Result<(), Failure> {
     for json in page.data.iter().take(earlier.into()).rev() {
         let event = AuditEvent::parse(json)?;
         printed_seq = event.base.seq;
-        if !output::pass_on(&shown(&event, &page.names, format)?)? {
+        if !output::pass_on(&format_event(&event, &page.names, format)?)? {
             return Ok(());
         }
     }
@@ -126,14 +126,14 @@ pub async fn tail(flags: &ArgMatches) -> Result<(), Failure> {
         if event.base.seq <= printed_seq || !filter.passes(&event) {
             continue;
         }
-        if !output::pass_on(&shown(&event, &stream.names, format)?)? {
+        if !output::pass_on(&format_event(&event, &stream.names, format)?)? {
             return Ok(());
         }
     }
 }
 
 /// Formats one event as terminal-safe output.
-fn shown(event: &AuditEvent<'_>, names: &Value, format: Format) -> Result<String, Failure> {
+fn format_event(event: &AuditEvent<'_>, names: &Value, format: Format) -> Result<String, Failure> {
     Ok(match format {
         Format::Table => styled::joined(&show::events::streamed(event, names, styled::columns())),
         Format::Json => untrusted::harmless(&format!("{}\n", event.json)),

@@ -20,7 +20,7 @@ use crate::{
     styled::{self, Look, Text},
 };
 
-/// How long `version` waits for a node, which is optional.
+/// How long `version` waits for a node before printing only the CLI's version.
 const VERSION_WAIT: Duration = Duration::from_secs(5);
 
 /// `authrai whoami`
@@ -37,7 +37,8 @@ pub async fn whoami(flags: &ArgMatches) -> Result<(), Failure> {
         Client::new(flags, false).or_else(|failure| Client::new(flags, true).or(Err(failure)))?;
     let session = client.send(&Request::get("/v1/session")).await?;
     if Format::of(flags) != Format::Table {
-        return render::print_response(&session, false, Format::of(flags));
+        let is_list = false;
+        return render::print_response(&session, is_list, Format::of(flags));
     }
 
     let identity: Identity = model::parse(&session)?;
@@ -99,7 +100,9 @@ pub async fn version(flags: &ArgMatches) -> Result<(), Failure> {
         (Format::Table, None) => print(&format!("authrai {cli}\nNo response from {url}.\n")),
         (Format::Quiet, _) => print(&format!("{cli}\n")),
         (format, node) => {
-            render::print_response(&json!({"client": cli, "node": node, "url": url}), false, format)
+            let versions = json!({"client": cli, "node": node, "url": url});
+            let is_list = false;
+            render::print_response(&versions, is_list, format)
         }
     }
 }

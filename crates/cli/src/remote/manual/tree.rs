@@ -94,24 +94,25 @@ pub async fn run(flags: &ArgMatches) -> Result<(), Failure> {
     let page = json!({"data": forest.tokens, "names": forest.names});
     match Format::of(flags) {
         Format::Table => {
-            styled::show(&drawn(&model::parse(&page)?, &id, &forest.notes, styled::columns()))
+            styled::show(&draw_tree(&model::parse(&page)?, &id, &forest.notes, styled::columns()))
         }
         format => render::print_response(&page, true, format),
     }
 }
 
-fn tokens(filter: &str, id: &str) -> Request {
+fn list_request(filter: &str, id: &str) -> Request {
     Request::get("/v1/tokens").or_query(filter, id).or_query("limit", "100")
 }
 
-/// Returns the token with this `id`, or the agent's newest tokens and whether it has more.
+/// Returns the tokens to start from, and whether there are more. `id` is either the ID of a single
+/// token, or the ID of an agent, whose newest tokens are returned.
 async fn starting_tokens(client: &Client, id: &str) -> Result<(Vec<Value>, bool), Failure> {
     if id.parse::<TokenId>().is_ok() {
         let token = client.send(&Request::get(&format!("/v1/tokens/{id}"))).await?;
         return Ok((vec![token], false));
     }
 
-    let page = client.send(&tokens("agent_id", id)).await?;
+    let page = client.send(&list_request("agent_id", id)).await?;
     let TokenList { has_more, .. } = model::parse(&page)?;
     Ok((items(&page["data"]).to_vec(), has_more))
 }
@@ -119,7 +120,7 @@ async fn starting_tokens(client: &Client, id: &str) -> Result<(Vec<Value>, bool)
 impl Forest {
     /// Fetches the tokens derived from `root`.
     async fn add(&mut self, client: &Client, root: &str) -> Result<(), Failure> {
-        let mut request = Some(tokens("root_id", root));
+        let mut request = Some(list_request("root_id", root));
         for _ in 0..PAGES_MAX {
             let Some(page) = client.next_page(&mut request).await? else { break };
             self.tokens.extend_from_slice(items(&page["data"]));
@@ -135,7 +136,7 @@ impl Forest {
 }
 
 /// Renders a page of tokens as a table, highlighting `marked`.
-fn drawn(page: &Items<Token>, marked: &str, notes: &[String], room: usize) -> Vec<Text> {
+fn draw_tree(page: &Items<Token>, marked: &str, notes: &[String], room: usize) -> Vec<Text> {
     let rows = branches(&page.data);
     if rows.is_empty() {
         return Text::from("The agent has no active tokens.").wrapped(room);
@@ -166,7 +167,8 @@ fn drawn(page: &Items<Token>, marked: &str, notes: &[String], room: usize) -> Ve
     lines
 }
 
-/// Names a token's subject, unless that is an agent, which is already shown at the root.
+/// Names the person that a token acts for. Returns empty text if the subject is an agent, because
+/// that agent is already shown at the root of the tree.
 fn person(token: &Token, reader: &Reader<'_>) -> Text {
     if token.subject.parse::<AgentId>().is_ok() {
         return Text::default();

@@ -28,17 +28,19 @@ use crate::{
 };
 
 const POLL_EVERY: Duration = Duration::from_secs(2);
-/// Width of a line of untrusted text. With its label it fits in 80 columns, so untrusted text never
-/// starts a row.
+/// Width of a line of untrusted text. Such a line fits in 80 columns together with its label, so
+/// the terminal never wraps untrusted text to the start of a row, where it could imitate a label.
 const LINE_COLUMNS: usize = 64;
 const COLUMNS: usize = 80;
-/// Width of a line of arguments, without its bar.
+/// Width of a line of arguments, excluding the `|` prefix.
 const ARGUMENT_COLUMNS: usize = COLUMNS - 4;
-/// Maximum length of the resource and scopes that fits on a 24-row terminal with the choices.
+/// Maximum combined length of the resource and scopes. Anything longer may not fit on a 24-row
+/// terminal together with the choices.
 const ACCESS_MAX_CHARS: usize = 320;
 /// Like [`ACCESS_MAX_CHARS`], for the lines of a call.
 const CALL_LINES_MAX: usize = 14;
-/// How many short arguments are repeated next to the choices, if the call is longer.
+/// How many short arguments are repeated next to the choices when a call takes more than
+/// [`CALL_LINES_MAX`] lines.
 const REPEATED_ARGUMENTS: usize = 8;
 /// What the reviewer must type to approve a request that is too long to fit on screen.
 const APPROVE_ALL: &str = "approve all";
@@ -58,7 +60,7 @@ pub async fn run(flags: &ArgMatches) -> Result<(), Failure> {
 
     let mut prompted = HashSet::new();
     loop {
-        for approval in waiting(&client, &prompted).await?.iter().rev() {
+        for approval in fetch_pending(&client, &prompted).await?.iter().rev() {
             let prompt = Prompt::of(approval);
             // Discard anything typed before this prompt appeared. Pipes are not affected.
             let _ = tcflush(io::stdin(), QueueSelector::IFlush);
@@ -82,7 +84,10 @@ pub async fn run(flags: &ArgMatches) -> Result<(), Failure> {
 }
 
 /// Returns the newest page of pending approvals that the user has not been asked about.
-async fn waiting(client: &Client, prompted: &HashSet<String>) -> Result<Vec<Approval>, Failure> {
+async fn fetch_pending(
+    client: &Client,
+    prompted: &HashSet<String>,
+) -> Result<Vec<Approval>, Failure> {
     let mut request = Some(Request::get("/v1/approvals?status=pending&limit=100"));
     while let Some(page) = client.next_page(&mut request).await? {
         let mut page: ApprovalList = model::parse(&page)?;
@@ -94,7 +99,7 @@ async fn waiting(client: &Client, prompted: &HashSet<String>) -> Result<Vec<Appr
     Ok(Vec::new())
 }
 
-/// Describes who requests what, in full lines that the agent cannot forge.
+/// Describes who is requesting what. Text from the agent is escaped, so it cannot forge a line.
 pub fn facts(approval: &Approval) -> String {
     Prompt::of(approval).facts
 }
@@ -110,11 +115,12 @@ struct Prompt {
 impl Prompt {
     fn of(approval: &Approval) -> Self {
         let mut facts = format!("Request {}\n", word(&approval.id));
-        facts += &claims(approval);
-        facts += &requester(approval);
-        facts += &terms(approval);
+        facts += &format_claims(approval);
+        facts += &format_requester(approval);
+        facts += &format_terms(approval);
 
-        // URL userinfo or a homoglyph can imitate a known resource.
+        // Normalize and escape the URL, or its userinfo or a homoglyph could imitate a known
+        // resource.
         let target = untrusted::quoted(&normalized(&approval.request.target_service));
         let target = untrusted::escaped(&target, |c| !c.is_ascii_graphic());
         facts += &row("target", &target);
@@ -126,9 +132,9 @@ impl Prompt {
         let scopes = scopes.join(" ");
         facts += &row(&format!("scopes ({count})"), &scopes);
 
-        let call = call(approval);
+        let call = format_call(approval);
         facts += &call;
-        facts += &warnings(approval);
+        facts += &format_warnings(approval);
 
         let is_long =
             target.len() + scopes.len() > ACCESS_MAX_CHARS || call.lines().count() > CALL_LINES_MAX;
@@ -145,7 +151,8 @@ impl Prompt {
 
     /// Maps the user's input to a request, or `None` to skip the approval.
     fn request(&self, id: &str, reply: &str) -> Option<Request> {
-        // A comment needs the colon, or "a bad idea" would approve the request.
+        // Require a colon before a comment. Otherwise the reply "a bad idea" would be read as "a"
+        // (approve) followed by a comment.
         let (choice, comment) = reply.split_once(':').unwrap_or((reply, ""));
         let is_short_approval = matches!(choice.to_lowercase().as_str(), "a" | "approve");
         if choice == APPROVE_ALL || (is_short_approval && !self.is_long) {
@@ -162,7 +169,7 @@ impl Prompt {
 }
 
 /// Formats the text that the agent or its owner wrote.
-fn claims(approval: &Approval) -> String {
+fn format_claims(approval: &Approval) -> String {
     let mut out = "Unverified claims from the agent and its owner:\n".to_owned();
     if let Some(agent) = &approval.agent {
         out += &statement("name", &agent.name, 2);
@@ -181,7 +188,7 @@ fn claims(approval: &Approval) -> String {
 }
 
 /// Formats who would get the access, and for how long.
-fn requester(approval: &Approval) -> String {
+fn format_requester(approval: &Approval) -> String {
     let request = &approval.request;
     let mut out = match request.ttl {
         Some(_) => "The token would be for:\n".to_owned(),
@@ -225,7 +232,7 @@ fn rows(label: &str, values: &[String]) -> String {
 }
 
 /// Formats the approval's call, if it has one: its arguments, and then its headline.
-fn call(approval: &Approval) -> String {
+fn format_call(approval: &Approval) -> String {
     let headline = headline::of(approval.summary.as_deref().unwrap_or_default());
     if headline.is_empty() {
         return String::new();
@@ -236,7 +243,7 @@ fn call(approval: &Approval) -> String {
     let mut out = format!("The call has {count}:\n");
     out += &argument_rows(arguments);
     if out.lines().count() > CALL_LINES_MAX {
-        // A terminal shows the end of its output, so what comes first has scrolled away.
+        // The first arguments have probably scrolled off the screen, so repeat them at the end.
         let short = arguments.iter().take_while(|argument| !argument.long);
         let first = &arguments[..short.take(REPEATED_ARGUMENTS).count()];
         if !first.is_empty() {
@@ -245,9 +252,9 @@ fn call(approval: &Approval) -> String {
     }
 
     if let Some(title) = &approval.tool_title {
-        out += &barred("tool", &untrusted::line(title), usize::MAX);
+        out += &wrap_with_bar("tool", &untrusted::line(title), usize::MAX);
     }
-    out + &barred("call", &headline.to_string(), usize::MAX)
+    out + &wrap_with_bar("call", &headline.to_string(), usize::MAX)
 }
 
 fn argument_rows(arguments: &[Argument]) -> String {
@@ -259,7 +266,7 @@ fn argument_rows(arguments: &[Argument]) -> String {
 }
 
 /// Formats why the approval is needed, and its budgets.
-fn terms(approval: &Approval) -> String {
+fn format_terms(approval: &Approval) -> String {
     let mut out = String::new();
     for reason in approval.requirements.iter().flat_map(review::reasons) {
         out += &fact("why", &reason);
@@ -271,7 +278,7 @@ fn terms(approval: &Approval) -> String {
 }
 
 /// Formats the reasons why an approval would fail or have no effect.
-fn warnings(approval: &Approval) -> String {
+fn format_warnings(approval: &Approval) -> String {
     let mut out = String::new();
     if let Some(obstacle) = &approval.obstacle {
         out += &fact("warning", &obstacle.into());
@@ -307,12 +314,12 @@ fn outcome(approval: &Approval) -> String {
 
 /// Quotes untrusted text in at most `lines_max` lines.
 fn statement(label: &str, text: &str, lines_max: usize) -> String {
-    barred(label, &untrusted::quoted(text), lines_max)
+    wrap_with_bar(label, &untrusted::quoted(text), lines_max)
 }
 
 /// Wraps escaped text into at most `lines_max` lines. Each is prefixed with a bar, so untrusted
 /// text never starts a row.
-fn barred(label: &str, text: &str, lines_max: usize) -> String {
+fn wrap_with_bar(label: &str, text: &str, lines_max: usize) -> String {
     let mut out = format!("  {label:<7} | ");
     let mut lines = 1;
     let mut columns = 0;

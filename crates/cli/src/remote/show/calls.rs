@@ -16,7 +16,8 @@ use crate::{
     styled::{Look, Text, UNLIMITED, footnote},
 };
 
-/// In a narrower terminal, IDs go below the rows, so that the calls stay readable.
+/// The minimum terminal width for an ID column. In a narrower terminal, each ID is printed below
+/// its row, which leaves room for the call.
 const ID_COLUMN_MIN_COLUMNS: usize = 120;
 /// Indentation of the lines below a row.
 const INDENT_COLUMNS: usize = 2;
@@ -84,7 +85,8 @@ fn empty(request: &Request, room: usize) -> Vec<Text> {
     Text::from(message).wrapped(room)
 }
 
-/// Returns the table. A pipe gets one line per call, and a terminal gets each reason below its row.
+/// Renders the table of calls. Piped output has one line per call. On a terminal, the reason for
+/// each decision is printed below its row.
 fn rows(page: &CallList, room: usize) -> Vec<Text> {
     let reader = Reader::new(&page.names);
     let calls = &page.data;
@@ -197,7 +199,8 @@ impl Call {
         }
     }
 
-    /// Names the caller. The person comes first, since an MCP host is one agent for all its users.
+    /// Names the caller. The person comes before the agent, because all users of an MCP host share
+    /// the same agent.
     fn who(&self, reader: &Reader<'_>) -> Text {
         let agent = reader.text("agent_id", &self.agent_id);
         match &self.person_id {
@@ -206,7 +209,7 @@ impl Call {
         }
     }
 
-    /// Returns the tool with its arguments. Amounts come first, so that they are cut last.
+    /// Returns the tool with its arguments. Amounts come first, so that they survive truncation.
     fn action(&self) -> Text {
         if self.tool.is_empty() {
             return Look::Faint.of("various tools");

@@ -71,7 +71,8 @@ pub fn subject(change: &PlannedChange) -> Text {
     Text::from(kind) + " " + Look::Strong.of(word(&change.name))
 }
 
-/// Confirms an apply, and says how to get the secrets that it discarded.
+/// Reports that the changes were applied. `apply` does not show the secrets of new agents and
+/// webhooks, so this also explains how to get them.
 pub fn applied(changes: &[PlannedChange], room: usize) -> Vec<Text> {
     let done = Text::from(format!("Applied {}.", counted(number(changes.len() as u64), "change")));
     let mut lines = done.behind(Look::Good.of("✓") + " ", room);
@@ -110,7 +111,8 @@ fn field(FieldChange { field, old, new }: &FieldChange, is_new: bool, room: usiz
         }
         "tools" if !items(old).is_empty() => tool_changes::lines(items(old), &[], room),
         _ if is_new && !has_objects => value(new).behind(head, room),
-        // Null is not an empty list: it often allows everything.
+        // Compare item by item only between lists. Null cannot be treated as an empty list, because
+        // it often means that everything is allowed.
         _ if new.is_array() && (old.is_array() || is_new) && !is_reordered(old, new) => {
             changed_items(&head, items(old), items(new), room)
         }
@@ -130,7 +132,7 @@ fn changed_items(head: &Text, old: &[Value], new: &[Value], room: usize) -> Vec<
     lines
 }
 
-/// Names a resource's tools. Without a list, it admits any.
+/// Formats the names of a resource's tools. A resource without a tool list accepts any tool.
 fn tool_list(tools: &Value) -> Text {
     let Some(tools) = tools.as_array() else { return Look::Faint.of("(any tool)") };
     value(&tools.iter().map(|tool| tool["name"].clone()).collect())

@@ -19,10 +19,11 @@ use crate::{
 const GRANT_REVOKED: &str = "Revoked the grant {}. Every node now rejects its refresh token, its \
     tokens, and all tokens derived from them.";
 
-/// The sentence for a change.
+/// The success message for a change.
 pub struct Confirmation {
     pub sentence: Text,
-    /// Whether the sentence covers everything in the response.
+    /// Whether the sentence covers everything in the response, so that no fields need to be
+    /// printed.
     pub is_complete: bool,
 }
 
@@ -91,7 +92,8 @@ fn requested_access(approval: &Approval, reader: &Reader<'_>) -> Text {
         reader.list("scope", &request.scope) + " at " + resource
     };
 
-    // A reviewer's key may lack permission to read agents.
+    // Prefer the name embedded in the approval, because a reviewer's key may lack permission to
+    // look up agents.
     let agent = match &approval.agent {
         Some(agent) => reader.text("name", &agent.name),
         None => reader.text("agent_id", &request.agent_id),

@@ -38,8 +38,8 @@ pub fn columns(events: &[Value], reader: &Reader<'_>) -> Result<Vec<Column>, Fai
     ])
 }
 
-/// Formats a streamed event. Times are absolute, because the lines stay on screen. On a terminal,
-/// today's date is omitted.
+/// Formats a streamed event. Times are absolute, because a relative time would go stale while the
+/// line stays on screen. On a terminal, today's date is omitted.
 pub fn streamed(event: &AuditEvent<'_>, names: &Value, room: usize) -> Vec<Text> {
     let reader = Reader::new(names);
     let at = event.base.at.as_str();

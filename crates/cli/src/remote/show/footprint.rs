@@ -31,13 +31,13 @@ pub fn lines(request: &Request, report: &Containment, room: usize) -> Vec<Text> 
     let is_contained = is_done && contains;
     let mut lines = headline(&report.name, is_key, is_done, room);
 
-    let revoked = revoked(&report.revokes);
+    let revoked = list_revocations(&report.revokes);
     if !revoked.is_empty() {
         let heading = if is_done { "Revoked:" } else { "It revokes:" };
         lines.extend(section(&Look::Strong.of(heading), &revoked, room));
     }
 
-    let suspended = suspended(&report.contains, is_contained);
+    let suspended = list_suspensions(&report.contains, is_contained);
     if !suspended.is_empty() {
         let heading = match (is_contained, is_key) {
             (true, _) => "It also:",
@@ -101,7 +101,7 @@ fn object(kind: &str, name: &str, id: &str, environment: &Environment) -> Text {
     Text::from(kind) + " " + word(name) + test + " " + Look::Faint.of(word(id))
 }
 
-fn revoked(revokes: &RevokedAccess) -> Vec<Text> {
+fn list_revocations(revokes: &RevokedAccess) -> Vec<Text> {
     let mut entries = Vec::new();
     for (count, noun) in [(revokes.sessions, "session"), (revokes.grants, "grant")] {
         if count > 0 {
@@ -118,7 +118,7 @@ fn revoked(revokes: &RevokedAccess) -> Vec<Text> {
     entries
 }
 
-fn suspended(counts: &Contained, is_past: bool) -> Vec<Text> {
+fn list_suspensions(counts: &Contained, is_past: bool) -> Vec<Text> {
     let effects = [
         (counts.tokens, "revoke", "revoked", "token", "tokens"),
         (counts.agents, "pause", "paused", "agent", "agents"),

@@ -26,7 +26,8 @@ fn part(SummaryPart { kind, text }: &SummaryPart) -> Text {
         SummaryPartKind::Text | SummaryPartKind::Resource => text.into(),
         SummaryPartKind::Tool => Look::Code.of(text),
         SummaryPartKind::Missing | SummaryPartKind::Omitted => Look::Waiting.of(text),
-        // A pipe has no colors, so only quotes keep the agent's words apart from the template's.
+        // Quote multi-word values. Piped output has no colors, so nothing else would distinguish
+        // the agent's text from the template's.
         _ if text.contains(' ') && serde_json::from_str::<String>(text).is_err() => {
             Look::Strong.of(untrusted::quoted(text))
         }

@@ -1,4 +1,4 @@
-//! Renders a page as a table, with a hint if it is empty or more rows follow.
+//! Renders a page as a table. Adds a hint if the page is empty or if more rows follow.
 
 use std::collections::{HashMap, HashSet};
 
@@ -38,19 +38,19 @@ pub fn page(
     let rows = items(&page["data"]);
     let reader = Reader::new(&page["names"]);
     let mut lines = match operation.id {
-        _ if rows.is_empty() => empty(operation, request, page, room),
+        _ if rows.is_empty() => explain_empty_page(operation, request, page, room),
         "listAuditLog" => table(events::columns(rows, &reader)?, room),
         _ => table(columns(operation.columns, rows, &reader), room),
     };
 
-    if let Some(more) = more(page) {
+    if let Some(more) = next_page_hint(page) {
         lines.extend(footnote(&more, room));
     }
     Ok(lines)
 }
 
 /// Returns a hint on how to get the next page, if there is one.
-fn more(page: &Value) -> Option<String> {
+fn next_page_hint(page: &Value) -> Option<String> {
     if page["truncated"] == true {
         return Some(
             "There may be more matches. Use a longer query, --kind, or a higher --limit".into(),
@@ -97,7 +97,7 @@ fn columns(fields: &[&str], rows: &[Value], reader: &Reader<'_>) -> Vec<Column> 
     columns
 }
 
-/// Appends the agent's ID to each name that different agents share.
+/// Appends the agent's ID to a name if several agents on the page have that name.
 fn add_ids_to_namesakes(names: &mut [Text], rows: &[Value]) {
     let mut agents: HashMap<String, HashSet<&Value>> = HashMap::new();
     for (name, row) in names.iter().zip(rows) {
@@ -148,7 +148,12 @@ fn cell(field: &str, row: &Value, reader: &Reader<'_>) -> Text {
 }
 
 /// Explains why a page is empty. If the whole list is empty, suggests how to get started.
-fn empty(operation: &Operation, request: &Request, page: &Value, room: usize) -> Vec<Text> {
+fn explain_empty_page(
+    operation: &Operation,
+    request: &Request,
+    page: &Value,
+    room: usize,
+) -> Vec<Text> {
     let (things, step, command) = first_step(operation.id);
     let is_filtered = request.query.iter().any(|(name, _)| !PAGING.contains(&name.as_str()));
     if operation.noun == "search" {

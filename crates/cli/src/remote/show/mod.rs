@@ -50,7 +50,8 @@ pub async fn response(
     request: &Request,
     response: &Value,
 ) -> Result<(), Failure> {
-    // The generic layout skips missing fields, so a partial approval would look complete.
+    // Check that approvals have all their required fields. The generic layout skips missing fields,
+    // so a partial approval would otherwise look complete.
     if operation.id == "listApprovals" {
         model::parse::<Items<Approval>>(response)?;
     } else if operation.noun == "approval" {
@@ -72,7 +73,7 @@ pub async fn response(
         "listBudgets" => budgets::lines(request, &model::parse(response)?, room),
         "simulatePolicies" => simulation::lines(request, &model::parse(response)?, room),
         _ if !operation.columns.is_empty() => list::page(operation, request, response, room)?,
-        // The command's error message says it all.
+        // Print nothing for an invalid token, because the command's error message gives the reason.
         "verifyToken" | "consumeToken"
             if model::parse::<Verdict>(response)?.valid != Some(true) =>
         {
@@ -146,7 +147,7 @@ fn is_relevant(operation: &Operation, request: &Request, field: &str) -> bool {
     }
 }
 
-/// A narrower terminal gets no optional tip, because its commands would not fit.
+/// The minimum terminal width for optional tips. Their commands do not fit in fewer columns.
 const TIP_MIN_COLUMNS: usize = 80;
 
 /// Returns the user's next step for an object, if any, and the commands for it.

@@ -1,4 +1,5 @@
-//! Looks up names for the IDs in a response that is not a page and so has no `names` field.
+//! Looks up the names for the IDs in a response. Unlike pages of a list, these responses have no
+//! `names` field.
 //!
 //! Names are cosmetic. If the lookup is slow or fails, IDs are shown instead.
 
@@ -16,7 +17,7 @@ const LONGEST_WAIT: Duration = Duration::from_secs(10);
 /// Maximum number of IDs per search.
 pub const IDS_MAX: usize = 100;
 
-/// Returns names by ID, and by URL for targets that are resources.
+/// Returns a map from the IDs in `response` to their names. Resources are also keyed by URL.
 pub async fn of(client: &Client, response: &Value) -> Map<String, Value> {
     let mut ids = BTreeSet::new();
     collect("", response, &mut ids);
@@ -60,7 +61,8 @@ fn is_named(text: &str) -> bool {
     nouns::prefix_of(text).and_then(nouns::with_prefix).is_some_and(|noun| !noun.names.is_empty())
 }
 
-/// Rejects a URL that may hold a secret, which must not end up in a proxy log.
+/// Returns whether `url` is safe to send in a search query, which proxies may log. A URL with
+/// userinfo, a query or a fragment may contain a secret.
 fn is_searchable_url(url: &str) -> bool {
     url.starts_with("http") && !url.contains([',', '?', '@', '#'])
 }

@@ -66,7 +66,7 @@ const REPEATING: [[&str; 2]; 4] = [
 /// Indentation of a value printed below its label.
 const INDENT_COLUMNS: usize = 2;
 
-/// Maximum label width. A longer label shifts only its own value.
+/// Maximum width of the label column. A longer label overflows it without affecting other rows.
 const LABEL_MAX_COLUMNS: usize = 26;
 
 /// Hoists the nested fields that readers look for: what an approval is for, and whether a webhook
@@ -91,7 +91,7 @@ pub fn flattened(object: &Value) -> Value {
         }
     }
 
-    // The first actor is the agent itself.
+    // Skip the first actor in the chain, which is the token's own agent.
     let delegators: Vec<Value> =
         std::iter::successors(object["act"].get("act"), |act| act.get("act"))
             .map(|act| act["sub"].clone())
@@ -239,7 +239,7 @@ fn lines(field: &str, value: &Value, reader: &Reader<'_>, room: usize) -> Vec<Te
     let shown = match value {
         Value::String(sentence) if field == "obstacle" => Look::Waiting.of(sentence),
         Value::Array(_) if field == "summary" => headline::of_json(value),
-        // Only JSON shows each argument's type, and where it ends.
+        // Print the call as JSON, so that each argument's type and boundaries are unambiguous.
         Value::Array(_) | Value::Object(_) if field == verbatim::DETAILS => {
             untrusted::line(&verbatim::for_reviewer(value)).into()
         }
@@ -253,8 +253,8 @@ fn lines(field: &str, value: &Value, reader: &Reader<'_>, room: usize) -> Vec<Te
     if shown.is_empty() { Vec::new() } else { shown.wrapped(room) }
 }
 
-/// Renders an array whose items each start a line. Returns `None` for any other value, and for
-/// malformed items, which the caller then prints in full.
+/// Renders an array with each item on a new line. Returns `None` if the field is not shown that way
+/// or an item is malformed. The caller then prints the whole value in the generic format.
 fn list_lines(field: &str, value: &Value, reader: &Reader<'_>, room: usize) -> Option<Vec<Text>> {
     let items = value.as_array().filter(|items| !items.is_empty())?;
     let bullets: Vec<Text> = match field {

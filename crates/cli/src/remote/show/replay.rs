@@ -51,7 +51,7 @@ pub async fn show(client: &Client, flags: &ArgMatches, plan: &ConfigurationPlan)
         return Vec::new();
     }
 
-    // A new agent or resource has no past requests.
+    // Ignore newly created agents and resources, because they have no past requests.
     let changes_more = plan.changes.iter().any(|change| {
         change.action != PlannedAction::Create && DECIDING_KINDS.contains(&change.kind)
     });
@@ -59,7 +59,7 @@ pub async fn show(client: &Client, flags: &ArgMatches, plan: &ConfigurationPlan)
     let room = styled::columns();
     let mut lines = vec![Text::default()];
     match fetch(client, plan, period_s).await {
-        Ok(replay) => lines.extend(formatted(&replay, &period(period_s), changes_more, room)),
+        Ok(replay) => lines.extend(format_replay(&replay, &period(period_s), changes_more, room)),
         Err(failure) => {
             let why: String = failure.message.lines().collect();
             lines.extend(
@@ -94,7 +94,8 @@ async fn fetch(
         Err(rejection) => rejection,
     };
 
-    // The route also needs policies:read, but so did the plan.
+    // The missing permission must be audit:read. The route also needs policies:read, but the key
+    // has already used that to fetch the plan.
     if model::parse::<Problem>(&problem).is_ok_and(|problem| problem.code == "missing_permission") {
         let message =
             "this key lacks the permission audit:read. Use a key that has it, or pass --no-replay.";
@@ -105,7 +106,7 @@ async fn fetch(
 
 /// Formats a replay in at most `room` columns. `period` is worded to follow "requests from".
 /// `changes_more` says whether the plan also changes agents, resources or settings.
-fn formatted(replay: &Replay, period: &str, changes_more: bool, room: usize) -> Vec<Text> {
+fn format_replay(replay: &Replay, period: &str, changes_more: bool, room: usize) -> Vec<Text> {
     let parts = [
         (headline(replay, changes_more), 2),
         (summary(replay, period, changes_more), 0),
@@ -132,7 +133,8 @@ fn period(seconds: u64) -> String {
     format!("the last {}", period.strip_prefix("1 ").unwrap_or(&period))
 }
 
-/// Lists what the replay cannot evaluate. This comes first, so that no count is misread.
+/// Lists the changes that the replay cannot evaluate. These are printed first, so that the reader
+/// does not assume that the counts below cover them.
 fn headline(replay: &Replay, changes_more: bool) -> Vec<String> {
     let mut lines = Vec::new();
     let total = replay.skipped_rules.len() as u64 + replay.more_skipped_rules;

@@ -7,7 +7,7 @@ use crate::{
     styled::{Look, Text},
 };
 
-/// Maximum width of the column of paths. A longer path shifts only its own value.
+/// Maximum width of the path column. A longer path overflows it without affecting other rows.
 const PATH_MAX_COLUMNS: usize = 24;
 /// Prefixes each line of a long value, so that it cannot be mistaken for another argument.
 const BLOCK: &str = "  > ";

@@ -13,24 +13,24 @@ use crate::{
 /// Returns a one-word label, colored by tone, and the sentence. Unknown events from a newer server
 /// show their name.
 pub fn of(event: &Value, reader: &Reader<'_>) -> (Text, Text) {
-    described("AuditEvent", event, reader, ["event", "{actor} caused {event}"])
+    describe_variant("AuditEvent", event, reader, ["event", "{actor} caused {event}"])
 }
 
 /// Describes a rule: `deny: *.delete is denied for agents of search`.
 pub fn rule(rule: &Value, reader: &Reader<'_>) -> Text {
-    let (label, text) = described("Rule", rule, reader, ["rule", "{effect}"]);
+    let (label, text) = describe_variant("Rule", rule, reader, ["rule", "{effect}"]);
     label + ": " + text
 }
 
 /// Returns who has to approve: `2 reviewers in finance`.
 pub fn approvers(approvers: &Value, reader: &Reader<'_>) -> Text {
     let template = &DOCUMENT["components"]["schemas"]["Approvers"]["x-sentence"]["text"];
-    filled(template.as_str().unwrap_or_default(), approvers, reader.names)
+    fill_template(template.as_str().unwrap_or_default(), approvers, reader.names)
 }
 
 /// Returns the label and sentence for `value`, a variant of the schema named `union`. Falls back to
 /// `label` and `text` for an unknown variant.
-fn described(
+fn describe_variant(
     union: &str,
     value: &Value,
     reader: &Reader<'_>,
@@ -54,10 +54,10 @@ fn described(
         Some(template) if !value["tools"].is_null() => template,
         _ => sentence["text"].as_str().unwrap_or(text),
     };
-    (label, filled(template, value, reader.names))
+    (label, fill_template(template, value, reader.names))
 }
 
-fn filled(template: &str, value: &Value, names: &Value) -> Text {
+fn fill_template(template: &str, value: &Value, names: &Value) -> Text {
     let sentence::Text(spans) = sentence::fill(template, value, names);
     let parts = spans.into_iter().map(|(look, text)| match look {
         sentence::Look::Plain => Look::Plain.of(text),

@@ -38,7 +38,8 @@ pub fn lines(request: &Request, response: &Simulation, room: usize) -> Vec<Text>
     lines
 }
 
-/// Returns whether only the response's message explains the denial.
+/// Returns whether the request was denied without a deciding rule. In that case, the response's
+/// message is the only explanation.
 fn has_no_rule(response: &Simulation) -> bool {
     response.decision == Effect::Deny && response.rule.is_none()
 }

@@ -103,7 +103,7 @@ fn charts(metrics: &[Metric], stats: &Stats, step: usize, room: usize) -> Vec<Te
     lines
 }
 
-/// Returns one bar per sum. Only zero is drawn as blank.
+/// Returns one bar per sum. Zero is drawn as a dot, and any other sum gets at least the lowest bar.
 fn chart(sums: &[u64], look: Look) -> Text {
     let highest = sums.iter().copied().max().unwrap_or_default().max(1);
     let bars =

@@ -14,7 +14,8 @@ const COMFORTABLE_COLUMNS: usize = 28;
 const PROSE_COLUMNS: usize = 100;
 /// Cells are never truncated below this width.
 const NARROWEST_COLUMNS: usize = 8;
-/// Maximum padding when piped, so that one long cell does not stretch every other row.
+/// Maximum width that cells are padded to in piped output, so that one long cell does not widen all
+/// the rows.
 const PIPED_COLUMNS: usize = 64;
 
 /// How a column's cells shrink when space is short.
@@ -33,7 +34,7 @@ pub enum Fit {
 pub struct Column {
     pub heading: String,
     pub fit: Fit,
-    /// Whether the table is useful without it.
+    /// Whether the column may be dropped when it is empty or the table is too wide.
     pub is_optional: bool,
     pub cells: Vec<Text>,
 }
@@ -66,7 +67,8 @@ impl Column {
         widest.min(limit).max(self.heading.len())
     }
 
-    /// Truncates cells in the middle if they would otherwise look alike, as numbered names do.
+    /// Truncates cells in the middle if cutting off their ends would make different cells look the
+    /// same. This happens with names that differ only in a trailing number.
     fn keep_distinct(&mut self, width: usize) {
         let mut seen = HashMap::new();
         let is_ambiguous = self.cells.iter().any(|cell| {
@@ -105,7 +107,7 @@ pub fn table(mut columns: Vec<Column>, room: usize) -> Vec<Text> {
     let widths = if is_piped {
         widths(&columns, PIPED_COLUMNS, PROSE_COLUMNS)
     } else {
-        fitted(&mut columns, room)
+        fit_columns(&mut columns, room)
     };
     for (column, width) in columns.iter_mut().zip(&widths) {
         if column.fit == Fit::Cut && !is_piped {
@@ -157,7 +159,7 @@ fn fits(widths: &[usize], room: usize) -> bool {
 }
 
 /// Drops the columns that do not fit and returns the widths of the rest.
-fn fitted(columns: &mut Vec<Column>, room: usize) -> Vec<usize> {
+fn fit_columns(columns: &mut Vec<Column>, room: usize) -> Vec<usize> {
     while !fits(&widths(columns, COMFORTABLE_COLUMNS, PROSE_COLUMNS), room) {
         let Some(last) = columns.iter().rposition(|column| column.is_optional) else { break };
         columns.remove(last);

@@ -12,7 +12,7 @@ use crate::{
     styled::{Look, Text},
 };
 
-/// Returns a line for each removed or added tool, and for each changed field of the others.
+/// Returns a line for each removed or added tool, and for each changed field of a remaining tool.
 pub fn lines(old: &[Value], new: &[Value], room: usize) -> Vec<Text> {
     match (parse(old), parse(new)) {
         (Some(old), Some(new)) => diff(&old, &new, room),
@@ -91,7 +91,8 @@ fn differences(old: &Value, new: &Value) -> Vec<Text> {
     changes
 }
 
-/// Adds the differences between the schemas of `path`. The node bounds their depth.
+/// Appends the differences between the old and new schema of `path` to `changes`. The recursion is
+/// bounded, because the node limits how deeply schemas can nest.
 fn compare_schemas(path: &str, old: &Value, new: &Value, changes: &mut Vec<Text>) {
     if old.is_null() != new.is_null() {
         let change = if old.is_null() { "is now declared" } else { "is no longer declared" };

@@ -47,7 +47,7 @@ impl<'a> Reader<'a> {
                 Some(number) => quantity(field, number).into(),
                 None => number.to_string().into(),
             },
-            Value::String(word) => self.word(field, word),
+            Value::String(word) => self.format_string(field, word),
             Value::Array(items) => {
                 Text::join(items.iter().map(|item| self.value(field, item)), ", ")
             }
@@ -61,14 +61,15 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Returns the long form, which adds the ID behind a name and the exact time.
+    /// Returns a field value's long form, in which a name is followed by its ID and a relative time
+    /// by the exact timestamp.
     pub fn detailed(&self, field: &str, value: &Value) -> Text {
         match value {
             Value::Array(items) => {
                 Text::join(items.iter().map(|item| self.detailed(field, item)), ", ")
             }
             Value::String(word) if self.name(field, word).or(self.time(field, word)).is_some() => {
-                self.word(field, word) + " " + Look::Faint.of(format!("({})", text(value)))
+                self.format_string(field, word) + " " + Look::Faint.of(format!("({})", text(value)))
             }
             _ => self.value(field, value),
         }
@@ -76,12 +77,12 @@ impl<'a> Reader<'a> {
 
     /// Like [`Self::value`], for a string.
     pub fn text(&self, field: &str, text: &str) -> Text {
-        self.word(field, text)
+        self.format_string(field, text)
     }
 
     /// Like [`Self::value`], for a list of strings.
     pub fn list(&self, field: &str, items: &[String]) -> Text {
-        Text::join(items.iter().map(|item| self.word(field, item)), ", ")
+        Text::join(items.iter().map(|item| self.format_string(field, item)), ", ")
     }
 
     /// Like [`Self::detailed`], for a string.
@@ -94,7 +95,7 @@ impl<'a> Reader<'a> {
         rfc3339::millis(self.now_ms).starts_with(day)
     }
 
-    fn word(&self, field: &str, word: &str) -> Text {
+    fn format_string(&self, field: &str, word: &str) -> Text {
         if let Some(readable) = self.name(field, word).or_else(|| self.time(field, word)) {
             return readable.into();
         }
@@ -180,7 +181,7 @@ pub fn quantity(field: &str, number: u64) -> String {
         _ if field.ends_with("ttl") || field.ends_with("_seconds") => units::duration(number),
         _ if field.ends_with("_ms") => format!("{} ms", units::number(number)),
         _ if field.contains("bytes") => HumanBytes(number).to_string(),
-        // People copy these into commands.
+        // No thousands separators here, because people copy these numbers into commands.
         _ if field.ends_with("seq") || field.ends_with("_id") => number.to_string(),
         _ => units::number(number),
     }

@@ -38,8 +38,9 @@ pub struct Origin {
 }
 
 impl Origin {
-    /// States that `field` and everything in it come from `path` in `source`. The field is a suffix
-    /// such as `.tools[2]`, or empty for the whole entry. The longest field that matches applies.
+    /// Records that `field` and everything in it come from `path` in `source`. `field` is a path
+    /// within the entry, such as `.tools[2]`, or empty for the whole entry. If several origins
+    /// match a path, the one with the longest `field` applies.
     pub fn new(field: impl Into<String>, source: &Rc<Source>, path: impl Into<String>) -> Self {
         Self { field: field.into(), source: Rc::clone(source), path: path.into() }
     }
@@ -80,7 +81,8 @@ impl Files {
             }
 
             for (section, value) in sections {
-                // A null section is not managed, so a file that was cut short prunes nothing.
+                // Treat a null section as absent rather than empty, so that a truncated file does
+                // not cause the section's objects to be pruned.
                 if section == "$schema" || value.is_null() {
                     continue;
                 }
@@ -115,7 +117,8 @@ impl Files {
         Err(invalid(&format!("{}: {section} must be a list", self.place(section))))
     }
 
-    /// Returns whether `value` could be combined with the rest of its section.
+    /// Merges `value` into `section`. Returns `false` if it cannot be combined with the existing
+    /// value.
     fn merge(&mut self, section: &str, value: Value, definition: Definition) -> bool {
         let mut start = 0;
         match (&mut self.configuration[section], value) {
@@ -131,7 +134,7 @@ impl Files {
         true
     }
 
-    /// Completes the configuration after the last file, with the secrets from environment variables.
+    /// Fills in the secrets from environment variables. Call this after adding the last file.
     ///
     /// # Errors
     /// If a file holds a secret, or there is nothing to apply.
@@ -233,8 +236,9 @@ impl Files {
         Err(invalid(&format!("{place}url {message}")))
     }
 
-    /// Maps a path in the configuration, such as `agents[3].owner`, to a prefix like `a.yaml:12: ` and
-    /// the field within its entry. The prefix is empty if no file has the path.
+    /// Finds where a path in the configuration, such as `agents[3].owner`, is defined. Returns a
+    /// message prefix like `a.yaml:12: `, and the path of the field within its entry. The prefix is
+    /// empty if no file defines the path.
     pub fn locate(&self, path: &str) -> (String, String) {
         match self.find(path) {
             Some((place, field)) => (place + ": ", field),

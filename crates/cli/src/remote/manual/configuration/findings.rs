@@ -68,7 +68,7 @@ pub fn show(files: &Files, warnings: &[Value]) -> Result<(), Failure> {
 /// Enforces `--strict`.
 ///
 /// # Errors
-/// With [`Exit::Data`] if the flag is set and there is a warning. Notes never fail.
+/// With [`Exit::Data`] if the flag is set and there is a warning. Notes do not count as warnings.
 pub fn enforce_strict(warnings: &[Value], flags: &ArgMatches) -> Result<(), Failure> {
     let count = parse(warnings)?.iter().filter(|warning| !is_note(warning)).count();
     if count == 0 || !flags.get_flag("strict") {

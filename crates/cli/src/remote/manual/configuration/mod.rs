@@ -1,8 +1,10 @@
 //! `authrai plan`, `apply`, `export` and `schema`: an environment's configuration as files.
 //!
-//! The node compares and applies. This module merges the files, and maps the node's findings back to
-//! their lines. The binary reads the files and calls [`plan`] or [`apply`], because gateway files and
-//! tests need more than this crate has.
+//! The node compares the configuration with the environment and applies the changes. This module
+//! merges the files, and maps the node's errors and warnings back to their source lines.
+//!
+//! The binary crate reads the files and calls [`plan`] or [`apply`], because handling gateway files
+//! and running tests require dependencies that this crate lacks.
 
 mod export;
 mod files;
@@ -93,7 +95,7 @@ async fn fetch(client: &Client, files: &Files, flags: &ArgMatches) -> Result<Pla
 /// Runs `authrai plan`.
 ///
 /// # Errors
-/// With [`Exit::Negative`] if there are changes, and only then.
+/// Fails with [`Exit::Negative`] if there are changes. No other failure uses that exit code.
 pub async fn plan(client: &Client, files: &Files, flags: &ArgMatches) -> Result<(), Failure> {
     let plan = fetch(client, files, flags).await?;
     let format = Format::of(flags);
@@ -169,8 +171,10 @@ fn show(plan: &Plan, files: &Files, format: Format) -> Result<(), Failure> {
 }
 
 fn print(plan: &Value, format: Format) -> Result<(), Failure> {
-    match format {
-        Format::Quiet => render::print_response(&json!({"data": plan["changes"]}), true, format),
-        format => render::print_response(plan, false, format),
+    // Quiet output is the list of changed objects.
+    let is_list = format == Format::Quiet;
+    if is_list {
+        return render::print_response(&json!({"data": plan["changes"]}), is_list, format);
     }
+    render::print_response(plan, is_list, format)
 }

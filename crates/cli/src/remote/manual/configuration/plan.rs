@@ -23,7 +23,7 @@ use crate::{
 /// Maximum names in a confirmation prompt.
 const NAMES_MAX: usize = 10;
 
-/// The changes that make an environment match some files.
+/// The changes needed to make an environment match its configuration files.
 pub struct Plan {
     /// The node's response, as `--output json` prints it.
     pub response: Value,
@@ -34,8 +34,8 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// Has a node compare `files` with the environment. `overwrite` names the objects whose
-    /// conflicts to accept.
+    /// Asks a node to compare `files` with the environment. `overwrite` names the objects that may
+    /// be changed even if that restores access that was revoked manually.
     ///
     /// # Errors
     /// If the files are invalid, or the request fails.
@@ -146,13 +146,15 @@ fn names(changed: &[&PlannedChange]) -> String {
     names.join(", ")
 }
 
-/// Keeps a failed request from exiting with 1, which `plan` reserves for drift.
+/// Keeps a failed request from exiting with 1. `plan` reserves that code for drift, meaning that
+/// the environment differs from the files.
 fn not_drift(failure: Failure) -> Failure {
     let exit = if failure.exit == Exit::Negative { Exit::TryAgain } else { failure.exit };
     Failure::new(exit, failure.message)
 }
 
-/// Sends the files with the other fields in `body`. Errors never exit with 1, which means drift.
+/// Adds the configuration to `body` and posts it to the endpoint for `action`. Errors never use
+/// exit code 1, which is reserved for drift.
 async fn send(
     client: &Client,
     files: &Files,

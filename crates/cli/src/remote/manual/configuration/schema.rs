@@ -10,8 +10,8 @@ pub fn command() -> Command {
     Command::new("schema").about("Print the JSON Schema of configuration files, for editors")
 }
 
-/// Runs `authrai schema`. The OpenAPI document lacks the `tests` section, so the caller passes its
-/// schema, along with the named `schemas` that it refers to.
+/// Runs `authrai schema`. The OpenAPI document does not describe the `tests` section, so the caller
+/// passes that section's schema in `tests`, and the schemas it references in `schemas`.
 ///
 /// # Errors
 /// If standard output cannot be written.

@@ -69,7 +69,8 @@ impl Source {
     /// # Errors
     /// If the file is malformed, or has a YAML tag.
     pub fn documents(&self) -> Result<Vec<Value>, Failure> {
-        // Large files are usually generated JSON, which its own parser reads much faster.
+        // Large files are usually generated JSON, and the JSON parser is much faster than the YAML
+        // one.
         if let Ok(Strict(document @ Value::Object(_))) = serde_json::from_str(&self.text) {
             return Ok(vec![document]);
         }
