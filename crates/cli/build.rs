@@ -6,7 +6,7 @@ use serde_json::Value;
 
 const DOCUMENT: &str = "../../docs/reference/openapi.json";
 
-/// The schemas that commands read. Those that they refer to are generated too.
+/// The schemas that commands read. Any schema that one of these references is generated too.
 const ROOTS: &[&str] = &[
     "Agent",
     "AgentRevoked",
@@ -52,8 +52,8 @@ const ROOTS: &[&str] = &[
     "Webhook",
 ];
 
-/// Schemas that stay untyped: the first fills a sentence template, and `src/verbatim.rs` replaces
-/// the second with a placeholder.
+/// Schemas that stay untyped. `Approvers` is passed as JSON to a sentence template, and
+/// `src/verbatim.rs` replaces `AuthorizationDetails` with a placeholder.
 const UNTYPED: &[&str] = &["Approvers", "AuthorizationDetails"];
 
 fn main() -> Result<(), Box<dyn Error>> {

@@ -29,7 +29,7 @@ pub fn completions(shell: Shell) -> Result<(), Failure> {
 /// # Errors
 /// If standard output or a file cannot be written.
 pub fn man(command: clap::Command, out: Option<&Path>) -> Result<(), Failure> {
-    // Man pages reference a page per subcommand, and `help` has none.
+    // A man page links to the page of each subcommand. Omit `help`, which has no page.
     let command = command.disable_help_subcommand(true);
     if let Some(dir) = out {
         let written = fs::create_dir_all(dir).and_then(|()| clap_mangen::generate_to(command, dir));

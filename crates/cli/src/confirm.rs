@@ -26,7 +26,8 @@ impl Confirm {
         Self { yes: flags.get_flag("yes") }
     }
 
-    /// Asks the user to accept `effect`, one or more full sentences, unless `--yes` was given.
+    /// Asks the user to confirm, unless `--yes` was given. `effect` describes what the command will
+    /// do, in one or more full sentences.
     ///
     /// # Errors
     /// If the user declines, or there is no terminal to ask on.
@@ -34,7 +35,7 @@ impl Confirm {
         self.warn(&format!("{effect} This cannot be undone."))
     }
 
-    /// Like [`Confirm::ask`], with a complete `warning`.
+    /// Like [`Confirm::ask`], but shows `warning` without appending "This cannot be undone."
     ///
     /// # Errors
     /// As [`Confirm::ask`].
@@ -44,7 +45,8 @@ impl Confirm {
         }
 
         let warning = untrusted::harmless(warning);
-        // A redirected prompt would look like a hang, and piped input is not a person's decision.
+        // Prompt only on a terminal. With stderr redirected, the command would appear to hang, and
+        // a reply that is piped to stdin does not come from a person.
         if !(io::stdin().is_terminal() && io::stderr().is_terminal()) {
             let message = format!("{warning}\nNo changes were made. Add --yes to confirm.");
             return Err(Failure::new(Exit::Usage, message));

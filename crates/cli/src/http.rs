@@ -23,7 +23,7 @@ use super::{Exit, Failure, output::unreadable, pasted, verbatim};
 const CONNECT_MAX: Duration = Duration::from_secs(20);
 /// The read timeout. A response may stall while the node waits for its disk or the leader.
 pub const PAUSE_MAX: Duration = Duration::from_secs(90);
-/// Longer than any write takes on a node.
+/// The request timeout. It is longer than a node takes to complete any write.
 const TIMEOUT: Duration = Duration::from_secs(40);
 
 /// Builds a transport from comma-separated node URLs.
@@ -31,7 +31,7 @@ const TIMEOUT: Duration = Duration::from_secs(40);
 /// # Errors
 /// As [`client`].
 pub fn transport(urls: &str, ca_file: Option<&str>) -> Result<Transport, Failure> {
-    // If any node must bypass the proxy, all do.
+    // All nodes share one client, so if any node must bypass the proxy, they all bypass it.
     let nodes = urls.split(',').map(str::trim).filter(|url| !url.is_empty());
     let client = client(nodes.min_by_key(|url| uses_proxy(url)).unwrap_or(urls), ca_file)?;
 
@@ -149,8 +149,8 @@ fn is_local(url: &Url) -> bool {
     url.socket_addrs(|| None).is_ok_and(|addresses| addresses.iter().any(is_this_machine))
 }
 
-/// Returns whether `address` is local, that is, whether the OS would also use it as the source
-/// address. Sends no packets.
+/// Returns whether `address` belongs to this machine. It does if the OS would pick the same IP as
+/// the source address when connecting to it. Sends no packets.
 fn is_this_machine(address: &SocketAddr) -> bool {
     let ip = address.ip();
     ip.is_loopback() || ip.is_unspecified() || source_ip(address).is_ok_and(|source| source == ip)

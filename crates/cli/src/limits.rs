@@ -14,11 +14,12 @@ pub const MONITOR_RETRY_MAX_S: u64 = 15;
 pub const MONITOR_RESPONSE_MAX_S: u64 = 40;
 /// How long one round may spend reading a node's events. The next round resumes from there.
 pub const MONITOR_EVENTS_MAX_S: u64 = 240;
-/// Maximum attempts per request when a node is busy, or prunes while the archive is being read.
+/// Maximum attempts per request. A request is retried if the node is busy, or if the node prunes
+/// more events while the monitor is reading the archive.
 pub const MONITOR_ATTEMPTS_MAX: u32 = 4;
 /// The delay before retrying a busy node.
 pub const MONITOR_ATTEMPT_PAUSE_MS: u64 = 700;
-/// Maximum checkpoints that await a consistency proof. With more, the monitor fails.
+/// Maximum number of checkpoints awaiting a consistency proof. The monitor fails above this limit.
 pub const MONITOR_OWED_MAX: usize = 256;
 /// Maximum rotated-out keys in the state file.
 pub const MONITOR_KEYS_MAX: usize = 64;

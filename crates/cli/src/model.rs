@@ -1,9 +1,11 @@
 //! The API's response types. `build.rs` generates them from the OpenAPI document, so renaming a
 //! field or an enum value breaks the build of each command that reads it.
 //!
-//! A field that the document requires must be present, even if it may be null: a default could read
-//! as success, or hide something from a reviewer. To support newer nodes, unknown fields are ignored
-//! and unknown enum values are kept as strings. `--output json` prints the original response.
+//! A field that the document marks as required must be present, even if it is nullable. Filling in
+//! a default could make a failure look like a success, or hide something from a reviewer.
+//!
+//! To support newer nodes, unknown fields are ignored and unknown enum values are kept as strings.
+//! `--output json` prints the original response.
 
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::Value;

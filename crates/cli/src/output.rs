@@ -1,4 +1,4 @@
-//! File I/O for commands, and output to readers that may close early or never read.
+//! File I/O and console output for commands. Handles pipes that are closed early or never read.
 
 use std::{
     fmt::Display,
@@ -87,8 +87,8 @@ pub fn new_file() -> impl TypedValueParser<Value = PathBuf> {
     })
 }
 
-/// Runs `write` on its own thread, returning `None` on timeout. Otherwise a full pipe that nobody
-/// reads would block the process forever.
+/// Runs `write` on its own thread, returning `None` on timeout. Without the timeout, writing to a
+/// full pipe that nobody reads would block the process forever.
 pub fn within_timeout<T: Send + 'static>(write: impl FnOnce() -> T + Send + 'static) -> Option<T> {
     let (sender, receiver) = mpsc::channel();
     thread::Builder::new()
@@ -117,7 +117,7 @@ pub fn note(text: &str) {
     let _ = writeln!(io::stderr(), "authrai: {}", untrusted::harmless(text));
 }
 
-/// Writes a secret that is shown only once to stdout.
+/// Writes a secret to stdout. This is the only time that the user can see it.
 ///
 /// # Errors
 /// If the write was incomplete. The caller must then discard the secret.

@@ -7,7 +7,8 @@ use super::{Failure, output::unreadable};
 /// Prefixes of secret keys and tokens; `eyJ` starts a JWT.
 const SECRET_PREFIXES: [&str; 4] = ["rai_", "sk_", "whsec_", "eyJ"];
 
-/// Shorter strings are treated as names, even if they have a secret's prefix.
+/// The minimum length of a secret. A shorter string is treated as a name, even if it starts with
+/// one of the secret prefixes.
 const SECRET_MIN_BYTES: usize = 30;
 
 /// Paths that people often copy along with a node's URL.

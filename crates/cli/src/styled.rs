@@ -84,7 +84,7 @@ impl Text {
             return self.clone();
         }
 
-        let end = fitting(&self.chars, columns.saturating_sub(1));
+        let end = count_fitting_chars(&self.chars, columns.saturating_sub(1));
         Self::from_chars(&self.chars[..end]) + Look::Faint.of("…")
     }
 
@@ -95,7 +95,7 @@ impl Text {
         }
 
         let reversed: Vec<_> = self.chars.iter().rev().copied().collect();
-        let tail_start = self.chars.len() - fitting(&reversed, columns / 3);
+        let tail_start = self.chars.len() - count_fitting_chars(&reversed, columns / 3);
         let tail = Self::from_chars(&self.chars[tail_start..]);
         self.cut(columns - tail.width()) + tail
     }
@@ -112,11 +112,11 @@ impl Text {
         let mut lines = Vec::new();
         let mut rest = &self.chars[..];
         loop {
-            let limit = fitting(rest, columns).max(1);
+            let limit = count_fitting_chars(rest, columns).max(1);
             let Some(window) = rest.get(..=limit) else { break };
 
             let (line, after) = match window.iter().rposition(|(c, _)| *c == ' ') {
-                Some(space @ 1..) => (&rest[..space], &rest[space + 1..]),
+                Some(space) if space > 0 => (&rest[..space], &rest[space + 1..]),
                 _ => rest.split_at(limit),
             };
             lines.push(Self::from_chars(line));
@@ -135,7 +135,7 @@ impl Text {
         let mut rest = &self.chars[..];
 
         while !rest.is_empty() {
-            let limit = fitting(rest, columns.saturating_sub(head.width())).max(1);
+            let limit = count_fitting_chars(rest, columns.saturating_sub(head.width())).max(1);
             let (line, after) = rest.split_at(limit);
             lines.push(head + Self::from_chars(line));
             head = Look::Faint.of(mark);
@@ -156,8 +156,8 @@ impl Text {
         Self::from_chars(rest).behind(Self::from_chars(head), columns)
     }
 
-    /// Returns the width of the widest word, the minimum at which [`Text::wrapped`] keeps words
-    /// intact.
+    /// Returns the width of the widest word. [`Text::wrapped`] needs at least this many columns to
+    /// avoid breaking a word.
     pub fn widest_word(&self) -> usize {
         let words = self.chars.split(|(c, _)| *c == ' ');
         words.map(|word| word.iter().map(|(c, _)| width(*c)).sum()).max().unwrap_or_default()
@@ -189,7 +189,7 @@ fn width(c: char) -> usize {
 }
 
 /// Returns how many leading characters fit in `columns`.
-fn fitting(text: &[(char, Look)], columns: usize) -> usize {
+fn count_fitting_chars(text: &[(char, Look)], columns: usize) -> usize {
     let mut used = 0;
     for (index, (c, _)) in text.iter().enumerate() {
         used += width(*c);

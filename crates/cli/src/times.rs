@@ -23,7 +23,7 @@ pub enum Purpose {
 /// # Errors
 /// Returns a description of the expected format.
 pub fn seconds(text: &str) -> Result<u64, &'static str> {
-    let seconds = text.trim().parse().ok().or_else(|| with_units(text));
+    let seconds = text.trim().parse().ok().or_else(|| parse_with_units(text));
     seconds.ok_or("must be a duration, such as 90s, 15m, 1h30m or 7d")
 }
 
@@ -38,7 +38,7 @@ pub fn positive_seconds(text: &str) -> Result<u64, &'static str> {
     }
 }
 
-fn with_units(text: &str) -> Option<u64> {
+fn parse_with_units(text: &str) -> Option<u64> {
     // `humantime` reads `1M` as a month, but the user may have meant a minute.
     if text.contains('M') {
         return None;
@@ -61,12 +61,12 @@ pub fn moment(text: &str, purpose: Purpose, now_s: u64) -> Result<String, &'stat
         }
     }
 
-    match (day(text, now_s), purpose) {
+    match (parse_day(text, now_s), purpose) {
         (Some(start_s), Purpose::From) => Ok(rfc3339::seconds(start_s)),
         (Some(start_s), Purpose::To | Purpose::Expiry) => {
             Ok(rfc3339::millis((start_s + DAY_S) * 1_000 - 1))
         }
-        (None, _) => relative(text, purpose, now_s).map(rfc3339::seconds).ok_or(
+        (None, _) => parse_relative(text, purpose, now_s).map(rfc3339::seconds).ok_or(
             "must be a duration such as 2h or 30d, a date such as 2026-07-01, or a time such as \
              2026-07-01T14:00:00Z",
         ),
@@ -74,7 +74,7 @@ pub fn moment(text: &str, purpose: Purpose, now_s: u64) -> Result<String, &'stat
 }
 
 /// Returns the first second of the given day.
-fn day(text: &str, now_s: u64) -> Option<u64> {
+fn parse_day(text: &str, now_s: u64) -> Option<u64> {
     let today = now_s - now_s % DAY_S;
     match text {
         "yesterday" => today.checked_sub(DAY_S),
@@ -84,19 +84,19 @@ fn day(text: &str, now_s: u64) -> Option<u64> {
     }
 }
 
-fn relative(text: &str, purpose: Purpose, now_s: u64) -> Option<u64> {
+fn parse_relative(text: &str, purpose: Purpose, now_s: u64) -> Option<u64> {
     match text.parse::<u64>() {
         Ok(ms) if ms >= UNIX_TIME_MIN_S * 1_000 => Some(ms / 1_000),
         Ok(seconds) => (seconds >= UNIX_TIME_MIN_S).then_some(seconds),
         // The API has millisecond precision, so round up to include events from the current second.
         _ if text == "now" => Some(now_s + 1),
         _ if purpose == Purpose::Expiry => {
-            Some(now_s.saturating_add(with_units(text.trim_start_matches("in "))?))
+            Some(now_s.saturating_add(parse_with_units(text.trim_start_matches("in "))?))
         }
         _ => {
             let text =
                 text.trim_start_matches("now").trim_start_matches("last").trim_start_matches('-');
-            Some(now_s.saturating_sub(with_units(text.trim_end_matches("ago"))?))
+            Some(now_s.saturating_sub(parse_with_units(text.trim_end_matches("ago"))?))
         }
     }
 }

@@ -24,7 +24,8 @@ pub fn failure(mut error: Error, program: &Command, arguments: &[String]) -> Fai
         }
     }
 
-    // clap's own tips repeat the raw argument, to suggest passing it after `--`.
+    // Remove clap's own tips, which repeat the unsanitized argument to suggest passing it after
+    // `--`.
     error.remove(ContextKind::Suggested);
     if let Some(tip) = tip(&error, arguments) {
         error.remove(ContextKind::SuggestedArg);
@@ -36,7 +37,8 @@ pub fn failure(mut error: Error, program: &Command, arguments: &[String]) -> Fai
     Failure::new(Exit::Usage, message.trim_start_matches("error: ").trim_end())
 }
 
-/// Returns a tip if the user passed a flag that is deliberately unsupported, or a tool as a verb.
+/// Returns a tip for two mistakes: passing a flag that is deliberately unsupported, and running
+/// `authrai call TOOL` without `decide`.
 fn tip(error: &Error, arguments: &[String]) -> Option<&'static str> {
     if error.kind() == ErrorKind::InvalidSubcommand
         && arguments.first().is_some_and(|noun| noun == "call")

@@ -1,13 +1,15 @@
-//! Carries a call's JSON inside a [`Value`], which would sort its members and round its numbers.
+//! Preserves the exact JSON of a tool call inside a [`Value`].
 //!
-//! The text is wrapped in a placeholder object, and [`expanded`] puts it back.
+//! Parsing the call into a `Value` would sort its members and round its numbers. Instead, its text
+//! is stored in a placeholder object, which [`expanded`] replaces with the original JSON.
 
 use authrai_token::{arguments::ORDER_ID_PREFIX, verbatim::Verbatim};
 use serde_json::{Value, json};
 
 /// The field that holds a call.
 pub const DETAILS: &str = "authorization_details";
-/// A placeholder's only member. Nodes reject names with this prefix, so no agent can forge one.
+/// The name of a placeholder's only member. Nodes reject member names with this prefix, so an agent
+/// cannot forge a placeholder.
 const PLACEHOLDER: &str = "$serde_json::private::verbatim";
 
 /// Returns a placeholder for valid JSON.
@@ -20,7 +22,8 @@ pub fn unwrapped(value: &Value) -> Option<Verbatim<'_>> {
     Verbatim::parse(value.get(PLACEHOLDER)?.as_str()?)
 }
 
-/// Replaces the calls in a token, an approval or a list of them with their text in `source`.
+/// Replaces each call in `document` with a placeholder that holds the call's original text from
+/// `source`. The document is a token, an approval, or a list of either.
 pub fn keep_calls(document: &mut Value, source: &str) {
     if source.contains(DETAILS)
         && let Some(source) = Verbatim::parse(source)
@@ -63,7 +66,8 @@ pub fn expanded(value: &Value) -> Verbatim<'_> {
     }
 }
 
-/// Returns the JSON of the call in `details`, without a `call_id` that only binds member order.
+/// Returns the JSON of the call in `details`. Omits the `call_id` if it was generated only to bind
+/// the order of the call's members.
 pub fn for_reviewer(details: &Value) -> String {
     let mut details = expanded(details);
     if let Verbatim::Array(calls) = &mut details

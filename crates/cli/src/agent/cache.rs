@@ -40,8 +40,8 @@ pub struct Cache {
 }
 
 impl Cache {
-    /// Locates the cache file for a request. Returns `None` without a private runtime directory or
-    /// a fingerprint.
+    /// Locates the cache file for a request. Returns `None` if there is no private runtime
+    /// directory, or if the identity has no fingerprint.
     pub fn of(issuer: &str, identity: &Identity, parameters: &Value) -> Option<Self> {
         let dir = std::env::var_os("XDG_RUNTIME_DIR").filter(|dir| !dir.is_empty())?;
         let dir = PathBuf::from(dir).join("authrai");

@@ -68,12 +68,12 @@ pub fn command() -> Command {
 ///
 /// # Errors
 ///
-/// Unless the call is allowed.
+/// If the request fails or the call is not allowed.
 pub async fn run(flags: &ArgMatches) -> Result<(), Failure> {
     let token = pasted::secret_or_input(text(flags, "token").unwrap_or_default())?;
     let transport = transport(flags)?;
 
-    let mut body = body(flags)?;
+    let mut body = build_body(flags)?;
     body["target_service"] = resource(flags).await?.into();
     tenant::complete(flags, &mut body).await?;
 
@@ -82,7 +82,7 @@ pub async fn run(flags: &ArgMatches) -> Result<(), Failure> {
         .access_token(&token);
     let response = transport.call(request).await?;
 
-    let outcome = model::parse(&response).and_then(|decision| outcome(&decision));
+    let outcome = model::parse(&response).and_then(|decision| require_allowed(&decision));
     match text(flags, "format") {
         Some("json") => print(&format!("{response:#}\n"))?,
         _ if outcome.is_ok() => print("The call is allowed.\n")?,
@@ -105,10 +105,10 @@ fn transport(flags: &ArgMatches) -> Result<Transport, Failure> {
     http::transport(&access.url, access.ca_file.as_deref())
 }
 
-fn body(flags: &ArgMatches) -> Result<Value, Failure> {
+fn build_body(flags: &ArgMatches) -> Result<Value, Failure> {
     let mut body = json!({
         "tool": text(flags, "tool"),
-        "arguments": arguments(text(flags, "arguments").unwrap_or_default())?,
+        "arguments": parse_arguments(text(flags, "arguments").unwrap_or_default())?,
         "required_scope": scope(flags).split_whitespace().collect::<Vec<_>>(),
         "attempt_id": hex::encode(*secrets::random::<16>()),
     });
@@ -126,8 +126,9 @@ fn body(flags: &ArgMatches) -> Result<Value, Failure> {
     Ok(body)
 }
 
-/// Parses strictly, so that a duplicate name cannot hide a value from the node.
-fn arguments(given: &str) -> Result<Value, Failure> {
+/// Parses `--arguments`. Duplicate JSON keys are rejected, because they could hide a value from the
+/// node.
+fn parse_arguments(given: &str) -> Result<Value, Failure> {
     let bytes = match given.strip_prefix('@') {
         Some(path) => std::fs::read(path).map_err(|error| unreadable(&path, &error))?,
         None => given.into(),
@@ -139,7 +140,7 @@ fn arguments(given: &str) -> Result<Value, Failure> {
     Ok(verbatim::wrap(&String::from_utf8_lossy(&bytes)))
 }
 
-fn outcome(response: &CallDecision) -> Result<(), Failure> {
+fn require_allowed(response: &CallDecision) -> Result<(), Failure> {
     let message = untrusted::line(response.message.as_deref().unwrap_or_default());
     let (exit, message) = match response.decision.as_deref() {
         Some("allowed") => return Ok(()),

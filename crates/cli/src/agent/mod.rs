@@ -1,8 +1,9 @@
 //! Commands that agents run: `authrai token` gets a token, `authrai delegate` exchanges one, and
 //! `authrai call decide` makes a call with one.
 //!
-//! They need no API key. The agent authenticates to its organization's authorization server, and
-//! both are configured through environment variables. The `authrai_client` crate does the work.
+//! These commands need no API key, because the agent authenticates to its organization's
+//! authorization server. Environment variables supply the agent's credentials and the server's URL.
+//! The `authrai_client` crate implements the protocol.
 
 mod cache;
 pub mod call;
@@ -28,8 +29,8 @@ use super::{
     pasted, remote, times,
 };
 
-/// Timeout for verifying a cached token. On timeout the token is printed anyway, since no node
-/// could replace it.
+/// Timeout for verifying a cached token. If no node responds in time, the cached token is printed
+/// anyway, because a request for a new one would fail too.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(3);
 
 const WITH_API_KEY: &str =
@@ -96,12 +97,13 @@ fn with_request(command: Command) -> Command {
 ///
 /// If no token is issued.
 pub async fn token(flags: &ArgMatches) -> Result<(), Failure> {
-    let (transport, issuer) = connect(flags).map_err(or_with_api_key)?;
-    let identity = identity()?;
-    let helper = helper(flags).await?;
+    let (transport, issuer) = connect(flags).map_err(add_api_key_hint)?;
+    let identity = read_identity()?;
+    let helper = resolve_may_act(flags).await?;
     let resource = resource(flags).await?;
 
-    // An action-bound token cannot be reused, and its details may contain personal data.
+    // Do not cache a token that is bound to one action. It cannot be reused, and its details may
+    // contain personal data.
     let is_bound = flags.get_flag("single-use") || flags.contains_id("authorization-details");
     let parameters = json!([scope(flags), resource, helper, flags.get_one::<u64>("ttl")]);
     let cache = if is_bound { None } else { Cache::of(&issuer, &identity, &parameters) };
@@ -109,7 +111,7 @@ pub async fn token(flags: &ArgMatches) -> Result<(), Failure> {
         && let Some(response) = cache.as_ref().and_then(Cache::read)
         && !is_rejected(&transport, &response).await
     {
-        return show(&response, flags);
+        return print_token(&response, flags);
     }
 
     let agent = Agent::new(transport, &issuer, identity)?;
@@ -117,7 +119,7 @@ pub async fn token(flags: &ArgMatches) -> Result<(), Failure> {
     if let Some(cache) = cache {
         cache.write(&response);
     }
-    show(&response, flags)
+    print_token(&response, flags)
 }
 
 /// Runs `authrai delegate`.
@@ -128,31 +130,31 @@ pub async fn token(flags: &ArgMatches) -> Result<(), Failure> {
 pub async fn delegate(flags: &ArgMatches) -> Result<(), Failure> {
     let subject = pasted::secret_or_input(text(flags, "subject-token").unwrap_or_default())?;
     let (transport, issuer) = connect(flags)?;
-    let agent = Agent::new(transport, &issuer, identity()?)?;
+    let agent = Agent::new(transport, &issuer, read_identity()?)?;
     let resource = resource(flags).await?;
-    let helper = helper(flags).await?;
+    let helper = resolve_may_act(flags).await?;
 
     let response = request_token(agent.acting_for(&subject), resource, helper, flags).await?;
-    show(&response, flags)
+    print_token(&response, flags)
 }
 
 /// Reads the agent's identity from the environment.
-fn identity() -> Result<Identity, Failure> {
+fn read_identity() -> Result<Identity, Failure> {
     let id = std::env::var("AUTHRAI_CLIENT_ID").unwrap_or_default();
     if !id.is_empty() && !id.starts_with("agent_") && !id.contains("://") {
         let message = "AUTHRAI_CLIENT_ID must be an agent ID. Run `authrai agent list` to find it";
         return Err(Failure::new(Exit::Usage, message));
     }
 
-    Identity::from_env().map_err(|error| or_with_api_key(error.into()))
+    Identity::from_env().map_err(|error| add_api_key_hint(error.into()))
 }
 
-fn or_with_api_key(Failure { exit, message }: Failure) -> Failure {
+fn add_api_key_hint(Failure { exit, message }: Failure) -> Failure {
     Failure::new(exit, format!("{message}\n{WITH_API_KEY}"))
 }
 
 /// Resolves `--may-act` to an agent ID.
-async fn helper(flags: &ArgMatches) -> Result<Option<String>, Failure> {
+async fn resolve_may_act(flags: &ArgMatches) -> Result<Option<String>, Failure> {
     let Some(given) = text(flags, "may-act") else { return Ok(None) };
     remote::id_of_agent(flags, given).await.map(Some)
 }
@@ -218,7 +220,7 @@ fn token_failure(error: authrai_client::Error) -> Failure {
     Failure::new(exit, remote::translated(message))
 }
 
-fn show(response: &Value, flags: &ArgMatches) -> Result<(), Failure> {
+fn print_token(response: &Value, flags: &ArgMatches) -> Result<(), Failure> {
     let token = model::parse::<TokenResponse>(response)?.access_token;
     print(&match text(flags, "format").unwrap_or_default() {
         "json" => format!("{response:#}\n"),

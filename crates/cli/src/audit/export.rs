@@ -73,7 +73,8 @@ pub async fn run(out: &Path, format: Option<Format>, flags: &ArgMatches) -> Resu
     print(&format!("\nTo verify: {command} --key {}\n", quoted(key.to_string())))
 }
 
-/// Returns an export's closing signed checkpoint and the position of its first event.
+/// Returns the signed checkpoint at which an export ends, and the `seq` of the export's first
+/// event.
 fn bounds(response: &Response) -> Option<(String, u64)> {
     let headers = response.headers();
     let note = STANDARD.decode(headers.get("authrai-checkpoint")?).ok()?;

@@ -51,7 +51,8 @@ pub fn rejected(name: &dyn Display, why: &dyn Display) -> Failure {
     Failure::new(Exit::Negative, untrusted::line(&format!("{name}: {why}")))
 }
 
-/// Reads an input no larger than a receipt. A larger one is rejected without being read in full.
+/// Reads a small text input. Stops one byte past the maximum size of a receipt, so that the parser
+/// can reject an oversized input without all of it being read.
 pub fn read_short(file: impl Read, name: &dyn Display) -> Result<String, Failure> {
     let mut bytes = Vec::new();
     file.take(RECEIPT_MAX_BYTES as u64 + 1)

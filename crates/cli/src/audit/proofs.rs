@@ -100,9 +100,11 @@ pub async fn checkpoint(flags: &ArgMatches) -> Result<(), Failure> {
 /// Runs `authrai audit proof`.
 pub async fn receipt(seq: u64, source: Source, flags: &ArgMatches) -> Result<(), Failure> {
     print(&match source.open(flags).await? {
-        Some(chain) => {
-            chain.receipt(seq).await.map_err(|error| explained(error, &chain))?.to_string()
-        }
+        Some(chain) => chain
+            .receipt(seq)
+            .await
+            .map_err(|error| explain_archive_error(error, &chain))?
+            .to_string(),
         None => get(flags, receipt_request(seq)).await?,
     })
 }
@@ -120,8 +122,10 @@ pub async fn consistency(
 
     let proof = match source.open(flags).await? {
         Some(chain) => {
-            let (hashes, _) =
-                chain.consistency(from, to).await.map_err(|error| explained(error, &chain))?;
+            let (hashes, _) = chain
+                .consistency(from, to)
+                .await
+                .map_err(|error| explain_archive_error(error, &chain))?;
             let hashes: Vec<_> = hashes.iter().map(|hash| STANDARD.encode(hash)).collect();
             json!({"from": from, "to": to, "hashes": hashes})
         }
@@ -135,7 +139,7 @@ pub async fn consistency(
 }
 
 /// If the archive is missing an event, explains which events it has.
-fn explained(error: ArchivedChainError, chain: &ArchivedChain) -> Failure {
+fn explain_archive_error(error: ArchivedChainError, chain: &ArchivedChain) -> Failure {
     let ArchivedChainError::NotArchived(_) = error else { return error.into() };
 
     let contents = match chain.objects().first() {

@@ -96,8 +96,8 @@ impl Verify {
         self.key.as_ref().map_or(&[], |Keys(keys)| keys)
     }
 
-    /// Returns the `--checkpoint` checkpoint, provided a trusted key signed it for the expected
-    /// log.
+    /// Reads the file given by `--checkpoint`. Fails unless the checkpoint is signed by a trusted
+    /// key and belongs to the expected log.
     fn checkpoint(&self) -> Result<Option<Checkpoint>, Failure> {
         let Some(path) = &self.checkpoint else { return Ok(None) };
         let checkpoint = Checkpoint::open(&read_note(path)?, self.keys())

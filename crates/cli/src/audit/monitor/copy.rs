@@ -1,7 +1,8 @@
 //! Keeps a copy of the events out of the operator's reach, in export format.
 //!
-//! Each origin has its own file, so events that a restore loses stay in the copy. New events are
-//! staged until they have been checked, and the file is never truncated.
+//! Each origin has its own file, so the copy keeps any events that are lost when the cluster is
+//! restored from a backup. New events are staged until they have been checked, and the file is
+//! never truncated.
 
 use std::{
     fs::{self, File},
@@ -59,9 +60,10 @@ impl EventCopy {
     }
 
     /// Returns the position before the oldest event on `node`. If earlier events were pruned, also
-    /// saves that event's receipt for offline verification.
+    /// saves the oldest event's receipt, which is needed to verify the copy offline.
     pub async fn start(&self, node: &Node) -> Result<Result<Copied, Alarm>, Failure> {
-        let head = match node.retained(true).await {
+        let has_events = true;
+        let head = match node.retained(has_events).await {
             Ok((_, Some(first))) if first.index > 0 => {
                 self.write_beside("tlog-proof", &first.to_string())?;
                 receipt::head_before(&first).map_err(|why| node.invalid("its oldest event", &why))

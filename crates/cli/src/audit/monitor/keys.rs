@@ -1,5 +1,5 @@
-//! Decides which key the monitor trusts: the first it sees, one the user supplies, or one that
-//! cosigns a checkpoint with the pinned key.
+//! Decides which key the monitor trusts. That is the first key it sees, a key that the user
+//! supplies, or a new key that has signed a checkpoint together with the pinned key.
 
 use std::slice;
 
@@ -23,9 +23,9 @@ pub fn signer(keys: &[VerifierKey], note: &str) -> Result<(VerifierKey, Signed),
 
 /// Verifies a note for the log in `memory`, or returns why it was rejected.
 ///
-/// A key may have been replaced because it was stolen. A replaced key is therefore accepted only
-/// from a node that lags behind the saved checkpoint, or when the user accepts a restore, which
-/// brings back the backup's keys.
+/// A key may have been replaced because it was stolen, so a replaced key is accepted in only two
+/// cases. Either the checkpoint is no larger than the saved one, as on a lagging node, or the user
+/// accepts a restore, which brings back the backup's keys.
 pub fn open(memory: &MonitorState, note: &str, accepts_restore: bool) -> Result<Signed, String> {
     let (key, signed) = signer(&memory.keys(), note).map_err(|why| match why {
         tlog::Error::UnknownSigner => format!(
@@ -56,6 +56,7 @@ pub async fn successor(
     node: &Node,
     note: &str,
 ) -> Result<Option<VerifierKey>, Alarm> {
+    // Each signature line in a signed note starts with an em dash.
     let has_several_signatures = note.matches("\n\u{2014} ").count() > 1;
     if !has_several_signatures || Signed::open(note, slice::from_ref(&memory.key)).is_err() {
         return Ok(None);

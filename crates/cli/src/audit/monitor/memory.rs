@@ -73,9 +73,11 @@ pub struct MonitorState {
     pub replaced_keys: Vec<VerifierKey>,
     /// The largest checkpoint proved to extend all earlier ones.
     pub checkpoint: Signed,
-    /// A sample of earlier checkpoints, largest first, used to check how much a restored log kept.
+    /// A sample of earlier checkpoints, largest first. After a restore, they show how many of the
+    /// old events are still in the log.
     pub earlier: Vec<Signed>,
-    /// Persisted across runs, so that a node cannot retract a checkpoint by withholding its proof.
+    /// Checkpoints that still need a consistency proof. They are persisted across runs, so that a
+    /// node cannot retract a checkpoint by withholding its proof.
     pub owed: Vec<PendingProof>,
     /// The head of the fetched events.
     pub events: Head,
@@ -112,9 +114,10 @@ impl MonitorState {
         self.replaced_keys.truncate(MONITOR_KEYS_MAX);
     }
 
-    /// Saves a checkpoint that extends the current one. Earlier checkpoints are bucketed by the
-    /// log2 of their distance from it, and only the oldest in each bucket is kept, so at most 65
-    /// remain.
+    /// Saves a checkpoint that extends the current one.
+    ///
+    /// Earlier checkpoints are grouped into buckets by the log2 of their distance from the new one.
+    /// Only the oldest in each bucket is kept, so at most 65 remain.
     pub fn advance(&mut self, checkpoint: Signed) {
         let size = checkpoint.tree.size;
         let previous = std::mem::replace(&mut self.checkpoint, checkpoint);

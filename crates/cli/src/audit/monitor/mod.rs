@@ -130,8 +130,8 @@ impl Monitor {
         }
     }
 
-    /// Fails unless all `alarms` are transient: lagging nodes may catch up, and with `--every` an
-    /// unreachable node may return within `--patience`.
+    /// Prints `alarms` if they are all transient, and fails otherwise. A lagging node is a
+    /// transient problem. With `--every`, so is an unreachable node, until `--patience` runs out.
     fn report_alarms(&self, alarms: &[Alarm], since: Instant) -> Result<(), Failure> {
         let lines: Vec<_> =
             alarms.iter().map(|alarm| untrusted::line(&alarm.to_string())).collect();

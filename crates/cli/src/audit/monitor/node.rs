@@ -87,8 +87,8 @@ impl Node {
         Ok(serde_json::from_str(&text).ok())
     }
 
-    /// Returns the node's retention report. If the log `has_events`, also returns the oldest
-    /// event's unverified receipt, which shows that the node still has it.
+    /// Returns the node's retention report. If the log `has_events`, also returns the unverified
+    /// receipt of the oldest event, as evidence that the node still has that event.
     pub async fn retained(&self, has_events: bool) -> Result<(Retained, Option<Receipt>), Alarm> {
         let what = "its retention report";
 

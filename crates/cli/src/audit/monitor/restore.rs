@@ -15,10 +15,11 @@ use crate::model::{self, ClusterRestoredEvent};
 pub enum Restore {
     /// Every event that the monitor has seen.
     Complete,
-    /// The first `kept` events are proved identical. `account` explains the rest to the user.
+    /// The first `kept` events are proved identical. `account` is a message that tells the user
+    /// what happened to the later events.
     Lossy { kept: u64, account: String },
-    /// The new log claims to continue the old one from this checkpoint or later, but is
-    /// inconsistent with it.
+    /// The new log claims to contain all the events of the `refuted` checkpoint, but is
+    /// inconsistent with that checkpoint.
     Forged { refuted: Signed, proof: Option<String> },
 }
 
@@ -30,7 +31,7 @@ pub fn is_same_tenant(left: &str, right: &str) -> bool {
     }
 }
 
-/// Examines `new`, a checkpoint served by `node`.
+/// Determines how much of the old log is contained in `new`, a checkpoint served by `node`.
 pub async fn examine(
     memory: &MonitorState,
     prover: &Prover,

@@ -1,8 +1,9 @@
 //! Pins a log's retention and detects events that were pruned early.
 //!
-//! Consistency proofs survive pruning, so they cannot reveal that history was erased, but the age
-//! of the pruned events can. `audit.pruned` reports that age, and the monitor's own record of the
-//! log's size over time exposes a false report or a clock that was set ahead.
+//! Consistency proofs remain valid after pruning, so they cannot reveal that history was erased too
+//! early. The monitor therefore checks the age of the pruned events, which the `audit.pruned` event
+//! reports. It also records the log's size over time, to detect a false report or a cluster clock
+//! that was set ahead.
 
 use authrai_audit::period;
 use authrai_core::{Millis, Seconds, audit::Retention, rfc3339};
@@ -52,7 +53,8 @@ fn last_pruned(page: &AuditPage) -> Option<(Millis, Millis)> {
 pub struct PinnedRetention {
     /// `None` means forever.
     seconds: Option<Seconds>,
-    /// Any pruning before this event was on time, was accepted, or predates the first run.
+    /// Events before this `seq` may be missing without raising an alarm. They were pruned on
+    /// schedule or before the monitor's first run, or the user accepted their loss.
     first_seq: u64,
     /// Observed log sizes with their local timestamps, oldest first.
     sizes: Vec<(u64, Millis)>,
@@ -111,7 +113,8 @@ impl PinnedRetention {
         let Some(kept_ms) = self.kept_ms() else { return true };
         let Some((at, pruned_at)) = report.last_pruned else { return true };
 
-        // The last pruned event occurred after any sample in which the log was still shorter.
+        // If a sample does not yet include the last pruned event, that event must have occurred
+        // after the sample was taken. This limits its age regardless of what the node reports.
         let sample = self.sizes.iter().rfind(|(size, _)| *size < report.first_seq - 1);
         let earliest = sample.map_or(0, |(_, seen)| seen.saturating_sub(MONITOR_LAG_MAX_MS));
         let local_age = now.saturating_sub(at.max(earliest)) + MONITOR_CLOCK_SKEW_MAX_MS;

@@ -90,7 +90,8 @@ impl Watch {
         Ok(if alarms.is_empty() { Ok(memory.checkpoint.tree) } else { Err(alarms) })
     }
 
-    /// Pins a key that signed `note`, on first use or if `--key` names no previously pinned key.
+    /// Returns the state with a pinned key. Pins the key that signed `note` if this is the first
+    /// run, or if none of the keys in `--key` has been pinned before.
     async fn with_key(
         &self,
         memory: Option<MonitorState>,
@@ -116,6 +117,7 @@ impl Watch {
     }
 }
 
+/// Returns whether `alarm` casts doubt on the log's contents. An unreachable node does not.
 const fn is_doubt(alarm: &Alarm) -> bool {
     !matches!(alarm, Alarm::Unreachable(_))
 }
@@ -142,7 +144,8 @@ impl<'a> Round<'a> {
 
         self.follow_origin().await?;
         self.mark_pending();
-        // Save now, because a node could stall until this process is killed.
+        // Save the pending checkpoints before requesting proofs. Otherwise a node could make the
+        // monitor forget them by stalling until this process is killed.
         self.save()?;
 
         self.advance().await;
@@ -184,7 +187,7 @@ impl<'a> Round<'a> {
         let other = self.shown.iter().find(|(_, signed)| signed.tree.origin != old);
         let Some((node, new)) = other.cloned() else { return Ok(()) };
 
-        match self.restored(node, &new).await {
+        match self.follow_restore(node, &new).await {
             Ok(account) => {
                 self.save()?;
                 print(&format!("The log {old} continues as {}. {account}.\n", new.tree.origin))?;
@@ -198,7 +201,7 @@ impl<'a> Round<'a> {
 
     /// Saves `new`, a checkpoint of a different origin, and describes what happened to the old
     /// events.
-    async fn restored(&mut self, node: &Node, new: &Signed) -> Result<String, Alarm> {
+    async fn follow_restore(&mut self, node: &Node, new: &Signed) -> Result<String, Alarm> {
         let old = &self.memory.checkpoint;
         let origin = &new.tree.origin;
         let change = format!("{} shows the log {origin} instead of {}", node.url, old.tree.origin);
@@ -251,7 +254,8 @@ impl<'a> Round<'a> {
     fn mark_pending(&mut self) {
         let mut offered: Vec<_> = self.shown.iter().map(|(_, signed)| signed.clone()).collect();
         for note in &self.watch.notes {
-            let why = match keys::open(&self.memory, note, false) {
+            let accepts_restore = false;
+            let why = match keys::open(&self.memory, note, accepts_restore) {
                 Ok(signed) if signed.tree.origin == self.memory.checkpoint.tree.origin => {
                     offered.push(signed);
                     continue;
@@ -275,13 +279,14 @@ impl<'a> Round<'a> {
         }
     }
 
-    /// Requests a proof from every node with a larger tree, and saves the largest proved one. The
-    /// others stay pending, since two trees can extend the same tree and still differ.
+    /// Requests a proof from every node whose tree is larger than the saved one, and saves the
+    /// largest tree that is proved. The other trees stay pending, since two trees can extend the
+    /// same tree and still conflict with each other.
     async fn advance(&mut self) {
         let start = self.memory.checkpoint.clone();
         for (node, signed) in self.shown.clone() {
             if signed.tree.size > start.tree.size
-                && self.demand(node, &start, &signed).await
+                && self.demand_proof(node, &start, &signed).await
                 && signed.tree.size > self.memory.checkpoint.tree.size
             {
                 self.memory.settle(&signed.tree);
@@ -293,7 +298,7 @@ impl<'a> Round<'a> {
     /// Requests proofs that the pending checkpoints are prefixes of the saved one.
     async fn settle_prefixes(&mut self) {
         let remembered = self.memory.checkpoint.clone();
-        let holder = self.showing(&remembered.tree).next().map(|(node, _)| *node);
+        let holder = self.nodes_serving(&remembered.tree).next().map(|(node, _)| *node);
 
         for PendingProof { checkpoint, .. } in self.memory.owed.clone() {
             // Trees of the same size are compared without a request, so any node will do.
@@ -303,7 +308,7 @@ impl<'a> Round<'a> {
                 Ordering::Greater => None,
             };
             if let Some(node) = node
-                && self.demand(node, &remembered, &checkpoint).await
+                && self.demand_proof(node, &remembered, &checkpoint).await
             {
                 self.memory.settle(&checkpoint.tree);
             }
@@ -311,7 +316,7 @@ impl<'a> Round<'a> {
     }
 
     /// Returns whether `node` proves that the smaller of two trees is a prefix of the other.
-    async fn demand(&mut self, node: &Node, remembered: &Signed, offered: &Signed) -> bool {
+    async fn demand_proof(&mut self, node: &Node, remembered: &Signed, offered: &Signed) -> bool {
         let mut trees = [&remembered.tree, &offered.tree];
         trees.sort_by_key(|tree| tree.size);
         let [smaller, larger] = trees;
@@ -320,7 +325,7 @@ impl<'a> Round<'a> {
             Ok(Verdict::Proved) => return true,
             Ok(Verdict::Refuted(proof)) => {
                 self.memory.settle(&offered.tree);
-                let source = self.showing(&offered.tree).next();
+                let source = self.nodes_serving(&offered.tree).next();
                 Alarm::Fork(format!(
                     "the checkpoint with {} events{} is inconsistent with the saved one with {}: \
                      the history of {} was changed. {}",
@@ -345,7 +350,7 @@ impl<'a> Round<'a> {
         let size = checkpoint.tree.size;
         let saved = remembered.tree.size;
 
-        let what = if size < saved && self.showing(&remembered.tree).next().is_none() {
+        let what = if size < saved && self.nodes_serving(&remembered.tree).next().is_none() {
             format!("the log was truncated: a node showed {size} events, and none shows {saved}")
         } else {
             format!(
@@ -366,9 +371,9 @@ impl<'a> Round<'a> {
         }
     }
 
-    /// Pins the key's successor if it signed the saved tree.
+    /// Pins the successor of the current key, if that successor has signed the saved tree.
     async fn follow_key(&mut self) {
-        let showing: Vec<_> = self.showing(&self.memory.checkpoint.tree).cloned().collect();
+        let showing: Vec<_> = self.nodes_serving(&self.memory.checkpoint.tree).cloned().collect();
         for (node, signed) in showing {
             match keys::successor(&self.memory, node, &signed.note).await {
                 Ok(Some(key)) => {
@@ -413,7 +418,7 @@ impl<'a> Round<'a> {
     async fn copy_events(&mut self) -> Result<(), Failure> {
         let Some(directory) = &self.watch.rules.copy else { return Ok(()) };
         let signed = self.memory.checkpoint.clone();
-        let Some(&(node, _)) = self.showing(&signed.tree).next() else { return Ok(()) };
+        let Some(&(node, _)) = self.nodes_serving(&signed.tree).next() else { return Ok(()) };
         if signed.tree.size == 0 {
             return Ok(());
         }
@@ -443,7 +448,8 @@ impl<'a> Round<'a> {
         Ok(())
     }
 
-    /// Holds every node to the pinned retention. A longer one is pinned once all nodes report it.
+    /// Checks every node against the pinned retention. If all nodes report a longer retention, pins
+    /// that instead.
     async fn check_retention(&mut self, started: Millis) {
         let reports = self.retention_reports().await;
         let shortest = reports
@@ -501,7 +507,7 @@ impl<'a> Round<'a> {
     }
 
     /// Returns the nodes that served `tree` in this round.
-    fn showing(&self, tree: &Checkpoint) -> impl Iterator<Item = &(&'a Node, Signed)> {
+    fn nodes_serving(&self, tree: &Checkpoint) -> impl Iterator<Item = &(&'a Node, Signed)> {
         self.shown.iter().filter(move |(_, signed)| signed.tree == *tree)
     }
 
