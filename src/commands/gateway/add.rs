@@ -1,4 +1,5 @@
-//! `authrai gateway add`: from an upstream's URL or command to a protected URL.
+//! `authrai gateway add`: takes an upstream's URL or command, and gives it a protected URL on the
+//! gateway.
 
 use std::path::{Path, PathBuf};
 
@@ -28,7 +29,8 @@ use super::{
     setup::{Setup, SetupFlags},
 };
 
-/// The arguments that make no sense for a command.
+/// The arguments that apply only to an upstream with a URL, not to one that is started by a
+/// command.
 const URL_ONLY: [&str; 9] = [
     "upstream_url",
     "http",
@@ -93,7 +95,8 @@ pub struct Add {
     openapi: OpenApiFlags,
 }
 
-/// Runs `authrai gateway add`. A failure leaves the files as they were, so it can be repeated.
+/// Runs `authrai gateway add`. A failure leaves the files as they were, so the command can be
+/// rerun.
 pub async fn run(add: &Add, flags: &ArgMatches) -> Result<(), Failure> {
     let name = add.name.as_str();
     check_name(name).map_err(|error| usage(&error.0))?;
@@ -135,7 +138,7 @@ impl Add {
         !self.secret_env.is_empty() || self.secret_file.is_some()
     }
 
-    /// Returns the keys that say how to reach the upstream.
+    /// Builds the upstream's `gateway.yaml` entry, with the settings needed to connect to it.
     fn entry(&self) -> Result<Entry, Failure> {
         match (&self.upstream_url, self.command_line.as_slice()) {
             (Some(url), _) => self.url_entry(url),
@@ -214,7 +217,7 @@ impl Add {
         Ok(entry)
     }
 
-    /// Returns the command's `env`. Errors quote no value, since it may be a secret.
+    /// Builds the command's `env` setting. Errors never include a value, since it may be a secret.
     fn variables(&self, cwd: &Path) -> Result<Map<String, Value>, Failure> {
         let mut env = Map::new();
         for variable in &self.secret_env {
@@ -372,7 +375,7 @@ impl Add {
 /// The result of the first contact with an upstream.
 enum Contact {
     Tools(Draft),
-    /// It needs personal accounts, with this value of `accounts`.
+    /// The upstream needs personal accounts. Holds the value for its `accounts` setting.
     Accounts(Value),
 }
 

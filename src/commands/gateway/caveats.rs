@@ -1,4 +1,5 @@
-//! Warns about what will not work through the gateway, and about keys that would be committed.
+//! Warns about features that will not work through the gateway, and about keys that would end up in
+//! version control.
 
 use authrai_cli::output;
 use authrai_gateway::{
@@ -12,7 +13,8 @@ use url::Url;
 
 use super::command_line::CommandLine;
 
-/// Where MCP Apps, its draft, and OpenAI's Apps SDK name the resource that displays a tool's result.
+/// JSON pointers to the URI of the resource that displays a tool's result. MCP Apps, its earlier
+/// draft, and OpenAI's Apps SDK each use a different field.
 const VIEW_POINTERS: [&str; 3] =
     ["/_meta/ui/resourceUri", "/_meta/ui~1resourceUri", "/_meta/openai~1outputTemplate"];
 
@@ -38,7 +40,7 @@ impl Caveats<'_> {
         }
     }
 
-    /// Warns if the URL may contain a key, without printing it.
+    /// Warns if the URL may contain a key. The warning does not include the URL.
     pub fn of_url(&self) {
         let url = self.config.upstreams[self.name].plain_url();
         let Some(Ok(url)) = url.map(Url::parse) else { return };
@@ -56,7 +58,8 @@ impl Caveats<'_> {
         }
     }
 
-    /// Warns about tools that need MCP tasks or closed resources, unless the `old` pins hid them.
+    /// Warns about tools that need MCP tasks, or that need MCP resources that the gateway does not
+    /// expose. Skips tools that were already hidden in the `old` pins.
     pub fn of_tools(&self, old: &Pins, pins: &Pins) {
         let settings = old.settings(self.name);
         let mut with_views = Vec::new();
@@ -92,7 +95,8 @@ impl Caveats<'_> {
         }
     }
 
-    /// Warns about the server's `capabilities` that the pins neither open nor explicitly hide.
+    /// Warns if the server offers resources or prompts, and the pins neither expose nor explicitly
+    /// hide them.
     pub fn of_features(&self, capabilities: &Value, pins: &Pins) {
         for (feature, settings) in [("resources", &pins.resources), ("prompts", &pins.prompts)] {
             if capabilities[feature].is_object() && settings.is_none() {
@@ -103,7 +107,8 @@ impl Caveats<'_> {
     }
 
     fn how_to_open(&self, feature: &str, pins: &Pins) -> String {
-        // Callers do not have the read scope unless a tool needs it.
+        // Suggest a scope that a visible tool already uses, preferably the read scope. Callers
+        // would not have a scope that no tool needs.
         let read = format!("{}.read", self.name);
         let scopes = pins.tools.values().filter(|tool| !tool.hidden).map(|tool| &tool.scope);
         let scope = scalar(scopes.min_by_key(|scope| **scope != read).unwrap_or(&read));

@@ -15,7 +15,8 @@ pub const NOT_A_SANDBOX: &str = "The gateway is not a sandbox: a command runs as
     and can read its files, including other upstreams' secrets. To confine a server, start it with \
     `docker run -i` or `bwrap`.";
 
-/// Variables whose directories a server uses, but does not serve.
+/// Environment variables that name directories that a server needs to run, as opposed to
+/// directories that it exposes to callers.
 const RUNTIME_VARIABLES: [&str; 6] = ["HOME", "NODE_PATH", "PATH", "PWD", "PYTHONPATH", "TMPDIR"];
 /// The flags of package runners that take a value.
 const RUNNER_OPTIONS: &str = "-p -w --cache --default-index --directory --env-file \
@@ -30,10 +31,10 @@ pub struct CommandLine<'a> {
     args: Vec<&'a str>,
 }
 
-/// What a runner such as `npx` downloads.
+/// A package or image that a runner such as `npx` downloads.
 pub struct Package<'a> {
     pub name: &'a str,
-    /// What separates a name from an exact version.
+    /// The runner's separator between a name and an exact version, such as `@` or `==`.
     pub separator: &'static str,
 }
 
@@ -103,7 +104,8 @@ impl<'a> CommandLine<'a> {
         ["docker", "podman", "bwrap"].contains(&self.program)
     }
 
-    /// Returns whatever may be a path on this machine. A container only sees its mounts.
+    /// Returns the parts of the arguments that may be paths on this machine. For a container, only
+    /// its mounts are returned, because it cannot see other paths.
     fn paths(&self) -> Vec<&'a str> {
         if !self.is_confined() {
             return self.args.iter().copied().flat_map(pieces).collect();
@@ -153,7 +155,7 @@ pub fn reject_exposure(config: &Config, name: &str) -> Result<(), Failure> {
 
     let cwd = config.folder().join(upstream.cwd.as_deref().unwrap_or(Path::new("")));
     for path in paths.into_iter().filter(|path| !path.is_empty()) {
-        let served = resolved(&cwd.join(with_home(path)));
+        let served = resolve_path(&cwd.join(with_home(path)));
         let exposed =
             protected.iter().find(|file| file.starts_with(&served) || served.starts_with(file));
         let Some(exposed) = exposed else { continue };
@@ -186,14 +188,14 @@ fn own_files(config: &Config) -> Vec<PathBuf> {
         }
     }
 
-    let mut files = vec![resolved(&config.path)];
-    files.extend(config.upstreams.keys().map(|name| resolved(&config.tools_file(name))));
-    files.extend(relative.into_iter().map(|file| resolved(&config.folder().join(file))));
+    let mut files = vec![resolve_path(&config.path)];
+    files.extend(config.upstreams.keys().map(|name| resolve_path(&config.tools_file(name))));
+    files.extend(relative.into_iter().map(|file| resolve_path(&config.folder().join(file))));
     files
 }
 
-/// Like `canonicalize`, for a path whose end may not exist yet.
-fn resolved(path: &Path) -> PathBuf {
+/// Like `canonicalize`, but the last components of the path need not exist yet.
+fn resolve_path(path: &Path) -> PathBuf {
     let mut real = PathBuf::new();
     for component in absolute(path).components() {
         if component == Component::ParentDir {

@@ -75,7 +75,8 @@ fn free_address(path: &Path) -> SocketAddr {
     address
 }
 
-/// Returns a key of `entry` that has another value in the file's upstream of the same name.
+/// Compares `entry` with the existing upstream of the same name, and returns the first key whose
+/// value differs.
 pub fn different_key(config: &Config, entry: &Entry) -> Result<Option<&'static str>, Failure> {
     let text = read_if_present(&config.path)?.unwrap_or_default();
     let file: Value = serde_saphyr::from_str(&text).unwrap_or_default();
@@ -126,12 +127,12 @@ fn is_remote_http(url: &str) -> bool {
     Url::parse(url).is_ok_and(|url| url.scheme() == "http" && !is_loopback(&url))
 }
 
-/// Adds an upstream with these keys to the end of `upstreams`. Returns `None` unless that key
-/// starts a block.
+/// Appends an upstream with these keys to the `upstreams` section. Returns `None` if that section
+/// is missing or is not written in YAML block style.
 pub fn with_upstream(file: &str, name: &str, keys: &[(&str, Value)]) -> Option<String> {
     let mut lines: Vec<_> = file.lines().collect();
-    let start = lines.iter().position(|line| code(line) == "upstreams:")?;
-    let block = block(&lines, start);
+    let start = lines.iter().position(|line| strip_comment(line) == "upstreams:")?;
+    let block = nested_lines(&lines, start);
     let indent = block.first().map_or("  ", |first| indent_of(lines[*first]));
 
     let mut entry = format!("{indent}{}:", scalar(name));
@@ -140,10 +141,15 @@ pub fn with_upstream(file: &str, name: &str, keys: &[(&str, Value)]) -> Option<S
         match value.as_object().filter(|members| members.len() > 1) {
             Some(members) => {
                 for (member, value) in members {
-                    entry += &format!("\n{}{}: {}", indent.repeat(3), scalar(member), flow(value));
+                    entry += &format!(
+                        "\n{}{}: {}",
+                        indent.repeat(3),
+                        scalar(member),
+                        format_inline(value)
+                    );
                 }
             }
-            None => entry += &format!(" {}", flow(value)),
+            None => entry += &format!(" {}", format_inline(value)),
         }
     }
 
@@ -152,31 +158,32 @@ pub fn with_upstream(file: &str, name: &str, keys: &[(&str, Value)]) -> Option<S
     Some(lines.join("\n") + "\n")
 }
 
-/// Adds a key to the upstream `name`. Returns `None` unless the upstream is a block.
+/// Adds a key to the upstream `name`. Returns `None` if the upstream is missing or is not written
+/// in YAML block style.
 pub fn with_key(file: &str, name: &str, key: &str, value: &Value) -> Option<String> {
     let mut lines: Vec<_> = file.lines().collect();
-    let section = lines.iter().position(|line| code(line) == "upstreams:")?;
-    let upstreams = block(&lines, section);
+    let section = lines.iter().position(|line| strip_comment(line) == "upstreams:")?;
+    let upstreams = nested_lines(&lines, section);
 
     let heading = format!("{}{}:", indent_of(lines[*upstreams.first()?]), scalar(name));
-    let upstream = upstreams.into_iter().find(|&index| code(lines[index]) == heading)?;
-    let keys = block(&lines, upstream);
+    let upstream = upstreams.into_iter().find(|&index| strip_comment(lines[index]) == heading)?;
+    let keys = nested_lines(&lines, upstream);
 
-    let line = format!("{}{key}: {}", indent_of(lines[*keys.first()?]), flow(value));
+    let line = format!("{}{key}: {}", indent_of(lines[*keys.first()?]), format_inline(value));
     lines.insert(keys.last()? + 1, &line);
     Some(lines.join("\n") + "\n")
 }
 
 /// Returns the indexes of the lines that are nested under line `start`, except comments.
-fn block(lines: &[&str], start: usize) -> Vec<usize> {
+fn nested_lines(lines: &[&str], start: usize) -> Vec<usize> {
     let depth = indent_of(lines[start]).len();
     (start + 1..lines.len())
-        .filter(|&index| !code(lines[index]).is_empty())
+        .filter(|&index| !strip_comment(lines[index]).is_empty())
         .take_while(|&index| indent_of(lines[index]).len() > depth)
         .collect()
 }
 
-fn code(line: &str) -> &str {
+fn strip_comment(line: &str) -> &str {
     line.split('#').next().unwrap_or_default().trim_end()
 }
 
@@ -185,15 +192,16 @@ fn indent_of(line: &str) -> &str {
 }
 
 /// Renders a value as YAML on one line.
-fn flow(value: &Value) -> String {
+fn format_inline(value: &Value) -> String {
     match value {
         Value::String(text) => scalar(text),
         Value::Array(items) => {
-            format!("[{}]", items.iter().map(flow).collect::<Vec<_>>().join(", "))
+            format!("[{}]", items.iter().map(format_inline).collect::<Vec<_>>().join(", "))
         }
         Value::Object(members) => {
-            let members =
-                members.iter().map(|(name, value)| format!("{}: {}", scalar(name), flow(value)));
+            let members = members
+                .iter()
+                .map(|(name, value)| format!("{}: {}", scalar(name), format_inline(value)));
             format!("{{{}}}", members.collect::<Vec<_>>().join(", "))
         }
         other => other.to_string(),

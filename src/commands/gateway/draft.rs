@@ -23,8 +23,8 @@ pub fn read_if_present(path: &Path) -> Result<Option<String>, Failure> {
     }
 }
 
-/// Waits for other commands to finish with `folder`. On a file system without locks,
-/// [`Draft::write`] still detects a conflict.
+/// Locks `folder`, waiting for any other command that holds the lock. If the file system does not
+/// support locks, [`Draft::write`] still detects conflicting edits.
 pub async fn lock(folder: &Path) -> Option<File> {
     let file = File::open(folder).ok()?;
     while matches!(file.try_lock(), Err(TryLockError::WouldBlock)) {
@@ -64,7 +64,7 @@ impl Draft {
             return Ok(());
         }
 
-        // Replacing a symbolic link would detach it from its target.
+        // Write to a symbolic link's target, so that the link is not replaced with a regular file.
         let path = self.path.canonicalize().unwrap_or_else(|_| self.path.clone());
         match to {
             Some(text) => output::replace(&path, self.mode, text.as_bytes()),
@@ -120,18 +120,19 @@ impl Writes {
         self.write(Draft { path, old, new: secret.to_owned(), mode: SECRET_MODE })
     }
 
-    /// Restores the files. Another error is already being reported, so a failure is only a warning.
+    /// Restores the files. A failure to do so is only a warning, because the caller is already
+    /// reporting another error.
     pub fn undo(&mut self) {
         for draft in self.drafts.drain(..).rev() {
             if let Err(failure) = draft.swap(Some(&draft.new), draft.old.as_deref()) {
-                // This file may refer to the earlier ones, so they stay too.
+                // Stop here, because this file may refer to the files that were written before it.
                 output::note(&format!("warning: restore this file by hand: {}", failure.message));
                 break;
             }
         }
 
         for folder in self.folders.drain(..).rev() {
-            // A folder that is not empty stays.
+            // This fails if the folder is not empty, in which case it should be kept.
             let _ = fs::remove_dir(folder);
         }
     }

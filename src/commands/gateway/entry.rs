@@ -16,11 +16,11 @@ pub const SECRETS: &str = "secrets";
 
 pub struct Entry {
     pub name: String,
-    /// The keys, in the order in which they are written.
+    /// The upstream's YAML keys and their values, in the order in which they are written.
     pub keys: Vec<(&'static str, Value)>,
     /// The folder of `gateway.yaml`.
     folder: PathBuf,
-    /// The content of the files that the keys refer to.
+    /// The secrets that `keys` refers to, by file path.
     secrets: BTreeMap<String, SecretString>,
 }
 
@@ -57,10 +57,10 @@ impl Entry {
         format!("{SECRETS}/{}/{file}", self.name)
     }
 
-    /// Assigns a file to a secret, and returns the reference to it.
+    /// Chooses a file for a secret, and returns a `secret_file` setting that refers to that file.
     pub fn store(&mut self, label: &str, secret: &str) -> Value {
         let mut path = self.secret_path(label);
-        // Some file systems ignore case.
+        // Find an unused name. Compare without case, because some file systems ignore it.
         while self.secrets.keys().any(|taken| taken.eq_ignore_ascii_case(&path)) {
             path.push('_');
         }

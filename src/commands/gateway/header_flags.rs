@@ -21,7 +21,7 @@ const CREDENTIAL_SUFFIXES: [&str; 11] = [
     "secret",
     "token",
 ];
-/// Headers that depend on the request.
+/// Headers that the gateway sets for each request, and that therefore cannot be configured.
 pub const RESERVED: [&str; 8] = [
     "connection",
     "content-length",

@@ -28,8 +28,8 @@ pub const CONCURRENCY: usize = 4;
 const FIRST_PROGRESS: Duration = Duration::from_secs(5);
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(30);
 
-/// Runs `work`, or drops it on a signal. A server has its own process group, so Ctrl-C alone would
-/// leave it running.
+/// Runs `work`, and drops it if a signal arrives, which kills any servers that it started. Each
+/// server has its own process group, so Ctrl-C alone would leave it running.
 pub async fn until_interrupted(
     work: LocalBoxFuture<'_, Result<(), Failure>>,
 ) -> Result<(), Failure> {
@@ -45,7 +45,7 @@ pub async fn until_interrupted(
     Err(Failure::new(Exit::Interrupted, "interrupted. It is safe to run the command again"))
 }
 
-/// What a server offers now.
+/// The tools and capabilities that a server currently offers.
 pub struct Listing {
     pub pins: Pins,
     pub capabilities: Value,
@@ -87,7 +87,8 @@ impl Listing {
         Ok(Self { pins, capabilities })
     }
 
-    /// Returns a new upstream's tools file. An existing one is updated as by `pin`.
+    /// Returns a new upstream's tools file. If the file already exists, it is updated the way
+    /// `authrai gateway pin` would update it.
     pub fn into_tools_file(self, config: &Config, name: &str) -> Result<Draft, Failure> {
         let path = config.tools_file(name);
         let (existing, old) = read_pins(config, name)?;

@@ -71,8 +71,11 @@ pub fn with_flags(group: clap::Command) -> clap::Command {
         .mut_subcommand("status", with_connection)
 }
 
-/// Returns one worker per two CPUs, unless `TOKIO_WORKER_THREADS` is set. A call is a chain of short
-/// steps, and on two CPUs, handing them to a second worker makes it 5–15% slower.
+/// Returns the number of worker threads: one per two CPUs, or `None` if `TOKIO_WORKER_THREADS` is
+/// set.
+///
+/// A call is a chain of short steps. On two CPUs, handing those steps between two workers makes a
+/// call 5–15% slower than running them on one.
 pub fn worker_threads() -> Option<usize> {
     std::env::var_os("TOKIO_WORKER_THREADS").is_none().then(|| half_the_cpus().max(1))
 }

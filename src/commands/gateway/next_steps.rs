@@ -1,4 +1,4 @@
-//! What `add`, `import` and `run` tell the operator to do next.
+//! The follow-up instructions that `add`, `import` and `run` print for the operator.
 
 use std::{collections::BTreeMap, fmt::Write};
 
@@ -100,7 +100,7 @@ pub fn people<'a>(config: &Config, names: impl IntoIterator<Item = &'a str>) -> 
     text
 }
 
-/// Says how to use a running gateway that serves these URLs, by upstream.
+/// Returns instructions for using a running gateway. `urls` maps each upstream's name to its URL.
 pub fn running(config: &Config, urls: &BTreeMap<String, String>) -> String {
     let next = match urls.iter().find(|(name, _)| !is_http(config, name)) {
         Some((name, url)) => {

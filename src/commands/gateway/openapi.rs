@@ -28,12 +28,12 @@ pub struct OpenApiFlags {
 }
 
 impl OpenApiFlags {
-    /// Returns whether there is a document, which makes the upstream an HTTP API.
+    /// Returns whether `--openapi` was given, which implies that the upstream is an HTTP API.
     pub fn is_given(&self) -> bool {
         self.openapi.is_some()
     }
 
-    /// Returns the document's operations, if there is a document but no selection.
+    /// Lists the document's operations if `--openapi` was given without `--operation` or `--tag`.
     pub fn list(&self) -> Result<Option<String>, Failure> {
         let Some(path) = &self.openapi else { return Ok(None) };
         if !self.operation.is_empty() || !self.tag.is_empty() {

@@ -1,4 +1,5 @@
-//! `authrai gateway pin`: writes the MCP servers' changes to their tools files, and nowhere else.
+//! `authrai gateway pin`: updates each tools file to match its MCP server. Nothing is applied to
+//! the cluster.
 
 use std::{fmt::Write, path::Path};
 
@@ -86,7 +87,7 @@ pub async fn run(pin: &Pin) -> Result<(), Failure> {
 }
 
 async fn pin_server(config: &Config, name: &str, pin: &Pin) -> Result<(), Failure> {
-    // An invalid file should fail before a sign-in.
+    // Read the file first, so that an invalid one is reported before the operator has to sign in.
     let (file, _) = read_pins(config, name)?;
 
     let is_check = pin.check;
@@ -109,13 +110,13 @@ async fn pin_server(config: &Config, name: &str, pin: &Pin) -> Result<(), Failur
     let token = operator.token(config, name).await?;
     let Listing { pins, capabilities } = Listing::fetch(config, name, token).await?;
 
-    // The file may have been edited in the meantime.
+    // Read the file again, because it may have been edited during the sign-in or the listing.
     let (file, old) = read_pins(config, name)?;
     let update = Update::new(name, &old, pins);
     let draft = Draft::new(config.tools_file(name), file.clone(), update.pins.to_yaml());
     let unchanged_file = if update.is_empty() { file } else { None };
     let outcome = match unchanged_file {
-        // Some servers shuffle their output on each start, which must not fail a check.
+        // With `--check`, ignore the order, because some servers change it on every start.
         Some(text) if is_check || old.definitions == update.pins.definitions => {
             report_current(config, name, text)
         }
@@ -172,7 +173,8 @@ fn pin_changes(
     ))
 }
 
-/// An HTTP API offers no list to compare with, so its file is only created or validated.
+/// Creates or validates an HTTP API's tools file. Unlike an MCP server, the API cannot list its
+/// operations, so there is nothing to compare the file with.
 fn pin_operations(config: &Config, name: &str, is_check: bool) -> Result<(), Failure> {
     let path = config.tools_file(name);
     if let Some(text) = read_if_present(&path)? {

@@ -43,7 +43,8 @@ pub fn check_tenant(config: &Config, session: &Identity) -> Result<(), Failure> 
     Err(Failure::new(Exit::Config, message))
 }
 
-/// Returns the configuration with only the resource of `name`, given the text of its two files.
+/// Builds a configuration that contains only the resource of the upstream `name`. `gateway` and
+/// `tools` are the contents of `gateway.yaml` and of the upstream's tools file.
 pub fn files(config: &Config, name: &str, gateway: &str, tools: &str) -> Result<Files, Failure> {
     let gateway = Rc::new(Source::new(config.path.clone(), gateway.to_owned()));
     let tools = Source::new(config.tools_file(name), tools.to_owned());
@@ -84,14 +85,16 @@ impl<'a> Upstream<'a> {
         Self::new(config, name, Source::read(config.tools_file(name))?)
     }
 
-    /// Proposes default scopes for MCP hosts that request none. The consent page still lists them.
+    /// Proposes default scopes for MCP hosts that request none. People still see these scopes on
+    /// the consent page.
     pub fn proposed_default_scope(&self) -> Vec<String> {
         if self.config.upstreams[self.name].protocol == ProtocolName::Http {
             return Vec::new();
         }
 
         let scopes: BTreeSet<_> = self.callable().map(|tool| &tool.settings.scope).collect();
-        // An existing tools file may have stricter scopes, which nobody should get by default.
+        // Propose only the read and write scopes. An existing tools file may define more privileged
+        // ones, which nobody should get by default.
         let proposed = ["read", "write"].map(|access| format!("{}.{access}", self.name));
         proposed.into_iter().filter(|scope| scopes.contains(scope)).collect()
     }
@@ -149,11 +152,12 @@ impl<'a> Upstream<'a> {
             self.tools.iter().map(|tool| tool.settings.scope.clone()).collect();
         names.extend(settings.scope_descriptions.keys().cloned());
 
-        // Moving the last tool out of a scope that `add` proposed must not break `default_scope`.
+        // Keep the read and write scopes while `default_scope` lists them, even if no tool uses
+        // them anymore. Otherwise `default_scope` would refer to an undefined scope.
         let defaults = settings.default_scope.iter().flatten();
         names.extend(defaults.filter(|scope| self.usual_description(scope).is_some()).cloned());
 
-        // A resource needs a scope.
+        // A resource must have at least one scope.
         if names.is_empty() {
             names.insert(format!("{}.read", self.name));
         }
@@ -195,7 +199,8 @@ fn tool_entry(tool: &DeclaredTool) -> Value {
     }))
 }
 
-/// Escapes and visibly shortens a server's title, which must not be able to block an apply.
+/// Escapes a tool's title, and truncates it with an ellipsis. The title comes from the MCP server,
+/// which could otherwise make `authrai apply` fail by sending an invalid one.
 pub fn storable_title(title: &str) -> Option<String> {
     let title = untrusted::line(title.trim());
     if title.chars().count() <= NAME_MAX_CHARS {
@@ -205,7 +210,8 @@ pub fn storable_title(title: &str) -> Option<String> {
     Some(title.chars().take(NAME_MAX_CHARS - 1).chain(['…']).collect())
 }
 
-/// Returns the part of a schema that a node stores. The whole could exceed the request limits.
+/// Returns the part of a schema that a node stores. Sending the full schema could exceed the
+/// request limits.
 pub fn reduced_schema(schema: &Value) -> Option<Value> {
     Signature::from_schema(schema).ok().map(|signature| signature.to_schema())
 }

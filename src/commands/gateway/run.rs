@@ -66,7 +66,7 @@ pub async fn run(run: Run) -> Result<(), Failure> {
         tokio::select! {
             () = stop.next() => break,
             _ = hangup.recv() => {
-                // Closing a terminal sends SIGHUP too.
+                // Closing the terminal also sends SIGHUP. In that case, stop instead of reloading.
                 if had_terminal && !stderr().is_terminal() {
                     break;
                 }

@@ -6,49 +6,57 @@ use authrai_core::protected_resource::{ObjectType, Property, Signature, Type};
 use authrai_sys::untrusted::quoted;
 use serde_json::Value;
 
-/// Describes the first change between two JSON Schemas after which a tool needs another review.
-/// Requiring an argument, or removing a value from an enum, only narrows what callers can send.
+/// Compares a tool's old and new JSON Schema, and describes the first change that needs another
+/// review. Making an argument required or removing an enum value needs no review, because it only
+/// narrows what callers can send.
 pub fn between(old: &Value, new: &Value) -> Option<String> {
     match (Signature::from_schema(old), Signature::from_schema(new)) {
-        // Signatures give the better description, but omit unions, bounds and the deepest levels.
-        (Ok(before), Ok(after)) => of_type("", before.root(), after.root()).or_else(|| {
-            let pointer = difference(old, new, true)?;
+        // Compare the signatures first, because that gives a clearer description. They omit unions,
+        // bounds and deeply nested levels, so compare the raw schemas too.
+        (Ok(before), Ok(after)) => compare_types("", before.root(), after.root()).or_else(|| {
+            let may_narrow = true;
+            let pointer = find_difference(old, new, may_narrow)?;
             Some(format!("its schema changed at {}", quoted(&pointer)))
         }),
         _ => Some("its pinned schema was invalid".to_owned()),
     }
 }
 
-/// Returns the path of the first keyword that differs, other than annotations. If `may_narrow`, a
-/// longer `required` and a shorter `enum` do not count. Under `not` or `oneOf`, they could widen.
-fn difference(old: &Value, new: &Value, may_narrow: bool) -> Option<String> {
+/// Returns the path of the first keyword that differs, ignoring annotations.
+///
+/// If `may_narrow` is set, additions to `required` and removals from `enum` are ignored too. That
+/// is unsafe under keywords such as `not` or `oneOf`, where the same changes can make the schema
+/// accept more values.
+fn find_difference(old: &Value, new: &Value, may_narrow: bool) -> Option<String> {
     if let Value::Array(old) = old
         && let Value::Array(new) = new
         && old.len() == new.len()
     {
         return old.iter().zip(new).enumerate().find_map(|(index, (old, new))| {
-            Some(format!("/{index}{}", difference(old, new, may_narrow)?))
+            Some(format!("/{index}{}", find_difference(old, new, may_narrow)?))
         });
     }
 
-    among_members(old, new, |keyword, old, new| match keyword {
+    compare_members(old, new, |keyword, old, new| match keyword {
         "description" | "title" | "examples" | "deprecated" | "$comment" => None,
         "required" if may_narrow && is_subset(old, new) => None,
         "enum" if may_narrow && new.is_array() && (old.is_null() || is_subset(new, old)) => None,
-        "properties" => among_members(old, new, |_, old, new| difference(old, new, may_narrow)),
-        "patternProperties" | "$defs" | "definitions" => {
-            among_members(old, new, |_, old, new| difference(old, new, false))
+        "properties" => {
+            compare_members(old, new, |_, old, new| find_difference(old, new, may_narrow))
         }
-        "items" => difference(old, new, may_narrow),
+        "patternProperties" | "$defs" | "definitions" => {
+            compare_members(old, new, |_, old, new| find_difference(old, new, false))
+        }
+        "items" => find_difference(old, new, may_narrow),
         "allOf" | "anyOf" | "oneOf" | "prefixItems" | "additionalProperties" => {
-            difference(old, new, false)
+            find_difference(old, new, false)
         }
         _ => (old != new).then(String::new),
     })
 }
 
 /// Applies `compare` to the members of two objects, and returns the path of the first difference.
-fn among_members(
+fn compare_members(
     old: &Value,
     new: &Value,
     compare: impl Fn(&str, &Value, &Value) -> Option<String>,
@@ -74,19 +82,20 @@ fn is_subset(part: &Value, whole: &Value) -> bool {
     part.as_array().into_iter().flatten().all(|item| whole.contains(item))
 }
 
-/// Recursion is bounded by the depth of a signature.
-fn of_type(path: &str, old: Type<'_>, new: Type<'_>) -> Option<String> {
+/// Describes the first change to the type at `path` that needs a review. The recursion is bounded,
+/// because signatures have a maximum depth.
+fn compare_types(path: &str, old: Type<'_>, new: Type<'_>) -> Option<String> {
     match (old, new) {
-        (Type::Object(old), Type::Object(new)) => of_object(path, old, new),
+        (Type::Object(old), Type::Object(new)) => compare_objects(path, old, new),
         (Type::Array(old), Type::Array(new)) => {
-            of_property(&format!("{path}[]"), old.item(), new.item())
+            compare_properties(&format!("{path}[]"), old.item(), new.item())
         }
         _ if std::mem::discriminant(&old) == std::mem::discriminant(&new) => None,
         _ => Some(format!("the type of {} changed from {old} to {new}", quoted(path))),
     }
 }
 
-fn of_object(path: &str, old: ObjectType<'_>, new: ObjectType<'_>) -> Option<String> {
+fn compare_objects(path: &str, old: ObjectType<'_>, new: ObjectType<'_>) -> Option<String> {
     if old.is_open() != new.is_open() {
         let subject = if path.is_empty() { "it".to_owned() } else { quoted(path) };
         let verb = if new.is_open() { "now accepts" } else { "no longer accepts" };
@@ -100,14 +109,14 @@ fn of_object(path: &str, old: ObjectType<'_>, new: ObjectType<'_>) -> Option<Str
     new.properties().find_map(|(name, property)| {
         let path = join(path, name);
         match old.get(name) {
-            Some(previous) => of_property(&path, previous, property),
+            Some(previous) => compare_properties(&path, previous, property),
             None => Some(format!("it has the new argument {}", quoted(&path))),
         }
     })
 }
 
-fn of_property(path: &str, old: Property<'_>, new: Property<'_>) -> Option<String> {
-    if let Some(change) = of_type(path, old.ty(), new.ty()) {
+fn compare_properties(path: &str, old: Property<'_>, new: Property<'_>) -> Option<String> {
+    if let Some(change) = compare_types(path, old.ty(), new.ty()) {
         return Some(change);
     }
 

@@ -1,7 +1,8 @@
 //! Classifies values as secrets or ordinary settings.
 //!
-//! A secret must stay out of `gateway.yaml`, but it is also masked in results, which would garble a
-//! path or a host name.
+//! Mistakes matter in both directions. A secret that is treated as a setting ends up in
+//! `gateway.yaml`. A setting that is treated as a secret is masked in tool results, which would
+//! garble every mention of a path or host name.
 
 use std::path::Path;
 
@@ -11,7 +12,7 @@ use url::Url;
 /// Name suffixes that mark a variable, flag or parameter as secret.
 const SECRET_ENDINGS: &str = "auth authorization bearer cookie credential credentials dsn jwt key \
                               pass passphrase passwd pat pin pwd sig token";
-/// The last word in the names of variables and headers with ordinary settings.
+/// If the name of a variable or header ends in one of these words, it holds an ordinary setting.
 const SETTING_WORDS: &str = "agent branch bucket catalog channel cluster collection context database \
                              dataset db dir directories directory dirs domain email encoding env \
                              environment file format home host hostname id ids index lang level \
@@ -77,7 +78,8 @@ fn is_inert(value: &str, cwd: &Path) -> bool {
         || (is_explicit && is_in_folder && !value.contains([' ', '=']))
 }
 
-/// Also looks inside scripts, JSON, header lines and connection strings.
+/// Returns whether `text` appears to contain a secret, including inside a script, JSON, a header
+/// line or a connection string.
 fn contains_secret(text: &str) -> bool {
     let text = text.replace(['"', '\''], "");
     let words = text.split(|c: char| c.is_whitespace() || ",;{}".contains(c));
@@ -95,11 +97,13 @@ fn contains_secret(text: &str) -> bool {
 fn is_secret_word(mut word: &str) -> bool {
     while let Some((name, rest)) = word.split_once(['=', ':']) {
         if rest.starts_with("//") {
-            // A password with special characters can make a URL invalid.
+            // Special characters in a password can make the URL invalid, so fall back to looking
+            // for an `@`.
             return Url::parse(word).map_or(word.contains('@'), |url| is_secret_url(&url));
         }
         if name.contains(['/', '@']) || rest.starts_with('=') {
-            // An image's tag, a package's version or base64 padding follows.
+            // This is not a name-value pair: `rest` is an image tag, a package version or base64
+            // padding.
             word = name;
             break;
         }

@@ -1,4 +1,4 @@
-//! What `add` and `import` share: writing an upstream's files, and applying its resource.
+//! Steps shared by `add` and `import`: writing an upstream's files, and applying its resource.
 
 use std::path::Path;
 
@@ -89,7 +89,8 @@ impl<'a> Setup<'a> {
         self.parse(&self.with_entry(entry)?.new)
     }
 
-    /// Checks that the key could register `entry`, before a slow or interactive step.
+    /// Checks that the API key could register `entry`. Call this before a slow or interactive step,
+    /// to fail early.
     pub async fn rehearse(&self, entry: &Entry) -> Result<(), Failure> {
         let name = &entry.name;
         let file = self.with_entry(entry)?;
@@ -150,15 +151,16 @@ impl<'a> Setup<'a> {
             && config.upstreams[name].protocol == ProtocolName::Mcp
     }
 
-    /// Opens an existing upstream to the people in the flags.
+    /// Gives the people selected by `--allow-group` or `--allow-everyone` access to an existing
+    /// upstream.
     pub async fn admit_people(&self, config: &Config, name: &str) -> Result<Config, Failure> {
         let tools = Source::read(config.tools_file(name))?;
         let unchanged = Draft::new(tools.path, Some(tools.text.clone()), tools.text);
         self.extend(name, unchanged).await
     }
 
-    /// Applies an existing upstream with these `tools`. If it admits nobody, it gets the people in
-    /// the flags.
+    /// Updates an existing upstream's tools file, and applies its resource. If the upstream has no
+    /// `allowed_people` yet, sets that from the flags.
     pub async fn extend(&self, name: &str, tools: Draft) -> Result<Config, Failure> {
         let _lock = draft::lock(output::folder_of(self.flags.path())).await;
         let mut file = self.read()?;
@@ -184,7 +186,8 @@ impl<'a> Setup<'a> {
 
         let config = self.parse(&file.new)?;
         let files = resource::files(&config, name, &file.new, &tools.new)?;
-        let plan = Plan::fetch(&self.client, &files, false, Vec::new()).await?;
+        let prune = false;
+        let plan = Plan::fetch(&self.client, &files, prune, Vec::new()).await?;
         if !changes_only(&plan, &expected) {
             let apply = apply_command(&config);
             return Err(
@@ -221,7 +224,7 @@ impl<'a> Setup<'a> {
         name: &str,
         files: &Files,
     ) -> Result<Plan, Failure> {
-        // Adopting a resource would move or overwrite it.
+        // Never reuse an existing resource, because that would change its URL or overwrite it.
         if let Some(taken) = self.find_resource(config, name).await? {
             let message = format!(
                 "the resource {} already exists, at {}, and `gateway add` never takes one over. \
@@ -234,10 +237,11 @@ impl<'a> Setup<'a> {
             return Err(Failure::new(Exit::Config, message));
         }
 
-        let mut plan = Plan::fetch(&self.client, files, false, Vec::new()).await?;
+        let prune = false;
+        let mut plan = Plan::fetch(&self.client, files, prune, Vec::new()).await?;
         if !plan.details.conflicts.is_empty() {
             // A resource with this name was deleted earlier. Recreate it.
-            plan = Plan::fetch(&self.client, files, false, vec![name.to_owned()]).await?;
+            plan = Plan::fetch(&self.client, files, prune, vec![name.to_owned()]).await?;
         }
 
         if !matches!(&plan.details.changes[..], [only] if only.action == PlannedAction::Create) {
@@ -255,7 +259,8 @@ impl<'a> Setup<'a> {
         files: &Files,
         mut writes: Writes,
     ) -> Result<(), Failure> {
-        // From here on, the resource may exist, and would have no definition without the files.
+        // Keep the files even if the command is interrupted from here on. The node may already have
+        // created the resource, and these files are its definition.
         writes.keep();
         if plan.details.changes.is_empty() {
             return Ok(());
@@ -320,7 +325,8 @@ impl<'a> Setup<'a> {
     }
 }
 
-/// Returns whether a plan only updates the `expected` fields. Anything else needs `apply`'s review.
+/// Returns whether a plan only updates the `expected` fields. The operator must review any other
+/// change through `authrai apply`.
 fn changes_only(plan: &Plan, expected: &[&str]) -> bool {
     let ConfigurationPlan { changes, conflicts, .. } = &plan.details;
     let mut fields = changes.iter().flat_map(|change| &change.fields);

@@ -54,7 +54,7 @@ struct ResourceMetadata {
 /// The result of a check that found nothing wrong.
 enum Passed {
     Yes,
-    /// The check is impossible, for this reason.
+    /// The check could not be performed. Holds the reason.
     Unknown(String),
 }
 
@@ -123,10 +123,10 @@ impl Checker {
         };
 
         let mut checks = vec![
-            ("applied", self.applied(name).await),
+            ("applied", self.check_applied(name).await),
             ("reachable", reachable),
-            ("pinned", self.pinned(name, listing)),
-            ("served", self.served(name).await),
+            ("pinned", self.check_pinned(name, listing)),
+            ("served", self.check_served(name).await),
         ];
         if self.config.upstreams[name].accounts.is_some() {
             let secret = check_gateway_secret(&self.config, name).await;
@@ -135,7 +135,7 @@ impl Checker {
         checks
     }
 
-    async fn applied(&self, name: &str) -> Check {
+    async fn check_applied(&self, name: &str) -> Check {
         let client = match &self.client {
             Some(Ok(client)) => client,
             Some(Err(failure)) => return Err(problem(&failure.message)),
@@ -148,7 +148,8 @@ impl Checker {
         let gateway = Source::read(self.config.path.clone())?;
         let tools = Source::read(self.config.tools_file(name))?;
         let files = resource::files(&self.config, name, &gateway.text, &tools.text)?;
-        let plan = match Plan::fetch(client, &files, false, Vec::new()).await {
+        let prune = false;
+        let plan = match Plan::fetch(client, &files, prune, Vec::new()).await {
             Err(failure) if failure.exit == Exit::Denied => return Ok(unknown(failure.message)),
             plan => plan?,
         };
@@ -168,12 +169,13 @@ impl Checker {
             return Ok((Passed::Yes, Some(Listing::fetch(&self.config, name, None).await?)));
         }
 
-        // Some APIs reject any secret at their base URL.
+        // A warning is inconclusive, because some APIs reject even a valid secret at their base
+        // URL.
         let warning = probe(&self.config, name).await.map_err(invalid)?;
         Ok((warning.map_or(Passed::Yes, Passed::Unknown), None))
     }
 
-    fn pinned(&self, name: &str, listing: Option<Listing>) -> Check {
+    fn check_pinned(&self, name: &str, listing: Option<Listing>) -> Check {
         let config = &self.config;
         let path = config.tools_file(name);
         let file = path.display();
@@ -207,7 +209,7 @@ impl Checker {
         Err(problem(format!("the server differs from {file}: {}. Run `{pin}`", update.summary())))
     }
 
-    async fn served(&self, name: &str) -> Check {
+    async fn check_served(&self, name: &str) -> Check {
         if !self.is_running {
             return Ok(unknown("the gateway is not running"));
         }
@@ -232,7 +234,8 @@ impl Checker {
     }
 }
 
-/// Returns a file that changed after the gateway loaded it. A remote gateway has other copies.
+/// Returns a file that changed after the gateway loaded it. Only a local gateway is checked,
+/// because a remote one reads its own copies of the files.
 fn stale_file(config: &Config, readiness: &Response) -> Option<PathBuf> {
     let header = readiness.headers().get(LOADED_AT).filter(|_| is_loopback(readiness.url()))?;
     let loaded_at_ms: u128 = header.to_str().ok()?.parse().ok()?;

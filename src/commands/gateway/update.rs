@@ -23,7 +23,7 @@ pub struct ToolChange {
 pub enum ChangeKind {
     New,
     Removed,
-    /// The change could let a call escape a rule, for this reason. The tool is hidden.
+    /// The change could let a call bypass a rule, so the tool is hidden. Holds the reason.
     Unsafe(String),
     /// The change cannot affect any rule, as with a new description.
     Harmless,
@@ -55,7 +55,8 @@ impl Update {
             changes.push(ToolChange { tool: tool.clone(), kind });
         }
 
-        // A removed tool keeps its line, so that rules can name it and its settings survive.
+        // Hide new, unsafe and removed tools. A removed tool stays in the tools file, so that rules
+        // can still name it and its settings are not lost.
         for change in changes.iter().filter(|change| change.kind != ChangeKind::Harmless) {
             if let Some(settings) = pins.tools.get_mut(&change.tool) {
                 settings.hidden = true;

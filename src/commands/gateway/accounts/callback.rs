@@ -36,7 +36,7 @@ impl Callback {
     /// Returns the parameters of the first redirect with this `state`. Other requests are ignored,
     /// since any web page can send them.
     pub async fn receive(&self, state: &str) -> Result<Form, Failure> {
-        // Browsers also open connections that they never use.
+        // Handle connections concurrently, because browsers open spare ones that they never use.
         let mut requests = FuturesUnordered::new();
         loop {
             tokio::select! {
@@ -58,7 +58,7 @@ async fn respond(mut stream: TcpStream, state: &str) -> Option<Form> {
     let (reader, mut writer) = stream.split();
     let mut lines = BufReader::new(reader.take(HEAD_MAX_BYTES)).lines();
     let request = lines.next_line().await.ok()??;
-    // Closing with unread headers would reset the connection.
+    // Drain the headers, because closing a socket with unread data resets the connection.
     while !lines.next_line().await.ok()??.is_empty() {}
 
     let parameters = request
@@ -77,7 +77,7 @@ async fn respond(mut stream: TcpStream, state: &str) -> Option<Form> {
          Cache-Control: no-store\r\nConnection: close\r\n\r\n{text}",
         text.len()
     );
-    // The code is valid even if the tab has been closed.
+    // Ignore write errors. The authorization code is valid even if the tab has been closed.
     let _ = writer.write_all(response.as_bytes()).await;
     parameters
 }

@@ -48,20 +48,24 @@ impl OAuthFlags {
         *self != Self::default()
     }
 
-    /// Returns the value of `accounts` if an upstream without a secret asks for an OAuth sign-in.
+    /// Discovers the upstream's `accounts` setting. Returns `None` if the upstream has a secret
+    /// configured, or does not ask for an OAuth sign-in.
     pub async fn detect(&self, config: &Config, name: &str) -> Result<Option<Value>, Failure> {
-        let Some((remote, challenge)) = challenged(config, name).await else { return Ok(None) };
+        let Some((remote, challenge)) = probe_without_secret(config, name).await else {
+            return Ok(None);
+        };
         self.discover(&remote, &challenge).await
     }
 
-    /// Returns the value of `accounts`, even if the upstream also serves anonymous callers.
+    /// Discovers the upstream's `accounts` setting, even if it also serves anonymous callers. Fails
+    /// if it publishes no OAuth metadata.
     pub async fn require(&self, config: &Config, name: &str) -> Result<Value, Failure> {
         if let Some(variable) = &self.client_secret_env {
             secret_in("--client-secret-env", variable)?;
         }
 
         let remote = Remote::new(config, name)?;
-        let challenge = challenge(&remote).await?.unwrap_or_default();
+        let challenge = fetch_challenge(&remote).await?.unwrap_or_default();
         self.discover(&remote, &challenge).await?.ok_or_else(|| {
             failed(format!(
                 "{name} publishes no OAuth metadata. Check its URL, or write its `accounts` in {} \
@@ -175,8 +179,11 @@ impl OAuthFlags {
         Ok(())
     }
 
-    /// An upstream that names another service's endpoints receives people's tokens for that service
-    /// (RFC 9700, section 4.4). Only the operator can tell whether it should.
+    /// Rejects OAuth endpoints that are not on the upstream's host, unless `--oauth-host` allows
+    /// them.
+    ///
+    /// An upstream that advertises another service's endpoints receives people's tokens for that
+    /// service (RFC 9700, section 4.4). Only the operator knows whether that is intended.
     fn check_hosts(&self, remote: &Remote<'_>, mut hosts: BTreeSet<String>) -> Result<(), Failure> {
         let upstream_host = remote.url.host_str().unwrap_or_default();
         hosts.retain(|host| host != upstream_host && !self.oauth_host.contains(host));
@@ -196,22 +203,25 @@ impl OAuthFlags {
 
 /// Returns whether an upstream without a secret asks for an OAuth sign-in.
 pub async fn requires_sign_in(config: &Config, name: &str) -> bool {
-    let Some((remote, challenge)) = challenged(config, name).await else { return false };
+    let Some((remote, challenge)) = probe_without_secret(config, name).await else { return false };
     !matches!(Box::pin(Metadata::fetch(&remote, &challenge)).await, Ok(None))
 }
 
-async fn challenged<'a>(config: &'a Config, name: &'a str) -> Option<(Remote<'a>, String)> {
+async fn probe_without_secret<'a>(
+    config: &'a Config,
+    name: &'a str,
+) -> Option<(Remote<'a>, String)> {
     let remote = Remote::new(config, name).ok()?;
     if remote.upstream.secret_env.is_some() || remote.upstream.secret_file.is_some() {
         return None;
     }
 
-    let challenge = challenge(&remote).await.ok()??;
+    let challenge = fetch_challenge(&remote).await.ok()??;
     Some((remote, challenge))
 }
 
 /// Returns the upstream's `WWW-Authenticate`, if it responds to an anonymous request with 401.
-async fn challenge(remote: &Remote<'_>) -> Result<Option<String>, Failure> {
+async fn fetch_challenge(remote: &Remote<'_>) -> Result<Option<String>, Failure> {
     let mut request = match remote.upstream.protocol {
         ProtocolName::Http => remote.request(Method::HEAD, &remote.url)?,
         ProtocolName::Mcp => remote
@@ -257,13 +267,15 @@ fn parameter<'a>(challenge: &'a str, name: &str) -> Option<&'a str> {
 }
 
 struct Metadata {
-    /// Null for a server from before MCP 2025-06-18, whose origin is its authorization server.
+    /// The protected resource metadata. Null for a server that predates MCP 2025-06-18, in which
+    /// case the server's origin is used as its authorization server.
     resource: Value,
     server: Value,
 }
 
 impl Metadata {
-    /// Returns `None` if the upstream publishes neither document.
+    /// Fetches the resource and authorization server metadata. Returns `None` if the upstream
+    /// publishes neither.
     async fn fetch(remote: &Remote<'_>, challenge: &str) -> Result<Option<Self>, Failure> {
         let name = remote.name;
         let resource = resource_metadata(remote, challenge).await?;
@@ -324,7 +336,8 @@ impl Metadata {
             }
         };
 
-        // On its own, the scope would replace the server's defaults.
+        // Add `offline_access` only alongside other scopes. If it were the only one requested, the
+        // server would no longer apply its default scopes.
         let offline = "offline_access";
         if !scopes.is_empty()
             && !scopes.contains(&offline)
@@ -359,7 +372,7 @@ async fn resource_metadata(remote: &Remote<'_>, challenge: &str) -> Result<Value
     Ok(document)
 }
 
-/// Returns the first document that has `member`, or null.
+/// Fetches `urls` in order, and returns the first JSON document that has `member`, or null.
 async fn first_document(remote: &Remote<'_>, urls: &[Url], member: &str) -> Result<Value, Failure> {
     for url in urls {
         let (status, document) = exchange(url, remote.request(Method::GET, url)?).await?;
@@ -370,7 +383,8 @@ async fn first_document(remote: &Remote<'_>, urls: &[Url], member: &str) -> Resu
     Ok(Value::Null)
 }
 
-/// Returns whether `url` is at or below `resource`. Many servers give only their origin.
+/// Returns whether `url` is at or below `resource`. An exact match is not required, because many
+/// servers advertise only their origin as the resource.
 fn covers(resource: &str, url: &Url) -> bool {
     Url::parse(resource).is_ok_and(|resource| {
         let folder = format!("{}/", resource.path().trim_end_matches('/'));

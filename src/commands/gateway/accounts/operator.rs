@@ -1,4 +1,5 @@
-//! The operator's own credential for an upstream, which lists its tools and is never stored.
+//! The operator's own credential for an upstream. It is used only to list the upstream's tools, and
+//! is never stored.
 
 use std::path::Path;
 
@@ -19,7 +20,8 @@ pub struct Operator<'a> {
 }
 
 impl Operator<'_> {
-    /// Reads the operator's key or has them sign in, if the upstream has personal accounts.
+    /// Reads the operator's key, or has the operator sign in. Returns `None` if the upstream does
+    /// not use personal accounts.
     pub async fn token(
         &self,
         config: &Config,
@@ -30,7 +32,7 @@ impl Operator<'_> {
             return secret_in("--secret-env", variable).map(Some);
         }
         if let Some(file) = self.secret_file {
-            // The path may be the secret itself.
+            // Keep the path out of the error, in case the user passed the secret itself by mistake.
             let key = std::fs::read_to_string(file).map_err(|error| {
                 failed(format!("cannot read --secret-file: {error}. Check its path"))
             })?;

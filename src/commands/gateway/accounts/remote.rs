@@ -44,7 +44,8 @@ impl<'a> Remote<'a> {
         Ok(Self { name, upstream, url, ca_file })
     }
 
-    /// Parses a URL that the upstream supplied. A public upstream may name no private address.
+    /// Parses and validates a URL that the upstream supplied. An upstream on a public address is
+    /// not allowed to point to a private one.
     pub fn endpoint(&self, what: &str, text: &str) -> Result<Url, Failure> {
         let url = Url::parse(text).ok().filter(|url| {
             let is_secure = if is_loopback(url) {
@@ -72,7 +73,8 @@ impl<'a> Remote<'a> {
     }
 }
 
-/// Sends a request to `url`, and returns the status and the body, which is null unless it is JSON.
+/// Sends a request to `url`, and returns the status and JSON body. Any other body is returned as
+/// null.
 pub async fn exchange(url: &Url, request: RequestBuilder) -> Result<(StatusCode, Value), Failure> {
     let mut response = request
         .header(ACCEPT, "application/json")
@@ -113,8 +115,8 @@ pub fn failed(message: String) -> Failure {
     Failure::new(Exit::Config, message)
 }
 
-/// Checks the URL without resolving its host. A name that resolves to a private address would still
-/// need a valid certificate.
+/// Returns whether the URL's host looks public, without resolving it. A public name could resolve
+/// to a private address, but the server there would still need a valid certificate for that name.
 fn is_public(url: &Url) -> bool {
     check_url(url.as_str(), &PrivateHosts::none()).is_ok()
 }

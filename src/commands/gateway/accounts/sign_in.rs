@@ -1,4 +1,5 @@
-//! Signs the operator in to an upstream as an MCP host would, at the pinned endpoints.
+//! Signs the operator in to an upstream as an MCP host would, using the OAuth endpoints that are
+//! pinned in the upstream's `accounts` setting.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -21,7 +22,8 @@ use super::{
 
 const SIGN_IN_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// An upstream's `accounts`. The node validates the rest.
+/// The fields of an upstream's `accounts` setting that signing in needs. The node validates the
+/// other fields.
 #[derive(Deserialize)]
 struct Pinned {
     issuer: String,
@@ -224,7 +226,9 @@ impl Attempt<'_> {
             (Some(secret), Some("client_secret_post")) => {
                 form.extend([("client_id", id), ("client_secret", secret)]);
             }
-            (Some(secret), _) => request = request.basic_auth(encoded(id), Some(encoded(secret))),
+            (Some(secret), _) => {
+                request = request.basic_auth(form_encode(id), Some(form_encode(secret)));
+            }
         }
 
         let form = Serializer::new(String::new()).extend_pairs(form).finish();
@@ -249,7 +253,8 @@ impl Attempt<'_> {
     }
 }
 
-/// Reads the secret in `variable`, which the flag or key `source` named.
+/// Reads a secret from the environment variable `variable`. `source` is the flag or configuration
+/// key that named the variable, and appears in errors.
 pub fn secret_in(source: &str, variable: &str) -> Result<SecretString, Failure> {
     if ["AUTHRAI_KEY", "AUTHRAI_OPERATOR_KEY"].contains(&variable) {
         return Err(failed(format!("{source}: no upstream may have {variable}. Name its own key")));
@@ -262,7 +267,7 @@ pub fn secret_in(source: &str, variable: &str) -> Result<SecretString, Failure> 
         Err(_) if is_name && !is_key(variable) => {
             format!("the variable {variable} is not set. Export it first")
         }
-        // This may be the secret itself.
+        // Do not echo the name, in case the user passed the secret itself by mistake.
         Err(_) => "no such variable is set. Give its name, such as API_KEY, not its value".into(),
     };
     Err(failed(format!("{source}: {why}")))
@@ -272,6 +277,6 @@ fn random() -> String {
     URL_SAFE_NO_PAD.encode(secrets::random::<32>().as_slice())
 }
 
-fn encoded(text: &str) -> String {
+fn form_encode(text: &str) -> String {
     byte_serialize(text.as_bytes()).collect()
 }

@@ -42,18 +42,19 @@ fn lists(list: &Value, tool: &str) -> Option<bool> {
     Some(list.as_array()?.iter().any(|name| name == tool || name == "*"))
 }
 
-/// A server as an upstream.
+/// A host's server definition, converted to a gateway upstream.
 pub struct Converted {
     pub entry: Entry,
     /// The command or URL, without its secrets.
     pub shown: String,
-    /// The environment variables whose values it receives.
+    /// The environment variables whose values are passed to the server.
     pub variables: BTreeSet<String>,
     /// The settings that the gateway has no equivalent for.
     pub ignored: Vec<String>,
 }
 
-/// Converts a server without running or writing anything. An error says why it cannot be served.
+/// Converts a server without running or writing anything. An error explains why the gateway cannot
+/// use the server.
 pub fn convert(
     server: &Server,
     config_file: &Path,
@@ -77,11 +78,11 @@ pub fn convert(
         (Some(url), None) => {
             supported.extend(URL_KEYS);
             supported.push("headers");
-            converter.remote(url, pairs(definition, "headers")?)?
+            converter.convert_url(url, pairs(definition, "headers")?)?
         }
         (None, Some(command)) => {
             supported.extend(COMMAND_KEYS);
-            converter.local(command)?
+            converter.convert_command(command)?
         }
         _ => return Err("it needs either a `command` or a `url`, as a string".to_owned()),
     };
@@ -104,13 +105,13 @@ struct Converter<'a> {
 }
 
 impl Converter<'_> {
-    fn local(&mut self, command: &str) -> Result<String, String> {
+    fn convert_command(&mut self, command: &str) -> Result<String, String> {
         let env = self.env()?;
         if let Some(cwd) = self.path("cwd")? {
             self.cwd = cwd;
         }
 
-        let words = self.words(command)?;
+        let words = self.split_command(command)?;
         let words: Vec<_> = words.iter().map(String::as_str).collect();
         let (["cmd" | "cmd.exe", "/c", program, args @ ..] | [program, args @ ..]) =
             words.as_slice()
@@ -119,7 +120,7 @@ impl Converter<'_> {
         };
         if let Some(args) = bridge_arguments(program, args) {
             self.variables.own = env;
-            return self.bridged(args);
+            return self.convert_bridge(args);
         }
 
         let program = with_home(&self.variables.expand(program)?.text).display().to_string();
@@ -148,8 +149,9 @@ impl Converter<'_> {
         Ok(shown.join(" "))
     }
 
-    /// Returns the program and its arguments. Cursor also accepts them all in `command`.
-    fn words(&mut self, command: &str) -> Result<Vec<String>, String> {
+    /// Returns the program and its arguments. Cursor allows `command` to hold a whole command line,
+    /// so it may need to be split.
+    fn split_command(&mut self, command: &str) -> Result<Vec<String>, String> {
         let program = with_home(&self.variables.expand(command)?.text);
         let is_line = command.contains(' ') && !self.cwd.join(program).exists();
         let mut words = match shlex::split(command) {
@@ -166,7 +168,7 @@ impl Converter<'_> {
         Ok(words)
     }
 
-    /// Sets `args`, and returns them as they are shown.
+    /// Sets the entry's `args`, and returns the arguments for display, with secrets masked.
     fn arguments(&mut self, args: &[&str]) -> Result<Vec<String>, String> {
         let mut settings = Vec::new();
         let mut shown = Vec::new();
@@ -198,7 +200,8 @@ impl Converter<'_> {
             env = parse_env_file(&text)
                 .map_err(|line| format!("{file}:{line} must be NAME=VALUE, on one line"))?;
 
-            // A project's .env may also have the operator's own key.
+            // Drop AuthRAI's variables, because a project's .env may contain the operator's own
+            // key.
             let reserved = env.extract_if(.., |name, _| name.starts_with("AUTHRAI_"));
             self.ignored.extend(reserved.map(|(name, _)| name));
         }
@@ -215,9 +218,9 @@ impl Converter<'_> {
         Ok(Some(self.variables.server.workspace.join(path)))
     }
 
-    /// Connects directly to the server behind `mcp-remote`, which would give every caller the
-    /// operator's own account.
-    fn bridged(&mut self, args: &[&str]) -> Result<String, String> {
+    /// Converts an `mcp-remote` command into a direct connection to the server behind it. Running
+    /// `mcp-remote` itself would let every caller use the operator's own account.
+    fn convert_bridge(&mut self, args: &[&str]) -> Result<String, String> {
         let mut url = None;
         let mut headers = Vec::new();
         let mut args = args.iter().copied();
@@ -232,10 +235,10 @@ impl Converter<'_> {
                 url = url.or(Some(arg));
             }
         }
-        self.remote(url.ok_or("it gives mcp-remote no URL")?, headers)
+        self.convert_url(url.ok_or("it gives mcp-remote no URL")?, headers)
     }
 
-    fn remote(
+    fn convert_url(
         &mut self,
         template: &str,
         mut headers: Vec<(String, String)>,
@@ -284,7 +287,7 @@ impl Converter<'_> {
                 self.ignored.push(name);
             } else if !has_key && is_secret_name(&name) && is_secret(&name, &value.text, &self.cwd)
             {
-                self.key(&name, &template, &value)?;
+                self.set_api_key(&name, &template, &value)?;
                 has_key = true;
             } else {
                 let setting = self.setting(&name, &value);
@@ -296,8 +299,14 @@ impl Converter<'_> {
         Ok(())
     }
 
-    /// Makes a header the upstream's key, without its scheme, so that the key alone is masked too.
-    fn key(&mut self, header: &str, template: &str, value: &Expanded) -> Result<(), String> {
+    /// Uses a header's value as the upstream's API key. A scheme such as `Bearer` is stored
+    /// separately, so that the key is masked in results even where it appears without the scheme.
+    fn set_api_key(
+        &mut self,
+        header: &str,
+        template: &str,
+        value: &Expanded,
+    ) -> Result<(), String> {
         let (scheme, key) = match (split_scheme(template), split_scheme(&value.text)) {
             (Some((scheme, key)), _) => (scheme, self.variables.expand(key)?),
             (None, Some((scheme, key))) => (scheme, Expanded::literal(key)),
@@ -316,7 +325,8 @@ impl Converter<'_> {
         Ok(())
     }
 
-    /// Returns the value of a variable or header as `gateway.yaml` has it.
+    /// Returns the `gateway.yaml` setting for a variable or header: the value itself if it is
+    /// clearly not a secret, and a reference to it otherwise.
     fn setting(&mut self, name: &str, value: &Expanded) -> Value {
         let effective_name = if value.is_secret { "secret" } else { name };
         if is_harmless(effective_name, &value.text, &self.cwd) {

@@ -12,15 +12,16 @@ use serde_json::{Value, json};
 
 use crate::commands::gateway::entry::absolute;
 
-/// Where hosts keep their lists: Claude and Cursor first, and then VS Code's kinds of file.
+/// JSON pointers to the server list in a host's file. Claude and Cursor use the first, and VS
+/// Code's various file types use the rest.
 const LISTS: [&str; 5] =
     ["/mcpServers", "/servers", "/mcp/servers", "/mcp.servers", "/settings/mcp/servers"];
-/// Leaves room for a prefix and a number.
+/// Maximum length of a derived name. It leaves room for the `mcp-` prefix and a numeric suffix.
 const STEM_MAX_BYTES: usize = 32;
 
-/// An entry of a host's file.
+/// A server listed in an MCP host's configuration file.
 pub struct Server {
-    /// The host's name for it.
+    /// The server's name in the host's file.
     pub label: String,
     /// The upstream's name.
     pub name: String,
@@ -58,14 +59,14 @@ pub fn parse(text: &str, path: &Path) -> Result<Vec<Server>, Failure> {
         return Err(Failure::new(Exit::Data, message));
     }
 
-    // A server whose name is already valid keeps it.
+    // Make the names unique. Servers whose original name is valid go first, so that they keep it.
     servers.sort_by_key(|server| server.name != server.label);
     let mut taken = BTreeSet::new();
     for server in &mut servers {
         let mut number = 1;
         while !taken.insert(server.name.clone()) {
             number += 1;
-            server.name = format!("{}-{number}", normalized(&server.label));
+            server.name = format!("{}-{number}", normalize_name(&server.label));
         }
     }
     Ok(servers)
@@ -83,7 +84,7 @@ fn read_list(document: &Value, place: &[&str], workspace: &Path) -> Vec<Server> 
     entries
         .map(|(label, definition)| Server {
             label: label.clone(),
-            name: if check_name(label).is_ok() { label.clone() } else { normalized(label) },
+            name: if check_name(label).is_ok() { label.clone() } else { normalize_name(label) },
             place: place.iter().copied().map(str::to_owned).collect(),
             definition: definition.clone(),
             workspace: workspace.to_owned(),
@@ -113,7 +114,7 @@ fn workspace_of(file: &Path) -> PathBuf {
 }
 
 /// Derives a valid name from one such as `Brave Search` or `github.com/acme/notes`.
-fn normalized(label: &str) -> String {
+fn normalize_name(label: &str) -> String {
     let stem = match label.rsplit_once('/') {
         Some((_, last_segment)) if label.len() > STEM_MAX_BYTES => last_segment,
         _ => label,

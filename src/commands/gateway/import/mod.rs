@@ -58,7 +58,8 @@ struct Candidate<'a> {
 struct Importer<'a> {
     flags: &'a Import,
     setup: &'a Setup<'a>,
-    /// Grouped by package, since two first downloads of one package can corrupt npm's cache.
+    /// The servers to add, grouped by package. Those in a group start one at a time, because
+    /// concurrent downloads of the same package can corrupt npm's cache.
     candidates: BTreeMap<String, Vec<Candidate<'a>>>,
     /// The servers that are in `gateway.yaml`, from this run or an earlier one.
     imported: Vec<&'a Server>,
@@ -88,7 +89,7 @@ pub async fn run(import: &Import, flags: &ArgMatches) -> Result<(), Failure> {
         }
     }
 
-    // Signals are caught only afterward, so that Ctrl-C works at the prompt.
+    // Prompt before installing the signal handlers, so that Ctrl-C works at the prompt.
     importer.confirm()?;
     until_interrupted(Box::pin(importer.import(&config))).await?;
     importer.conclude()
@@ -234,7 +235,8 @@ impl<'a> Importer<'a> {
     }
 
     fn print_next_steps(&self, config: &Config) -> Result<(), Failure> {
-        // Claude Desktop's file takes only commands.
+        // Claude Desktop's file accepts commands but not URLs, so it needs `mcp-remote` as a
+        // bridge.
         let needs_bridge = self.flags.host_file.ends_with("claude_desktop_config.json");
         let mut host = json!({});
         for server in &self.imported {
@@ -303,7 +305,7 @@ async fn add(setup: &Setup<'_>, server: &Server, entry: Entry) -> Result<(), Fai
     print(&format!("Added {name} to {}, with {tools}", config.path.display()))
 }
 
-/// Opens an upstream that an earlier import left closed.
+/// Sets `allowed_people` on an upstream that an earlier import added without it.
 async fn admit_people(setup: &Setup<'_>, config: &Config, name: &str) -> Result<(), Failure> {
     Box::pin(setup.admit_people(config, name)).await?;
     print(&format!("People can now connect to {name}.\n"))

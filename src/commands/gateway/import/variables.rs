@@ -7,13 +7,13 @@ use authrai_cli::remote::items;
 use super::host_file::Server;
 use crate::commands::gateway::secrets::is_secret_name;
 
-/// A value without its placeholders.
+/// A value whose placeholders have been expanded.
 #[derive(Clone, Default)]
 pub struct Expanded {
     pub text: String,
     /// The environment variable that supplied all of the text.
     pub variable: Option<String>,
-    /// Whether a placeholder evidently supplied a secret.
+    /// Whether any of the text came from a placeholder that is named or marked as a secret.
     pub is_secret: bool,
 }
 
@@ -28,7 +28,8 @@ pub struct Variables<'a> {
     pub environment: &'a BTreeMap<String, String>,
     /// Variables that take precedence over the environment.
     pub own: BTreeMap<String, Expanded>,
-    /// The environment variables that have been read, which the operator must see.
+    /// The environment variables that have been read. They are shown to the operator for
+    /// confirmation.
     pub used: BTreeSet<String>,
 }
 
@@ -88,7 +89,8 @@ impl Variables<'_> {
         }
     }
 
-    /// VS Code prompts once and stores the reply, so the value is copied rather than referenced.
+    /// Resolves a VS Code `${input:ID}` placeholder. VS Code prompts once and stores the reply, so
+    /// the value is copied instead of being read from a variable on each start.
     fn input(&mut self, id: &str) -> Result<Expanded, String> {
         let name = id.replace(|c: char| !c.is_ascii_alphanumeric(), "_").to_ascii_uppercase();
         let exported = self.read(&name)?.map(|value| value.text);
@@ -120,7 +122,8 @@ impl Variables<'_> {
     }
 }
 
-/// Splits at the brace that closes a placeholder, whose default may contain others.
+/// Splits `text` at the brace that closes a placeholder. Skips nested placeholders, which a default
+/// value may contain.
 fn split_placeholder(text: &str) -> Option<(&str, &str)> {
     let mut depth = 0;
     for (at, character) in text.char_indices() {
