@@ -6,11 +6,11 @@
 
 use clap::{Arg, Command};
 
-/// Pairs of names and the aliases that apply to each of those names.
+/// Each entry holds a list of names, and the aliases that each of those names gets.
 type Table = &'static [(&'static [&'static str], &'static [&'static str])];
 
-/// Noun aliases. `tokens` is omitted because, without a verb, it would issue a token instead of
-/// listing them.
+/// Noun aliases. There is no `tokens` alias, because `authrai tokens` would issue a token when the
+/// user expects a list.
 const NOUNS: Table = &[
     (&["agent"], &["agents"]),
     (&["approval"], &["approvals"]),

@@ -1,5 +1,5 @@
-//! `authrai cluster certs`: creates a CA, node certificates and the secrets that found a cluster.
-//! Also creates the certificate for `authrai dev --tls`.
+//! `authrai cluster certs`: creates a CA, node certificates and the secrets needed to bootstrap a
+//! cluster. Also creates the certificate for `authrai dev --tls`.
 //!
 //! Intended for evaluation and for operators without a CA. All files go in one directory. A later
 //! run adds missing nodes under the same CA and cluster.
@@ -86,7 +86,7 @@ pub fn run(certs: &Certs) -> Result<(), Failure> {
             .and_then(|params| params.signed_by(&node_key, &issuer))
             .map_err(|error| failed(&error))?;
 
-        // An interrupted run may have left this key without a certificate.
+        // Overwrite any existing key. An interrupted run may have left one without a certificate.
         replace(&dir.join(format!("node-{node}.key")), 0o600, node_key.serialize_pem().as_bytes())?;
         write(&certificate, 0o644, signed.pem().as_bytes())?;
         created.push(if voter { node.to_string() } else { format!("{node} (learner)") });
@@ -110,7 +110,8 @@ fn check_is_learner(certificate: &Path) -> Result<(), Failure> {
     Err(Failure::new(Exit::Usage, message))
 }
 
-/// Creates the files for `[founding]`, and the operator key. An interrupted run starts over.
+/// Creates the operator key and the files for the `[founding]` section. Replaces any operator key
+/// that an interrupted run left behind.
 fn create_secrets(dir: &Path) -> Result<(), Failure> {
     let key = Secret::mint(KeyKind::Operator);
     let line = Zeroizing::new(format!("{}\n", key.expose()));

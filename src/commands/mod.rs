@@ -199,7 +199,7 @@ fn command() -> clap::Command {
 /// Builds enough of the tree to parse a command line that starts with `word`.
 fn parser_for(word: &str) -> clap::Command {
     let program = command_with(Some(word));
-    // Anything else is an alias, a flag or a typo.
+    // If `word` is not a command name, it is an alias, a flag or a typo. Those need the full tree.
     let is_command = program.get_subcommands().any(|subcommand| subcommand.get_name() == word);
     if is_command { program } else { command() }
 }
@@ -268,8 +268,8 @@ fn block_on_threads(
     })?;
 
     let result = runtime.block_on(work);
-    // After a failure, tasks may still be running whose results nobody needs. They must be
-    // dropped, because that kills the gateway's processes.
+    // After a failure, some tasks may still be running. Give the runtime time to drop them, because
+    // dropping them kills the child processes that the gateway started.
     runtime.shutdown_timeout(std::time::Duration::from_millis(500));
     result
 }

@@ -65,11 +65,11 @@ pub async fn run(create: Create) -> Result<(), Failure> {
         write_stopped(&stopped, allow_damage, draft.as_file_mut(), &file)?;
         summary = stopped.summary() + "\n";
     } else {
-        receive(&connect(&target)?, draft.as_file_mut(), &file).await?;
+        download_backup(&connect(&target)?, draft.as_file_mut(), &file).await?;
     }
 
     draft.as_file().sync_all().map_err(write_failed)?;
-    let contents = checked(draft.as_file_mut(), &file)?;
+    let contents = verify_draft(draft.as_file_mut(), &file)?;
     let persisted = if force { draft.persist(&file) } else { draft.persist_noclobber(&file) };
     persisted.map_err(|error| match error.error.kind() {
         io::ErrorKind::AlreadyExists => exists_already(&file),
@@ -109,7 +109,7 @@ fn write_stopped(
 }
 
 /// Downloads the backup, showing progress on a terminal.
-async fn receive(node: &Client, out: &mut File, file: &Path) -> Result<(), Failure> {
+async fn download_backup(node: &Client, out: &mut File, file: &Path) -> Result<(), Failure> {
     let response =
         node.open(&Request::get("/v1/cluster/backup")).await.map_err(with_quorum_hint)?;
     progress::download(
@@ -135,8 +135,9 @@ fn interrupted(error: &reqwest::Error) -> Failure {
     Failure::new(Exit::Unavailable, message)
 }
 
-/// Reads the file back, because a connection can close early without an error.
-fn checked(draft: &mut File, file: &Path) -> Result<Contents, Failure> {
+/// Reads the backup back and verifies its frames. A connection can close early without an error,
+/// which would leave the file truncated.
+fn verify_draft(draft: &mut File, file: &Path) -> Result<Contents, Failure> {
     draft.rewind().map_err(|error| cannot_write(file, &error))?;
     check_frames(buffered(draft)).map_err(|error| {
         Failure::new(

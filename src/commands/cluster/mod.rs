@@ -119,9 +119,9 @@ async fn init(node: NodeFlags) -> Result<(), Failure> {
         ));
     }
 
-    // The public URL works only once DNS and the proxy are set up.
+    // Suggest the local URL, because the public one works only once DNS and the proxy are set up.
     let url = config.local_url(config.listen);
-    // No clients are served yet, so the configured addresses need not be free.
+    // This command serves no clients, so bind any free port. The configured ones may be in use.
     config.listen = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
     config.metrics.listen = None;
 

@@ -40,7 +40,7 @@ impl Target {
     /// # Errors
     /// If the configuration or context is invalid.
     pub(crate) fn url(&self) -> Result<String, Failure> {
-        let url = match (self.named(), &self.context) {
+        let url = match (self.explicit_url(), &self.context) {
             (Some(url), _) => url,
             (None, Some(_)) => self.access(None)?.url,
             (None, None) => {
@@ -55,7 +55,7 @@ impl Target {
 
     /// Whether the user selected the node by URL or context.
     pub(crate) fn has_url(&self) -> bool {
-        self.named().is_some() || self.context.is_some()
+        self.explicit_url().is_some() || self.context.is_some()
     }
 
     /// Returns operator access to `url`, or to the context's node.
@@ -63,11 +63,12 @@ impl Target {
     /// # Errors
     /// If the context is invalid.
     pub(crate) fn access(&self, url: Option<&String>) -> Result<Access, Failure> {
-        Access::new(url, self.context.as_ref(), std::env::var(CA_FILE).ok(), true)
+        let by_operator = true;
+        Access::new(url, self.context.as_ref(), std::env::var(CA_FILE).ok(), by_operator)
     }
 
     /// Returns the URL from `--url` or, if no flag is given, from the environment.
-    fn named(&self) -> Option<String> {
+    fn explicit_url(&self) -> Option<String> {
         if self.url.is_some() || self.config.is_some() || self.context.is_some() {
             return self.url.clone();
         }
@@ -208,7 +209,7 @@ async fn confirm_clock(target: Target, confirm: Confirm) -> Result<(), Failure> 
     let ConfirmedClock { now } = node.fetch(&request).await?;
     let mut report = format!("Confirmed the node's clock: {}.\n", word(&now));
 
-    // A clock that ran ahead has a lasting effect, which the status explains.
+    // If the clock ran ahead, the node may still not be ready. Its status explains why.
     let cluster: Cluster = node.fetch(&Request::get("/v1/cluster")).await?;
     if let Some(effect) = cluster.node.not_ready_detail {
         report += &format!("\n{effect}\n");

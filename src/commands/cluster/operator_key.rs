@@ -1,8 +1,8 @@
 //! `authrai cluster replace-operator-key`: replaces a lost operator key.
 //!
-//! Access to a voter's data directory is the proof of authority: anyone with that and the node's
-//! certificate can write to the log anyway. The command runs the node without its API, so the
-//! regular node process must be stopped.
+//! The command needs no credential other than access to a voter's data directory. Anyone who has
+//! that directory and the node's certificate can write to the log anyway. The command runs the node
+//! without its API, so the regular node process must be stopped.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -27,7 +27,7 @@ use crate::{
     server::{BootstrapMode, Server},
 };
 
-/// Longer than an election takes.
+/// How long to wait for a quorum. This leaves enough time for a leader election.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Runs `authrai cluster replace-operator-key`.
@@ -52,7 +52,7 @@ pub async fn run(
     }
     confirm.ask("This deletes the lost operator key and creates a new one.")?;
 
-    // No clients are served.
+    // This command serves no clients, so bind any free port instead of the configured ones.
     config.listen = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
     config.metrics.listen = None;
 

@@ -59,7 +59,8 @@ pub(super) async fn run(replace: Replace) -> Result<(), Failure> {
     ))
 }
 
-/// Waits for node `id` to request admission with this certificate, or by default the listed one.
+/// Waits for node `id` to request admission. Its certificate must match `fingerprint`, or be listed
+/// in `founding.members` if no fingerprint is given.
 async fn waiting_node(
     client: &Client,
     id: u64,
@@ -104,7 +105,8 @@ fn find_replacement(
     id: u64,
     fingerprint: Option<&str>,
 ) -> Result<Option<ClusterWaiting>, Failure> {
-    // The same list has requests for a promotion, which only `cluster admit` may grant.
+    // The list also contains learners that are waiting for promotion. Skip them, because only
+    // `cluster admit` may promote a node.
     let mut candidates = cluster.waiting;
     candidates.retain(|node| node.id == id && node.replaces);
 

@@ -50,7 +50,8 @@ pub fn run(flags: &ArgMatches) -> Result<(), Failure> {
     if format == Format::Table { styled::show(&[success(&report)]) } else { Ok(()) }
 }
 
-/// Runs the tests in `input`, if it has any. The node's plan reports everything else.
+/// Runs the tests in `input`, if it has any. Warnings are not printed here, because the node
+/// reports them with its plan.
 ///
 /// # Errors
 /// With [`Exit::Data`] if a test fails, because `plan` reserves [`Exit::Negative`] for drift.

@@ -40,7 +40,8 @@ impl FileKind {
     }
 }
 
-/// Returns whether a file has pinned definitions, whose integers may be too large for a `Value`.
+/// Returns whether `source` is a tools file with pinned definitions. Such a file must not be parsed
+/// as a `Value`, because its integers may be too large.
 pub fn has_pins(source: &Source) -> bool {
     has_tools_name(&source.path)
         && Pins::parse(&source.text, &source.path).is_ok_and(|pins| !pins.definitions.is_empty())
@@ -54,7 +55,8 @@ fn has_any_key(documents: &[Value], keys: &[&str]) -> bool {
     documents.iter().any(|document| keys.iter().any(|key| document.get(key).is_some()))
 }
 
-/// Adds the resource of each of a gateway's upstreams to `files`, after those that other files define.
+/// Parses a gateway file, and adds one resource per upstream to `files`. They are appended after
+/// the resources that other files define.
 pub fn add(files: &mut Files, source: Source) -> Result<Config, Failure> {
     let config = Config::parse(&source.text, &source.path).map_err(|error| invalid(&error.0))?;
     let source = Rc::new(source);
@@ -104,7 +106,8 @@ fn is_same_resource(left: &Value, right: &Value) -> bool {
         || (!left["id"].is_null() && left["id"] == right["id"])
 }
 
-/// Fails unless `tools_file` belongs to an upstream of `gateways`, since it would have no effect.
+/// Fails unless `tools_file` belongs to an upstream of one of `gateways`. A tools file without an
+/// upstream would be silently ignored.
 pub fn require_owner(tools_file: &Path, gateways: &[Config]) -> Result<(), Failure> {
     let canonical = tools_file.canonicalize().ok();
     for config in gateways {

@@ -18,9 +18,9 @@ use crate::commands::gateway::resource;
 pub struct Input {
     /// The merged configuration, without its tests.
     pub files: Files,
-    /// The `tests` section, which no node accepts.
+    /// The `tests` section. Tests run locally, and nodes do not accept this section.
     pub tests: Option<Value>,
-    /// The gateways whose upstreams define resources in it.
+    /// The gateways whose upstreams define resources in `files`.
     gateways: Vec<Config>,
 }
 
@@ -64,7 +64,7 @@ impl Input {
             return Ok(());
         }
 
-        // A rejected key must not have the exit code of drift.
+        // A rejected key must not exit with 1, which `plan` uses to report pending changes.
         let session = client.identity().await.map_err(|failure| {
             let exit = if failure.exit == Exit::Negative { Exit::Denied } else { failure.exit };
             Failure::new(exit, failure.message)

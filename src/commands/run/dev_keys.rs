@@ -14,16 +14,16 @@ use zeroize::Zeroizing;
 /// The API key and the operator key, one per line.
 const FILE: &str = "dev-keys";
 
-/// The keys that work, or that the node is about to create.
+/// A development node's keys. Each is either valid already, or about to be registered by the node.
 #[derive(Debug, Default)]
 pub(super) struct DevKeys {
     pub api_key: Option<Secret>,
     pub operator_key: Option<Secret>,
 }
 
-/// Returns the saved keys, and replaces an API key that no longer works. New keys are saved before
-/// they are created, so an interrupted start loses none. A cluster that `authrai dev` did not
-/// create gets no keys.
+/// Returns the saved keys, and replaces an API key that no longer works. New keys are written to
+/// the file before the node registers them, so an interrupted start cannot lose a key. Returns no
+/// keys for a cluster that `authrai dev` did not create.
 pub(super) fn load(data_dir: &Path, state: &State) -> Result<DevKeys, Failure> {
     let path = data_dir.join(FILE);
     let text = Zeroizing::new(std::fs::read_to_string(&path).unwrap_or_default());

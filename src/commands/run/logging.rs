@@ -58,7 +58,7 @@ pub fn start(config: &Config) -> Result<LogGuard, Failure> {
     Ok(guard)
 }
 
-/// Starts logging for the `node` with this ID, or else for a gateway.
+/// Starts logging. `node` is the node's ID, or `None` for a gateway.
 ///
 /// # Errors
 /// As [`start`].
@@ -85,7 +85,8 @@ pub fn start_as(node: Option<u64>, format: LogFormat, level: Level) -> Result<Lo
     let lines = lines.with_filter(EnvFilter::new(directives(level)));
 
     let subscriber = tracing_subscriber::registry().with(lines);
-    // An optional layer would re-evaluate the filter for every disabled log line.
+    // Branch here instead of adding an `Option` layer, which would cause the filter to be
+    // re-evaluated for every disabled log line.
     match &provider {
         Some(provider) => subscriber.with(traces::layer(provider)).init(),
         None => subscriber.init(),

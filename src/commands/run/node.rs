@@ -15,7 +15,7 @@ use crate::server::{BootstrapMode, SIGNING_KEYS, Server};
 
 const LEASE_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Signals that stop a node. Handlers are installed first, so an early signal is not missed.
+/// Signals that stop a node. Create this before starting the node, so that no signal is missed.
 pub struct StopSignals {
     terminate: Signal,
     interrupt: Signal,
@@ -51,8 +51,9 @@ fn catch(kind: SignalKind) -> Result<Signal, Failure> {
         .map_err(|error| Failure::new(Exit::Internal, format!("cannot catch signals: {error}")))
 }
 
-/// Starts a node. A signal during startup stops it once startup completes, or immediately if it may
-/// be waiting for an operator.
+/// Starts a node. A signal that arrives during startup normally takes effect once startup
+/// completes. If the node may be waiting for an operator to admit it, the signal aborts startup
+/// immediately.
 ///
 /// # Errors
 /// If the node fails to start.

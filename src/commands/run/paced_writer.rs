@@ -1,17 +1,18 @@
-//! Writes a gateway's log, which has a line per call, in batches.
+//! Batches the writes to a gateway's log, which gets one line per call.
 
 use std::{
     io::{self, BufWriter, Stderr, Write},
     time::Duration,
 };
 
-/// The longest that a line waits.
+/// The pause after each flush, and therefore the longest that a line waits to be written.
 const PAUSE: Duration = Duration::from_millis(20);
 /// Writes up to this size are atomic on a pipe, so lines stay whole (`PIPE_BUF` in POSIX).
 const BUFFER_BYTES: usize = 4_096;
 
-/// Standard error, for the log's own thread. That thread flushes whenever its queue is empty. It
-/// then pauses here, so that each further line does not cost a wakeup and a write.
+/// A buffered stderr writer for the logging thread, which flushes whenever its queue is empty. Each
+/// flush is followed by a short sleep, so that lines accumulate instead of each costing a wakeup
+/// and a write.
 pub struct PacedWriter(BufWriter<Stderr>);
 
 impl PacedWriter {

@@ -23,7 +23,7 @@ const ENDPOINTS: [&str; 2] = ["OTEL_EXPORTER_OTLP_ENDPOINT", "OTEL_EXPORTER_OTLP
 /// The variables that name a protocol. The first takes precedence.
 const PROTOCOLS: [&str; 2] = ["OTEL_EXPORTER_OTLP_TRACES_PROTOCOL", "OTEL_EXPORTER_OTLP_PROTOCOL"];
 
-/// Sets up trace export for a node, or else a gateway, if configured.
+/// Sets up trace export, if it is configured. `node` is the node's ID, or `None` for a gateway.
 ///
 /// # Errors
 /// If the exporter rejects a variable's value.

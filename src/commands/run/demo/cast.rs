@@ -122,7 +122,7 @@ impl Cast {
         Ok(request.header(COOKIE, cookie).header("authrai-session", "1"))
     }
 
-    /// Submits the page of a new sign-in link and returns the session cookie.
+    /// Signs a person in with a new sign-in link, and returns the session cookie.
     async fn sign_in(&self, person: &str) -> Result<String, Failure> {
         let form = Form::from([("secret".into(), self.link(person).await?)]);
         let response = self.send(self.post_form("/sign-in/link", &form)).await?;

@@ -96,7 +96,8 @@ impl Demo {
         Ok(())
     }
 
-    /// Returns a line per person, followed by the line that scripts wait for.
+    /// Returns each person's sign-in link, followed by the line that tells scripts that the demo is
+    /// ready.
     async fn links(&self) -> String {
         let mut lines =
             "Sign in with one of these links. Each works once and expires in an hour:\n\n"
@@ -115,8 +116,8 @@ impl Demo {
     }
 }
 
-/// Returns a time zone whose midnight is hours away, so that a new demo's daily budget stays spent
-/// while someone looks at it.
+/// Returns a time zone in which midnight is hours away, so that the demo's daily budget does not
+/// reset while someone is exploring it.
 fn office_time_zone() -> &'static str {
     let utc_hour = authrai_sys::clock::now_ms() / 3_600_000 % 24;
     if (1..19).contains(&utc_hour) { "Europe/Berlin" } else { "America/Los_Angeles" }

@@ -28,8 +28,8 @@ impl Script {
     }
 }
 
-/// Work that recurs at a fixed interval. A call that needs approval is retried until someone
-/// decides.
+/// Work that recurs at a fixed interval. A call that needs approval is retried until a reviewer
+/// approves or denies it.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecurringJob {

@@ -1,4 +1,4 @@
-//! Keeps the demo's agents busy at a rate that fits the plan.
+//! Keeps the demo's agents busy, at a rate that stays within the organization's billing plan.
 //!
 //! Rejected calls are dropped, so users can pause, revoke and delete whatever they like while the
 //! other agents carry on.
@@ -22,11 +22,11 @@ use super::{
 
 /// Maximum routines in the initial burst that populates the lists.
 const BURST_MAX: u64 = 120;
-/// How many of them run concurrently.
+/// How many routines of the initial burst run concurrently.
 const BURST_AT_ONCE: usize = 24;
 /// The mean delay between routines, if the plan has enough tokens.
 const PAUSE_MS: u64 = 2_500;
-/// The period of the rate's rise and fall.
+/// The request rate follows a sine wave with this period.
 const WAVE_MS: u64 = 47 * 60_000;
 /// The period over which the remaining token quota is spread: two weeks.
 const SPREAD_MS: u64 = 14 * 86_400_000;
@@ -66,7 +66,8 @@ impl Allowance {
         }
     }
 
-    /// Returns the delay after a routine at this time. `chance` is between 0 and 1.
+    /// Returns the delay between routines at time `at_ms`. `chance` is a random number between 0
+    /// and 1 that adds jitter.
     fn pause_ms(self, at_ms: u64, chance: f64) -> u64 {
         let mean = PAUSE_MS.max(SPREAD_MS / self.tokens.max(1));
         let wave = 1.0 + 0.4 * (TAU * (at_ms % WAVE_MS) as f64 / WAVE_MS as f64).sin();
@@ -94,7 +95,7 @@ pub async fn burst(cast: &Cast, script: &Script) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Runs forever.
+/// Runs due jobs and random routines until the future is dropped.
 ///
 /// # Errors
 /// If the state cannot be saved.
