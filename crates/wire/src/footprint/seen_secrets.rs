@@ -1,4 +1,5 @@
-//! The credentials that a person or an API key may know besides its own, each with its remedy.
+//! Finds the other credentials that a person or an API key's holder may know, and the remedy for
+//! each of them.
 
 use std::{borrow::Cow, sync::Arc};
 
@@ -71,7 +72,7 @@ impl AffectedObject {
     }
 }
 
-/// Collects one list, and sets `has_more` if it is truncated.
+/// Collects up to [`SEEN_SECRETS_MAX`] items, and sets `has_more` if any are left over.
 pub(super) fn capped<T>(mut items: impl Iterator<Item = T>, has_more: &mut bool) -> Vec<T> {
     let first = items.by_ref().take(SEEN_SECRETS_MAX).collect();
     *has_more |= items.next().is_some();
@@ -84,7 +85,8 @@ pub(super) struct Exposure<'a> {
     pub(super) environment: Environment,
     remedy: &'static str,
     pub(super) is_contained: bool,
-    /// What disables the credential. `None` if it is contained, or if only rotating it helps.
+    /// The suspension that disables the credential. `None` if the credential is already disabled,
+    /// or if the only remedy is to rotate it.
     pub(super) suspension: Option<Suspension>,
 }
 
@@ -132,7 +134,7 @@ fn describe(mut exposures: Vec<Exposure<'_>>, has_more: &mut bool) -> Vec<SeenSe
 }
 
 impl<'a> Footprint<'a> {
-    /// Lists what to rotate or review.
+    /// Lists the credentials and settings that need to be rotated or reviewed.
     pub fn secrets_seen(self) -> SeenSecrets {
         let mut has_more = false;
         let [
@@ -276,7 +278,8 @@ impl<'a> Footprint<'a> {
             let is_chat = webhook.format.is_chat();
 
             if self.reaches(&webhook.url_set_by) {
-                // Lifting a restore's suspension would turn it back on.
+                // A webhook that a restore suspended counts as enabled, because lifting that
+                // suspension would turn it back on.
                 let is_enabled = webhook.disabled.is_none()
                     || self.state.is_suspended(TrustAnchor::Webhook(webhook.id));
                 let remedy = if is_chat {
@@ -288,7 +291,8 @@ impl<'a> Footprint<'a> {
                 exposures.push(holder.enabled(is_enabled).exposure(remedy, disable));
             }
 
-            // Disabling the webhook would not stop anyone from forging its messages.
+            // No suspension helps here. Anyone who has the signing secret can forge messages, even
+            // while the webhook is disabled.
             if !is_chat && self.reaches(&webhook.secret_set_by) {
                 let remedy = "Rotate its signing secret without a grace period.";
                 exposures.push(holder.exposure(remedy, None));
@@ -316,7 +320,7 @@ impl<'a> Footprint<'a> {
         exposures
     }
 
-    /// Lists a person's link, sessions and grants that derive from the party.
+    /// Lists those of a person's sign-in link, sessions and grants that derive from the party.
     fn sign_ins(self, person: &'a Person) -> Vec<SignIn<'a>> {
         let Self { state, at, .. } = self;
 
@@ -362,7 +366,8 @@ impl<'a> Footprint<'a> {
     fn sessions(self, person: &'a Arc<Person>) -> Vec<Exposure<'a>> {
         let sign_ins = self.sign_ins(person);
 
-        // This includes sign-ins whose sponsoring key is disabled, since enabling it revives them.
+        // Find the sign-ins that would survive revoking the party. This includes those whose
+        // sponsoring key is disabled, since enabling that key would revive them.
         let surviving = sign_ins
             .iter()
             .filter(|sign_in| sign_in.is_current && !self.backs_any(sign_in.sponsors));
@@ -408,7 +413,8 @@ impl<'a> Footprint<'a> {
             }
 
             if self.reaches(&person.readmitted_by) {
-                // The next sync could lift a suspension by SCIM.
+                // A person suspended by SCIM counts as enabled, because the next sync could
+                // reactivate them.
                 let is_enabled =
                     person.status == PersonStatus::Active || person.is_suspended_by_scim;
                 let remedy = "Check that they should have access: they may have been suspended or \

@@ -52,7 +52,8 @@ pub struct Suspensions {
     /// Issuers and webhooks that are already disabled. They are suspended anyway, so that applying
     /// a configuration cannot re-enable them.
     already_off: Vec<(Suspension, Environment)>,
-    /// Whether any of `all` disables a credential, which may have been used in the meantime.
+    /// Whether any suspension in `all` disables a credential. Such a credential can still be used
+    /// until the suspension is applied.
     pub has_credentials: bool,
     tokens: usize,
 }
@@ -96,7 +97,7 @@ impl Contained {
 }
 
 impl Suspensions {
-    /// Returns what is left to suspend.
+    /// Returns the suspensions that are still needed to contain the leak.
     pub fn of(footprint: Footprint<'_>) -> Self {
         let mut all = BTreeSet::new();
         let mut agents = BTreeSet::new();
@@ -138,7 +139,8 @@ impl Suspensions {
             token_count += 1;
         }
 
-        // An agent without tokens may still have grants.
+        // Revoke even for exposed agents that have no live tokens, because they may still have
+        // grants.
         for (agent, environment) in agents {
             all.insert((Suspension::RevokeAgentTokens(agent), environment));
         }
@@ -153,8 +155,9 @@ impl Suspensions {
         }
     }
 
-    /// Splits the suspensions into log entries, and returns the last one separately. There is
-    /// always at least one, because an earlier request may not have reached every node yet.
+    /// Splits the suspensions into log entries, and returns the last entry separately. There is an
+    /// entry even if nothing is left to suspend, because an earlier containment request may not
+    /// have reached every node yet.
     pub fn commands(&self) -> (Vec<Contain>, Contain) {
         let all = [self.all.as_slice(), self.already_off.as_slice()].concat();
         let mut batches = all.chunks(limits::SUSPENSIONS_MAX - 1);

@@ -11,8 +11,12 @@ use authrai_core::{
     token::TokenRecord,
 };
 
-/// Everything in an organization that derives from a party, as of `at`. Its methods scan the whole
-/// organization, so they must not run on a serving thread.
+/// Everything in an organization that derives from a party (a person or an API key), as of `at`.
+///
+/// A credential *derives from* the party if whoever controls the party could have obtained it. It
+/// *depends on* the party if it stops working when the party is revoked.
+///
+/// The methods scan the whole organization, so they must not run on a thread that serves requests.
 #[derive(Clone, Copy)]
 pub struct Footprint<'a> {
     pub state: &'a State,
@@ -84,7 +88,7 @@ impl<'a> Footprint<'a> {
         }
     }
 
-    /// Returns whether one of `sponsors` stops working when the party does.
+    /// Returns whether revoking the party would also invalidate one of `sponsors`.
     pub(super) fn backs_any(self, sponsors: &[Sponsor]) -> bool {
         sponsors.iter().any(|sponsor| match sponsor.party {
             party if party == self.party => true,
@@ -93,7 +97,7 @@ impl<'a> Footprint<'a> {
         })
     }
 
-    /// Returns the other active people.
+    /// Returns the organization's active people, excluding the party.
     pub(super) fn other_people(self) -> impl Iterator<Item = &'a Arc<Person>> {
         let active = self.state.people.list(&(self.org, PersonStatus::Active));
         active.filter(move |person| Party::Person(person.id) != self.party)
