@@ -157,7 +157,8 @@ pub fn names_of(state: &State, approval: &authrai_core::approval::Approval) -> N
         keys.extend(requirement.rules.iter().map(|rule| rule.policy.to_string()));
     }
 
-    // The agent chooses the target, so passing an ID as the target must reveal nothing.
+    // Look up the target only if it could be a URL. The agent chooses the target, and could
+    // otherwise pass any object's ID to reveal that object's name.
     if approval.target_service.contains(':') {
         keys.push(approval.target_service.clone());
     }
@@ -233,7 +234,7 @@ impl From<&Grant> for ApprovalClient {
     }
 }
 
-/// Returns the grant behind the request, if it has one that still exists.
+/// Returns the grant under which the request was made, if there was one and it still exists.
 pub fn grant_of<'a>(
     state: &'a State,
     approval: &authrai_core::approval::Approval,

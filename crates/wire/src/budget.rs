@@ -121,7 +121,7 @@ pub struct BudgetList {
     pub total: u64,
 }
 
-/// A counter, before sorting and truncation.
+/// One of a budget's counters. These are sorted and truncated before they become [`Budget`]s.
 struct Counter<'a> {
     rule_ref: RuleRef,
     rule: &'a Rule,

@@ -64,8 +64,8 @@ request_body! {
     }
 }
 
-/// A [`DecideCall`] with a validated and digested call. Large bodies are read on the CPU pool, so
-/// this work must happen while reading.
+/// A [`DecideCall`] whose call has been validated and hashed. Both happen while the body is parsed,
+/// so that for a large body they run on the CPU pool too.
 pub struct CallBody {
     pub call: ToolCall,
     pub target_service: String,
@@ -101,7 +101,7 @@ impl FromFields for CallBody {
 }
 
 impl CallBody {
-    /// Returns the conditions on `token`, except for its scopes.
+    /// Returns the conditions that `token` must meet, other than the required scopes.
     pub fn conditions<'a>(&'a self, token: &'a str) -> VerifyRequest<'a> {
         VerifyRequest {
             target_service: Some(&self.target_service),

@@ -63,7 +63,8 @@ impl BatchedCall {
     }
 }
 
-/// Deserializes a struct from an object. serde would also accept an array of its fields.
+/// Deserializes a struct, but only from a JSON object. By default, serde also accepts an array of
+/// the field values.
 fn from_object<'a, T: Deserialize<'a>>(json: &'a str) -> Option<T> {
     if !json.trim_ascii_start().starts_with('{') {
         return None;

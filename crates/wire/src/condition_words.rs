@@ -1,7 +1,8 @@
 //! Puts simple conditions into words, for reviewers who do not read CEL.
 //!
-//! Only comparisons of an argument with a literal are recognized, joined by `&&` and `||`. Without
-//! parentheses, splitting at those operators gives CEL's own grouping.
+//! Only comparisons of an argument with a literal are recognized. They may be joined by `&&` and
+//! `||`. Parentheses are not supported, so splitting at `||` and then at `&&` matches CEL's
+//! operator precedence.
 
 use authrai_core::protected_resource::Tool;
 

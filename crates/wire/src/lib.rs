@@ -2,7 +2,7 @@
 //!
 //! They are separate from the domain types and converted field by field, so a change on one side
 //! never leaks to the other by accident. Requests are validated with [`rules`].
-//! Responses contain a secret only when it is created.
+//! A secret appears only in the response to the request that created it.
 
 pub mod activity;
 pub mod agent;
@@ -118,7 +118,8 @@ fn environment(value: Value) -> Checked<Environment> {
     rules::one_of(Environment::ALL, Environment::as_str)(value)
 }
 
-/// Rejects a URL with a user name or password, for fields that tokens, metadata or exports show.
+/// Rejects a URL that contains a user name or password. Used for fields whose values appear in
+/// tokens, metadata or exports.
 fn without_userinfo(text: String) -> Checked<String> {
     let url = url::Url::parse(&text);
     if url.is_ok_and(|url| !url.username().is_empty() || url.password().is_some()) {

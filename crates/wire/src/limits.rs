@@ -4,7 +4,8 @@
 
 /// Maximum objects of each kind listed when a person leaves or a key leaks.
 pub const SEEN_SECRETS_MAX: usize = 100;
-/// Maximum tokens that containment revokes individually. Beyond that, it revokes tokens by agent.
+/// Maximum number of tokens that containment revokes individually. If there are more, it revokes
+/// all tokens of each affected agent instead.
 pub const CONTAINED_TOKENS_MAX: usize = 10_000;
 /// Maximum agents in a configuration.
 pub const CONFIGURED_AGENTS_MAX: usize = 20_000;
@@ -43,5 +44,6 @@ pub const TEST_STEPS_MAX: usize = 100;
 pub const TEST_REPEATS_MAX: u64 = 10_000;
 /// The default request time in a test: 2026-07-01T12:00:00Z, a Wednesday.
 pub const TEST_TIME_DEFAULT_MS: u64 = 1_782_907_200_000;
-/// The latest time of a test, at the end of 2099. Token expiries are stored in 32 bits.
+/// The latest request time allowed in a test: the end of 2099. This keeps token expiry times within
+/// the 32 bits that store them.
 pub const TEST_TIME_MAX_MS: u64 = 4_102_444_799_999;

@@ -83,7 +83,7 @@ impl CreateWebhook {
     }
 }
 
-/// Returns the given events, or the default for a chat.
+/// Returns the given events. If there are none, a Slack or Teams webhook gets the default events.
 ///
 /// # Errors
 ///
@@ -307,7 +307,10 @@ impl Webhook {
                 .map(|(reason, _)| schema::DisabledReason(reason.as_str())),
             disabled_at: webhook.disabled.map(|(_, at)| time(at)),
             failing_since: failing_since.map(time),
-            last_error: failing_since.and(outbox).map(|outbox| last_error(outbox)),
+            last_error: match outbox {
+                Some(outbox) if failing_since.is_some() => Some(last_error(outbox)),
+                _ => None,
+            },
             missed_events: webhook
                 .missed
                 .map(|(from_seq, through_seq)| MissedEvents { from_seq, through_seq }),
@@ -318,7 +321,7 @@ impl Webhook {
         }
     }
 
-    /// Describes a webhook for a caller who may lack `webhooks:write`.
+    /// Describes a webhook. A caller without `webhooks:write` sees only the origin of its URL.
     pub fn for_caller(state: &State, webhook: &webhook::Webhook, permissions: Permissions) -> Self {
         let mut response = Self::new(state, webhook);
         if !permissions.contains(Permission::WebhooksWrite) {
@@ -344,7 +347,7 @@ fn last_error(outbox: &webhook::Outbox) -> String {
         .filter_map(|delivery| Some((delivery, delivery.fault?)))
         .max_by_key(|(delivery, _)| delivery.last_attempt_at);
     let Some((delivery, cause)) = latest else {
-        // A newer checkpoint replaced the delivery.
+        // The failed delivery is no longer in the log, because a newer checkpoint replaced it.
         return "the last checkpoint was not delivered".to_owned();
     };
 

@@ -205,7 +205,7 @@ impl CallList {
 }
 
 impl Call {
-    /// Describes a single call, with its names.
+    /// Describes a single call, and includes the display names for the IDs in it.
     pub fn named(
         state: &State,
         reader: &Reader,

@@ -1,7 +1,7 @@
 //! Explains a call's outcome, using what was recorded when it was decided.
 //!
-//! Rules are quoted as they were at the time. The caller's own view omits conditions, limits and
-//! policies, as the original response did.
+//! Rules are quoted as they were at that time. When people view their own calls, conditions, limits
+//! and policies are omitted, just as they were from the original response.
 
 use authrai_core::{
     approval::ApprovalStatus,
@@ -42,14 +42,14 @@ impl Explanation<'_> {
         }
 
         Some(match (event.decision, approval) {
-            (Decision::Throttled, _) => self.throttled(),
-            (Decision::Denied, Some(ApprovalOutcome::Ended(end))) => repeated(end),
-            (Decision::Denied, _) => self.denied(),
-            (_, Some(ApprovalOutcome::Ended(end))) => ended(end),
+            (Decision::Throttled, _) => self.explain_throttling(),
+            (Decision::Denied, Some(ApprovalOutcome::Ended(end))) => explain_denied_retry(end),
+            (Decision::Denied, _) => self.explain_denial(),
+            (_, Some(ApprovalOutcome::Ended(end))) => explain_approval_end(end),
             (_, Some(ApprovalOutcome::Open(ApprovalStatus::Approved))) => {
                 "The call is approved, and runs when the agent repeats it.".to_owned()
             }
-            (_, Some(ApprovalOutcome::Open(_)) | None) => self.held(),
+            (_, Some(ApprovalOutcome::Open(_)) | None) => self.explain_hold(),
         })
     }
 
@@ -75,13 +75,13 @@ impl Explanation<'_> {
         self.call.event.data.evaluation_error.as_ref().map(|error| error.detail.as_str())
     }
 
-    fn denied(&self) -> String {
+    fn explain_denial(&self) -> String {
         let data = &self.call.event.data;
         if let Some(detail) = self.error() {
             return format!("A rule could not be evaluated: {detail}.");
         }
         if let Some(rejected) = &data.rejected {
-            return self.rejected(rejected);
+            return self.explain_rejection(rejected);
         }
         if data.reason.as_deref() == Some("summarized") {
             return "The agent was denied or throttled so often that these calls were only counted."
@@ -106,7 +106,7 @@ impl Explanation<'_> {
         }
     }
 
-    fn rejected(&self, name: &str) -> String {
+    fn explain_rejection(&self, name: &str) -> String {
         let part = Rejected::ALL.into_iter().find(|part| part.as_str() == name);
         let event = &self.call.event;
         let first_at = event.data.first_at.unwrap_or(event.at);
@@ -128,7 +128,7 @@ impl Explanation<'_> {
         }
     }
 
-    fn throttled(&self) -> String {
+    fn explain_throttling(&self) -> String {
         if let Some(detail) = self.error() {
             return format!(
                 "The call exceeds a budget that applies because its rule could not be evaluated: \
@@ -163,7 +163,7 @@ impl Explanation<'_> {
         }
     }
 
-    fn held(&self) -> String {
+    fn explain_hold(&self) -> String {
         if let Some(detail) = self.error() {
             return format!(
                 "The call needs approval because a rule could not be evaluated: {detail}."
@@ -188,8 +188,8 @@ fn followed_by(sentence: String, message: Option<&str>) -> String {
     }
 }
 
-/// Explains how a held call ended.
-fn ended(end: &ApprovalEnd) -> String {
+/// Explains the outcome of a call that was held for approval.
+fn explain_approval_end(end: &ApprovalEnd) -> String {
     match end {
         ApprovalEnd::Denied { reason, .. } => {
             with_reason("A reviewer denied this call", reason.as_deref())
@@ -206,13 +206,13 @@ fn ended(end: &ApprovalEnd) -> String {
 }
 
 /// Explains why the retry of a held call was denied.
-fn repeated(end: &ApprovalEnd) -> String {
+fn explain_denied_retry(end: &ApprovalEnd) -> String {
     match end {
         ApprovalEnd::Denied { reason, .. } => {
             with_reason("The call was repeated after a reviewer denied it", reason.as_deref())
         }
         ApprovalEnd::Canceled | ApprovalEnd::Expired { .. } | ApprovalEnd::Consumed(_) => {
-            ended(end)
+            explain_approval_end(end)
         }
     }
 }

@@ -116,10 +116,11 @@ fn redirect_uri(value: Value) -> Checked<String> {
     Ok(uri)
 }
 
-/// Validates a metadata document URL. At consent time, loopback URLs are rejected unless the node
-/// allows private addresses.
+/// Validates a metadata document URL. Loopback URLs are accepted here, but are rejected at consent
+/// time unless the node allows private addresses.
 fn client_metadata_url(value: Value) -> Checked<String> {
-    Ok(document_url(&rules::string(value)?, true)?.into())
+    let allows_http = true;
+    Ok(document_url(&rules::string(value)?, allows_http)?.into())
 }
 
 /// Validates a delegation depth.
@@ -293,7 +294,8 @@ impl Agent {
         Self { last_token_at, ..Self::of_record(agent) }
     }
 
-    /// Describes `agent` using only the data that a stored reply also has.
+    /// Describes `agent` from its record alone, so that the response can also be built from a
+    /// stored reply. Leaves `last_token_at` unset.
     fn of_record(agent: &authrai_core::agent::Agent) -> Self {
         let settings = agent.client.clone();
         Self {

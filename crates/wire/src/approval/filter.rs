@@ -56,8 +56,8 @@ impl ApprovalFilter {
         statuses
     }
 
-    /// Returns a predicate for all filters except `status`, or `None` if there are none. With
-    /// `limited_to`, it also requires that an approval names that person.
+    /// Returns a predicate for all filters except `status`, or `None` if none of them is set. If
+    /// `limited_to` is given, the predicate matches only approvals that name that person.
     pub fn matcher(
         &self,
         viewer: &Viewer<'_>,

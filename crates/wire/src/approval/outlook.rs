@@ -1,4 +1,4 @@
-//! What would happen to an approval's request if it were made again now.
+//! Predicts the outcome of an approval's request if the agent were to retry it now.
 
 use authrai_core::{
     Millis, agent::check_active, approval::Approval, policy::BudgetCharge, protected_resource::Unit,
@@ -93,7 +93,7 @@ pub(super) fn budgets(
     budgets
 }
 
-/// Explains why an open approval's request would not succeed now, even with all its reviews.
+/// Explains why an open approval's request would fail now, even if all required reviewers approved.
 pub(super) fn obstacle(
     viewer: &Viewer<'_>,
     approval: &Approval,
@@ -140,7 +140,8 @@ pub(super) fn obstacle(
     }
 }
 
-/// Names the exceeded budget that blocks the request the longest.
+/// Explains why the request would be throttled. If it exceeds several budgets, names the one that
+/// would block it the longest.
 fn throttling(charges: &[BudgetCharge], expires_at: Millis) -> Option<String> {
     let charge = charges
         .iter()

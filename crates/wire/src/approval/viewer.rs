@@ -1,4 +1,4 @@
-//! What a caller can do with an approval, and may learn from it.
+//! Decides whether a caller can review an approval, and which of its details they may see.
 //!
 //! A person without permissions sees the approvals that name them, and the conditions of the rules
 //! that require their review. They do not see other conditions, or other people's spending.
@@ -58,9 +58,9 @@ impl<'a> Viewer<'a> {
         self.oversees || self.reviewer.is_among(approval, approvers)
     }
 
-    /// Whether the caller may read a counter that the approval's request is charged to.
+    /// Whether the caller may see the spending on a budget counter that the request is charged to.
     pub(super) fn sees_spending(&self, approval: &Approval, counted: &Counted) -> bool {
-        // A per-person counter is the subject's own.
+        // A per-person counter holds only the spending of the person whom the agent acts for.
         let is_own = matches!(counted, Counted::Person(_));
         let reviews_others = approval.requirements.iter().any(|requirement| {
             matches!(requirement.approvers, Approvers::Reviewers(_))

@@ -15,16 +15,16 @@ pub(super) fn event_names(list: &str) -> Result<Vec<&'static str>, String> {
 
     let mut names = BTreeSet::new();
     for pattern in patterns {
-        let mut matches = matching(pattern).peekable();
+        let mut matches = matching_events(pattern).peekable();
         if matches.peek().is_none() {
-            return Err(unknown(pattern));
+            return Err(unknown_event_error(pattern));
         }
         names.extend(matches);
     }
     Ok(names.into_iter().collect())
 }
 
-fn matching(pattern: &str) -> impl Iterator<Item = &'static str> {
+fn matching_events(pattern: &str) -> impl Iterator<Item = &'static str> {
     authrai_core::event_names().iter().copied().filter(move |name| {
         match pattern.strip_suffix('*') {
             Some(prefix) => name.starts_with(prefix),
@@ -34,7 +34,7 @@ fn matching(pattern: &str) -> impl Iterator<Item = &'static str> {
 }
 
 /// Returns the error for a pattern that matches no event.
-fn unknown(pattern: &str) -> String {
+fn unknown_event_error(pattern: &str) -> String {
     let wildcards: BTreeSet<_> = authrai_core::event_names()
         .iter()
         .filter_map(|name| name.split('.').next())
@@ -51,7 +51,8 @@ fn unknown(pattern: &str) -> String {
     format!("has the unknown name {shown:?}; did you mean {}?", suggestions.join(" or "))
 }
 
-/// Suggests events for an unknown pattern, by reading it as a verb, a noun, and then a full name.
+/// Suggests events for an unknown pattern. Tries it first as an event's verb (`denied`), then as a
+/// noun (`token`), and finally as a misspelled full name.
 fn suggest<'a>(pattern: &str, wildcards: &'a BTreeSet<String>) -> Vec<&'a str> {
     let names = authrai_core::event_names();
     let word = pattern.trim_end_matches(['.', '*']).to_lowercase();

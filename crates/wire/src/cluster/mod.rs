@@ -401,7 +401,7 @@ impl NodeCertificate {
 
 /// Returns the newest version that all members support, if it is newer than the active one.
 fn version_available(active: u32, supported: impl Iterator<Item = Option<u32>>) -> Option<u32> {
-    // A member that does not respond is `None`, which is the minimum.
+    // An unresponsive member is `None`, which sorts lowest, so no version is reported as available.
     supported.min().flatten().filter(|version| *version > active)
 }
 

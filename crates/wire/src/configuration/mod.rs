@@ -1,7 +1,8 @@
 //! DTOs for a configuration: an environment's objects as one document.
 //!
-//! Most entries are a create request plus a few fields. Each is read as a pair, and
-//! `openapi::configuration` merges the two schemas.
+//! Most entries consist of a create request plus a few extra fields. Such an entry is parsed into a
+//! pair of structs, as in `(CreateAgent, ConfiguredAgent)`. `openapi::configuration` merges the
+//! schemas of the two structs into one.
 
 pub mod plan;
 pub mod test_case;

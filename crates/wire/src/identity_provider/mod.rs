@@ -80,7 +80,8 @@ fn role_mappings(value: Value) -> Checked<BTreeMap<String, Roles>> {
     Ok(roles)
 }
 
-/// The claims that a provider assigns itself, and never reassigns.
+/// The claims that can identify a person. The provider assigns their values, and never reuses one
+/// for another account.
 const SUBJECT_CLAIMS: [&str; 2] = ["sub", "oid"];
 
 /// A groups claim's name must contain one of these. Providers prefix and nest the claim, so an
@@ -373,12 +374,12 @@ pub struct CheckedProvider {
 }
 
 impl CheckedProvider {
-    /// Adds something that prevents sign-in.
+    /// Records a problem that prevents sign-in.
     pub fn problem(&mut self, problem: impl Into<String>, remedy: impl Into<String>) {
         self.problems.push(Finding { problem: problem.into(), remedy: remedy.into() });
     }
 
-    /// Adds something that deserves attention.
+    /// Records a problem that deserves attention but does not prevent sign-in.
     pub fn warning(&mut self, problem: impl Into<String>, remedy: impl Into<String>) {
         self.warnings.push(Finding { problem: problem.into(), remedy: remedy.into() });
     }

@@ -29,7 +29,8 @@ pub fn key_set(max: usize) -> impl Fn(Value) -> Checked<KeySet> {
     }
 }
 
-/// Rejects a private key, even of an unsupported kind, so that the sender learns of the disclosure.
+/// Rejects a private key, even one of an unsupported type that would otherwise be skipped. The
+/// error tells the sender that they have disclosed the key.
 fn public_jwk(jwk: Value) -> Checked<Value> {
     check_public(&jwk)?;
     Ok(jwk)

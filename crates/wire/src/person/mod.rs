@@ -28,7 +28,8 @@ request_body! {
     }
 }
 
-/// Validates a manually entered address. Those from an identity provider can have any form.
+/// Validates a manually entered email address. Addresses from an identity provider are not subject
+/// to this check.
 fn email(value: Value) -> Checked<String> {
     let text = rules::text(1..=limits::EMAIL_MAX_CHARS)(value)?;
     let is_valid = text

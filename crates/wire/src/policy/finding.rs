@@ -45,7 +45,7 @@ impl Reader<'_> {
         }
     }
 
-    /// Converts an error that the single `action` would introduce.
+    /// Converts a finding into a field error for the request whose `action` would cause it.
     pub fn error_of_write(&self, finding: &Finding, action: &Action) -> FieldError {
         let is_about_another_object = matches!(finding.subject, Subject::Policy(_))
             && !matches!(action, Action::CreatePolicy(_) | Action::UpdatePolicy(_));

@@ -274,7 +274,7 @@ fn rule_list(value: Value) -> Checked<Vec<Rule>> {
     rules::array(1..=limits::RULES_MAX, hints::rule)(value)
 }
 
-/// Returns what validating `rules` costs.
+/// Estimates the work needed to validate `rules`.
 pub fn validation_cost<'a>(rules: impl IntoIterator<Item = &'a Rule>) -> ValidationCost {
     let drafts: Vec<_> =
         rules.into_iter().map(|rule| Rule::into_draft(rule.clone(), None)).collect();

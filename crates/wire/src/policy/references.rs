@@ -22,7 +22,7 @@ pub struct NamedResource {
 
 /// The resources that rules can name.
 pub struct ResourceNames {
-    /// By folded name.
+    /// The resources, keyed by case-folded name.
     resources: BTreeMap<String, NamedResource>,
     /// Completes the sentence "X is not the name of a resource".
     place: &'static str,
@@ -49,8 +49,9 @@ impl ResourceNames {
         Self { resources: resources.collect(), place }
     }
 
-    /// Resolves a name or an ID. Whether an ID exists is for the checker to decide, because an
-    /// inactive policy may outlive its resource.
+    /// Resolves a name or an ID. An ID is accepted even if no such resource exists, because an
+    /// inactive policy may outlive its resource. The policy checker decides whether that is an
+    /// error.
     ///
     /// # Errors
     ///

@@ -264,7 +264,7 @@ pub struct SkippedRule {
     pub is_proposed: bool,
 }
 
-fn precise(at: Millis) -> schema::Timestamp {
+fn precise_time(at: Millis) -> schema::Timestamp {
     schema::Timestamp(rfc3339::millis(at))
 }
 
@@ -293,18 +293,18 @@ impl Replay {
 
         Self {
             verdict,
-            from: precise(bounds.from),
-            to: precise(bounds.to),
+            from: precise_time(bounds.from),
+            to: precise_time(bounds.to),
             limit: schema::ReplayLimit(bounds.requests_max),
             stopped: stopped.map(|(bound, at)| {
                 let reason = match bound {
                     StopReason::Requests => "limit",
                     StopReason::Time => "time",
                 };
-                ReplayStop { reason: schema::ReplayStopReason(reason), at: precise(at) }
+                ReplayStop { reason: schema::ReplayStopReason(reason), at: precise_time(at) }
             }),
             pruned: pruned
-                .map(|first| ReplayPruned { first_seq: first.seq, at: precise(first.at) }),
+                .map(|first| ReplayPruned { first_seq: first.seq, at: precise_time(first.at) }),
             examined: tally.examined,
             changed: tally.changed(),
             changed_to: ReplayChanges {
@@ -337,7 +337,7 @@ impl ReplayGroup {
         let examples =
             group.examples.iter().map(|Example { seq, at, request, .. }| ReplayExample {
                 seq: *seq,
-                at: precise(*at),
+                at: precise_time(*at),
                 tool: change.tool.clone(),
                 ttl: request.to_ref().ttl_s(),
                 target_service: request.to_ref().target_service().to_owned(),

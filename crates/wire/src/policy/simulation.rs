@@ -195,7 +195,8 @@ fn as_call(
     })
 }
 
-/// The token endpoint matches a person's resource by any equivalent form of its URL.
+/// Normalizes the target of a request made on a person's behalf. This mirrors the token endpoint,
+/// which accepts any equivalent form of the resource's URL.
 fn match_resource(request: &mut TokenRequest, parties: &Parties) {
     if parties.person.is_some()
         && let Some(key) = resource_key(&request.target_service)
@@ -260,7 +261,8 @@ impl Simulate {
         Ok((request, parties, self.changes.unwrap_or_default()))
     }
 
-    /// Rejects fields that the simulated entry point would ignore.
+    /// Rejects fields that do not apply to the kind of request being simulated: a token request or
+    /// a call.
     fn check_entry_point(&self) -> ApiResult<()> {
         if self.call.is_none() {
             if self.delegated_by.is_some() {
@@ -379,7 +381,8 @@ impl Simulation {
     }
 }
 
-/// Returns the decision as the core would make it, the deciding rule, and the caller's message.
+/// Returns the decision as the state machine would make it, the deciding rule, and the message that
+/// the caller would see.
 fn outcome(
     explained: &Explained,
     at: Millis,

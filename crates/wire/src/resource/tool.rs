@@ -48,7 +48,7 @@ request_body! {
     }
 }
 
-/// A signature, which is read and written as JSON Schema.
+/// A tool's argument signature, represented in the API as a JSON Schema.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct InputSchema(Signature);
 
@@ -58,7 +58,7 @@ impl Serialize for InputSchema {
     }
 }
 
-/// Units by argument path, which are read and written as strings.
+/// The unit of each argument, keyed by path. The API represents units as strings.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Units(BTreeMap<String, Unit>);
 

@@ -60,7 +60,7 @@ impl ConsumeToken {
             max_staleness: _,
         } = self;
 
-        // Neither string contains a NUL byte.
+        // NUL is an unambiguous separator, because neither string can contain it.
         let attempt = Sha256::digest([&normalized(&target_service), "\0", &attempt_id].concat());
 
         let conditions = VerifyToken {

@@ -21,7 +21,8 @@ use crate::schema;
 /// The field and parameter name.
 pub const FIELD: &str = "authorization_details";
 
-/// Validates the field. Every route has the same limits, so any token can be consumed.
+/// Validates `authorization_details`. All routes apply the same limits, so details that were
+/// accepted when a token was issued are also accepted when it is consumed.
 pub fn read(value: Value, text: &str) -> Checked<ToolCall> {
     if !json::fits(&value, DETAILS_JSON) {
         let Limits { values, depth } = DETAILS_JSON;

@@ -253,7 +253,7 @@ impl IssuedToken {
     }
 }
 
-/// The only claim that a token's record lacks.
+/// A token's `iss` claim, which is the only claim that is not stored in the token's record.
 #[derive(Deserialize)]
 struct IssuerClaim<'a> {
     #[serde(borrow)]

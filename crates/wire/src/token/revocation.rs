@@ -67,8 +67,11 @@ impl TokenName {
     /// Resolves the token.
     ///
     /// The string may be the token, its ID or its unprefixed JWT, possibly copied from a header or
-    /// file. Be lenient, because reporting "no such token" would leave a live one valid. A JWT is
-    /// taken as is unless `state` has it with a prefix, since OAuth issues tokens without one.
+    /// file. Parsing is lenient, because wrongly reporting "no such token" would leave a live token
+    /// valid.
+    ///
+    /// A JWT is first looked up with each prefix added. If neither matches, it is used as is, since
+    /// the OAuth endpoints issue tokens without a prefix.
     pub fn resolve(&self, state: &State) -> TokenRef {
         let text = match self {
             Self::Id(id) => return TokenRef::Id(*id),
