@@ -350,7 +350,7 @@ impl Transport {
     /// Returns the reason to retry, if a retry could succeed.
     fn retry_reason(&self, response: &Response, body: &[u8]) -> Option<RetryReason> {
         let pause = retry_after(response.headers());
-        let code = || serde_json::from_slice::<Value>(body).unwrap_or_default()["code"].take();
+        let code = || serde_json::from_slice::<Value>(body).unwrap_or_default()["code"].clone();
 
         match response.status().as_u16() {
             429 => Some(RetryReason::Limited(pause.unwrap_or_default())),
@@ -434,4 +434,19 @@ pub(crate) async fn json_of<T: DeserializeOwned>(mut response: Response) -> Resu
 
     let json = if body.is_empty() { b"null" } else { body.as_slice() };
     serde_json::from_slice(json).map_err(|_| Error::unexpected("JSON"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_proxy_error_is_retried_whatever_json_it_holds() {
+        let transport = Transport::new("http://127.0.0.1:1", Options::default()).unwrap();
+        for body in [r#""unavailable""#, "[]", "503", "true", "{}", "<html>"] {
+            let response = http::Response::builder().status(503).body(body).unwrap().into();
+            let reason = transport.retry_reason(&response, body.as_bytes());
+            assert!(matches!(reason, Some(RetryReason::Busy(_))), "{body}");
+        }
+    }
 }
