@@ -24,7 +24,7 @@ const ROOTS: &[&str] = &[
     "CheckedProvider",
     "CheckedToken",
     "Cluster",
-    "ClusterRestoredEvent",
+    "ClusterRestoredData",
     "ClusterVersion",
     "ConfigurationPlan",
     "ConfirmedClock",

@@ -9,7 +9,7 @@ use super::{
     node::Node,
     prover::{Prover, Verdict},
 };
-use crate::model::{self, ClusterRestoredEvent};
+use crate::model::ClusterRestoredData;
 
 /// How much of the old origin's log the new origin kept.
 pub enum Restore {
@@ -128,8 +128,14 @@ async fn continuation(
 
 /// Returns the tree that a `cluster.restored` event names.
 fn named_tree(json: &str) -> Option<Checkpoint> {
-    let json = serde_json::from_str(json).ok()?;
-    let ClusterRestoredEvent { event, data, .. } = model::parse(&json).ok()?;
+    /// The event in a receipt has no `hash`, so it does not fit the API's type.
+    #[derive(serde::Deserialize)]
+    struct HashedEvent {
+        event: String,
+        data: ClusterRestoredData,
+    }
+
+    let HashedEvent { event, data } = serde_json::from_str(json).ok()?;
     if event != "cluster.restored" {
         return None;
     }
