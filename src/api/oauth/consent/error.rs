@@ -67,18 +67,20 @@ impl ConsentError {
             }
         };
 
-        let command = format!("authrai resource update {} --allowed-people", resource.id);
+        let command_for = |people: &str| {
+            format!("authrai resource update {} --allowed-people {people}", resource.id)
+        };
         let remedy = html! {
             p {
                 "Ask an administrator for access. They can set " code { "allowed_people" }
                 " on the resource's page in the dashboard, or allow specific groups:"
             }
-            pre { (command) r#" '{"groups":["GROUP"]}'"# }
+            pre { (command_for(r#"'{"groups":["GROUP"]}'"#)) }
             @if matches!(resource.allowed_people, AllowedPeople::Groups(_)) {
                 p { "The command replaces the list, so it must include the current groups." }
             } @else {
                 p { "To allow everyone in the organization:" }
-                pre { (command) " everyone" }
+                pre { (command_for("everyone")) }
             }
         };
 
