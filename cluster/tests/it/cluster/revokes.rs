@@ -91,8 +91,10 @@ async fn an_isolated_leader_serves_nothing_that_its_successor_revoked() {
     let mut cluster = Cluster::with_learners(0).await;
     let old = cluster.leader().await;
     let others = [1, 2, 3].into_iter().filter(|id| *id != old).collect::<Vec<_>>();
-    cluster.links.isolate(old, others.clone());
     let revoking = cluster.handle(others[0]);
+    // Open the connection first. A request that cannot connect has a known outcome.
+    revoking.propose_everywhere(add(2, 0), DEADLINE).await.expect("commits");
+    cluster.links.isolate(old, others.clone());
     let committed = revoking.propose_everywhere(add(1, 1), DEADLINE).await.expect("commits");
     let index = committed.index;
     assert!(committed.retried, "the first attempt had an unknown outcome");
