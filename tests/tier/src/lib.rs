@@ -31,7 +31,6 @@ pub fn nightly(arguments: TokenStream, test: TokenStream) -> TokenStream {
 /// Marks a long property test or simulation.
 ///
 /// `scripts/test` runs a few fixed cases, and `scripts/test nightly randomized` runs many new ones.
-/// The test runs at low priority, so it must not depend on real time.
 #[proc_macro_attribute]
 pub fn randomized(arguments: TokenStream, test: TokenStream) -> TokenStream {
     append_suffix("randomized", &arguments, test)
