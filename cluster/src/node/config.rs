@@ -108,7 +108,7 @@ impl Config {
             max_in_snapshot_log_to_keep: u64::MAX,
             replication_lag_threshold: self.log_keep_entries.max(5_000),
             enable_pre_vote: Some(true),
-            // A restarted leader has lost track of the leases it granted, so it must be re-elected.
+            // A restarted leader must not campaign until `rebuild::enable_elections` allows it.
             enable_leader_restore: Some(false),
             // A member that lost its store comes back with a shorter log, and does not vote until
             // it has caught up; see `recovery::rebuild`. This setting keeps the leader running when

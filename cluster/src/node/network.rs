@@ -17,7 +17,7 @@ use openraft::errors::{
     NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable,
 };
 use openraft::network::{RPCOption, RPCTypes};
-use openraft::raft::{TransferLeaderError, TransferLeaderResponse};
+use openraft::raft::{AppendError, AppendResult, TransferLeaderError, TransferLeaderResponse};
 use openraft::{RaftNetworkFactory, RaftNetworkV2};
 
 use crate::base::codec::Message;
@@ -160,28 +160,30 @@ impl Peer {
         self.check_vote(sent, received)
     }
 
-    /// Validates the response to entries sent with the vote `sent`. `has_previous` says whether the
-    /// message referenced a previous entry.
+    /// Validates the response to `request`, and converts it for the engine.
     fn check_append_response(
         &self,
-        sent: &Vote,
-        has_previous: bool,
-        response: &AppendResponse,
-    ) -> Checked {
+        request: &Append,
+        response: AppendResponse,
+    ) -> RpcResult<AppendResult<TypeConfig>> {
         let why = match response {
-            AppendResponse::Success => return Ok(()),
-            AppendResponse::Conflict if has_previous => return Ok(()),
-            AppendResponse::Conflict => "the response reports a conflict without a previous entry",
-            AppendResponse::HigherVote(vote) if vote > sent => {
-                return self.check_follower_vote(sent, vote);
+            AppendResponse::Success => {
+                let last = request.entries.last().map(|entry| entry.log_id);
+                return Ok(Ok(last.or(request.prev_log_id)));
+            }
+            AppendResponse::Conflict => match request.prev_log_id {
+                Some(log_id) => return Ok(Err(AppendError::Conflict { log_id, hint: None })),
+                None => "the response reports a conflict without a previous entry",
+            },
+            AppendResponse::HigherVote(vote) if vote > request.vote => {
+                self.check_follower_vote(&request.vote, &vote)?;
+                return Ok(Err(AppendError::HigherVote(vote)));
             }
             AppendResponse::HigherVote(_) => {
                 "the response reports a higher vote that is not higher"
             }
-            // A follower appends all of a message's entries or none.
-            AppendResponse::PartialSuccess(_) => "the response reports a partial success",
         };
-        Err(self.reject_response(why))
+        Err(self.reject_response(why).into())
     }
 
     async fn ask_vote(&self, rpc: Rpc, request: &RequestVote) -> RpcResult<RequestVoteResponse> {
@@ -204,7 +206,11 @@ impl Peer {
 impl RaftNetworkV2<TypeConfig> for Peer {
     type SnapshotData = File;
 
-    async fn append_entries(&mut self, rpc: Append, _: RPCOption) -> RpcResult<AppendResponse> {
+    async fn append_entries(
+        &mut self,
+        rpc: Append,
+        _: RPCOption,
+    ) -> RpcResult<AppendResult<TypeConfig>> {
         let timeout = match self.kind {
             ConnectionKind::Heartbeat => self.network.timing.heartbeat_timeout(),
             _ => self.network.timing.append_timeout(),
@@ -216,8 +222,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
 
         let action = RPCTypes::AppendEntries;
         let response = self.ask(self.kind, Rpc::Append, action, &rpc, timeout).await?;
-        self.check_append_response(&rpc.vote, rpc.prev_log_id.is_some(), &response)?;
-        Ok(response)
+        self.check_append_response(&rpc, response)
     }
 
     async fn vote(&mut self, rpc: RequestVote, _: RPCOption) -> RpcResult<RequestVoteResponse> {

@@ -29,7 +29,9 @@ use crate::peer::wire::members::{
     AdmitRequest, Join, ListWaitingRequest, ListWaitingResponse, StatusRequest,
 };
 use crate::peer::wire::queries::{Query, QueryResponse};
-use crate::peer::wire::raft::{Append, RequestVote, SnapshotHead, Transfer, TransferResponse};
+use crate::peer::wire::raft::{
+    Append, AppendResponse, RequestVote, SnapshotHead, Transfer, TransferResponse,
+};
 use crate::peer::wire::{Propose, ProposeResponse, ReadIndex, ReadIndexResponse, Rpc};
 
 /// Decodes a message from the peer `from`.
@@ -115,7 +117,8 @@ impl<M: Machine> Service for Arc<Core<M>> {
                     .chain(prev_log_id)
                     .chain(leader_commit);
                 check_vote(from, self.own_term(), vote, stored)?;
-                encode(&raft.append_entries(append).await.map_err(|_| Rejected)?)
+                let result = raft.append_entries(append).await.map_err(|_| Rejected)?;
+                encode(&AppendResponse::from(result))
             }
             Rpc::Vote | Rpc::PreVote => {
                 let request: RequestVote = decode(from, &message)?;

@@ -22,7 +22,7 @@ use super::endpoint::Endpoint;
 use super::health::readiness;
 use super::leasing::driver;
 use super::membership::joining::JoinTarget;
-use super::membership::{changes, founding, joining, returned, rolled_back, stale};
+use super::membership::{founding, joining, returned, rolled_back, stale};
 use super::network::EngineNetwork;
 use super::open::{NewDirectory, Opened, Parts, open};
 use super::recovery::{next_start, rebuild, repair};
@@ -180,7 +180,7 @@ impl<M: Machine> Node<M> {
         let founder = (new_directory == NewDirectory::Bootstrap).then_some(member);
         let starting =
             start_raft(&config, identity, rebuilding, founder, network, parts.log, parts.apply);
-        let raft = match starting.await {
+        let raft = match Box::pin(starting).await {
             Ok(raft) => raft,
             Err(error) => {
                 let reason =
@@ -409,7 +409,6 @@ fn spawn_background_tasks<M: Machine>(
         tasks.spawn(next_start::keep_commit(core.clone(), writer.clone())),
         tasks.spawn(rolled_back::watch_logs(core.clone())),
         tasks.spawn(returned::withdraw_replacements(core.clone())),
-        tasks.spawn(changes::finish_changes(core.clone())),
         tasks.spawn(repair::repair(core.clone())),
         tasks.spawn(repair::repair_journal(core.clone())),
         tasks.spawn(repair::check_snapshots(core.clone(), scrub_pause)),

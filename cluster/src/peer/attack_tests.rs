@@ -186,7 +186,7 @@ async fn maximum_term_is_rejected_from_every_node() {
     let ask = |node| RequestVote {
         vote: Vote::new(u64::MAX, node),
         last_log_id: Some(LogId::new(*Vote::new(u64::MAX, node).leader_id(), u64::MAX)),
-        leadership_transfer: true,
+        leadership_transfer_from: Some(Vote::new_committed(term, 1)),
     };
     for rpc in [Rpc::Vote, Rpc::PreVote] {
         assert!(victim.send(9, rpc, &ask(9)).await.is_err(), "{rpc:?} of one that never joined");
@@ -206,7 +206,7 @@ async fn maximum_term_is_rejected_from_every_node() {
     let response =
         victim.send(2, Rpc::Vote, &RequestVote { vote: Vote::new(0, 2), ..ask(2) }).await;
     assert!(response.is_err(), "an entry of a later term than the candidate's: {response:?}");
-    let old = RequestVote { vote: Vote::new(0, 2), last_log_id: None, leadership_transfer: false };
+    let old = RequestVote::new(Vote::new(0, 2), None);
     assert!(victim.send(2, Rpc::Vote, &old).await.is_ok(), "a voter gets a response");
     for rpc in [Rpc::Vote, Rpc::PreVote] {
         assert!(victim.send(2, rpc, &ask(2)).await.is_err(), "{rpc:?} of a voter");
@@ -234,10 +234,6 @@ type ResponseFn = fn(Vote) -> AppendResponse;
 /// Reports node 3's vote for itself, `terms` terms ahead.
 fn higher_vote(sent: Vote, terms: u64) -> AppendResponse {
     AppendResponse::HigherVote(Vote::new_committed(sent.leader_id().term + terms, 3))
-}
-
-fn stored(sent: Vote, index: u64) -> AppendResponse {
-    AppendResponse::PartialSuccess(Some(LogId::new(*sent.leader_id(), index)))
 }
 
 impl Service for ScriptedPeer {
@@ -340,7 +336,7 @@ async fn only_a_voter_can_report_a_removal_and_a_lease_outweighs_it() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_leader_finishes_an_interrupted_promotion() {
+async fn an_interrupted_promotion_leaves_no_joint_configuration() {
     let victim = Victim::start().await;
     let members = Arc::new(Members::new(3, BTreeSet::new()));
     members.note_named_leader(1, None);
@@ -360,10 +356,11 @@ async fn the_leader_finishes_an_interrupted_promotion() {
     let (raft, ids) = (&handle.core.raft, BTreeSet::from([3]));
     tokio::select! {
         biased;
-        () = wait_until("the change begins", || voters().len() == 2) => {}
+        () = wait_until("the change begins", || handle.core.peer_roles.has_vote(3)) => {}
         done = raft.change_membership(ChangeMembers::AddVoterIds(ids), true) => panic!("{done:?}"),
     }
-    wait_until("one majority decides", || voters() == [BTreeSet::from([1, 3])]).await;
+    wait_until("the promotion is applied", || handle.is_voter(3)).await;
+    assert_eq!(voters(), [BTreeSet::from([1, 3])]);
     victim.node.shutdown().await.expect("stops");
 }
 
@@ -377,16 +374,11 @@ async fn wait_until(what: &str, condition: impl Fn() -> bool) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn no_learner_response_halts_or_deposes_the_leader() {
-    let scripts: [Vec<ResponseFn>; 8] = [
+    let scripts: [Vec<ResponseFn>; 6] = [
         vec![|sent| higher_vote(sent, 1)],
         vec![|sent| higher_vote(sent, u64::MAX / 2)],
         // The same term, but a node with a higher id.
         vec![|sent| higher_vote(sent, 0)],
-        // The engine's search for the matching entry ends in "no data to send".
-        vec![|sent| stored(sent, u64::MAX - 6), |_| AppendResponse::Conflict, |sent| {
-            stored(sent, u64::MAX - 8)
-        }],
-        vec![|_| AppendResponse::PartialSuccess(None), |sent| stored(sent, 1)],
         vec![|_| AppendResponse::Conflict],
         vec![|_| AppendResponse::Success, |_| AppendResponse::Success, |_| {
             AppendResponse::Conflict

@@ -12,19 +12,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
-use std::sync::Arc;
 
 use authrai_sys::log_limit::log_limited;
-use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
 use openraft::{ChangeMembers, ServerState};
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 use crate::base::cluster_state::ClusterState;
 use crate::base::ids::Fingerprint;
-use crate::base::limits::{
-    ADMITTED_MAX_NODES, CHANGE_MAX, MEMBER_ADDRESS_MAX_BYTES, RETRY_PAUSE_MAX,
-};
+use crate::base::limits::{ADMITTED_MAX_NODES, CHANGE_MAX, MEMBER_ADDRESS_MAX_BYTES};
 use crate::base::machine::Machine;
 use crate::base::types::{Admit, Admitted, Member, Metrics, Proposed};
 use crate::node::core::Core;
@@ -288,6 +284,9 @@ impl<M: Machine> Core<M> {
 
     /// Commits one change and waits until it is applied locally. `description` appears in log
     /// messages.
+    ///
+    /// A change must add or remove at most one voter. The engine writes that as a single entry, so
+    /// an interruption never leaves the cluster in a joint configuration.
     async fn commit(
         &self,
         change: ChangeMembers<u64, Member>,
@@ -442,33 +441,6 @@ fn waiting_node(join: &Join, fingerprint: Fingerprint) -> WaitingNode {
 /// Maps the outcome of a preparatory admission or eviction to a join response.
 fn to_join_response(response: ChangeResponse) -> Result<JoinResponse, ChangeFailed> {
     if response == ChangeResponse::Done { Ok(JoinResponse::Admitted) } else { Err(ChangeFailed) }
-}
-
-/// While this node is the leader, completes voter changes that were canceled or that an earlier
-/// leader left unfinished.
-///
-/// A voter change takes two log entries. Between them, decisions need a majority of both the old
-/// and the new voters (joint consensus; Raft paper, section 6). The leader that starts a change
-/// normally writes both. If it fails in between, or the change is canceled, the cluster stays in
-/// the joint configuration and tolerates fewer failures, so the current leader writes the missing
-/// entry.
-pub(crate) async fn finish_changes<M: Machine>(core: Arc<Core<M>>) {
-    let mut metrics = core.raft.server_metrics();
-    loop {
-        let config = metrics.borrow_and_update().membership_config.clone();
-        let is_unfinished = config.membership().get_joint_config().len() > 1;
-        if is_unfinished && core.is_leader() {
-            // If the lock is taken, another task is changing the membership.
-            if let Ok(_guard) = core.changes.try_lock() {
-                // An empty change makes the engine leave the joint configuration.
-                let no_change = ChangeMembers::AddVoterIds(BTreeSet::new());
-                let _ = core.commit(no_change, "finish an interrupted change".into()).await;
-            }
-            sleep(RETRY_PAUSE_MAX).await;
-        } else if metrics.changed().await.is_err() {
-            return;
-        }
-    }
 }
 
 /// Returns whether `text` is a valid peer address: `host:port`, with no terminal control

@@ -4,7 +4,7 @@
 //! change the bytes that two releases exchange.
 
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest,
+    AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderRequest,
     VoteRequest, VoteResponse,
 };
 use serde::{Deserialize, Serialize};
@@ -14,7 +14,6 @@ use crate::base::types::{LogId, SnapshotMeta, StoredMembership as MembershipAt, 
 use crate::store::stored::{StoredLogId, StoredMembership, StoredVote, decode_entry, encode_entry};
 
 pub(crate) type Append = AppendEntriesRequest<TypeConfig>;
-pub(crate) type AppendResponse = AppendEntriesResponse<TypeConfig>;
 pub(crate) type RequestVote = VoteRequest<TypeConfig>;
 pub(crate) type RequestVoteResponse = VoteResponse<TypeConfig>;
 pub(crate) type Transfer = TransferLeaderRequest<TypeConfig>;
@@ -59,25 +58,43 @@ impl Message for Append {
     }
 }
 
-/// Tags: 1 all entries stored, 2 entries stored up to `at`, 3 conflict, 4 `vote` is higher.
+/// The outcome of an [`Append`]. It has no log positions: the leader takes them from its own
+/// request, so a follower cannot acknowledge entries that it was never sent.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum AppendResponse {
+    /// The follower has stored all the entries.
+    Success,
+    /// The follower's log lacks the previous entry.
+    Conflict,
+    HigherVote(Vote),
+}
+
+impl From<AppendResult<TypeConfig>> for AppendResponse {
+    fn from(result: AppendResult<TypeConfig>) -> AppendResponse {
+        match result {
+            Ok(_) => AppendResponse::Success,
+            Err(AppendError::Conflict { .. }) => AppendResponse::Conflict,
+            Err(AppendError::HigherVote(vote)) => AppendResponse::HigherVote(vote),
+        }
+    }
+}
+
 impl Message for AppendResponse {
     fn to_wire(&self) -> Result<Vec<u8>, CodecError> {
-        let (tag, at, vote): (u8, _, Option<StoredVote>) = match self {
-            AppendEntriesResponse::Success => (1, None, None),
-            AppendEntriesResponse::PartialSuccess(at) => (2, stored(at.as_ref()), None),
-            AppendEntriesResponse::Conflict => (3, None, None),
-            AppendEntriesResponse::HigherVote(vote) => (4, None, Some(vote.into())),
+        let (tag, vote): (u8, Option<StoredVote>) = match self {
+            AppendResponse::Success => (1, None),
+            AppendResponse::Conflict => (2, None),
+            AppendResponse::HigherVote(vote) => (3, Some(vote.into())),
         };
-        WIRE.encode(&(tag, at, vote))
+        WIRE.encode(&(tag, vote))
     }
 
     fn from_wire(bytes: &[u8]) -> Result<AppendResponse, CodecError> {
-        let (tag, at, vote): (u8, Option<StoredLogId>, Option<StoredVote>) = WIRE.decode(bytes)?;
+        let (tag, vote): (u8, Option<StoredVote>) = WIRE.decode(bytes)?;
         match (tag, vote) {
-            (1, None) => Ok(AppendEntriesResponse::Success),
-            (2, None) => Ok(AppendEntriesResponse::PartialSuccess(at.map(Into::into))),
-            (3, None) => Ok(AppendEntriesResponse::Conflict),
-            (4, Some(vote)) => Ok(AppendEntriesResponse::HigherVote(vote.vote())),
+            (1, None) => Ok(AppendResponse::Success),
+            (2, None) => Ok(AppendResponse::Conflict),
+            (3, Some(vote)) => Ok(AppendResponse::HigherVote(vote.vote())),
             (tag, _) => Err(CodecError::Malformed(format!("unknown response tag {tag}"))),
         }
     }
@@ -86,14 +103,16 @@ impl Message for AppendResponse {
 impl Message for RequestVote {
     fn to_wire(&self) -> Result<Vec<u8>, CodecError> {
         let last = stored(self.last_log_id.as_ref());
-        WIRE.encode(&(StoredVote::from(&self.vote), last, self.leadership_transfer))
+        let transfer_from = self.leadership_transfer_from.as_ref().map(StoredVote::from);
+        WIRE.encode(&(StoredVote::from(&self.vote), last, transfer_from))
     }
 
     fn from_wire(bytes: &[u8]) -> Result<RequestVote, CodecError> {
-        let (vote, last, leadership_transfer): (StoredVote, Option<StoredLogId>, _) =
+        let (vote, last, transfer_from): (StoredVote, Option<StoredLogId>, Option<StoredVote>) =
             WIRE.decode(bytes)?;
         let last_log_id = last.map(Into::into);
-        Ok(VoteRequest { vote: vote.vote(), last_log_id, leadership_transfer })
+        let leadership_transfer_from = transfer_from.map(StoredVote::vote);
+        Ok(VoteRequest { vote: vote.vote(), last_log_id, leadership_transfer_from })
     }
 }
 

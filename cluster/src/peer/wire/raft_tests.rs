@@ -62,21 +62,22 @@ fn leader_message_encoding_is_stable() {
 
 #[test]
 fn vote_and_response_encoding_is_stable() {
-    let ask =
-        RequestVote { vote: Vote::new(2, 3), last_log_id: Some(id(9)), leadership_transfer: true };
-    golden(&ask, &[1, 2, 3, 0, 1, 2, 3, 9, 1]);
+    let ask = RequestVote {
+        vote: Vote::new(2, 3),
+        last_log_id: Some(id(9)),
+        leadership_transfer_from: Some(Vote::new_committed(1, 4)),
+    };
+    golden(&ask, &[1, 2, 3, 0, 1, 2, 3, 9, 1, 1, 4, 1]);
     let response =
         RequestVoteResponse { vote: Vote::new(2, 3), vote_granted: true, last_log_id: None };
     golden(&response, &[1, 2, 3, 0, 1, 0]);
-    golden(&AppendResponse::Success, &[1, 1, 0, 0]);
-    golden(&AppendResponse::PartialSuccess(Some(id(9))), &[1, 2, 1, 2, 3, 9, 0]);
-    golden(&AppendResponse::PartialSuccess(None), &[1, 2, 0, 0]);
-    golden(&AppendResponse::Conflict, &[1, 3, 0, 0]);
-    golden(&AppendResponse::HigherVote(Vote::new(4, 1)), &[1, 4, 0, 1, 4, 1, 0]);
+    golden(&AppendResponse::Success, &[1, 1, 0]);
+    golden(&AppendResponse::Conflict, &[1, 2, 0]);
+    golden(&AppendResponse::HigherVote(Vote::new(4, 1)), &[1, 3, 1, 4, 1, 0]);
     golden(&TransferResponse::Taken, &[1, 1]);
     golden(&TransferResponse::Declined, &[1, 2]);
     golden(&InstallSnapshotResponse::new(Vote::new(4, 1)), &[1, 4, 1, 0]);
-    for unknown in [&[1, 5, 0, 0][..], &[1, 4, 0, 0], &[1, 0, 0, 0]] {
+    for unknown in [&[1, 4, 0], &[1, 3, 0], &[1, 0, 0]] {
         assert!(AppendResponse::from_wire(unknown).is_err(), "{unknown:?}");
     }
     assert!(TransferResponse::from_wire(&[1, 3]).is_err());
