@@ -145,12 +145,14 @@ pub(crate) struct Reader<R: Read> {
     bytes: u64,
     total: Hasher,
     ended: bool,
+    /// The first error. Reading on would start in the middle of a chunk, and look like damage.
+    failure: Option<io::Error>,
 }
 
 impl<R: Read> Reader<R> {
     pub(crate) fn new(mut from: R) -> io::Result<Reader<R>> {
         let mut start = [0; 9];
-        from.read_exact(&mut start).map_err(|_| damaged("the file is too short"))?;
+        fill(&mut from, &mut start)?;
         let (magic, version) = start.split_at(8);
         if magic != MAGIC {
             return Err(damaged("the file is not a snapshot"));
@@ -168,11 +170,15 @@ impl<R: Read> Reader<R> {
             .map_err(|e| damaged(&format!("header: {e}")))?;
 
         let chunk = Cursor::default();
-        Ok(Reader { from, header, chunk, chunks: 0, bytes: 0, total, ended: false })
+        Ok(Reader { from, header, chunk, chunks: 0, bytes: 0, total, ended: false, failure: None })
     }
 
     /// Reads to the end and checks the trailer, since the state machine may leave data unread.
     pub(crate) fn finish(mut self) -> io::Result<()> {
+        if let Some(error) = self.failure {
+            return Err(error);
+        }
+
         while !self.ended {
             self.next_chunk()?;
         }
@@ -196,7 +202,7 @@ impl<R: Read> Reader<R> {
 
     fn read_trailer(&mut self) -> io::Result<()> {
         let mut stored = [0; 20];
-        self.from.read_exact(&mut stored).map_err(|_| damaged("the file is truncated"))?;
+        fill(&mut self.from, &mut stored)?;
         if trailer(self.chunks, self.bytes, self.total.clone()) != stored {
             return Err(damaged("the trailer does not match"));
         }
@@ -216,14 +222,25 @@ impl<R: Read> Read for Reader<R> {
             if taken > 0 || self.ended || into.is_empty() {
                 return Ok(taken);
             }
-            self.next_chunk()?;
+            if let Some(error) = &self.failure {
+                return Err(io::Error::new(error.kind(), error.to_string()));
+            }
+            self.failure = self.next_chunk().err();
         }
     }
 }
 
+/// Fills `buffer`. An early end of the file is damage, and any other error is passed on.
+fn fill(from: &mut impl Read, buffer: &mut [u8]) -> io::Result<()> {
+    from.read_exact(buffer).map_err(|error| match error.kind() {
+        io::ErrorKind::UnexpectedEof => damaged("the file is truncated"),
+        _ => error,
+    })
+}
+
 fn read_u32(from: &mut impl Read) -> io::Result<u32> {
     let mut bytes = [0; 4];
-    from.read_exact(&mut bytes).map_err(|_| damaged("the file is truncated"))?;
+    fill(from, &mut bytes)?;
     Ok(u32::from_le_bytes(bytes))
 }
 
@@ -231,7 +248,7 @@ fn read_u32(from: &mut impl Read) -> io::Result<u32> {
 fn read_block(from: &mut impl Read, length: usize, total: &mut Hasher) -> io::Result<Vec<u8>> {
     let checksum = read_u32(from)?;
     let mut data = vec![0; length];
-    from.read_exact(&mut data).map_err(|_| damaged("the file is truncated"))?;
+    fill(from, &mut data)?;
     if crc32fast::hash(&data) != checksum {
         return Err(damaged("the checksum does not match"));
     }
@@ -287,6 +304,33 @@ mod tests {
         {
             let data = (0..len).map(|n| (n / 3) as u8).collect::<Vec<_>>();
             assert_eq!(read(&file(&data)).expect("reads"), data, "{len}");
+        }
+    }
+
+    /// An empty source whose first read fails.
+    struct FailsOnce(Option<io::Error>);
+
+    impl Read for FailsOnce {
+        fn read(&mut self, _: &mut [u8]) -> io::Result<usize> {
+            self.0.take().map_or(Ok(0), Err)
+        }
+    }
+
+    #[test]
+    fn a_read_error_is_not_reported_as_damage() {
+        let good = file(b"some state");
+        let code = rustix::io::Errno::IO.raw_os_error();
+        for offset in 0..=good.len() {
+            let (before, after) = good.split_at(offset);
+            let failure = FailsOnce(Some(io::Error::from_raw_os_error(code)));
+
+            let finished =
+                Reader::new(before.chain(failure).chain(after)).and_then(|mut reader| {
+                    reader.read_to_end(&mut Vec::new()).expect_err("the read fails");
+                    reader.finish()
+                });
+            let error = finished.expect_err("the read fails");
+            assert_eq!(error.raw_os_error(), Some(code), "at {offset}: {error}");
         }
     }
 
