@@ -65,6 +65,7 @@ pub(super) fn read_checked<M: Machine, E: From<BackupError>>(
         return Err(BackupError::MachineVersion { found: origin.version, newest }.into());
     }
 
+    machine.activate_version(origin.version);
     let mut state = StateFrames { reader: &mut reader, piece: Cursor::default(), after: None };
     let restored = machine.restore(&mut state);
     // Corruption takes precedence over any error from the state machine.

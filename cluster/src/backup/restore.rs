@@ -196,7 +196,6 @@ fn create_cluster<M: Machine>(
 
     let command = first(machine, &contents, identity.cluster).map_err(RestoreError::Declined)?;
     let index = contents.origin.index.saturating_add(1);
-    machine.activate_version(contents.origin.version);
     let applied = machine.apply(LogPosition { index, at_ms: config.wall_clock.now_ms() }, command);
     journal.append(index, applied.records).map_err(fatal)?;
     journal.seal().map_err(fatal)?;

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::ids::DirectoryId;
 use super::types::{Admitted, Member, StoredMembership};
 
-/// The state machine version of a new cluster.
+/// The oldest state machine version.
 pub(crate) const FIRST_VERSION: u32 = 1;
 
 /// The state of the cluster at one log index.

@@ -18,6 +18,8 @@ pub(crate) struct Roster {
     pub settings: SettingsDigest,
     /// The time at which the roster was proposed, in milliseconds since the Unix epoch.
     pub at_ms: u64,
+    /// The newest state machine version that every founder supports.
+    pub version: u32,
 }
 
 impl Roster {

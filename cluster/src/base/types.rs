@@ -123,12 +123,15 @@ pub(crate) struct Member {
     /// The time at which this node bootstrapped the cluster, or 0 for other members. It is stored
     /// here because the log has no timestamps at that point.
     pub founded_ms: u64,
+    /// The state machine version at which this node bootstrapped the cluster, or 0 for other
+    /// members. Storing it in the first entry means that no command can precede it.
+    pub founded_version: u32,
 }
 
 impl Member {
     /// Creates a member that did not bootstrap the cluster.
     pub(crate) fn new(address: String, directory: DirectoryId) -> Member {
-        Member { address, directory, founded_ms: 0 }
+        Member { address, directory, founded_ms: 0, founded_version: 0 }
     }
 }
 

@@ -176,6 +176,7 @@ impl<M: Machine> Node<M> {
             address: endpoint.address.clone(),
             directory: identity.directory,
             founded_ms: config.wall_clock.now_ms(),
+            founded_version: newest_version,
         };
         let founder = (new_directory == NewDirectory::Bootstrap).then_some(member);
         let starting =
@@ -401,7 +402,7 @@ fn spawn_background_tasks<M: Machine>(
         tasks.spawn(joining::keep_membership(core.clone(), join_targets.clone())),
         tasks.spawn(stale::look_up_voters(core.clone(), join_targets)),
         tasks.spawn(leadership::send_heartbeats(core.clone())),
-        tasks.spawn(version::activate_or_remind(core.clone())),
+        tasks.spawn(version::remind_to_raise(core.clone())),
         tasks.spawn(leadership::hand_over_while_unfit(core.clone())),
         tasks.spawn(readiness::watch(core.clone())),
         tasks.spawn(next_start::keep_clock(core.clone())),

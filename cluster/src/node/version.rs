@@ -4,6 +4,9 @@
 //! therefore gated on a new version and stays disabled until the cluster activates it. Activation
 //! is a log entry, which the leader proposes on request, and only if every member supports the
 //! version. From then on, a node that does not support it can neither start nor join.
+//!
+//! A new cluster begins at the newest version that its founders support. After that, only an
+//! operator raises it, so that even a single node can roll back an upgrade.
 
 use std::sync::Arc;
 
@@ -54,19 +57,10 @@ impl<M: Machine> Core<M> {
     }
 }
 
-/// Activates the newest version if this node has always been the sole member. Otherwise, the leader
-/// logs once that an operator can activate a new version.
-pub(crate) async fn activate_or_remind<M: Machine>(core: Arc<Core<M>>) {
+/// Logs once, on the leader, that an operator can activate a new version.
+pub(crate) async fn remind_to_raise<M: Machine>(core: Arc<Core<M>>) {
     // The core owns the sender, so this cannot fail.
     let _ = core.ready.subscribe().wait_for(|ready| *ready).await;
-
-    let cluster = core.members.state();
-    if core.newest_version > cluster.version
-        && cluster.was_always_sole_member(core.identity.node)
-        && core.has_lease()
-    {
-        core.activate_newest_version().await;
-    }
 
     loop {
         let active = core.members.state().version;

@@ -330,6 +330,10 @@ impl<M: Machine> Apply<M> {
                 let founded_ms = membership.nodes().map(|(_, member)| member.founded_ms).max();
                 let position = LogPosition { index, at_ms: founded_ms.unwrap_or(0) };
 
+                let founded_version =
+                    membership.nodes().map(|(_, member)| member.founded_version).max();
+                self.activate(founded_version.unwrap_or(0))?;
+
                 let before = self.cluster.state();
                 let membership = StoredMembership::new(Some(entry.log_id), membership);
                 self.cluster.replace(before.with_membership(membership));
@@ -341,7 +345,15 @@ impl<M: Machine> Apply<M> {
                 self.positions.barrier = Some(Barrier { term, boot, index });
             }
             EntryPayload::Normal(Proposed::Version { version, at_ms }) => {
-                records.extend(self.activate(LogPosition { index, at_ms }, version)?);
+                // The version may already be active, if two leaders received the same request.
+                if self.activate(version)? {
+                    tracing::info!(
+                        version,
+                        "the cluster has activated a new state machine version"
+                    );
+                    let event = LogEvent::VersionActivated { version };
+                    records.extend(self.machine.record_event(LogPosition { index, at_ms }, &event));
+                }
             }
             EntryPayload::Normal(Proposed::Admit(admit)) => {
                 let next = self.cluster.state().with_admission(admit.node, admit.admitted);
@@ -361,19 +373,18 @@ impl<M: Machine> Apply<M> {
         if version > newest { Err(Fatal::VersionUnknown { version, newest }) } else { Ok(()) }
     }
 
-    fn activate(&mut self, position: LogPosition, version: u32) -> Result<Vec<Record>, Fatal> {
+    /// Activates `version` if it is newer than the active one, and returns whether it was.
+    fn activate(&mut self, version: u32) -> Result<bool, Fatal> {
         self.check_version(version)?;
-        // The version may already be active, if two leaders received the same request.
         if version <= self.cluster.state().version {
-            return Ok(Vec::new());
+            return Ok(false);
         }
 
         // This write is not synced. If a crash loses it, the log still has the version.
         self.store.put_meta(keys::ACTIVE_VERSION, &version, "writing the active version")?;
         self.machine.activate_version(version);
         self.cluster.replace(ClusterState { version, ..(*self.cluster.state()).clone() });
-        tracing::info!(version, "the cluster has activated a new state machine version");
-        Ok(self.machine.record_event(position, &LogEvent::VersionActivated { version }))
+        Ok(true)
     }
 
     /// Applies a command, and returns its reply and item count.

@@ -33,7 +33,8 @@ mod tests {
         let temp = tempfile::tempdir().expect("a directory");
         let dir = DataDir::system(temp.path());
         assert_eq!(read(&dir), None);
-        let roster = Roster { directories: [(1, 10)].into(), settings: [7; 32], at_ms: 5 };
+        let roster =
+            Roster { directories: [(1, 10)].into(), settings: [7; 32], at_ms: 5, version: 1 };
         write(&dir, &roster).expect("writes");
         assert_eq!(read(&dir), Some(roster));
         std::fs::write(dir.join(FILE), b"").expect("writes");

@@ -13,3 +13,4 @@ mod start;
 mod stopped;
 mod support;
 mod toy;
+mod versions;

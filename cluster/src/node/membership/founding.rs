@@ -180,7 +180,11 @@ fn next_step(own: u64, polled: &[Polled], now_ms: u64) -> Step {
     }
 
     let directories = reports.iter().map(|(node, report)| (*node, report.directory)).collect();
-    Step::Pledge(Roster { directories, settings: local.settings, at_ms: now_ms })
+    let version = reports
+        .iter()
+        .map(|(_, report)| report.newest_version)
+        .fold(local.newest_version, u32::min);
+    Step::Pledge(Roster { directories, settings: local.settings, at_ms: now_ms, version })
 }
 
 /// Returns why the `other` node is holding up the founding, or `None` if it agrees with this node.
@@ -243,8 +247,13 @@ async fn initialize<M: Machine>(core: &Core<M>, roster: &Roster) {
     let mut members = BTreeMap::new();
     for node in core.listed.all() {
         if let Some(&directory) = roster.directories.get(&node.id) {
-            let address = node.address.clone();
-            members.insert(node.id, Member { address, directory, founded_ms: roster.at_ms });
+            let member = Member {
+                address: node.address.clone(),
+                directory,
+                founded_ms: roster.at_ms,
+                founded_version: roster.version,
+            };
+            members.insert(node.id, member);
         }
     }
 
@@ -280,6 +289,7 @@ impl<M: Machine> Core<M> {
             settings: self.listed.settings,
             pledge: self.pledge.get().cloned().or_else(|| has_data.then(Roster::default)),
             has_joined,
+            newest_version: self.newest_version,
         }
     }
 }

@@ -5,11 +5,22 @@ use proptest::prelude::*;
 use super::*;
 
 fn empty(directory: u64) -> FoundingReport {
-    FoundingReport { directory, settings: [1; 32], pledge: None, has_joined: false }
+    FoundingReport {
+        directory,
+        settings: [1; 32],
+        pledge: None,
+        has_joined: false,
+        newest_version: 1,
+    }
 }
 
 fn roster() -> Roster {
-    Roster { directories: [(1, 10), (2, 20), (3, 30)].into(), settings: [1; 32], at_ms: 0 }
+    Roster {
+        directories: [(1, 10), (2, 20), (3, 30)].into(),
+        settings: [1; 32],
+        at_ms: 0,
+        version: 1,
+    }
 }
 
 fn pledged(directory: u64) -> FoundingReport {
@@ -54,6 +65,14 @@ fn founding_needs_every_node_to_be_empty_and_every_voter_to_be_pledged() {
     ] {
         assert_eq!(step(own, &reports), expected, "node {own}: {reports:?}");
     }
+}
+
+#[test]
+fn the_roster_has_the_newest_version_that_every_voter_supports() {
+    let reports = [(10, 3), (20, 2), (30, 4), (40, 1)].map(|(directory, newest_version)| {
+        Some(FoundingReport { newest_version, ..empty(directory) })
+    });
+    assert_eq!(step(1, &reports), Step::Pledge(Roster { version: 2, ..roster() }));
 }
 
 #[test]

@@ -19,6 +19,8 @@ pub(crate) struct FoundingReport {
     pub pledge: Option<Roster>,
     /// Whether the node is or was a member of a cluster.
     pub has_joined: bool,
+    /// The newest state machine version that the node supports.
+    pub newest_version: u32,
 }
 
 messages!(FoundingRequest, FoundingReport);

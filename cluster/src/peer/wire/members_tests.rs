@@ -16,7 +16,7 @@ fn membership_message_encoding_is_stable() {
     golden(&StatusRequest {}, &[1]);
     golden(&VotersRequest { after: Some(7) }, &[1, 1, 7]);
     let voters = [(3, Member::new("a:1".into(), 5))].into();
-    golden(&VotersResponse { voters }, &[1, 1, 3, 3, b'a', b':', b'1', 5, 0]);
+    golden(&VotersResponse { voters }, &[1, 1, 3, 3, b'a', b':', b'1', 5, 0, 0]);
     let leader = Some((2, "b:2".to_owned()));
     for (response, bytes) in [
         (JoinResponse::Learner, [1, 1, 0, 0].as_slice()),

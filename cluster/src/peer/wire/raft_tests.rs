@@ -56,7 +56,7 @@ fn leader_message_encoding_is_stable() {
     };
     golden(
         &SnapshotHead { vote: Vote::new_committed(2, 3), meta },
-        &[1, 2, 3, 1, 1, 2, 3, 9, 1, 2, 3, 1, 1, 1, 1, 1, 1, 1, b'a', 5, 0],
+        &[1, 2, 3, 1, 1, 2, 3, 9, 1, 2, 3, 1, 1, 1, 1, 1, 1, 1, b'a', 5, 0, 0],
     );
 }
 

@@ -105,15 +105,3 @@ async fn a_rolling_upgrade_loses_no_write_and_a_new_version_waits_for_all_member
     );
     cluster.stop_all().await;
 }
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn a_single_node_activates_a_new_version_by_itself() {
-    let mut cluster = Cluster::start(1).await;
-    cluster.stop(1).await;
-    let config = cluster.config(1, cluster.places[&1].address);
-    cluster.restart_on(1, config, newer()).await.expect("starts");
-    cluster.ready(1).await;
-    until("the new version is active", || cluster.handle(1).status().version == 2).await;
-    cluster.handle(1).propose(Command::AtTwo { id: 1 }, DEADLINE).await.expect("applies");
-    cluster.stop_all().await;
-}
