@@ -31,11 +31,12 @@ use crate::store::pledge;
 use crate::store::snapshot::Snapshots;
 use crate::store::stored::StoredLogId;
 use crate::store::vote_file;
-use crate::store::{identity, rebuild, removed, skips};
+use crate::store::{identity, rebuild, removed, skips, version_file};
 
 /// The files in a node's data directory. See [`crate::store`].
-const NODE_FILES: [&str; 14] = [
+const NODE_FILES: [&str; 15] = [
     "identity",
+    version_file::FILE,
     pledge::FILE,
     "mark",
     "store",
@@ -201,6 +202,7 @@ fn create_cluster<M: Machine>(
     journal.seal().map_err(fatal)?;
     store.sync().map_err(fatal)?;
 
+    version_file::raise(dir, contents.origin.version).map_err(fatal)?;
     let snapshots = Snapshots::open(dir, identity.cluster)?;
     let state = machine.freeze();
     let meta = first_meta(config, identity, index);

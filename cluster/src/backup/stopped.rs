@@ -45,7 +45,7 @@ use crate::store::log::writer::WriterHandle;
 use crate::store::skips::Skips;
 use crate::store::sled_damage::CorruptionScan;
 use crate::store::snapshot::Snapshots;
-use crate::store::{identity, rebuild, skips};
+use crate::store::{identity, rebuild, skips, version_file};
 
 /// Why a stopped node's data cannot be read.
 #[derive(Debug, thiserror::Error)]
@@ -135,6 +135,8 @@ impl<M: Machine> StoppedNode<M> {
         if dir.is_restoring() {
             return Err(StartError::RestoreUnfinished { dir: dir.to_path_buf() }.into());
         }
+        version_file::check(&dir, machine().newest_version())
+            .map_err(|e| StartError::fatal(&dir, e))?;
         let Some(identity) = identity::read_file(&dir)? else {
             return Err(StoppedError::NoData(dir.to_path_buf()));
         };
@@ -179,6 +181,7 @@ impl<M: Machine> StoppedNode<M> {
         let covered = snapshots.last_log_id();
         let skips = Skips::open(dir, &store, &config.skip_entries)?;
         let stores = Stores {
+            dir: dir.clone(),
             store: store.clone(),
             journal: journal.clone(),
             snapshots,

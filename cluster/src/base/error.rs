@@ -94,7 +94,7 @@ pub enum Fatal {
     /// The cluster has activated a state machine version that this build does not support.
     #[error(
         "the cluster runs at version {version}, but this binary supports only versions up to \
-         {newest}; start the release of AuthRAI that the other nodes run, or a newer one"
+         {newest}; start the release of AuthRAI that activated it, or a newer one"
     )]
     VersionUnknown {
         /// The version that the cluster has activated.

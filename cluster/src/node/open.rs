@@ -9,7 +9,6 @@ use std::sync::Arc;
 use openraft::EntryPayload;
 
 use super::config::Config;
-use crate::base::cluster_state::FIRST_VERSION;
 use crate::base::environment::Environment;
 use crate::base::environment::tasks::{Tasks, Worker};
 use crate::base::error::{DamagedPart, Fatal};
@@ -22,7 +21,7 @@ use crate::node::state::members::Members;
 use crate::store::apply::{Apply, Stores};
 use crate::store::clock_record::{ClockFile, ClockRecord};
 use crate::store::data_dir::{DataDir, Lock};
-use crate::store::database::{Store, read_value};
+use crate::store::database::Store;
 use crate::store::identity::{Identity, NewIdentity};
 use crate::store::journal::JournalShared;
 use crate::store::log::Log;
@@ -33,7 +32,7 @@ use crate::store::progress::Progress;
 use crate::store::skips::Skips;
 use crate::store::snapshot::Snapshots;
 use crate::store::snapshot::tail::Tail;
-use crate::store::{identity, keys, pledge, rebuild, sled_damage};
+use crate::store::{identity, pledge, rebuild, sled_damage, version_file};
 
 /// The open store and its writer thread.
 pub(crate) struct Opened {
@@ -114,6 +113,7 @@ pub(crate) fn open<M: Machine>(
     if dir.is_restoring() {
         return Err(StartError::RestoreUnfinished { dir: dir.to_path_buf() });
     }
+    version_file::check(&dir, machine.newest_version()).map_err(|e| StartError::fatal(&dir, e))?;
 
     let move_error = |e: io::Error| StartError::io(&dir, &dir, "moving damaged files aside in", &e);
     if let Some(why) = rebuild::pending_reason(&dir).map_err(move_error)? {
@@ -123,9 +123,7 @@ pub(crate) fn open<M: Machine>(
     let read_parts = || {
         sled_damage::guard(&dir)?;
         let store = Arc::new(Store::open(&dir, config.cache_bytes)?);
-        let newest_version = machine.newest_version();
-        StoredParts::read(config, &dir, tasks, &store, newest_version, new_directory)
-            .inspect_err(|_| store.close())
+        StoredParts::read(config, &dir, tasks, &store, new_directory).inspect_err(|_| store.close())
     };
     let stored = match read_parts() {
         Err(error @ StartError::Damaged { .. }) => {
@@ -177,7 +175,6 @@ impl StoredParts {
         dir: &DataDir,
         tasks: &Tasks,
         store: &Arc<Store>,
-        newest_version: u32,
         new_directory: NewDirectory,
     ) -> Result<StoredParts, StartError> {
         let start_error = |e| StartError::fatal(dir, e);
@@ -189,17 +186,6 @@ impl StoredParts {
             rebuilding: rebuild::is_in_progress(dir),
         };
         let identity = identity::check_or_write(dir, store, new_identity, tasks)?;
-
-        let version = store
-            .with(|trees| {
-                let place = "the state machine version";
-                read_value(&trees.meta, keys::ACTIVE_VERSION, place, "reading the active version")
-            })
-            .map_err(start_error)?
-            .unwrap_or(FIRST_VERSION);
-        if version > newest_version {
-            return Err(start_error(Fatal::VersionUnknown { version, newest: newest_version }));
-        }
 
         let snapshots = Snapshots::open(dir, identity.cluster)?;
         let (log, metadata) = LogShared::open(dir, store.clone(), fatal.clone())?;
@@ -245,6 +231,7 @@ fn assemble<M: Machine>(
 
     let (writer, thread) = writer::spawn(tasks, shared.clone(), metadata);
     let stores = Stores {
+        dir: dir.clone(),
         store,
         journal: journal.clone(),
         snapshots: snapshots.clone(),

@@ -16,6 +16,7 @@ use super::core::{Application, Core};
 use super::recovery::{backfill::backfill, fetch};
 use crate::base::codec::Message;
 use crate::base::environment::files::File;
+use crate::base::error::Fatal;
 use crate::base::limits::ADMITTED_BY_MAX_BYTES;
 use crate::base::machine::Machine;
 use crate::base::types::{LogId, Snapshot, Vote};
@@ -33,6 +34,7 @@ use crate::peer::wire::raft::{
     Append, AppendResponse, RequestVote, SnapshotHead, Transfer, TransferResponse,
 };
 use crate::peer::wire::{Propose, ProposeResponse, ReadIndex, ReadIndexResponse, Rpc};
+use crate::store::snapshot::read_version;
 
 /// Decodes a message from the peer `from`.
 fn decode<T: Message>(from: Requester, message: &[u8]) -> Result<T, Rejected> {
@@ -226,9 +228,18 @@ impl<M: Machine> Service for Arc<Core<M>> {
 
         // Verify the file before handing it to the engine, where a corrupt snapshot would halt this
         // node.
-        let snapshots = self.snapshots.clone();
+        let core = self.clone();
         let checking = self.environment.tasks.spawn_blocking(move || {
-            let retained_ranges = snapshots.check_received::<M>(node, &mut file)?;
+            // Stop if this binary is outdated, rather than reject the snapshot as corrupt forever.
+            let newest = core.newest_version;
+            if let Ok(version) = read_version(&mut file)
+                && version > newest
+            {
+                core.fatal.fail(Fatal::VersionUnknown { version, newest });
+                return None;
+            }
+
+            let retained_ranges = core.snapshots.check_received::<M>(node, &mut file)?;
             Some((retained_ranges, file))
         });
         let Ok(Some((retained_ranges, file))) = checking.await else { return Err(Rejected) };

@@ -13,11 +13,11 @@ use futures_util::{Stream, StreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend};
 
+use super::data_dir::DataDir;
 use super::database::Store;
 use super::journal::JournalShared;
 use super::journal::needs::{Hold, Retained};
 use super::journal::record::{damaged, exceeded_limit};
-use super::keys;
 use super::log::state::{LogShared, next_index};
 use super::progress::{AppliedCluster, Barrier, Progress, PublishedPositions};
 use super::quick::is_quick;
@@ -25,6 +25,7 @@ use super::skips::Skips;
 use super::snapshot::file::{Header, Reader};
 use super::snapshot::tail::Size;
 use super::snapshot::{Builder, Snapshots, file_error};
+use super::version_file;
 use crate::base::cluster_state::ClusterState;
 use crate::base::environment::files::File;
 use crate::base::environment::runtime::blocking;
@@ -55,6 +56,7 @@ pub(crate) struct StateAtIndex<F> {
 /// The state machine, and everything that applying an entry changes.
 pub(crate) struct Apply<M: Machine> {
     pub(crate) machine: M,
+    dir: DataDir,
     store: Arc<Store>,
     pub(super) journal: Arc<JournalShared>,
     pub(super) snapshots: Arc<Snapshots>,
@@ -70,6 +72,7 @@ pub(crate) struct Apply<M: Machine> {
 
 /// Where the results of applying entries are stored.
 pub(crate) struct Stores {
+    pub dir: DataDir,
     pub store: Arc<Store>,
     pub journal: Arc<JournalShared>,
     pub snapshots: Arc<Snapshots>,
@@ -86,9 +89,10 @@ impl<M: Machine> Apply<M> {
         fatal: FatalCell,
         tasks: Tasks,
     ) -> Apply<M> {
-        let Stores { store, journal, snapshots, writer, skips } = stores;
+        let Stores { dir, store, journal, snapshots, writer, skips } = stores;
         Apply {
             machine,
+            dir,
             store,
             journal,
             snapshots,
@@ -187,6 +191,7 @@ impl<M: Machine> Apply<M> {
         let admitted = reader.header.admitted.clone();
 
         self.check_version(version)?;
+        version_file::raise(&self.dir, version)?;
         self.machine.activate_version(version);
         let restored = self.machine.restore(&mut reader);
         // File corruption takes precedence over any error from the state machine.
@@ -380,8 +385,7 @@ impl<M: Machine> Apply<M> {
             return Ok(false);
         }
 
-        // This write is not synced. If a crash loses it, the log still has the version.
-        self.store.put_meta(keys::ACTIVE_VERSION, &version, "writing the active version")?;
+        version_file::raise(&self.dir, version)?;
         self.machine.activate_version(version);
         self.cluster.replace(ClusterState { version, ..(*self.cluster.state()).clone() });
         Ok(true)

@@ -11,9 +11,6 @@ pub(crate) const PURGED: &[u8] = b"p";
 pub(crate) const VOTE: &[u8] = b"vote";
 /// In tree `meta`: the last log id that is known to be committed.
 pub(crate) const COMMITTED: &[u8] = b"committed";
-/// In tree `meta`: the active state machine version. The log and snapshots are authoritative; this
-/// copy lets an outdated binary exit before it changes anything.
-pub(crate) const ACTIVE_VERSION: &[u8] = b"version";
 /// In tree `meta`: a lower bound on the value in the `mark` file.
 pub(crate) const SYNC_MARK_MIN: &[u8] = b"marked";
 /// In tree `meta`: the skipped log entries.

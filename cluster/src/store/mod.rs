@@ -3,6 +3,7 @@
 //! ```text
 //! data dir/  lock        locked while a process uses the directory
 //!            identity    the node id and cluster id
+//!            version     the active state machine version, unless it is the first
 //!            pledge      the founders that this directory is bound to, if any
 //!            mark        the position up to which the log is known to be synced
 //!            ballot      a second copy of the vote, and the other voters
@@ -39,6 +40,7 @@ pub(crate) mod sled_format;
 pub(crate) mod snapshot;
 pub(crate) mod stored;
 pub(crate) mod synced;
+pub(crate) mod version_file;
 pub(crate) mod vote_file;
 
 #[cfg(test)]

@@ -39,7 +39,14 @@ pub(crate) fn open(dir: &Path) -> (Log, Apply<Counter>, Arc<Store>) {
     let skips = Skips::open(dir, &store, &[]).expect("opens");
     let mut apply = Apply::new(
         Counter::default(),
-        Stores { store: store.clone(), journal, snapshots, writer: writer.clone(), skips },
+        Stores {
+            dir: dir.clone(),
+            store: store.clone(),
+            journal,
+            snapshots,
+            writer: writer.clone(),
+            skips,
+        },
         Arc::new(Progress::default()),
         Arc::new(Members::new(1, BTreeSet::new())),
         fatal,

@@ -391,6 +391,12 @@ fn read_through<T>(
     checked.map_err(|why| io::Error::new(io::ErrorKind::InvalidData, why))
 }
 
+/// Returns the state machine version in a snapshot's header.
+pub(crate) fn read_version(file: &mut File) -> io::Result<u32> {
+    file.rewind()?;
+    Ok(Reader::new(file)?.header.version)
+}
+
 /// Converts a snapshot header into the engine's metadata.
 pub(crate) fn meta_of(header: Header) -> io::Result<SnapshotMeta> {
     let membership = header

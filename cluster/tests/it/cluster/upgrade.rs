@@ -4,10 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use authrai_cluster::{Handle, MemberError, MemberRejection, ProposeError, StartError};
+use authrai_cluster::{Fatal, Handle, MemberError, MemberRejection, ProposeError, StartError};
 
 use crate::cluster::harness::{Cluster, DEADLINE, propose_retrying, until};
-use crate::toy::{Command, Counter, add};
+use crate::support::copy_dir;
+use crate::toy::{Command, Counter, UNRECEIVABLE_ID, add};
 
 fn newer() -> Counter {
     Counter { extra_versions: 1, ..Counter::default() }
@@ -103,5 +104,78 @@ async fn a_rolling_upgrade_loses_no_write_and_a_new_version_waits_for_all_member
         matches!(&got, Err(StartError::NotAdmitted { detail }) if detail.contains("version")),
         "{got:?}"
     );
+    cluster.stop_all().await;
+}
+
+const TOO_OLD: Fatal = Fatal::VersionUnknown { version: 2, newest: 1 };
+
+async fn restart_newer(cluster: &mut Cluster, id: u64) {
+    let config = cluster.config(id, cluster.places[&id].address);
+    cluster.restart_on(id, config, newer()).await.expect("starts");
+    cluster.ready(id).await;
+}
+
+/// Starts three nodes and raises their version. Node 3 ends up stopped, with its data from before
+/// the raise, as if it had gone down right after the leader checked its version.
+async fn raise_without_node_3(snapshot_every: Option<u64>) -> Cluster {
+    let mut cluster = Cluster::start_with(3, snapshot_every).await;
+    let before = cluster.dir.path().join("before");
+    for id in 1..=3 {
+        cluster.stop(id).await;
+        if id == 3 {
+            copy_dir(&cluster.data_dir(3), &before);
+        }
+        restart_newer(&mut cluster, id).await;
+    }
+    assert_eq!(
+        cluster.handle(cluster.leader().await).activate_newest_version(DEADLINE).await,
+        Ok(2)
+    );
+
+    cluster.stop(3).await;
+    std::fs::remove_dir_all(cluster.data_dir(3)).expect("removes");
+    std::fs::rename(before, cluster.data_dir(3)).expect("moves");
+    cluster
+}
+
+async fn assert_older_node_3_stops(cluster: &mut Cluster) {
+    cluster.restart(3).await;
+    let node = cluster.places.get_mut(&3).and_then(|place| place.node.take()).expect("running");
+    assert_eq!(tokio::time::timeout(DEADLINE, node.fatal()).await, Ok(TOO_OLD));
+    assert_eq!(node.shutdown().await, Err(TOO_OLD));
+    assert!(!cluster.data_dir(3).join("renew").exists(), "no rebuild is requested");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn a_node_rolled_back_during_the_raise_stops_and_keeps_its_data() {
+    let mut cluster = raise_without_node_3(None).await;
+    assert_older_node_3_stops(&mut cluster).await;
+    restart_newer(&mut cluster, 3).await;
+    until("the version is active", || cluster.handle(3).status().version == 2).await;
+    cluster.stop_all().await;
+
+    // A store that the older build cannot parse would normally trigger a rebuild.
+    let store = cluster.data_dir(3).join("store/db");
+    std::fs::write(&store, "a newer format").expect("writes");
+    let config = cluster.config(3, cluster.places[&3].address);
+    let started = cluster.restart_on(3, config, Counter::default()).await;
+    assert_eq!(started, Err(StartError::Fatal(TOO_OLD)));
+    assert_eq!(std::fs::read(store).expect("reads"), b"a newer format");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn an_older_build_stops_when_it_receives_a_newer_snapshot() {
+    let mut cluster = raise_without_node_3(Some(10)).await;
+    // This id stands in for state that the older build cannot decode.
+    let undecodable = propose_retrying(&cluster.handle(1), UNRECEIVABLE_ID).await;
+    let last = propose_retrying(&cluster.handle(1), 1).await;
+    for id in 1..=2 {
+        let handle = cluster.handle(id);
+        handle.wait_applied(last, DEADLINE).await.expect("applies");
+        handle.snapshot_now().await.expect("a snapshot");
+        until("the log is purged", || handle.status().purged_index >= Some(undecodable)).await;
+    }
+
+    assert_older_node_3_stops(&mut cluster).await;
     cluster.stop_all().await;
 }
