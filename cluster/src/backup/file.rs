@@ -214,7 +214,10 @@ impl<R: Read> Reader<R> {
         self.hash.update(head);
         self.hash.update(&data);
         let frame = match kind {
-            kind::HEADER => codec::decode(CONTENT_VERSION, &data).map(Frame::Header),
+            kind::HEADER => {
+                let header = codec::decode(CONTENT_VERSION, &data);
+                return header.map(Frame::Header).map_err(|_| BackupError::UnknownHeader);
+            }
             kind::STATE => Ok(Frame::State(self.expand(&data, BACKUP_FRAME_BYTES)?)),
             kind::RECORDS => {
                 let data = self.expand(&data, CODEC_MAX_BYTES)?;

@@ -246,6 +246,14 @@ fn an_invalid_or_misplaced_state_is_rejected() {
 }
 
 #[test]
+fn an_intact_header_from_a_newer_release_is_not_damage() {
+    let mut out = Writer::new(Vec::new(), &origin()).expect("writes");
+    out.frame(kind::HEADER, b"\x01an unknown layout").expect("writes");
+    let bytes = out.finish().expect("writes");
+    assert_eq!(read(&bytes).map(|_| ()), Err(BackupError::UnknownHeader));
+}
+
+#[test]
 fn a_backup_of_a_newer_state_machine_is_rejected() {
     let out = Writer::new(Vec::new(), &BackupHeader { version: 9, ..origin() }).expect("writes");
     let bytes = out.finish().expect("writes");

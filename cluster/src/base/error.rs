@@ -72,15 +72,15 @@ pub enum Fatal {
         /// The version that this binary reads.
         supported: u8,
     },
-    /// A snapshot is intact, but the state machine cannot restore it.
+    /// A snapshot or log entry is intact, but this binary cannot decode it.
     #[error(
-        "the snapshot {place} is intact, but this binary cannot restore it: {detail}. Start the \
+        "{place} is intact, but this binary cannot restore it: {detail}. Start the \
          version of AuthRAI that wrote it"
     )]
     Unrestorable {
-        /// The snapshot file.
+        /// The snapshot or entry, as in "log entry 7".
         place: String,
-        /// The state machine's error.
+        /// The decoding error.
         detail: String,
     },
     /// A committed command cannot be decoded. The node never skips it automatically.

@@ -197,7 +197,7 @@ impl<M: Machine> Apply<M> {
         // File corruption takes precedence over any error from the state machine.
         reader.finish().map_err(|e| file_error(path, "reading", &e))?;
         restored.map_err(|e| Fatal::Unrestorable {
-            place: path.display().to_string(),
+            place: format!("the snapshot {}", path.display()),
             detail: e.to_string(),
         })?;
 

@@ -55,7 +55,7 @@ fn unusable(file: &Path, error: &BackupError, exit: Exit) -> Failure {
         BackupError::Unreadable(_) => (Exit::NoInput, ". Check the disk, or use another backup"),
         BackupError::Version { .. } => (exit, ". Use the version of AuthRAI that wrote the backup"),
         // The message already contains the advice.
-        BackupError::MachineVersion { .. } => (exit, ""),
+        BackupError::MachineVersion { .. } | BackupError::UnknownHeader => (exit, ""),
         BackupError::NotABackup | BackupError::Damaged { .. } => (exit, ". Use another backup"),
     };
     Failure::new(exit, format!("{}: {error}{advice}", file.display()))

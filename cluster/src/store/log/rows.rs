@@ -94,7 +94,11 @@ pub(crate) fn decode(first: u64, row: &[u8]) -> Result<Row, Fatal> {
     let mut entries = Vec::new();
     for record in frame::records(link, first, &frames) {
         let (index, payload) = record.map_err(|(index, e)| entry_error(index, e))?;
-        let entry = stored::decode_entry(payload).map_err(|e| entry_error(index, e))?;
+        // The checksum matches, so a failure means that another release wrote the entry.
+        let entry = stored::decode_entry(payload).map_err(|e| Fatal::Unrestorable {
+            place: format!("log entry {index}"),
+            detail: e.to_string(),
+        })?;
         if entry.log_id.index() != index {
             return Err(damaged(index, "the entry has the wrong index"));
         }

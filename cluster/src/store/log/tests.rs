@@ -20,6 +20,7 @@ use crate::base::start_error::StartError;
 use crate::base::types::{Command, Proposed};
 use crate::store::data_dir::DataDir;
 use crate::store::database::Store;
+use crate::store::frame::RowBuilder;
 use crate::store::sled_damage::CorruptionScan;
 use crate::store::{keys, suite};
 
@@ -346,6 +347,26 @@ async fn truncated_entries_reappearing_over_acknowledged_ones_are_corruption() {
         }
         assert_damaged_at(dir.path(), "index 9");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn intact_entry_from_a_newer_release_is_not_damage() {
+    let dir = tempfile::tempdir().expect("a directory");
+    {
+        let mut open = open(dir.path());
+        open.append(1, 0..1, 5).await;
+        open.tree(|tree| {
+            change(tree, 0, |row| {
+                let mut newer = RowBuilder::new(&row[2..6], 0);
+                newer.push(b"\x01an unknown layout");
+                row.truncate(6);
+                row.extend(newer.finish());
+            });
+        });
+    }
+
+    let error = reopen(dir.path()).expect_err("rejected").to_string();
+    assert!(error.starts_with("log entry 0 is intact"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
