@@ -22,9 +22,14 @@ use crate::peer::wire::members::{ChangeResponse, Rejection};
 impl<M: Machine> Core<M> {
     /// Activates the newest version that every member supports. Only the leader can do this.
     pub(crate) async fn activate_newest_version(&self) -> ChangeResponse {
+        let membership = self.metrics().membership_config;
         let Some(version) = self.common_version().await else {
             return ChangeResponse::Rejected(Rejection::VersionUnknown);
         };
+        // Another leader may have added a member while this node waited for responses.
+        if self.metrics().membership_config != membership {
+            return ChangeResponse::Retry;
+        }
         if version <= self.members.state().version {
             return ChangeResponse::Done;
         }
@@ -44,9 +49,10 @@ impl<M: Machine> Core<M> {
     /// Returns the newest version that every member supports, or `None` if a member does not
     /// respond.
     async fn common_version(&self) -> Option<u32> {
-        let cluster = self.members.state();
+        // Use the newest membership in the log, which includes a join that is not applied yet.
+        let newest = self.metrics().membership_config;
         let mut version = self.newest_version;
-        for (id, member) in cluster.membership.membership().nodes() {
+        for (id, member) in newest.membership().nodes() {
             if *id == self.identity.node {
                 continue;
             }
@@ -77,5 +83,50 @@ pub(crate) async fn remind_to_raise<M: Machine>(core: Arc<Core<M>>) {
             return;
         }
         sleep(VERSION_CHECK_INTERVAL).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use openraft::ChangeMembers;
+    use openraft::async_runtime::WatchReceiver;
+    use tokio::sync::oneshot;
+
+    use super::*;
+    use crate::base::types::Member;
+    use crate::toy::Counter;
+    use crate::{Config, Node};
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_raise_checks_a_member_whose_join_is_not_applied_yet() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let node =
+            Node::start(Config::new(dir.path()), Counter::default(), true).await.expect("starts");
+        node.handle().ready().await;
+
+        let (resume, paused) = oneshot::channel::<()>();
+        let raft = node.core.raft.clone();
+        raft.external_state_machine_request(|_| {
+            Box::pin(async {
+                let _ = paused.await;
+            })
+        })
+        .await
+        .expect("pauses the state machine");
+
+        let mut metrics = raft.metrics();
+        let join = ChangeMembers::AddNodes([(2, Member::new("a:1".into(), 2))].into());
+        let joining = tokio::spawn(async move { raft.change_membership(join, false).await });
+        metrics
+            .wait_until(|metrics| metrics.membership_config.nodes().count() == 2)
+            .await
+            .expect("appended");
+
+        let response = node.core.activate_newest_version().await;
+        assert_eq!(response, ChangeResponse::Rejected(Rejection::VersionUnknown));
+
+        drop(resume);
+        joining.await.expect("ends").expect("joins");
+        node.shutdown().await.expect("stops");
     }
 }
