@@ -184,15 +184,8 @@ impl<'a> History<'a> {
         }
 
         let name = NAMES.iter().find_map(|name| event["data"][name].as_str()).unwrap_or(id);
-        let status = Some(match (kind, text(&event["data"]["status"])) {
-            (SearchKind::Grant, _) => "ended",
-            (SearchKind::Approval, "denied") => "denied",
-            (SearchKind::Approval, "consumed") => "consumed",
-            (SearchKind::Approval, _) => "expired",
-            _ => "deleted",
-        });
         Ok(Some(SearchResult {
-            status,
+            status: Some(final_status(kind, text(&event["data"]["status"]))),
             seq: event["seq"].as_u64(),
             ..SearchResult::new(kind, id, name)
         }))
@@ -229,6 +222,18 @@ impl<'a> History<'a> {
     }
 }
 
+/// Returns the status of an object that has left the state, given the status in its last event.
+fn final_status(kind: SearchKind, last_status: &str) -> &'static str {
+    match (kind, last_status) {
+        (SearchKind::Grant, _) => "ended",
+        (SearchKind::Approval, "denied") => "denied",
+        (SearchKind::Approval, "consumed") => "consumed",
+        (SearchKind::Approval, "canceled") => "canceled",
+        (SearchKind::Approval, _) => "expired",
+        _ => "deleted",
+    }
+}
+
 fn deletable_kind(id: &str) -> Option<SearchKind> {
     let id_prefix = id.split('_').next()?;
     DELETABLE.iter().find(|(prefix, _)| *prefix == id_prefix).map(|(_, kind)| *kind)
@@ -245,4 +250,19 @@ fn event_to_result(event: &Value) -> SearchResult {
 
 fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use authrai_core::approval::ApprovalStatus;
+
+    use super::*;
+
+    #[test]
+    fn a_pruned_approval_has_expired_only_if_it_was_left_open() {
+        for last in ApprovalStatus::ALL {
+            let expected = if last.is_open() { ApprovalStatus::Expired } else { last };
+            assert_eq!(final_status(SearchKind::Approval, last.as_str()), expected.as_str());
+        }
+    }
 }
