@@ -196,8 +196,10 @@ fn has_key(app: &App, headers: &HeaderMap) -> bool {
     headers.contains_key(header::AUTHORIZATION) && caller_of(app, headers).is_some()
 }
 
-/// The prefix of the form parameter that carries an agent's assertion.
-const ASSERTION: &[u8] = b"client_assertion=";
+/// Returns whether a form has a `client_assertion`, however its name is encoded.
+fn has_assertion(form: &[u8]) -> bool {
+    url::form_urlencoded::parse(form).any(|(name, _)| name == "client_assertion")
+}
 
 /// Returns whether the form contains an assertion, and the request with its body intact.
 async fn find_assertion(
@@ -210,8 +212,7 @@ async fn find_assertion(
 
     let (parts, body) = request.into_parts();
     let body = receive(&parts, body).await?;
-    let has_assertion = body.windows(ASSERTION.len()).any(|part| part == ASSERTION);
-    Ok((has_assertion, Request::from_parts(parts, Body::from(body))))
+    Ok((has_assertion(&body), Request::from_parts(parts, Body::from(body))))
 }
 
 /// Returns the caller's share if the request is a single call, and this node knows its token.
@@ -426,6 +427,19 @@ mod tests {
     fn posted(target: &str, headers: &HeaderMap, body: &[u8]) -> Vec<u8> {
         let (method, target, headers) = ("POST".into(), target.into(), to_fields(headers));
         encode(&Head { method, target, status: 0, headers }, body)
+    }
+
+    #[test]
+    fn an_assertion_is_found_by_its_decoded_name() {
+        for (form, expected) in [
+            ("token=a&client_assertion=b", true),
+            ("token=a&client%5Fassertion=b", true),
+            ("%63lient%5fassertion=b&token=a", true),
+            ("token=client_assertion=b", false),
+            ("token=a&client_assertion_type=b", false),
+        ] {
+            assert_eq!(has_assertion(form.as_bytes()), expected, "{form}");
+        }
     }
 
     #[test]
