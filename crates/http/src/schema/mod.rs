@@ -236,8 +236,9 @@ schemas! {
     ReplayLimit(u64) = integer(1, crate::limits::REPLAY_MAX_REQUESTS);
     /// The limit that stopped a replay.
     ReplayStopReason(Word) = words(["limit", "time"]);
-    /// Why a replay cannot evaluate a rule.
+    /// The class of an evaluation error.
     EvaluationErrorKind(Word) = words(authrai_core::policy::EvaluationErrorKind::ALL.map(authrai_core::policy::EvaluationErrorKind::as_str));
+    /// Why a replay cannot evaluate a rule.
     SkipReason(Word) = words(["throttle", "unrecorded_argument", "shortened_target", "resource", "approvers"]);
     /// How a budget groups tokens for counting.
     Per(Word) = words(authrai_core::policy::Per::ALL.map(authrai_core::policy::Per::as_str));
