@@ -6,6 +6,7 @@
 //! the `fuzzing` feature, which release builds never enable.
 
 use crate::base::codec::Message;
+use crate::base::codec::decode;
 use crate::lease::{LeaseResponse, Report, Request};
 use crate::peer::wire::{
     Propose, ProposeResponse, ReadIndex, ReadIndexResponse, founding, journal, members, queries,
@@ -17,7 +18,7 @@ use crate::store::journal::segment::{Entry, Footer, index::Page};
 use crate::store::log::rows;
 use crate::store::snapshot::file::{Header, Reader};
 use crate::store::snapshot::meta_of;
-use crate::store::stored::{StoredLogId, StoredVote, decode, decode_entry, encode_entry};
+use crate::store::stored::{StoredLogId, StoredVote, decode_entry, encode_entry};
 
 /// Decodes a message and checks that it round-trips. Returns `false` if `bytes` is not a valid
 /// message.

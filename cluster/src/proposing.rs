@@ -77,14 +77,10 @@ impl<M: Machine> Handle<M> {
         deadline: Duration,
     ) -> Result<Committed<M::Reply>, ProposeError> {
         let began = self.core.now();
-        let needs = M::version_of(command);
-        let version = self.core.members.state().version;
-        if needs > version {
-            return Err(ProposeError::VersionNotActive { needs, version });
-        }
-
         let bytes: Arc<[u8]> = M::encode_command(command).into();
         check_length(&bytes)?;
+        self.core.check_version(&bytes)?;
+
         let mut permits = Some(self.core.in_flight.acquire(bytes.len())?);
         let everywhere = visibility != Visibility::Local;
         let pending = PendingWrite { bytes, everywhere, until: Instant::now() + deadline };

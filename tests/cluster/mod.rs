@@ -12,7 +12,6 @@ mod key_file;
 mod leases;
 mod lost_operator_key;
 pub mod recovery;
-mod rolling_upgrade;
 mod settings;
 mod staleness;
 mod stopped_node;

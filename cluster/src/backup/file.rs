@@ -30,8 +30,6 @@ use crate::store::identity::FORMAT;
 use crate::store::journal::record::Slice;
 
 const MAGIC: &[u8; 8] = b"ARAIBACK";
-/// The payload version of header and record frames.
-const CONTENT_VERSION: u8 = 1;
 const HEAD_BYTES: usize = 9;
 
 pub(super) mod kind {
@@ -77,7 +75,7 @@ impl<W: Write> Writer<W> {
             state: Vec::with_capacity(BACKUP_FRAME_BYTES),
             zstd: Compressor::new(BACKUP_ZSTD_LEVEL)?,
         };
-        let header = codec::encode(CONTENT_VERSION, origin).map_err(io::Error::other)?;
+        let header = codec::encode(origin).map_err(io::Error::other)?;
         writer.frame(kind::HEADER, &header)?;
         Ok(writer)
     }
@@ -106,7 +104,7 @@ impl<W: Write> Writer<W> {
     }
 
     pub(super) fn records(&mut self, records: &Slice) -> io::Result<()> {
-        let data = codec::encode(CONTENT_VERSION, records).map_err(io::Error::other)?;
+        let data = codec::encode(records).map_err(io::Error::other)?;
         let data = self.zstd.compress(&data)?;
         self.frame(kind::RECORDS, &data)
     }
@@ -215,13 +213,13 @@ impl<R: Read> Reader<R> {
         self.hash.update(&data);
         let frame = match kind {
             kind::HEADER => {
-                let header = codec::decode(CONTENT_VERSION, &data);
+                let header = codec::decode(&data);
                 return header.map(Frame::Header).map_err(|_| BackupError::UnknownHeader);
             }
             kind::STATE => Ok(Frame::State(self.expand(&data, BACKUP_FRAME_BYTES)?)),
             kind::RECORDS => {
                 let data = self.expand(&data, CODEC_MAX_BYTES)?;
-                codec::decode(CONTENT_VERSION, &data).map(Frame::Records)
+                codec::decode(&data).map(Frame::Records)
             }
             unknown => Err(CodecError::Malformed(format!("its kind {unknown} is unknown"))),
         };

@@ -6,18 +6,17 @@ use super::limits::{CODEC_COUNTED_MAX_BYTES, CODEC_MAX_BYTES};
 
 pub(crate) use authrai_codec::{Codec, CodecError, bytes, stored_record, stored_tags, tag_or_zero};
 
-const fn crate_codec(version: u8) -> Codec<CODEC_COUNTED_MAX_BYTES> {
-    Codec::new(version, CODEC_MAX_BYTES)
-}
+/// The codec for files, rows and peer messages.
+pub(crate) const CODEC: Codec<CODEC_COUNTED_MAX_BYTES> = Codec::new(CODEC_MAX_BYTES);
 
 /// Encodes `value`, enforcing this crate's limits.
-pub(crate) fn encode<T: Serialize>(version: u8, value: &T) -> Result<Vec<u8>, CodecError> {
-    crate_codec(version).encode(value)
+pub(crate) fn encode<T: Serialize>(value: &T) -> Result<Vec<u8>, CodecError> {
+    CODEC.encode(value)
 }
 
 /// Decodes a value, enforcing this crate's limits.
-pub(crate) fn decode<T: DeserializeOwned>(version: u8, bytes: &[u8]) -> Result<T, CodecError> {
-    crate_codec(version).decode(bytes)
+pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, CodecError> {
+    CODEC.decode(bytes)
 }
 
 /// A message between nodes.
@@ -37,10 +36,7 @@ impl Message for () {
     }
 }
 
-/// The codec for peer messages.
-pub(crate) const WIRE: Codec<CODEC_COUNTED_MAX_BYTES> = crate_codec(1);
-
-/// Implements [`Message`] for serializable types, using [`WIRE`] or the codec given before the
+/// Implements [`Message`] for serializable types, using [`CODEC`] or the codec given before the
 /// colon.
 macro_rules! messages {
     ($codec:path: $($message:ty),+ $(,)?) => { $(
@@ -55,7 +51,7 @@ macro_rules! messages {
         }
     )+ };
     ($($message:ty),+ $(,)?) => {
-        $crate::base::codec::messages!($crate::base::codec::WIRE: $($message),+);
+        $crate::base::codec::messages!($crate::base::codec::CODEC: $($message),+);
     };
 }
 pub(crate) use messages;
@@ -90,14 +86,14 @@ mod tests {
             Compact { texts: vec![], numbers: vec![1; count], wide: vec![] },
             Compact { texts: vec![], numbers: vec![], wide: vec![1; count] },
         ] {
-            let bytes = encode(7, &value).expect("encodes");
-            assert!(decode::<Compact>(7, &bytes).as_ref() == Ok(&value));
+            let bytes = encode(&value).expect("encodes");
+            assert!(decode::<Compact>(&bytes).as_ref() == Ok(&value));
         }
         // Just below and just above the limit, encoding and decoding agree.
         for length in CODEC_MAX_BYTES - 9..CODEC_MAX_BYTES + 2 {
             let sample = Sample { n: 0, b: vec![0; length] };
-            match encode(7, &sample) {
-                Ok(bytes) => assert!(decode::<Sample>(7, &bytes).as_ref() == Ok(&sample)),
+            match encode(&sample) {
+                Ok(bytes) => assert!(decode::<Sample>(&bytes).as_ref() == Ok(&sample)),
                 Err(error) => assert!(matches!(error, CodecError::TooLong { .. }), "{error:?}"),
             }
         }
@@ -106,9 +102,9 @@ mod tests {
     #[test]
     fn values_over_the_limit_neither_encode_nor_decode() {
         let big = Sample { n: 0, b: vec![0; CODEC_MAX_BYTES] };
-        assert!(encode(7, &big).is_err());
+        assert!(encode(&big).is_err());
         assert!(matches!(
-            decode::<Sample>(7, &vec![7; CODEC_MAX_BYTES + 1]),
+            decode::<Sample>(&vec![7; CODEC_MAX_BYTES + 1]),
             Err(CodecError::TooLong { .. })
         ));
     }

@@ -5,21 +5,19 @@ use serde::{Serialize, de::DeserializeOwned};
 use super::codec::{self, CodecError};
 use super::limits::{CODEC_MAX_BYTES, JOURNAL_ZSTD_LEVEL};
 
-const VERSION: u8 = 1;
-
 fn malformed(error: &dyn std::fmt::Display) -> CodecError {
     CodecError::Malformed(error.to_string())
 }
 
 /// Encodes and compresses `value`.
 pub(crate) fn encode<T: Serialize>(value: &T) -> Result<Vec<u8>, CodecError> {
-    let bytes = codec::encode(VERSION, value)?;
+    let bytes = codec::encode(value)?;
     zstd::bulk::compress(&bytes, JOURNAL_ZSTD_LEVEL).map_err(|e| malformed(&e))
 }
 
 /// Decodes the result of [`encode`].
 pub(crate) fn decode<T: DeserializeOwned>(frame: &[u8]) -> Result<T, CodecError> {
-    codec::decode(VERSION, &decompress(frame, CODEC_MAX_BYTES)?)
+    codec::decode(&decompress(frame, CODEC_MAX_BYTES)?)
 }
 
 /// Decompresses a frame that declares a size of 1 to `max_bytes`.

@@ -120,6 +120,6 @@ fn the_weight_of_a_record_bounds_its_encoded_size() {
         StoredRecord { tags, bytes: vec![1] },
         StoredRecord { tags: vec![Vec::new(); RECORD_TAGS_MAX], bytes: Vec::new() },
     ] {
-        assert!(crate::store::stored::encode(&record).expect("encodes").len() < record.weight());
+        assert!(crate::base::codec::encode(&record).expect("encodes").len() < record.weight());
     }
 }

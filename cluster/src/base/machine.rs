@@ -136,9 +136,9 @@ pub trait Machine: Send + Sync + 'static {
         1
     }
 
-    /// Returns the minimum active version required to propose `command`. Until that version is
-    /// active, some members may run an older build that cannot apply the command.
-    fn version_of(_command: &Self::Command) -> u32 {
+    /// Returns the minimum active version required to propose an encoded command. Until that
+    /// version is active, some members may run an older build that cannot apply the command.
+    fn version_of(_bytes: &[u8]) -> u32 {
         1
     }
 

@@ -104,10 +104,9 @@ pub struct Report {
     pub released: bool,
 }
 
-const VERSION: u8 = 1;
 /// The maximum message length.
 const MESSAGE_MAX_BYTES: usize = 128;
-const CODEC: Codec<{ 16 * MESSAGE_MAX_BYTES }> = Codec::new(VERSION, MESSAGE_MAX_BYTES);
+const CODEC: Codec<{ 16 * MESSAGE_MAX_BYTES }> = Codec::new(MESSAGE_MAX_BYTES);
 
 messages!(CODEC: Request, LeaseResponse, Report);
 
@@ -177,8 +176,9 @@ mod tests {
         }
         let more = [bytes, &[0]].concat();
         assert_eq!(M::from_wire(&more), Err(CodecError::Leftover { bytes: 1 }));
-        let newer = [&[VERSION + 1], &bytes[1..]].concat();
-        let version = CodecError::Version { found: VERSION + 1, supported: VERSION };
+        let supported = authrai_codec::Version::NEWEST.to_byte();
+        let newer = [&[supported + 1], &bytes[1..]].concat();
+        let version = CodecError::Version { found: supported + 1, supported };
         assert_eq!(M::from_wire(&newer), Err(version));
     }
 

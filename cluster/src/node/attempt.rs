@@ -59,6 +59,16 @@ pub(crate) struct PendingWrite {
 }
 
 impl<M: Machine> Core<M> {
+    /// Rejects an encoded command that a member with an older build might be unable to apply.
+    pub(crate) fn check_version(&self, bytes: &[u8]) -> Result<(), ProposeError> {
+        let needs = M::version_of(bytes);
+        let version = self.members.state().version;
+        if needs > version {
+            return Err(ProposeError::VersionNotActive { needs, version });
+        }
+        Ok(())
+    }
+
     /// Proposes the command to the leader, which may be this node.
     pub(crate) async fn write(
         &self,
@@ -90,7 +100,7 @@ impl<M: Machine> Core<M> {
         PendingWrite { bytes, everywhere, until }: &PendingWrite,
         permits: &mut Option<InFlightPermits>,
     ) -> Attempt<M::Reply> {
-        let decoded = match check_command::<M>(bytes) {
+        let decoded = match self.check_version(bytes).and_then(|()| check_command::<M>(bytes)) {
             Ok(decoded) => Attached::new(decoded.map(|command| Box::new(command) as _)),
             Err(error) => return Attempt::Unproposable(error),
         };

@@ -5,9 +5,6 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use crate::base::codec::{self, CodecError};
 
-/// The default version for unversioned values.
-const VERSION: u8 = 1;
-
 /// Returns the CRC-32 of the concatenated `parts`.
 pub(crate) fn checksum(parts: &[&[u8]]) -> u32 {
     let mut hasher = Hasher::new();
@@ -38,30 +35,21 @@ pub(crate) fn flipped_bit(difference: u32, bytes: usize) -> Option<usize> {
 /// Encodes `value` with a checksum. The checksum also covers `place`, which identifies where the
 /// value is stored, so that a misplaced value fails to decode.
 pub(crate) fn encode<T: Serialize>(place: &[u8], value: &T) -> Result<Vec<u8>, CodecError> {
-    encode_in(VERSION, place, value)
-}
-
-/// Like [`encode`], with an explicit version.
-pub(crate) fn encode_in<T: Serialize>(
-    version: u8,
-    place: &[u8],
-    value: &T,
-) -> Result<Vec<u8>, CodecError> {
-    let body = codec::encode(version, value)?;
-    Ok([checksum(&[place, &body]).to_le_bytes().as_slice(), &body].concat())
+    Ok(with_checksum(place, &codec::encode(value)?))
 }
 
 /// Checks and decodes the result of [`encode`].
 pub(crate) fn decode<T: DeserializeOwned>(place: &[u8], bytes: &[u8]) -> Result<T, CodecError> {
-    decode_in(VERSION, place, bytes)
+    codec::decode(verified_body(place, bytes)?)
 }
 
-/// Checks and decodes the result of [`encode_in`].
-pub(crate) fn decode_in<T: DeserializeOwned>(
-    version: u8,
-    place: &[u8],
-    bytes: &[u8],
-) -> Result<T, CodecError> {
+/// Prefixes `body` with a checksum that also covers `place`.
+pub(crate) fn with_checksum(place: &[u8], body: &[u8]) -> Vec<u8> {
+    [checksum(&[place, body]).to_le_bytes().as_slice(), body].concat()
+}
+
+/// Checks the result of [`with_checksum`], and returns its body.
+pub(crate) fn verified_body<'a>(place: &[u8], bytes: &'a [u8]) -> Result<&'a [u8], CodecError> {
     let Some((stored_checksum, body)) = bytes.split_first_chunk::<4>() else {
         return Err(CodecError::Malformed("too few bytes".to_owned()));
     };
@@ -69,7 +57,7 @@ pub(crate) fn decode_in<T: DeserializeOwned>(
         return Err(CodecError::Malformed("the checksum does not match".to_owned()));
     }
 
-    codec::decode(version, body)
+    Ok(body)
 }
 
 #[cfg(test)]

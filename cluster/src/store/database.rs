@@ -10,7 +10,8 @@ use std::time::Instant;
 use serde::{Serialize, de::DeserializeOwned};
 
 use super::data_dir::DataDir;
-use super::{keys, stored};
+use super::keys;
+use crate::base::codec;
 use crate::base::environment::files::File;
 use crate::base::environment::rows::{Db, Tree, sled_config};
 use crate::base::environment::sled_files;
@@ -84,7 +85,7 @@ impl Store {
         value: &impl Serialize,
         doing: &str,
     ) -> Result<(), Fatal> {
-        let bytes = stored::encode(value)
+        let bytes = codec::encode(value)
             .map_err(|e| Fatal::codec(DamagedPart::Mark, key.escape_ascii().to_string(), e))?;
         self.with(|trees| {
             trees.meta.insert(key, &bytes).map_err(|e| Fatal::sled(DamagedPart::Mark, doing, e))
@@ -157,7 +158,7 @@ pub(crate) fn read_value<T: DeserializeOwned>(
 ) -> Result<Option<T>, Fatal> {
     let bytes = tree.get(key).map_err(|e| Fatal::sled_read(DamagedPart::Mark, doing, e))?;
     let Some(bytes) = bytes else { return Ok(None) };
-    stored::decode(&bytes).map(Some).map_err(|e| Fatal::codec(DamagedPart::Mark, place, e))
+    codec::decode(&bytes).map(Some).map_err(|e| Fatal::codec(DamagedPart::Mark, place, e))
 }
 
 /// Returns the error for a store that cannot be opened: corruption if part of it is unreadable, and

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::data_dir::DataDir;
 use super::database::Store;
 use super::{checked, keys};
+use crate::base::codec::{self, CodecError};
 use crate::base::environment::files::if_exists;
 use crate::base::environment::tasks::Tasks;
 use crate::base::error::{DamagedPart, Fatal};
@@ -19,10 +20,9 @@ use crate::base::start_error::StartError;
 
 const FILE: &str = "identity";
 
-/// The format version of a whole data directory, and of a backup. It is the identity's version
-/// byte, which startup reads first. Bump it with every change that would cause older data to be
-/// misread.
-pub(crate) const FORMAT: u8 = 18;
+/// The format of a whole data directory, and of a backup. Startup reads it first, to reject data
+/// from builds before the first release. Releases keep it, because each item has its own version.
+pub(crate) const FORMAT: u8 = 19;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Identity {
@@ -48,13 +48,18 @@ pub(crate) struct NewIdentity {
 
 /// Encodes the file's contents.
 pub(super) fn encode(identity: &Identity) -> Result<Vec<u8>, Fatal> {
-    checked::encode_in(FORMAT, b"", identity)
-        .map_err(|e| Fatal::codec(DamagedPart::Identity, "the identity", e))
+    let encoded = codec::encode(identity)
+        .map_err(|e| Fatal::codec(DamagedPart::Identity, "the identity", e))?;
+    Ok(checked::with_checksum(b"", &[&[FORMAT], encoded.as_slice()].concat()))
 }
 
 fn decode(place: &str, bytes: &[u8]) -> Result<Identity, Fatal> {
-    checked::decode_in(FORMAT, b"", bytes)
-        .map_err(|e| Fatal::codec(DamagedPart::Identity, place, e))
+    let decoded = checked::verified_body(b"", bytes).and_then(|body| match body {
+        [FORMAT, encoded @ ..] => codec::decode(encoded),
+        [found, ..] => Err(CodecError::Version { found: *found, supported: FORMAT }),
+        [] => Err(CodecError::Empty),
+    });
+    decoded.map_err(|e| Fatal::codec(DamagedPart::Identity, place, e))
 }
 
 /// Returns whether `data_dir` belongs to a node.
@@ -188,7 +193,7 @@ mod tests {
     fn identity_format_is_stable() {
         let identity = Identity { cluster: [9; 16], node: 3, directory: 8, joined: true };
         let bytes = encode(&identity).expect("encodes");
-        assert_eq!(bytes[4..], [18, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 3, 8, 1]);
+        assert_eq!(bytes[4..], [19, 1, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 3, 8, 1]);
         assert_eq!(bytes[..4], crc32fast::hash(&bytes[4..]).to_le_bytes());
         assert_eq!(decode("here", &bytes), Ok(identity));
     }

@@ -9,7 +9,8 @@ use std::collections::BTreeMap;
 
 use super::data_dir::DataDir;
 use super::database::{Store, read_value};
-use super::{keys, stored};
+use super::keys;
+use crate::base::codec;
 use crate::base::codec::CodecError;
 use crate::base::environment::files::if_exists;
 use crate::base::environment::runtime::blocking;
@@ -113,7 +114,7 @@ impl Skips {
 
         blocking(|| {
             store.put_meta(keys::SKIPS, &self.recorded, WRITING)?;
-            let bytes = stored::encode(&self.recorded).map_err(damaged)?;
+            let bytes = codec::encode(&self.recorded).map_err(damaged)?;
             self.data_dir.replace(FILE, &bytes).map_err(|error| Fatal::disk(WRITING, &error))
         })
     }
@@ -144,7 +145,7 @@ fn damaged(error: CodecError) -> Fatal {
 fn read_copy(data_dir: &DataDir) -> BTreeMap<u64, [u8; 32]> {
     let path = data_dir.join(FILE);
     let entries = match if_exists(data_dir.files.read(&path)) {
-        Ok(Some(bytes)) => stored::decode(&bytes).map_err(|e| damaged(e).into()),
+        Ok(Some(bytes)) => codec::decode(&bytes).map_err(|e| damaged(e).into()),
         Ok(None) => Ok(BTreeMap::new()),
         Err(error) => Err(error),
     };

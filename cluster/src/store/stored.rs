@@ -8,21 +8,10 @@ use std::sync::Arc;
 
 use openraft::EntryPayload;
 use openraft::vote::RaftLeaderId;
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde::{Deserialize, Serialize};
 
-use crate::base::codec::{self, CodecError};
+use crate::base::codec::{self, CodecError, decode, encode};
 use crate::base::types::{self, Admit, Command, Member, Membership, Proposed};
-
-const VERSION: u8 = 1;
-
-/// Encodes one of this module's types, or a plain value such as an index.
-pub(crate) fn encode<T: Serialize>(value: &T) -> Result<Vec<u8>, CodecError> {
-    codec::encode(VERSION, value)
-}
-
-pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, CodecError> {
-    codec::decode(VERSION, bytes)
-}
 
 /// Tags of [`StoredEntry::kind`].
 mod kind {
@@ -258,8 +247,11 @@ mod tests {
     #[test]
     fn unknown_version_or_kind_is_rejected() {
         assert_eq!(
-            decode_entry(&[2, 2, 3, 7, 0, 0, 0]).map(|_| ()),
-            Err(CodecError::Version { found: 2, supported: 1 })
+            decode_entry(&[99, 2, 3, 7, 0, 0, 0]).map(|_| ()),
+            Err(CodecError::Version {
+                found: 99,
+                supported: authrai_codec::Version::NEWEST.to_byte()
+            })
         );
         let unknown = decode_entry(&[1, 2, 3, 7, 7, 0, 0]).map(|_| ());
         assert!(matches!(unknown, Err(CodecError::Malformed(_))), "{unknown:?}");

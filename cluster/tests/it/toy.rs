@@ -263,8 +263,8 @@ impl Machine for Counter {
         1 + self.extra_versions
     }
 
-    fn version_of(command: &Command) -> u32 {
-        if matches!(command, Command::AtTwo { .. }) { 2 } else { 1 }
+    fn version_of(bytes: &[u8]) -> u32 {
+        if bytes.starts_with(&[4]) { 2 } else { 1 }
     }
 
     fn activate_version(&mut self, version: u32) {

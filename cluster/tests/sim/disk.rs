@@ -13,6 +13,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use super::dice::SimRng;
 use super::executor::current;
+use crate::base::codec;
 use crate::store::checked::checksum;
 use crate::store::log::tree::HEAD;
 use crate::store::{keys, stored};
@@ -130,7 +131,7 @@ fn lowers_mark(before: &[u8], offset: usize, bytes: &[u8]) -> bool {
 /// Returns the head keys of the rows that startup reads: those after the last purged entry.
 fn live_rows(log: &BTreeMap<Vec<u8>, Vec<u8>>) -> Vec<Vec<u8>> {
     let purged: Option<stored::StoredLogId> =
-        log.get(keys::PURGED).and_then(|id| stored::decode(id).expect("a log id"));
+        log.get(keys::PURGED).and_then(|id| codec::decode(id).expect("a log id"));
     let is_live = |(first, part)| part == HEAD && purged.is_none_or(|id| first > id.index);
     log.keys().filter(|key| keys::parse_log_part(key).is_some_and(is_live)).cloned().collect()
 }

@@ -1,4 +1,19 @@
 //! Macros that declare stored enums. A crate that uses them must depend on serde.
+//!
+//! A variant that was added after the first release names its version, as in
+//! `9 (since 2) => Archived`. An item that contains the variant has at least that version.
+
+/// Expands to the version in a variant's `(since N)`, or to the first version.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! added_in {
+    () => {
+        $crate::Version::FIRST
+    };
+    ($since:literal) => {
+        const { $crate::Version::since($since) }
+    };
+}
 
 /// Declares an enum in which each variant has one payload and an explicit stored tag.
 ///
@@ -8,7 +23,10 @@ macro_rules! stored_enum {
     (
         $(#[$meta:meta])*
         $vis:vis enum $name:ident {
-            $( $(#[$variant_meta:meta])* $tag:literal => $variant:ident($payload:ty) ),+ $(,)?
+            $(
+                $(#[$variant_meta:meta])*
+                $tag:literal $( (since $since:literal) )? => $variant:ident($payload:ty)
+            ),+ $(,)?
         }
     ) => {
         $(#[$meta])*
@@ -32,6 +50,7 @@ macro_rules! stored_enum {
             fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
                 match self {
                     $( Self::$variant(payload) => {
+                        $( $crate::added_in!($since).require(); )?
                         serde::Serialize::serialize(&($tag as u16, payload), serializer)
                     } )+
                 }
@@ -56,10 +75,12 @@ macro_rules! stored_enum {
                         let tag: u16 =
                             pair.next_element()?.ok_or_else(|| A::Error::custom("no tag"))?;
                         match tag {
-                            $( $tag => pair
-                                .next_element::<$payload>()?
-                                .map($name::$variant)
-                                .ok_or_else(|| A::Error::custom("no payload")), )+
+                            $( $tag => {
+                                $( $crate::added_in!($since).require(); )?
+                                pair.next_element::<$payload>()?
+                                    .map($name::$variant)
+                                    .ok_or_else(|| A::Error::custom("no payload"))
+                            } )+
                             other => Err(A::Error::custom(format_args!(
                                 concat!("unknown ", stringify!($name), " tag {}"),
                                 other
@@ -82,13 +103,16 @@ macro_rules! stored_tags {
     (
         $(#[$meta:meta])*
         $vis:vis enum $name:ident {
-            $( $(#[$variant_meta:meta])* $tag:literal => $variant:ident = $text:literal ),+ $(,)?
+            $(
+                $(#[$variant_meta:meta])*
+                $tag:literal $( (since $since:literal) )? => $variant:ident = $text:literal
+            ),+ $(,)?
         }
     ) => {
         $crate::stored_tags! {
             $(#[$meta])*
             $vis enum $name {
-                $( $(#[$variant_meta])* $tag => $variant ),+
+                $( $(#[$variant_meta])* $tag $( (since $since) )? => $variant ),+
             }
         }
 
@@ -105,15 +129,14 @@ macro_rules! stored_tags {
     (
         $(#[$meta:meta])*
         $vis:vis enum $name:ident {
-            $( $(#[$variant_meta:meta])* $tag:literal => $variant:ident ),+ $(,)?
+            $(
+                $(#[$variant_meta:meta])*
+                $tag:literal $( (since $since:literal) )? => $variant:ident
+            ),+ $(,)?
         }
     ) => {
         $(#[$meta])*
-        #[derive(
-            Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash,
-            serde::Serialize, serde::Deserialize,
-        )]
-        #[serde(into = "u8", try_from = "u8")]
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
         $vis enum $name {
             $( $(#[$variant_meta])* $variant ),+
         }
@@ -122,6 +145,30 @@ macro_rules! stored_tags {
             /// All variants, in declaration order.
             #[allow(dead_code, reason = "some enums do not use it")]
             pub const ALL: [Self; [$( $tag ),+].len()] = [$( Self::$variant ),+];
+
+            /// Returns the version that added this variant.
+            #[must_use]
+            pub const fn added_in(self) -> $crate::Version {
+                match self {
+                    $( Self::$variant => $crate::added_in!($( $since )?) ),+
+                }
+            }
+        }
+
+        impl serde::Serialize for $name {
+            fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+                self.added_in().require();
+                serializer.serialize_u8(u8::from(*self))
+            }
+        }
+
+        impl<'de> serde::Deserialize<'de> for $name {
+            fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+                let tag = <u8 as serde::Deserialize>::deserialize(deserializer)?;
+                let variant = Self::try_from(tag).map_err(serde::de::Error::custom)?;
+                variant.added_in().require();
+                Ok(variant)
+            }
         }
 
         impl From<$name> for u8 {
@@ -157,7 +204,7 @@ macro_rules! stored_record {
         record { $( $(#[$field_meta:meta])* $field:ident: $type:ty ),+ $(,)? }
         {
             $(
-                $(#[$variant_meta:meta])* $tag:literal => $variant:ident
+                $(#[$variant_meta:meta])* $tag:literal $( (since $since:literal) )? => $variant:ident
                 $( ( $( $item:ident: $place_type:ty ),+ ) )?
                 $( { $( $(#[$named_meta:meta])* $key:ident: $named_type:ty ),+ $(,)? } )?
             ),+ $(,)?
@@ -179,6 +226,16 @@ macro_rules! stored_record {
                 $( $(#[$field_meta])* $field: $type ),+
             }
 
+            impl Record {
+                fn require_version(&self) {
+                    $( $(
+                        if self.tag == $tag {
+                            $crate::added_in!($since).require();
+                        }
+                    )? )+
+                }
+            }
+
             impl serde::Serialize for $name {
                 #[allow(clippy::needless_update, reason = "a variant can use every field")]
                 fn serialize<S: serde::Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
@@ -190,6 +247,7 @@ macro_rules! stored_record {
                             ..Record::default()
                         } ),+
                     };
+                    record.require_version();
                     record.serialize(to)
                 }
             }
@@ -199,6 +257,7 @@ macro_rules! stored_record {
                     use serde::de::Error;
                     use $crate::Field;
                     let record = Record::deserialize(from)?;
+                    record.require_version();
                     match record.tag {
                         $( $tag => Ok(Self::$variant
                             $( ( $( Field::<$place_type>::take(record.$item)

@@ -1,6 +1,11 @@
 //! The storage and wire encoding: a version byte followed by bincode.
 //!
-//! A [`Codec`] has a version and size limits. Decoding checks both and rejects trailing bytes.
+//! bincode is positional, so the version byte selects the layout. An item is always written in the
+//! oldest [`Version`] that can represent it. Its bytes, length and hash thus depend on its value,
+//! not on the release that encodes it. Later fields are wrapped in [`Since`], and later variants
+//! are marked `(since N)`.
+//!
+//! A [`Codec`] has size limits. Decoding checks them and the version, and rejects trailing bytes.
 //! Declare enums with [`stored_enum`], [`stored_tags`] or [`stored_record`], which give each
 //! variant an explicit tag so that reordering variants does not change the encoding. Stored types
 //! must be plain structs or such enums, because bincode cannot decode `flatten`, `untagged`,
@@ -8,8 +13,12 @@
 
 mod enums;
 mod sha256;
+mod since;
+mod version;
 
 pub use sha256::Sha256;
+pub use since::Since;
+pub use version::Version;
 
 use bincode::enc::write::SizeWriter;
 use serde::{Serialize, de::DeserializeOwned};
@@ -28,7 +37,7 @@ pub enum CodecError {
     Version {
         /// The input's version.
         found: u8,
-        /// The supported version.
+        /// The newest supported version.
         supported: u8,
     },
     /// The encoded value is longer than the limit.
@@ -52,7 +61,7 @@ pub enum CodecError {
     Malformed(String),
 }
 
-/// A format version and its size limits.
+/// Encodes and decodes items within size limits.
 ///
 /// While decoding, bincode keeps a count of the bytes it has decoded. Each length prefix counts as
 /// 8 bytes and each number as the size of its type (up to 16 bytes), even if its encoding is
@@ -61,16 +70,15 @@ pub enum CodecError {
 /// decodes.
 #[derive(Debug, Clone, Copy)]
 pub struct Codec<const COUNTED_MAX_BYTES: usize> {
-    version: u8,
+    newest: Version,
     max_bytes: usize,
 }
 
 impl<const COUNTED_MAX_BYTES: usize> Codec<COUNTED_MAX_BYTES> {
-    /// Creates a codec for `version`. Encoded values are limited to `max_bytes`, including the
-    /// version byte.
+    /// Creates a codec that limits encoded values to `max_bytes`, including the version byte.
     #[must_use]
-    pub const fn new(version: u8, max_bytes: usize) -> Self {
-        Codec { version, max_bytes }
+    pub const fn new(max_bytes: usize) -> Self {
+        Codec { newest: Version::NEWEST, max_bytes }
     }
 
     /// Encodes `value`.
@@ -79,8 +87,7 @@ impl<const COUNTED_MAX_BYTES: usize> Codec<COUNTED_MAX_BYTES> {
     ///
     /// If the result is longer than the limit, or if `value` cannot be serialized.
     pub fn encode<T: Serialize>(&self, value: &T) -> Result<Vec<u8>, CodecError> {
-        let bytes =
-            self.serialize_with_version(value).map_err(|e| CodecError::Malformed(e.to_string()))?;
+        let bytes = serialize(value).map_err(|e| CodecError::Malformed(e.to_string()))?;
         if bytes.len() > self.max_bytes {
             return Err(CodecError::TooLong { bytes: bytes.len(), limit: self.max_bytes });
         }
@@ -93,17 +100,7 @@ impl<const COUNTED_MAX_BYTES: usize> Codec<COUNTED_MAX_BYTES> {
     ///
     /// If `value` cannot be serialized. Plain structs and this crate's enums always serialize.
     pub fn encode_unlimited<T: Serialize>(&self, value: &T) -> Vec<u8> {
-        self.serialize_with_version(value).expect("plain values serialize into memory")
-    }
-
-    fn serialize_with_version<T: Serialize>(
-        &self,
-        value: &T,
-    ) -> Result<Vec<u8>, bincode::error::EncodeError> {
-        let mut bytes = Vec::with_capacity(TYPICAL_BYTES);
-        bytes.push(self.version);
-        bincode::serde::encode_into_std_write(value, &mut bytes, bincode::config::standard())?;
-        Ok(bytes)
+        serialize(value).expect("plain values serialize into memory")
     }
 
     /// Returns the encoded length of `value` without allocating.
@@ -112,29 +109,39 @@ impl<const COUNTED_MAX_BYTES: usize> Codec<COUNTED_MAX_BYTES> {
     ///
     /// See [`Codec::encode_unlimited`].
     pub fn encoded_len<T: Serialize>(&self, value: &T) -> usize {
-        let mut body = SizeWriter::default();
-        bincode::serde::encode_into_writer(value, &mut body, bincode::config::standard())
-            .expect("plain values serialize");
-        1 + body.bytes_written
+        let (body_bytes, _) = measure(value);
+        1 + body_bytes
+    }
+
+    /// Returns the oldest version that can represent `value`, without allocating.
+    ///
+    /// # Panics
+    ///
+    /// See [`Codec::encode_unlimited`].
+    pub fn version_of<T: Serialize>(&self, value: &T) -> Version {
+        let (_, version) = measure(value);
+        version
     }
 
     /// Decodes a value that spans all of `bytes`.
     ///
     /// # Errors
     ///
-    /// If `bytes` has the wrong version, exceeds a limit, or is not exactly one `T`.
+    /// If `bytes` has an unknown version, exceeds a limit, or is not exactly one `T`.
     pub fn decode<T: DeserializeOwned>(&self, bytes: &[u8]) -> Result<T, CodecError> {
         if bytes.len() > self.max_bytes {
             return Err(CodecError::TooLong { bytes: bytes.len(), limit: self.max_bytes });
         }
 
         let (&found, body) = bytes.split_first().ok_or(CodecError::Empty)?;
-        if found != self.version {
-            return Err(CodecError::Version { found, supported: self.version });
+        let layout = Version(found.into());
+        if !(Version::FIRST..=self.newest).contains(&layout) {
+            return Err(CodecError::Version { found, supported: self.newest.to_byte() });
         }
 
         let configuration = bincode::config::standard().with_limit::<COUNTED_MAX_BYTES>();
-        let decoded = bincode::serde::decode_from_slice(body, configuration);
+        let (decoded, required) =
+            version::in_layout(layout, || bincode::serde::decode_from_slice(body, configuration));
         let (value, read) = decoded.map_err(|error| match error {
             bincode::error::DecodeError::LimitExceeded => {
                 CodecError::DecodedTooLarge { limit: COUNTED_MAX_BYTES }
@@ -142,11 +149,37 @@ impl<const COUNTED_MAX_BYTES: usize> Codec<COUNTED_MAX_BYTES> {
             other => CodecError::Malformed(other.to_string()),
         })?;
 
+        // Version gates look only at the first byte, so it must cover the contents.
+        if required > layout {
+            let message = format!("it has version {found}, but its contents need {}", required.0);
+            return Err(CodecError::Malformed(message));
+        }
+
         match body.len() - read {
             0 => Ok(value),
             bytes => Err(CodecError::Leftover { bytes }),
         }
     }
+}
+
+fn serialize<T: Serialize>(value: &T) -> Result<Vec<u8>, bincode::error::EncodeError> {
+    let (encoded, _) = version::in_oldest_layout(|layout| {
+        let mut bytes = Vec::with_capacity(TYPICAL_BYTES);
+        bytes.push(layout.to_byte());
+        bincode::serde::encode_into_std_write(value, &mut bytes, bincode::config::standard())?;
+        Ok(bytes)
+    });
+    encoded
+}
+
+/// Returns the length of `value` without its version byte, and its version.
+fn measure<T: Serialize>(value: &T) -> (usize, Version) {
+    version::in_oldest_layout(|_| {
+        let mut body = SizeWriter::default();
+        bincode::serde::encode_into_writer(value, &mut body, bincode::config::standard())
+            .expect("plain values serialize");
+        body.bytes_written
+    })
 }
 
 /// Converts a field of a [`stored_record`] to the type `T` that a variant declares for it.
@@ -170,23 +203,26 @@ impl<T> Field<T> for Option<T> {
 
 /// Serde functions for an optional tag of [`stored_tags`]. `None` is stored as 0.
 pub mod tag_or_zero {
-    use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
+    use serde::{Deserialize, Deserializer, Serialize, Serializer, de::IntoDeserializer};
 
     /// Writes the tag, or 0.
-    pub fn serialize<T: Copy + Into<u8>, S: Serializer>(
+    pub fn serialize<T: Serialize + Into<u8>, S: Serializer>(
         tag: &Option<T>,
         to: S,
     ) -> Result<S::Ok, S::Error> {
-        tag.map_or(0, Into::into).serialize(to)
+        match tag {
+            Some(tag) => tag.serialize(to),
+            None => to.serialize_u8(0),
+        }
     }
 
     /// Reads the tag. An unknown tag is an error.
-    pub fn deserialize<'de, T: TryFrom<u8, Error = String>, D: Deserializer<'de>>(
+    pub fn deserialize<'de, T: Deserialize<'de>, D: Deserializer<'de>>(
         from: D,
     ) -> Result<Option<T>, D::Error> {
         match u8::deserialize(from)? {
             0 => Ok(None),
-            tag => T::try_from(tag).map(Some).map_err(D::Error::custom),
+            tag => T::deserialize(tag.into_deserializer()).map(Some),
         }
     }
 }

@@ -11,7 +11,7 @@ struct Sample {
     b: Vec<u8>,
 }
 
-const SEVENTH: Codec<256> = Codec::new(7, 32);
+const CODEC: Codec<256> = Codec::new(32);
 
 fn sample() -> Sample {
     Sample { n: 300, b: vec![1, 2, 3] }
@@ -19,22 +19,23 @@ fn sample() -> Sample {
 
 #[test]
 fn an_encoded_value_starts_with_its_version() {
-    let bytes = SEVENTH.encode(&sample()).expect("encodes");
-    assert_eq!(bytes, [7, 251, 44, 1, 3, 1, 2, 3]);
-    assert_eq!(SEVENTH.decode::<Sample>(&bytes), Ok(sample()));
+    let bytes = CODEC.encode(&sample()).expect("encodes");
+    assert_eq!(bytes, [1, 251, 44, 1, 3, 1, 2, 3]);
+    assert_eq!(CODEC.decode::<Sample>(&bytes), Ok(sample()));
 }
 
 #[test]
 fn wrong_versions_extra_bytes_and_truncated_values_are_rejected() {
-    let bytes = SEVENTH.encode(&sample()).expect("encodes");
+    let bytes = CODEC.encode(&sample()).expect("encodes");
     let more = [bytes.as_slice(), &[0]].concat();
-    assert_eq!(
-        Codec::<256>::new(8, 32).decode::<Sample>(&bytes),
-        Err(CodecError::Version { found: 7, supported: 8 })
-    );
-    assert_eq!(SEVENTH.decode::<Sample>(&more), Err(CodecError::Leftover { bytes: 1 }));
+    let supported = Version::NEWEST.to_byte();
+    for found in [0, supported + 1] {
+        let other = [&[found], &bytes[1..]].concat();
+        assert_eq!(CODEC.decode::<Sample>(&other), Err(CodecError::Version { found, supported }));
+    }
+    assert_eq!(CODEC.decode::<Sample>(&more), Err(CodecError::Leftover { bytes: 1 }));
     for cut in 0..bytes.len() {
-        let got = SEVENTH.decode::<Sample>(&bytes[..cut]);
+        let got = CODEC.decode::<Sample>(&bytes[..cut]);
         assert!(matches!(got, Err(CodecError::Malformed(_) | CodecError::Empty)), "{cut}: {got:?}");
     }
 }
@@ -42,8 +43,8 @@ fn wrong_versions_extra_bytes_and_truncated_values_are_rejected() {
 #[test]
 fn a_forged_length_allocates_no_memory() {
     // The value claims a length of `u64::MAX`.
-    let bytes = [7, 0, 253, 255, 255, 255, 255, 255, 255, 255, 255];
-    assert!(matches!(SEVENTH.decode::<Sample>(&bytes), Err(CodecError::DecodedTooLarge { .. })));
+    let bytes = [1, 0, 253, 255, 255, 255, 255, 255, 255, 255, 255];
+    assert!(matches!(CODEC.decode::<Sample>(&bytes), Err(CodecError::DecodedTooLarge { .. })));
 }
 
 stored_enum! {
@@ -75,8 +76,6 @@ stored_record! {
         3 => Both { index: u64, light: Light },
     }
 }
-
-const CODEC: Codec<256> = Codec::new(1, 32);
 
 #[test]
 fn every_kind_of_enum_is_stored_with_its_tag() {
@@ -116,7 +115,7 @@ fn unknown_tags_and_values_over_a_limit_do_not_decode() {
     // An empty string takes one byte, and bincode counts it as eight.
     for (count, fits) in [(32, false), (31, true)] {
         let texts = vec![String::new(); count];
-        let read = Codec::<256>::new(1, 64).decode(&CODEC.encode_unlimited(&texts));
+        let read = Codec::<256>::new(64).decode(&CODEC.encode_unlimited(&texts));
         let expected =
             if fits { Ok(texts) } else { Err(CodecError::DecodedTooLarge { limit: 256 }) };
         assert_eq!(read, expected, "{count}");

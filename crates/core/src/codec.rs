@@ -3,22 +3,19 @@
 //! Encoding has no size limit, but decoding does. To keep undecodable commands out of the log, each
 //! command is test-decoded before it is proposed, under a far stricter limit than stored items get.
 
-use authrai_codec::Codec;
+use authrai_codec::{Codec, Version};
 use serde::{Serialize, de::DeserializeOwned};
 
 use crate::limits::{PROPOSED_MAX_BYTES, STORED_ITEM_MAX_BYTES};
 
 pub use authrai_codec::{CodecError, stored_enum, stored_tags};
 
-/// The encoding version, stored as the first byte of every item.
-const VERSION: u8 = 1;
-
 /// The codec for stored items. Anything that encodes to at most [`STORED_ITEM_MAX_BYTES`] can be
 /// decoded.
-const STORED: Codec<{ 16 * STORED_ITEM_MAX_BYTES }> = Codec::new(VERSION, STORED_ITEM_MAX_BYTES);
+const STORED: Codec<{ 16 * STORED_ITEM_MAX_BYTES }> = Codec::new(STORED_ITEM_MAX_BYTES);
 
 /// The codec that checks new items before they are proposed.
-const PROPOSED: Codec<PROPOSED_MAX_BYTES> = Codec::new(VERSION, STORED_ITEM_MAX_BYTES);
+const PROPOSED: Codec<PROPOSED_MAX_BYTES> = Codec::new(STORED_ITEM_MAX_BYTES);
 
 /// Encodes `item` without a length limit.
 ///
@@ -36,6 +33,15 @@ pub fn encode<T: Serialize>(item: &T) -> Vec<u8> {
 /// See [`encode`].
 pub fn encoded_len<T: Serialize>(item: &T) -> usize {
     STORED.encoded_len(item)
+}
+
+/// Returns the oldest version that can represent `item`.
+///
+/// # Panics
+///
+/// See [`encode`].
+pub fn version_of<T: Serialize>(item: &T) -> Version {
+    STORED.version_of(item)
 }
 
 /// Decodes a stored item, which must occupy all of `bytes`.

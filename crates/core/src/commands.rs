@@ -182,7 +182,8 @@ pub(super) struct CommandRules {
 
 macro_rules! commands {
     ($command:ident; $(
-        $tag:literal $name:ident: $callers:expr, $visible:ident, $repeat:expr, $limited:expr;
+        $tag:literal $( (since $since:literal) )? $name:ident:
+            $callers:expr, $visible:ident, $repeat:expr, $limited:expr;
     )+) => {
         stored_enum! {
             /// Any command.
@@ -190,7 +191,7 @@ macro_rules! commands {
             pub enum Action {
                 $(
                     #[doc = concat!("See [`", stringify!($name), "`].")]
-                    $tag => $name($name),
+                    $tag $( (since $since) )? => $name($name),
                 )+
             }
         }

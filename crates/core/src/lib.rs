@@ -62,7 +62,6 @@ pub mod trust;
 mod units;
 pub mod upstream;
 pub mod verify;
-mod version;
 pub mod webhook;
 pub mod withdrawal;
 pub mod wording;
@@ -79,6 +78,7 @@ pub use crate::rejection::{
 };
 pub(crate) use audited::Text;
 pub use audited::{Data, Subject, origin_only, without_secrets};
+pub use authrai_codec::{Since, Version};
 pub use catalog::{event_names, is_event_name};
 pub use commands::{Action, Command, Resource, RetryEffect, Visible};
 pub use decision::{Decide, Decided, Decision};
@@ -89,7 +89,6 @@ pub use search_terms::SearchTerms;
 pub use short_text::ShortText;
 pub use state::State;
 pub use units::{Hash, Millis, Seconds};
-pub use version::Version;
 
 #[cfg(test)]
 mod tests;

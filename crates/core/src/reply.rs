@@ -45,12 +45,14 @@ pub trait Reply: Into<Outcome> {
 /// Declares [`Outcome`]. Each row gives a reply type's tag and variant. All of these are stored in
 /// idempotency records.
 macro_rules! replies {
-    ($( $(#[$meta:meta])* $tag:literal => $variant:ident($reply:ty), )+) => {
+    ($(
+        $(#[$meta:meta])* $tag:literal $( (since $since:literal) )? => $variant:ident($reply:ty),
+    )+) => {
         stored_enum! {
             /// The stored form of every reply.
             #[derive(Debug, Clone, PartialEq, Eq)]
             pub enum Outcome {
-                $( $(#[$meta])* $tag => $variant($reply), )+
+                $( $(#[$meta])* $tag $( (since $since) )? => $variant($reply), )+
                 6 => TokenIssued(Arc<TokenDetails>),
                 /// Denied by this rule, or by the default effect if `None`.
                 13 => TokenDenied(Option<RuleRef>),

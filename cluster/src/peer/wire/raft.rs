@@ -9,7 +9,7 @@ use openraft::raft::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::base::codec::{self, CodecError, Message, WIRE, messages, stored_tags};
+use crate::base::codec::{self, CodecError, Message, messages, stored_tags};
 use crate::base::types::{LogId, SnapshotMeta, StoredMembership as MembershipAt, TypeConfig, Vote};
 use crate::store::stored::{StoredLogId, StoredMembership, StoredVote, decode_entry, encode_entry};
 
@@ -38,7 +38,7 @@ fn stored(id: Option<&LogId>) -> Option<StoredLogId> {
 impl Message for Append {
     fn to_wire(&self) -> Result<Vec<u8>, CodecError> {
         let entries = self.entries.iter().map(|entry| encode_entry(entry).map(EntryBytes));
-        WIRE.encode(&StoredAppend {
+        codec::encode(&StoredAppend {
             vote: (&self.vote).into(),
             previous: stored(self.prev_log_id.as_ref()),
             committed: stored(self.leader_commit.as_ref()),
@@ -47,7 +47,7 @@ impl Message for Append {
     }
 
     fn from_wire(bytes: &[u8]) -> Result<Append, CodecError> {
-        let StoredAppend { vote, previous, committed, entries } = WIRE.decode(bytes)?;
+        let StoredAppend { vote, previous, committed, entries } = codec::decode(bytes)?;
         let entries = entries.iter().map(|EntryBytes(bytes)| decode_entry(bytes));
         Ok(AppendEntriesRequest {
             vote: vote.vote(),
@@ -86,11 +86,11 @@ impl Message for AppendResponse {
             AppendResponse::Conflict => (2, None),
             AppendResponse::HigherVote(vote) => (3, Some(vote.into())),
         };
-        WIRE.encode(&(tag, vote))
+        codec::encode(&(tag, vote))
     }
 
     fn from_wire(bytes: &[u8]) -> Result<AppendResponse, CodecError> {
-        let (tag, vote): (u8, Option<StoredVote>) = WIRE.decode(bytes)?;
+        let (tag, vote): (u8, Option<StoredVote>) = codec::decode(bytes)?;
         match (tag, vote) {
             (1, None) => Ok(AppendResponse::Success),
             (2, None) => Ok(AppendResponse::Conflict),
@@ -104,12 +104,12 @@ impl Message for RequestVote {
     fn to_wire(&self) -> Result<Vec<u8>, CodecError> {
         let last = stored(self.last_log_id.as_ref());
         let transfer_from = self.leadership_transfer_from.as_ref().map(StoredVote::from);
-        WIRE.encode(&(StoredVote::from(&self.vote), last, transfer_from))
+        codec::encode(&(StoredVote::from(&self.vote), last, transfer_from))
     }
 
     fn from_wire(bytes: &[u8]) -> Result<RequestVote, CodecError> {
         let (vote, last, transfer_from): (StoredVote, Option<StoredLogId>, Option<StoredVote>) =
-            WIRE.decode(bytes)?;
+            codec::decode(bytes)?;
         let last_log_id = last.map(Into::into);
         let leadership_transfer_from = transfer_from.map(StoredVote::vote);
         Ok(VoteRequest { vote: vote.vote(), last_log_id, leadership_transfer_from })
@@ -119,12 +119,12 @@ impl Message for RequestVote {
 impl Message for RequestVoteResponse {
     fn to_wire(&self) -> Result<Vec<u8>, CodecError> {
         let last = stored(self.last_log_id.as_ref());
-        WIRE.encode(&(StoredVote::from(&self.vote), self.vote_granted, last))
+        codec::encode(&(StoredVote::from(&self.vote), self.vote_granted, last))
     }
 
     fn from_wire(bytes: &[u8]) -> Result<RequestVoteResponse, CodecError> {
         let (vote, vote_granted, last): (StoredVote, _, Option<StoredLogId>) =
-            WIRE.decode(bytes)?;
+            codec::decode(bytes)?;
         Ok(VoteResponse { vote: vote.vote(), vote_granted, last_log_id: last.map(Into::into) })
     }
 }
@@ -132,11 +132,11 @@ impl Message for RequestVoteResponse {
 impl Message for Transfer {
     fn to_wire(&self) -> Result<Vec<u8>, CodecError> {
         let from = StoredVote::from(self.from_leader());
-        WIRE.encode(&(from, self.to_node_id(), stored(self.last_log_id())))
+        codec::encode(&(from, self.to_node_id(), stored(self.last_log_id())))
     }
 
     fn from_wire(bytes: &[u8]) -> Result<Transfer, CodecError> {
-        let (from, to, last): (StoredVote, u64, Option<StoredLogId>) = WIRE.decode(bytes)?;
+        let (from, to, last): (StoredVote, u64, Option<StoredLogId>) = codec::decode(bytes)?;
         Ok(TransferLeaderRequest::new(from.vote(), to, last.map(Into::into)))
     }
 }
@@ -170,7 +170,7 @@ struct StoredSnapshotHead {
 impl Message for SnapshotHead {
     fn to_wire(&self) -> Result<Vec<u8>, CodecError> {
         let SnapshotMeta { last_log_id, last_membership } = &self.meta;
-        WIRE.encode(&StoredSnapshotHead {
+        codec::encode(&StoredSnapshotHead {
             vote: (&self.vote).into(),
             last: stored(last_log_id.as_ref()),
             membership_at: stored(last_membership.log_id().as_ref()),
@@ -179,7 +179,7 @@ impl Message for SnapshotHead {
     }
 
     fn from_wire(bytes: &[u8]) -> Result<SnapshotHead, CodecError> {
-        let StoredSnapshotHead { vote, last, membership_at, membership } = WIRE.decode(bytes)?;
+        let StoredSnapshotHead { vote, last, membership_at, membership } = codec::decode(bytes)?;
         let membership = MembershipAt::new(membership_at.map(Into::into), membership.try_into()?);
         let meta = SnapshotMeta { last_log_id: last.map(Into::into), last_membership: membership };
         Ok(SnapshotHead { vote: vote.vote(), meta })
@@ -188,11 +188,11 @@ impl Message for SnapshotHead {
 
 impl Message for InstallSnapshotResponse {
     fn to_wire(&self) -> Result<Vec<u8>, CodecError> {
-        WIRE.encode(&StoredVote::from(&self.vote))
+        codec::encode(&StoredVote::from(&self.vote))
     }
 
     fn from_wire(bytes: &[u8]) -> Result<InstallSnapshotResponse, CodecError> {
-        WIRE.decode(bytes).map(StoredVote::vote).map(InstallSnapshotResponse::new)
+        codec::decode(bytes).map(StoredVote::vote).map(InstallSnapshotResponse::new)
     }
 }
 

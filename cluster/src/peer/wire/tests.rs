@@ -14,8 +14,9 @@ pub(in crate::peer) fn golden<M: Message + PartialEq + Debug>(message: &M, bytes
         assert!(M::from_wire(&bytes[..cut]).is_err(), "{message:?} cut at {cut}");
     }
     assert!(M::from_wire(&[bytes, &[0]].concat()).is_err(), "{message:?} and more");
-    let newer = [&[2], &bytes[1..]].concat();
-    let version = CodecError::Version { found: 2, supported: 1 };
+    let newer = [&[99], &bytes[1..]].concat();
+    let version =
+        CodecError::Version { found: 99, supported: authrai_codec::Version::NEWEST.to_byte() };
     assert_eq!(M::from_wire(&newer), Err(version));
 }
 

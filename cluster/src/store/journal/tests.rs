@@ -11,9 +11,9 @@ use super::needs::Retained;
 use super::reader::{Direction, Journal};
 use super::segment::Entry;
 use super::*;
+use crate::base::codec;
 use crate::base::error::JournalError;
 use crate::base::limits::{CHAIN_KEY_MAX_BYTES, RECORD_MAX_BYTES, RECORD_TAGS_MAX, TAG_MAX_BYTES};
-use crate::store::stored;
 
 mod damage;
 mod model;
@@ -279,13 +279,13 @@ fn closing_seals_the_tail_and_fails_later_reads() {
 #[test]
 fn stored_formats_are_stable() {
     let record = StoredRecord { tags: vec![b"t".to_vec(), vec![]], bytes: vec![7, 8] };
-    assert_eq!(stored::encode(&record), Ok(vec![1, 2, 1, b't', 0, 2, 7, 8]));
+    assert_eq!(codec::encode(&record), Ok(vec![1, 2, 1, b't', 0, 2, 7, 8]));
     // SHA-256 of the bytes 07 08, and of 01 63 74.
     assert_eq!(record.fingerprint(), 0x9fe9_c666_0525_7cbd);
     assert_eq!(segment::index::key(CHAIN, b"t"), 0xadd7_fe52_c3d9_3740);
     let entry = Entry { chain: vec![9], created_by: 2, first: 3, count: 4, fingerprint: 5 };
-    assert_eq!(stored::encode(&entry), Ok(vec![1, 1, 9, 2, 3, 4, 5]));
-    assert_eq!(stored::encode(&Manifest { next_id: 7, segments: vec![6] }), Ok(vec![1, 7, 1, 6]));
+    assert_eq!(codec::encode(&entry), Ok(vec![1, 1, 9, 2, 3, 4, 5]));
+    assert_eq!(codec::encode(&Manifest { next_id: 7, segments: vec![6] }), Ok(vec![1, 7, 1, 6]));
 }
 
 /// Another zstd release may compress differently, so this test reads a fixture instead of comparing

@@ -23,17 +23,18 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::oneshot;
 use tracing::Span;
 
+use crate::base::codec;
 use crate::base::environment::tasks::{Tasks, Worker};
 use crate::base::error::{DamagedPart, Fatal, panic_message};
 use crate::base::limits::{
     COMMITTED_RECORDED_EVERY, LOG_PURGE_STEP_PARTS, WRITER_DRAIN_MAX_BYTES, WRITER_DRAIN_MAX_JOBS,
 };
 use crate::base::types::{Entry, LogId, Proposed, TypeConfig, Vote};
+use crate::store::keys;
 use crate::store::log::rows::Position;
 use crate::store::log::state::{LogMetadata, LogShared, entry_bytes, next_index};
 use crate::store::log::tree::LogTree;
 use crate::store::stored::{StoredLogId, StoredVote};
-use crate::store::{keys, stored};
 
 type Done = oneshot::Sender<Result<(), Fatal>>;
 
@@ -280,7 +281,7 @@ impl Writer {
     fn purge(&mut self, upto: &LogId) -> Result<(), Fatal> {
         self.record_mark()?;
 
-        let purged = stored::encode(&Some(StoredLogId::from(upto)))
+        let purged = codec::encode(&Some(StoredLogId::from(upto)))
             .map_err(|e| Fatal::codec(DamagedPart::Mark, "the purged log id", e))?;
         self.purged.end = self.log.store.with(|trees| {
             trees

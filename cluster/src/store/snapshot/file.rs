@@ -45,7 +45,7 @@ pub(crate) struct Header {
 
 impl Header {
     pub(crate) fn decode(bytes: &[u8]) -> Result<Header, CodecError> {
-        codec::decode(VERSION, bytes)
+        codec::decode(bytes)
     }
 }
 
@@ -70,7 +70,7 @@ pub(crate) struct Writer<W: Write> {
 
 impl<W: Write> Writer<W> {
     pub(crate) fn new(mut out: W, header: &Header) -> io::Result<Writer<W>> {
-        let header = codec::encode(VERSION, header).map_err(io::Error::other)?;
+        let header = codec::encode(header).map_err(io::Error::other)?;
         if header.len() > SNAPSHOT_META_MAX_BYTES {
             return Err(io::Error::other("the header exceeds its limit"));
         }
@@ -293,7 +293,7 @@ mod tests {
     fn admission_format_is_stable() {
         let admitted = Admitted { fingerprint: [4; 32], directory: 6, voter: true };
         let header = header(BTreeMap::from([(2, admitted)]));
-        let bytes = codec::encode(VERSION, &header).expect("encodes");
+        let bytes = codec::encode(&header).expect("encodes");
         assert_eq!(bytes[25..], [[1, 2].as_slice(), &[4; 32], &[6, 1]].concat());
         assert_eq!(Header::decode(&bytes), Ok(header));
     }

@@ -39,10 +39,13 @@ use crate::{
     withdrawal::Withdrawal,
 };
 
-/// A record's sort position in a snapshot: (tag, key).
+/// A record's sort position in a snapshot: (row, key).
 pub(super) type Place = (u8, Vec<u8>);
 
-/// Declares the records in tag order. Each row has a tag, name and type, followed by:
+/// Declares the records in the order in which they are written and restored. A new row can go
+/// anywhere, whatever its tag, but existing rows must keep their order.
+///
+/// Each row has a tag, name and type, followed by:
 ///
 /// 1. an iterator over the state's records of this kind, in key order;
 /// 2. the key, as order-preserving bytes;
@@ -54,7 +57,8 @@ macro_rules! contents {
     (
         $state:ident, $no_other:ident;
         $(
-            $tag:literal $name:ident($record:pat => $type:ty): $all:expr, $key:expr, $insert:expr
+            $tag:literal $( (since $since:literal) )? $name:ident($record:pat => $type:ty):
+            $all:expr, $key:expr, $insert:expr
             $(, needs $needs:expr, $missing:literal)?
             $(, unique $unique:expr, $double:literal)?;
         )+
@@ -65,11 +69,16 @@ macro_rules! contents {
             pub(super) enum Record {
                 $(
                     #[doc = concat!("See the row `", stringify!($name), "`.")]
-                    $tag => $name($type),
+                    $tag $( (since $since) )? => $name($type),
                 )+
                 /// The final record. Carries the number of preceding records.
                 12 => End(u64),
             }
+        }
+
+        /// Numbers the rows.
+        enum Row {
+            $( $name ),+
         }
 
         /// Returns all of a state's records in snapshot order.
@@ -83,7 +92,9 @@ macro_rules! contents {
         impl Record {
             pub(super) fn place(&self, $state: &State) -> Place {
                 match self {
-                    $( Self::$name($record) => ($tag, AsRef::<[u8]>::as_ref(&$key).to_vec()), )+
+                    $( Self::$name($record) => {
+                        (Row::$name as u8, AsRef::<[u8]>::as_ref(&$key).to_vec())
+                    } )+
                     Self::End(_) => (u8::MAX, Vec::new()),
                 }
             }
@@ -216,7 +227,7 @@ contents! { state, no_other;
         state.denials.insert_series(series);
     27 Budget((budget, drained_at) => (Budget, Millis)):
         state.budgets.iter().map(|(budget, drained_at)| (*budget, *drained_at)),
-        crate::codec::encode(budget), state.budgets.insert(budget, drained_at);
+        sort_key(budget), state.budgets.insert(budget, drained_at);
     28 Attempt((id, attempt) => (AttemptId, Attempt)):
         state.attempts.admitted.iter().map(|(id, attempt)| (*id, *attempt)),
         id, state.attempts.insert(id, attempt);
@@ -296,7 +307,7 @@ contents! { state, no_other;
         [tenant.chain_key().as_slice(), key.as_bytes()].concat(),
         state.revoked_targets.insert(tenant, key, revocation);
     75 Withdrawal((tenant, record) => (Tenant, Arc<Withdrawal>)): state.withdrawals.iter(),
-        [tenant.chain_key().as_slice(), &crate::codec::encode(&record.object)].concat(),
+        [tenant.chain_key().as_slice(), &sort_key(&record.object)].concat(),
         state.withdrawals.insert(tenant, record),
         needs state.organizations.contains(&tenant.org) && record.is_well_formed(),
         "a malformed withdrawal, or one of an unknown organization";
@@ -313,7 +324,7 @@ contents! { state, no_other;
         [], state.organizations.deletions.removed = Some(removed);
     79 OrphanedKeys((party, due_at) => (Party, Millis)):
         state.api_keys.dependents.due.iter().map(|(party, due_at)| (*party, *due_at)),
-        crate::codec::encode(party), state.api_keys.dependents.due.insert(party, due_at);
+        sort_key(party), state.api_keys.dependents.due.insert(party, due_at);
     80 IdentityProvider(provider => Arc<IdentityProvider>): state.identity_providers.values().cloned(),
         provider.id.0, state.identity_providers.insert(provider),
         needs state.organizations.contains(&provider.org),
@@ -348,7 +359,7 @@ contents! { state, no_other;
             .all(|other| no_other(other.map(|other| other.id == user.id))),
         "two SCIM users with the same name or link";
     190 SuspendedAnchor(anchor => TrustAnchor): state.suspended_anchors.iter().copied(),
-        crate::codec::encode(anchor), state.suspended_anchors.insert(anchor),
+        sort_key(anchor), state.suspended_anchors.insert(anchor),
         needs state.restored.is_some(), "a suspended trust anchor without a restoration";
     200 EventDay((org, day) => (OrgId, EventDay)):
         state.usage.events.iter().map(|(org, day)| (*org, *day)),
@@ -358,7 +369,7 @@ contents! { state, no_other;
         [], state.usage.all_events = Some(day);
     202 WriterEventDay((writer, day) => (Writer, EventDay)):
         state.usage.writer_events.iter().map(|(writer, day)| (*writer, *day)),
-        crate::codec::encode(writer), state.usage.writer_events.insert(writer, day),
+        sort_key(writer), state.usage.writer_events.insert(writer, day),
         needs state.usage.all_events.is_some(), "a writer's event count without the cluster's";
     210 Capacity(capacity => Arc<Capacity>):
         Some(Arc::clone(&state.capacity)).into_iter()
@@ -387,6 +398,11 @@ contents! { state, no_other;
         Some(state.key_versions).into_iter().filter(|versions| *versions != KeyVersions::default()),
         [], state.key_versions = versions,
         needs *versions != KeyVersions::default(), "the initial key versions";
+}
+
+/// Encodes a key without its version byte, which would move newer variants out of order.
+fn sort_key(key: &impl Serialize) -> Vec<u8> {
+    crate::codec::encode(key).split_off(1)
 }
 
 fn change_outbox(state: &mut State, id: WebhookId, change: impl FnOnce(&mut Outbox)) {

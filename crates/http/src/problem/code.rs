@@ -151,6 +151,8 @@ codes! {
         "Fix the receiver, then set the webhook's `status` to `enabled`.";
     409 LAST_ONE = "last_one", "The last one cannot be deleted",
         "Create another one first.";
+    409 VERSION_NOT_ACTIVE = "version_not_active", "The feature needs a newer cluster version",
+        "Finish the upgrade with `authrai cluster raise-version`.";
     409 DOMAIN_EXISTS = "domain_exists", "The organization already has this domain",
         "Use the existing entry in the list of domains.";
     409 DOMAIN_TAKEN = "domain_taken", "Another organization has verified this domain",

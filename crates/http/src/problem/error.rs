@@ -72,6 +72,13 @@ impl From<CommandError> for Problem {
                  effect. Read the resource before you retry. Any token or key created by this \
                  request is lost.",
             ),
+            CommandError::VersionNotActive { needs, active } => {
+                Code::VERSION_NOT_ACTIVE.problem(format!(
+                    "This request uses a feature of version {needs}, but the cluster still runs \
+                     version {active}. Once every node is upgraded, an operator can activate it \
+                     with `authrai cluster raise-version`."
+                ))
+            }
             CommandError::NotReady(why) => Code::NOT_READY.unchanged(
                 &format!("This node cannot process the request yet: {why}."),
                 "Retry shortly.",

@@ -137,6 +137,14 @@ pub enum CommandError {
     /// The encoded command cannot be decoded.
     #[error("the command cannot be stored: {0}")]
     Unreadable(String),
+    /// The command uses a feature that members with an older build may lack. Nothing was written.
+    #[error("the command needs version {needs}, but version {active} is active")]
+    VersionNotActive {
+        /// The oldest version that supports the command.
+        needs: u32,
+        /// The cluster's active version.
+        active: u32,
+    },
     /// This node has reached its limit of concurrent commands.
     #[error("this node has reached its limit of concurrent commands")]
     Overloaded,
@@ -191,11 +199,9 @@ impl From<ProposeError> for CommandError {
                  permanently. An operator must correct the clock, or confirm it with `authrai \
                  cluster confirm-clock`",
             ),
-            ProposeError::VersionNotActive { .. } => Self::NotReady(
-                "the cluster has not activated the version that this request requires. Once every \
-                 node is upgraded, an operator must activate it with `authrai cluster \
-                 raise-version`",
-            ),
+            ProposeError::VersionNotActive { needs, version } => {
+                Self::VersionNotActive { needs, active: version }
+            }
             ProposeError::OutcomeUnknown => Self::OutcomeUnknown,
             ProposeError::ShuttingDown => Self::ShuttingDown,
             ProposeError::Fatal(fatal) => Self::Failed(fatal.to_string()),

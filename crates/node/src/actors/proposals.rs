@@ -11,7 +11,8 @@ use std::time::Duration;
 
 use authrai_cluster::{Committed, Handle};
 use authrai_core::{
-    Action, Command, Decide, Millis, Rejection, Resource, RetryEffect, State, Visible, codec,
+    Action, Command, Decide, Millis, Rejection, Resource, RetryEffect, State, Version, Visible,
+    codec,
     id::OrgId,
     idempotency::{IdempotencyClaim, StoredReply},
     reply::{Deleted, Outcome, Reply},
@@ -289,6 +290,21 @@ impl Proposal {
             client_address,
         };
         Self { command, reader: ReplyReader { secret, idempotency, sealed } }
+    }
+
+    /// Rejects a command that needs a newer version than the `active` one. The cluster would reject
+    /// it too, but along with the rest of its batch.
+    pub(super) fn check_version(&self, active: Version) -> Result<(), CommandError> {
+        // Except during an upgrade, there is no need to traverse the command.
+        if active == Version::NEWEST {
+            return Ok(());
+        }
+
+        let needs = codec::version_of(&self.command);
+        if needs > active {
+            return Err(CommandError::VersionNotActive { needs: needs.0, active: active.0 });
+        }
+        Ok(())
     }
 }
 

@@ -8,8 +8,6 @@
 mod background;
 mod log_events;
 mod relations;
-#[cfg(feature = "skewed-clock")]
-mod test_version;
 
 use std::{io, net::IpAddr, sync::Arc};
 
@@ -87,11 +85,6 @@ impl AuthMachine {
         request_id: &str,
         event: &Event,
     ) -> Option<Record> {
-        #[cfg(feature = "skewed-clock")]
-        let marked = test_version::marked(&self.state, request_id);
-        #[cfg(feature = "skewed-clock")]
-        let request_id = marked.as_deref().unwrap_or(request_id);
-
         // Return early for unaudited events, so that they never create a chain.
         event.fact.name()?;
 
@@ -205,14 +198,12 @@ impl Machine for AuthMachine {
         self.apply_cluster_event(position, &actor, event)
     }
 
-    #[cfg(not(feature = "skewed-clock"))]
     fn newest_version(&self) -> u32 {
         Version::NEWEST.0
     }
 
-    #[cfg(feature = "skewed-clock")]
-    fn newest_version(&self) -> u32 {
-        test_version::newest().0
+    fn version_of(bytes: &[u8]) -> u32 {
+        Version::of_encoded(bytes).0
     }
 
     fn activate_version(&mut self, version: u32) {

@@ -154,6 +154,7 @@ fn unstorable_commands_are_4xx_and_other_failures_are_503_with_retry_after() {
         (CommandError::Unreadable("why".into()), 422, "not_storable"),
         (CommandError::Overloaded, 503, "overloaded"),
         (CommandError::NoQuorum, 503, "no_quorum"),
+        (CommandError::VersionNotActive { needs: 2, active: 1 }, 409, "version_not_active"),
         (CommandError::OutcomeUnknown, 503, "outcome_unknown"),
         (CommandError::NotReady("it has no signing key yet"), 503, "not_ready"),
         (CommandError::ShuttingDown, 503, "shutting_down"),

@@ -147,9 +147,15 @@ pub(super) async fn issue(node: &NodeContext, keys: &Keys, batch: Vec<PendingReq
     // Don't yield in this loop: each yield would put the batch behind every ready task.
     for ((request, id), entropy) in batch.into_iter().zip(ids).zip(entropy.iter()) {
         let PendingRequest { permit, context, evaluated, reply, .. } = request;
-        match builder.command(evaluated, id, entropy) {
-            Ok((action, token)) => {
-                proposals.push(Proposal::new(&view.state, context, action, token));
+        let built = builder.command(evaluated, id, entropy).and_then(|(action, token)| {
+            let proposal = Proposal::new(&view.state, context, action, token);
+            proposal.check_version(view.state.version)?;
+            Ok(proposal)
+        });
+
+        match built {
+            Ok(proposal) => {
+                proposals.push(proposal);
                 handlers.push((permit, reply));
             }
             // Fails if the client has disconnected.
