@@ -66,8 +66,18 @@ function AdminHint({ isPossible, onAllow }: { isPossible: boolean; onAllow: () =
   );
 }
 
+const OPERATOR_DEFAULTS: Permission[] = PERMISSIONS.filter((permission) => permission !== "billing:write");
+
+/** Avoids listing a full selection, because a key with a list does not gain the permissions of later releases. */
+function requested(chosen: Permission[], defaults: Permission[]): (Permission | "*")[] | undefined {
+  const isDefault = chosen.length === defaults.length && defaults.every((permission) => chosen.includes(permission));
+  if (isDefault) return undefined;
+  return chosen.length === PERMISSIONS.length ? ["*"] : chosen;
+}
+
 function KeyForm({ organization }: { organization?: string }) {
   const own = useIdentity();
+  const defaults = organization ? OPERATOR_DEFAULTS : own.permissions;
   const navigate = useNavigate();
   const form = useForm({
     initialValues: {
@@ -75,9 +85,7 @@ function KeyForm({ organization }: { organization?: string }) {
       environment: own.environment ?? "live",
       /** Days until expiry, or `null` for the default. */
       expires_at: null as string | null,
-      permissions: (organization
-        ? PERMISSIONS.filter((permission) => permission !== "billing:write")
-        : []) as Permission[],
+      permissions: organization ? OPERATOR_DEFAULTS : [],
     },
     validate: { permissions: (chosen) => (chosen.length ? null : "Choose at least one permission.") },
   });
@@ -88,7 +96,7 @@ function KeyForm({ organization }: { organization?: string }) {
       action={(values) => (api) => {
         const expires_at =
           values.expires_at && new Date(serverNow() + Number(values.expires_at) * DAY_MS).toISOString();
-        const body = { ...values, expires_at };
+        const body = { ...values, expires_at, permissions: requested(values.permissions, defaults) };
         return organization
           ? api.POST("/v1/organizations/{id}/api-keys", { params: { path: { id: organization } }, body })
           : api.POST("/v1/api-keys", { body });

@@ -45,8 +45,13 @@ export const PERMISSIONS: Record<Permission, "both" | "live"> = {
   "grants:write": "both",
 };
 
-/** The permissions that make a caller an administrator. */
-export const ADMINISTRATIVE = (Object.keys(PERMISSIONS) as Permission[]).filter((name) => !name.startsWith("billing:"));
+/** How many permissions the first release had. Later ones go at the end of the list. */
+const FIRST_RELEASE_COUNT = 27;
+
+/** The permissions that make a caller an administrator. An upgrade never adds to them. */
+export const ADMINISTRATIVE = (Object.keys(PERMISSIONS) as Permission[])
+  .slice(0, FIRST_RELEASE_COUNT)
+  .filter((name) => !name.startsWith("billing:"));
 
 /** What a page or action requires: one permission, all permissions, a caller type or an environment. */
 export type Need = Permission | "everything" | Identity["kind"] | Schema<"Environment">;

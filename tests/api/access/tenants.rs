@@ -154,6 +154,28 @@ async fn a_tenants_first_key_can_change_the_plan_only_if_the_operator_allows_it(
     node.stop().await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn only_a_key_that_gains_new_permissions_can_create_another() {
+    fn key_with(permissions: &Value) -> Value {
+        json!({"name": "a", "environment": "live", "permissions": permissions})
+    }
+
+    let node = TestNode::start().await;
+    let wildcard = node.api.post("/v1/api-keys", &key_with(&json!(["*"]))).await.expect(201);
+    let listed =
+        node.api.post("/v1/api-keys", &key_with(&wildcard["permissions"])).await.expect(201);
+    assert_eq!(wildcard["gains_new_permissions"], true);
+    assert_eq!(listed["gains_new_permissions"], false);
+
+    let listed = node.api.with_key(Some(&text(&listed, "key")));
+    let problem = listed.post("/v1/api-keys", &key_with(&json!(["*"]))).await.expect(403);
+    assert!(text(&problem, "detail").contains("later releases"), "{problem}");
+
+    let mixed = node.api.post("/v1/api-keys", &key_with(&json!(["*", "agents:read"]))).await;
+    mixed.expect_problem(422, "validation_failed");
+    node.stop().await;
+}
+
 #[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn the_commands_on_tenants_print_the_documented_output() {

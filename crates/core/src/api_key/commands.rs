@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Decide, Decided, Decision, Hash, Millis, Party, Permissions, Rejection, ResourceKind, State,
+    Version,
     api_key::{ApiKey, ApiKeyEvent, PreviousSecret},
     audited::{marked, set},
     authority::{caller::Caller, secret_holders::outlives},
@@ -162,6 +163,13 @@ fn check_depth(state: &State, creator: &ApiKey) -> Result<(), Rejection> {
 fn check_grant(caller: Caller<'_>, granted: Permissions) -> Result<(), Rejection> {
     if caller.holds(granted) {
         return Ok(());
+    }
+    if granted.gains_new_permissions() && caller.holds(granted.in_version(Version::FIRST).collect())
+    {
+        return Err(Rejection::forbidden(
+            "`*` includes the permissions of later releases, which your API key does not. List \
+             the permissions, or use a key that was created with `*`",
+        ));
     }
     Err(Rejection::forbidden("an API key cannot grant permissions that it does not hold"))
 }

@@ -46,11 +46,14 @@ events! {
 }
 
 fn data(key: &ApiKey) -> Data {
+    let permissions = key.permissions.in_version(key.permissions.version());
+
     object(json!({
         "api_key_id": key.id.to_string(),
         "name": key.name,
         "environment": key.tenant.environment.as_str(),
-        "permissions": key.permissions.iter().map(Permission::as_str).collect::<Vec<_>>(),
+        "permissions": permissions.map(Permission::as_str).collect::<Vec<_>>(),
+        "gains_new_permissions": key.permissions.gains_new_permissions(),
         "last_four": key.last_four,
         "enabled": key.enabled,
         "adopted": key.is_adopted,

@@ -1,9 +1,9 @@
 //! Permissions for API keys and roles. A permission's tag is its bit in the stored set, so never
 //! change a tag.
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::codec::stored_tags;
+use crate::{Version, codec::stored_tags};
 
 stored_tags! {
     /// A permission, written `noun:verb` in the API.
@@ -88,7 +88,7 @@ impl Permission {
         }
     }
 
-    fn bit(self) -> u32 {
+    fn bit(self) -> u64 {
         1 << u8::from(self)
     }
 }
@@ -104,20 +104,53 @@ impl std::str::FromStr for Permission {
     }
 }
 
+/// The bits of all permissions after the first release's, including those not assigned yet.
+const LATER_BITS: u64 = u64::MAX << 27;
+
+const _: () = assert!(Permission::ALL.len() < 64, "the last bit must stay unassigned");
+
 /// A set of permissions.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct Permissions(u32);
+///
+/// A set built from a list holds exactly those permissions, forever. [`Permissions::all`] also sets
+/// the unassigned bits, so every release agrees that it holds permissions that are added later.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Permissions(u64);
 
 impl Permissions {
-    /// Returns the set of all permissions.
-    pub fn all() -> Self {
-        Permission::ALL.into_iter().collect()
+    /// Returns the set of all present and future permissions, written `*` in the API.
+    pub const fn all() -> Self {
+        Self(u64::MAX)
     }
 
-    /// Returns the permissions that make a caller an administrator. The `billing:*` permissions are
-    /// the only ones not required, because they only give access to the plan.
+    /// Returns the permissions that make a caller an administrator: those of the first release,
+    /// except `billing:*`, which only give access to the plan. The set never grows, because an
+    /// upgrade must not demote anyone.
     pub fn administrative() -> Self {
-        Self(Self::all().0 & !Permission::BillingRead.bit() & !Permission::BillingWrite.bit())
+        Self(!LATER_BITS).without(Permission::BillingRead).without(Permission::BillingWrite)
+    }
+
+    /// Returns this set without `permission`.
+    #[must_use]
+    pub fn without(self, permission: Permission) -> Self {
+        Self(self.0 & !permission.bit())
+    }
+
+    /// Returns whether the set holds every permission that is added after the first release.
+    pub const fn gains_new_permissions(self) -> bool {
+        self.0 & LATER_BITS == LATER_BITS
+    }
+
+    /// Iterates over the permissions that exist in `version`, in bit order.
+    pub fn in_version(self, version: Version) -> impl Iterator<Item = Permission> {
+        self.iter().filter(move |permission| permission.added_in() <= version)
+    }
+
+    /// Returns the oldest version that can represent the set.
+    pub(crate) fn version(self) -> Version {
+        if self.gains_new_permissions() {
+            return Version::FIRST;
+        }
+        self.iter().map(Permission::added_in).max().unwrap_or_default()
     }
 
     /// Returns whether `permission` is in the set.
@@ -130,7 +163,8 @@ impl Permissions {
         other.0 & !self.0 == 0
     }
 
-    /// Iterates over the permissions in bit order.
+    /// Iterates over the permissions that this binary knows, in bit order. Decisions and events
+    /// must use [`Permissions::in_version`] instead.
     pub fn iter(self) -> impl Iterator<Item = Permission> {
         Permission::ALL.into_iter().filter(move |permission| self.contains(*permission))
     }
@@ -139,5 +173,67 @@ impl Permissions {
 impl FromIterator<Permission> for Permissions {
     fn from_iter<I: IntoIterator<Item = Permission>>(members: I) -> Self {
         Self(members.into_iter().fold(0, |bits, permission| bits | permission.bit()))
+    }
+}
+
+impl Serialize for Permissions {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.version().require();
+        self.0.serialize(serializer)
+    }
+}
+
+impl<'de> Deserialize<'de> for Permissions {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let permissions = Self(u64::deserialize(deserializer)?);
+
+        // A later release would give an unknown bit a meaning.
+        let is_known = permissions == permissions.iter().collect();
+        if !is_known && !permissions.gains_new_permissions() {
+            return Err(serde::de::Error::custom("unknown permission"));
+        }
+
+        permissions.version().require();
+        Ok(permissions)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::codec;
+
+    const UNASSIGNED: Permissions = Permissions(1 << 62);
+
+    #[test]
+    fn only_the_wildcard_holds_a_later_permission() {
+        let listed = Permissions::from_iter(Permission::ALL);
+
+        assert!(Permissions::all().covers(UNASSIGNED));
+        assert!(Permissions::all().without(Permission::BillingWrite).covers(UNASSIGNED));
+        assert!(!listed.covers(UNASSIGNED));
+        assert!(!listed.covers(Permissions::all()));
+    }
+
+    #[test]
+    fn an_administrator_of_the_first_release_stays_one() {
+        let listed: Permissions = Permissions::all().in_version(Version::FIRST).collect();
+
+        assert_eq!(listed, Permissions(!LATER_BITS), "mark a new permission `(since N)`");
+        assert!(listed.covers(Permissions::administrative()));
+    }
+
+    #[test]
+    fn a_set_has_the_version_of_its_newest_listed_permission() {
+        assert_eq!(codec::version_of(&Permissions::all()), Version::FIRST);
+        for permission in Permission::ALL {
+            let set = Permissions::from_iter([permission]);
+            assert_eq!(codec::version_of(&set), permission.added_in());
+        }
+    }
+
+    #[test]
+    fn an_unknown_permission_does_not_decode() {
+        assert!(codec::decode::<Permissions>(&codec::encode(&UNASSIGNED)).is_err());
     }
 }

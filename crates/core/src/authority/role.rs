@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::permission::{Permission, Permissions};
-use crate::{codec::stored_tags, id::Environment};
+use crate::{Version, codec::stored_tags, id::Environment};
 
 stored_tags! {
     /// A role. Every role lets a person sign in, connect hosts and confirm requests made on their
@@ -43,10 +43,14 @@ impl Role {
 }
 
 impl Permissions {
-    /// Returns the permissions these roles grant in an environment.
-    pub fn of_roles(roles: &Roles, environment: Environment) -> Self {
-        Permission::ALL
-            .into_iter()
+    /// Returns the permissions these roles grant in an environment while `version` is active.
+    pub fn of_roles(roles: &Roles, environment: Environment, version: Version) -> Self {
+        if roles.contains(&Role::Admin) {
+            return Self::all();
+        }
+
+        Self::all()
+            .in_version(version)
             .filter(|permission| roles.iter().any(|role| role.gives(*permission, environment)))
             .collect()
     }

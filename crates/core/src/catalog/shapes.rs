@@ -225,8 +225,8 @@ shapes! {
 
     /// An API key, without its secret.
     ApiKey {
-        api_key_id: Text, name: Text, environment: Text, permissions: TEXTS, last_four: Text, enabled: Boolean,
-        adopted: Boolean, expires_at: TIME_OR_NULL,
+        api_key_id: Text, name: Text, environment: Text, permissions: TEXTS, gains_new_permissions: Boolean,
+        last_four: Text, enabled: Boolean, adopted: Boolean, expires_at: TIME_OR_NULL,
     }
     /// The API key fields that changed.
     ApiKeyUpdated { api_key_id: Text, name: Text, changes: Changes(&ApiKey) }

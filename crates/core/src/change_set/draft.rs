@@ -58,8 +58,7 @@ impl Draft {
             .into_iter()
             .filter(|permission| !held.contains(*permission))
             .filter(|permission| {
-                let others = Permission::ALL.into_iter().filter(|other| other != permission);
-                self.is_forbidden(tenant, action, others.collect())
+                self.is_forbidden(tenant, action, Permissions::all().without(*permission))
             })
             .collect()
     }

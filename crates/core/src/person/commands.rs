@@ -40,8 +40,9 @@ pub(super) fn check_room(state: &State, org: OrgId) -> Result<(), Rejection> {
 
 /// Checks that the caller holds every permission that `roles` grant. Administrators are exempt,
 /// because they could assign any role through an identity provider anyway.
-fn check_can_assign(caller: Caller<'_>, roles: &Roles) -> Result<(), Rejection> {
-    let granted = Environment::ALL.map(|environment| Permissions::of_roles(roles, environment));
+fn check_can_assign(state: &State, caller: Caller<'_>, roles: &Roles) -> Result<(), Rejection> {
+    let granted = Environment::ALL
+        .map(|environment| Permissions::of_roles(roles, environment, state.version));
     if caller.is_administrator() || granted.into_iter().all(|granted| caller.holds(granted)) {
         return Ok(());
     }
@@ -192,7 +193,7 @@ impl Decide for UpdatePerson {
         let mut person = Arc::clone(find(state, caller, self.id)?);
         let mut facts: Vec<Fact> = Vec::new();
         if let Some(roles) = self.roles.clone().filter(|roles| *roles != person.roles) {
-            check_can_assign(caller, &roles.difference(&person.roles).copied().collect())?;
+            check_can_assign(state, caller, &roles.difference(&person.roles).copied().collect())?;
 
             let mut new = state.renewed(&person);
             new.roles_set_by.retain(|role, _| roles.contains(role));
@@ -207,7 +208,7 @@ impl Decide for UpdatePerson {
 
         if let Some(suspended) = self.suspended {
             if !suspended && person.status == PersonStatus::Suspended {
-                check_can_assign(caller, &state.roles_of(&person))?;
+                check_can_assign(state, caller, &state.roles_of(&person))?;
                 Arc::make_mut(&mut person).readmitted_by =
                     caller.holders_of_change(state, at).bounded_for_sharing()?;
             }

@@ -59,7 +59,7 @@ impl State {
 
     /// Returns the permissions a person's roles grant in an environment.
     pub fn permissions_of(&self, person: &Person, environment: Environment) -> Permissions {
-        Permissions::of_roles(&self.roles_of(person), environment)
+        Permissions::of_roles(&self.roles_of(person), environment, self.version)
     }
 
     /// Returns a person's current roles and groups.

@@ -149,7 +149,8 @@ fn an_id_jag_works_once_and_only_for_a_person_of_its_provider_and_organization()
 #[test]
 fn a_caller_gives_only_roles_whose_permissions_it_holds() {
     let mut world = World::with_people();
-    let of_approver = Permissions::of_roles(&[Role::Approver].into(), Environment::Live);
+    let of_approver =
+        Permissions::of_roles(&[Role::Approver].into(), Environment::Live, crate::Version::FIRST);
     let permissions = of_approver.iter().chain([Permission::PeopleWrite]).collect();
     world.events(ALICE, CreateApiKey { permissions, ..new_key(9, 1, Environment::Live) }.into());
     let by_key = |action| command(Actor::ApiKey(key(9)), action);

@@ -347,7 +347,8 @@ fn person_can_run_the_same_commands_as_a_key_with_their_permissions() {
         world.join(3, &[role.as_str()]);
         let has = |permission: &Permission| gives(role, environment, *permission);
         let held = world.state.permissions_of(&world.state.people[&usr(3)], environment);
-        assert_eq!(held, Permission::ALL.into_iter().filter(has).collect(), "{role:?}");
+        let expected = Permissions::all().in_version(Version::FIRST).filter(has);
+        assert!(held.in_version(Version::FIRST).eq(expected), "{role:?}");
         for row in rows() {
             let is_permitted = row.admits_keys
                 && row.permissions.iter().all(has)

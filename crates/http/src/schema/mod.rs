@@ -170,9 +170,9 @@ schemas! {
         .format(Some(SchemaFormat::KnownFormat(KnownFormat::DateTime)));
     /// An API key permission.
     Permission(Word) = words(authrai_core::Permission::ALL.iter().map(|permission| permission.as_str()));
-    /// A set of permissions.
+    /// A set of permissions, or `*` by itself.
     Permissions = set(
-        words(authrai_core::Permission::ALL.iter().map(|permission| permission.as_str())),
+        words(authrai_core::Permission::ALL.iter().map(|permission| permission.as_str()).chain(["*"])),
         authrai_core::Permission::ALL.len(),
     )
         .examples([json!(["agents:read", "tokens:issue"])]);

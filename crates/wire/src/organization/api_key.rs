@@ -20,8 +20,9 @@ request_body! {
         required name: String as schema::Name = name,
         /// The environment that the key gives access to.
         required environment: Environment as schema::Environment = environment,
-        /// The key's permissions. Defaults to all of the caller's permissions, and cannot exceed
-        /// them. A key created by an operator defaults to all except `billing:write`.
+        /// The key's permissions, or `["*"]` for all, including those that later releases add.
+        /// Defaults to the caller's permissions, and cannot exceed them. A key created by an
+        /// operator defaults to all except `billing:write`.
         optional permissions: Permissions as schema::Permissions = permissions,
         /// When the key expires. Defaults to the creating key's expiry, and cannot be later. For a
         /// person, the limit comes from the key behind their sign-in link, role or identity
@@ -31,8 +32,12 @@ request_body! {
 }
 
 fn permissions(value: Value) -> Checked<Permissions> {
+    if value.as_array().is_some_and(|names| *names == ["*"]) {
+        return Ok(Permissions::all());
+    }
+
     let permission = rules::parsed::<Permission>(
-        "a permission such as agents:read; see /docs for the full list",
+        "a permission such as agents:read, or * by itself; see /docs for the full list",
     );
     let permissions = rules::set(1..=Permission::ALL.len(), permission)(value)?;
     Ok(permissions.into_iter().collect())
@@ -83,8 +88,10 @@ pub struct ApiKey {
     pub key: String,
     /// The environment that the key gives access to.
     pub environment: schema::Environment,
-    /// The key's permissions. They never change.
+    /// The key's permissions. They cannot be edited.
     pub permissions: Vec<schema::Permission>,
+    /// Whether the key gains the permissions that later releases add, as one created with `*` does.
+    pub gains_new_permissions: bool,
     /// The key's effective status. `blocked`: the key that created it does not work, or a person it
     /// depends on is suspended or lacks its permissions. `revoked`: such a person was offboarded or
     /// erased. `suspended`: the cluster was restored from a backup.
@@ -118,13 +125,14 @@ impl ApiKey {
 
     /// Describes a key as of `at`, with its secret masked.
     pub fn new(state: &State, key: &authrai_core::api_key::ApiKey, at: Millis) -> Self {
-        let permissions = key.permissions.iter().map(Permission::as_str);
+        let permissions = key.permissions.in_version(state.version).map(Permission::as_str);
         Self {
             id: schema::ApiKeyId(key.id.to_string()),
             name: key.name.clone(),
             key: format!("{}…{}", api_key_kind(key.tenant.environment).prefix(), key.last_four),
             environment: schema::Environment(key.tenant.environment.as_str()),
             permissions: permissions.map(schema::Permission).collect(),
+            gains_new_permissions: key.permissions.gains_new_permissions(),
             status: schema::ApiKeyStatus(state.key_status(key, at).as_str()),
             enabled: key.enabled,
             created_by: key.created_by.map(|id| schema::PartyId(id.to_string())),

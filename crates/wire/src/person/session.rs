@@ -114,7 +114,7 @@ impl Identity {
             environment: Some(schema::Environment(tenant.environment.as_str())),
             issuer: Some(schema::IssuerUrl(issuer)),
             permissions: permissions
-                .iter()
+                .in_version(state.version)
                 .map(Permission::as_str)
                 .map(schema::Permission)
                 .collect(),

@@ -1,7 +1,9 @@
 //! Operator routes for organizations and their first API keys. Operators cannot read an
 //! organization's other data, except its audit log and what a containment reports.
 
-use authrai_core::{Permission, audit::SetRetention, collections::Span, id::OrgId, organization};
+use authrai_core::{
+    Permission, Permissions, audit::SetRetention, collections::Span, id::OrgId, organization,
+};
 use authrai_http::{
     auth::Operator,
     extract::{Id, Json, List, Page, PathId, Query, Reply, WriteResult},
@@ -185,9 +187,7 @@ async fn create_api_key(
     Id(id): Id<OrgId>,
     Json(body): Json<CreateApiKey>,
 ) -> WriteResult<ApiKey> {
-    let all_but_plans =
-        Permission::ALL.into_iter().filter(|permission| *permission != Permission::BillingWrite);
-    let new = body.into_new(id, all_but_plans.collect());
+    let new = body.into_new(id, Permissions::all().without(Permission::BillingWrite));
 
     let context = operator.idempotent_context();
     let completed = operator.app.requests.create_api_key(context, new).await?;
