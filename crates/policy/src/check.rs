@@ -6,6 +6,7 @@
 mod schedule;
 
 use authrai_core::{
+    Version,
     id::ResourceId,
     limits,
     policy::{
@@ -158,12 +159,16 @@ fn check_each(drafts: &[RuleDraft]) -> Result<CheckedRules, Vec<RuleError>> {
     let mut errors = FieldErrors { all: Vec::new(), rule: 0 };
     let mut rules = Vec::with_capacity(drafts.len());
     let mut steps: u64 = 0;
+    let mut version = Version::FIRST;
 
     for (index, (draft, condition)) in drafts.iter().zip(conditions).enumerate() {
         errors.rule = index;
         for (field, compiled) in condition {
             match compiled {
-                Ok(cost) => steps = steps.saturating_add(cost),
+                Ok(needs) => {
+                    steps = steps.saturating_add(needs.steps);
+                    version = version.max(needs.version);
+                }
                 Err(message) => errors.add(field, message),
             }
         }
@@ -181,7 +186,7 @@ fn check_each(drafts: &[RuleDraft]) -> Result<CheckedRules, Vec<RuleError>> {
     if !errors.all.is_empty() {
         return Err(errors.all);
     }
-    Ok(CheckedRules { rules: rules.into(), steps })
+    Ok(CheckedRules { rules: rules.into(), steps, version })
 }
 
 struct FieldErrors {
@@ -209,8 +214,15 @@ fn expressions(draft: &RuleDraft) -> impl Iterator<Item = (&'static str, &String
     condition.into_iter().chain(cost)
 }
 
-/// One entry per expression in a rule: the field name, and the worst-case steps or a compile error.
-type Compiled = Vec<(&'static str, Result<u64, String>)>;
+/// What it takes to evaluate an expression. See [`Condition`].
+#[derive(Clone)]
+struct Needs {
+    steps: u64,
+    version: Version,
+}
+
+/// One entry per expression in a rule: the field name, and its needs or a compile error.
+type Compiled = Vec<(&'static str, Result<Needs, String>)>;
 
 fn compile_all(drafts: &[RuleDraft]) -> Vec<Compiled> {
     if ValidationCost::of(drafts).conditions == 0 {
@@ -218,14 +230,14 @@ fn compile_all(drafts: &[RuleDraft]) -> Vec<Compiled> {
     }
 
     // If the parser panics, we cannot tell which expression caused it, so all of them get an error.
-    condition::on_parser_stack(|| compile_with(drafts, worst_case_steps)).unwrap_or_else(|| {
+    condition::on_parser_stack(|| compile_with(drafts, needs_of)).unwrap_or_else(|| {
         compile_with(drafts, |_, _| Err("could not be parsed; simplify it".to_owned()))
     })
 }
 
 fn compile_with(
     drafts: &[RuleDraft],
-    compile: fn(&str, Stage) -> Result<u64, String>,
+    compile: fn(&str, Stage) -> Result<Needs, String>,
 ) -> Vec<Compiled> {
     drafts
         .iter()
@@ -235,9 +247,9 @@ fn compile_with(
         .collect()
 }
 
-fn worst_case_steps(text: &str, stage: Stage) -> Result<u64, String> {
+fn needs_of(text: &str, stage: Stage) -> Result<Needs, String> {
     let condition = Condition::compile(text, stage).map_err(|error| error.to_string())?;
-    Ok(condition.steps)
+    Ok(Needs { steps: condition.steps, version: condition.version })
 }
 
 type PatternList<'a> = (&'static str, Option<&'a Vec<String>>);

@@ -153,11 +153,37 @@ impl Agent {
         Sha256::digest(codec::encode(&self.seen_by_policies()))
     }
 
+    /// Digests are in the log, so this tuple can only gain [`crate::Since`] fields. To let policies
+    /// read one of the other fields, advance the policy epoch when it changes.
     fn seen_by_policies(&self) -> impl Serialize + PartialEq {
-        (
-            (self.id, &self.name, &self.owner, &self.description),
-            (&self.model_provider, &self.model_name, &self.framework, &self.metadata),
-        )
+        let Self {
+            id,
+            name,
+            owner,
+            description,
+            model_provider,
+            model_name,
+            framework,
+            metadata,
+            tenant: _,
+            public_key: _,
+            require_signature: _,
+            status: _,
+            token_epoch: _,
+            key_epoch: _,
+            created_at: _,
+            updated_at: _,
+            revoked_at: _,
+            secret_hash: _,
+            client: _,
+            is_host: _,
+            document_redirects: _,
+            secret_set_by: _,
+            keys_set_by: _,
+            redirects_set_by: _,
+        } = self;
+
+        (id, name, owner, description, model_provider, model_name, framework, metadata)
     }
 }
 

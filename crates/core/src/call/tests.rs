@@ -78,7 +78,8 @@ impl Node {
     }
 
     fn set_rules(&mut self, rules: Vec<Rule>) {
-        let rules = Some(CheckedRules { rules: rules.into(), steps: 1 });
+        let rules =
+            Some(CheckedRules { rules: rules.into(), steps: 1, version: crate::Version::FIRST });
         self.world.events(ALICE, UpdatePolicy { rules, ..update_policy(1) }.into());
     }
 

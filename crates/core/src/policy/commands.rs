@@ -244,7 +244,7 @@ impl UpdatePolicy {
         set(&mut policy.name, &self.name, "name", &mut names);
         set(&mut policy.description, &self.description, "description", &mut names);
         set(&mut policy.priority, &self.priority, "priority", &mut names);
-        if let Some(CheckedRules { rules, steps }) = &self.rules {
+        if let Some(CheckedRules { rules, steps, .. }) = &self.rules {
             set(&mut policy.rules, &Some(rules.clone()), "rules", &mut names);
             policy.steps = *steps;
         }

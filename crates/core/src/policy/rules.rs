@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize, Serializer};
 
 use super::Schedule;
 use crate::{
-    Hash, Seconds,
+    Hash, Seconds, Version,
     codec::{self, stored_enum, stored_tags},
     id::{PolicyId, ResourceId},
     limits,
@@ -257,6 +257,8 @@ pub struct CheckedRules {
     pub rules: Rules,
     /// The worst-case evaluation cost, in steps.
     pub steps: u64,
+    /// The oldest version that can compile the conditions. It gates the enclosing command.
+    pub version: Version,
 }
 
 impl CheckedRules {

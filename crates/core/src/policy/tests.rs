@@ -287,7 +287,8 @@ fn an_approval_ends_when_it_expires_is_denied_or_its_rule_changes() {
     let mut changed = world;
     changed.events(APPROVER, Approve::new(id).into());
     let other = Rule { signed: Some(false), ..approval_rule() };
-    let rules = Some(CheckedRules { rules: vec![other].into(), steps: 1 });
+    let rules =
+        Some(CheckedRules { rules: vec![other].into(), steps: 1, version: crate::Version::FIRST });
     let update = UpdatePolicy { rules, ..update_policy(1) };
     changed.events(ALICE, Action::UpdatePolicy(update));
     let collected = Action::IssueToken(collect(&changed, 11, id));
@@ -422,7 +423,11 @@ fn the_size_and_the_cost_of_policies_are_limited() {
     }
     let expensive = |n: u128, is_active: bool| {
         let steps = limits::POLICY_STEPS_PER_TENANT_MAX / 2 + 1;
-        let rules = CheckedRules { rules: vec![approval_rule()].into(), steps };
+        let rules = CheckedRules {
+            rules: vec![approval_rule()].into(),
+            steps,
+            version: crate::Version::FIRST,
+        };
         Action::CreatePolicy(CreatePolicy { rules, is_active, ..new_policy(n, Vec::new()) })
     };
     world.events(ALICE, expensive(1, true));

@@ -70,7 +70,7 @@ pub fn new_policy(n: u128, rules: Vec<Rule>) -> CreatePolicy {
         name: "p".into(),
         description: None,
         priority: 100,
-        rules: CheckedRules { rules: rules.into(), steps: 1 },
+        rules: CheckedRules { rules: rules.into(), steps: 1, version: crate::Version::FIRST },
         is_active: true,
     }
 }

@@ -138,7 +138,8 @@ pub(crate) fn a_throttle_key(counted: Counted) -> ThrottleKey {
 
 #[test]
 fn policy_action_encodings_are_stable() {
-    let rules = CheckedRules { rules: vec![a_rule()].into(), steps: 3 };
+    let rules =
+        CheckedRules { rules: vec![a_rule()].into(), steps: 3, version: crate::Version::FIRST };
     let create = CreatePolicy {
         id: PolicyId::from_ulid(1),
         name: "a".into(),

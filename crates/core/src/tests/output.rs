@@ -70,7 +70,7 @@ fn every_rule_costs_a_minimum_of_steps() {
     let mut world = World::new();
     let create = |n: u128| {
         let rules = vec![rule(Effect::Deny(())); limits::RULES_MAX];
-        let rules = CheckedRules { rules: rules.into(), steps: 0 };
+        let rules = CheckedRules { rules: rules.into(), steps: 0, version: crate::Version::FIRST };
         Action::CreatePolicy(CreatePolicy { id: pol(n), rules, ..policy_of(0) })
     };
     for n in 1..=3 {
@@ -88,7 +88,11 @@ fn every_rule_costs_a_minimum_of_steps() {
     assert_eq!(steps(&world), 0);
     // Above the minimum, the stated number of steps counts.
     let rules = vec![rule(Effect::Deny(()))];
-    let rules = CheckedRules { rules: rules.into(), steps: limits::POLICY_STEPS_PER_TENANT_MAX };
+    let rules = CheckedRules {
+        rules: rules.into(),
+        steps: limits::POLICY_STEPS_PER_TENANT_MAX,
+        version: crate::Version::FIRST,
+    };
     let expensive = CreatePolicy { id: pol(4), rules, ..policy_of(0) };
     world.events(ALICE, Action::CreatePolicy(expensive));
     let rejection = Rejection::PoliciesTooExpensive(limits::POLICY_STEPS_PER_TENANT_MAX);
@@ -103,7 +107,11 @@ fn an_evaluation_has_a_limited_number_of_throttles() {
     let mut world = World::new();
     let throttle = |limit| throttle(limit, Per::Agent);
     let number = limits::THROTTLES_PER_EVALUATION_MAX as u64 + 1;
-    let rules = CheckedRules { rules: (1..=number).map(throttle).collect(), steps: 1 };
+    let rules = CheckedRules {
+        rules: (1..=number).map(throttle).collect(),
+        steps: 1,
+        version: crate::Version::FIRST,
+    };
     world.events(ALICE, Action::CreatePolicy(CreatePolicy { rules, ..policy_of(0) }));
     let issue = |world: &World, number: u64| {
         let place = |rule: u64| RuleRef { policy: pol(1), rule: rule as u16 };

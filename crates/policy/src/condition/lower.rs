@@ -2,8 +2,9 @@
 //!
 //! Every function returns `None` for a tree that the checker should have rejected.
 
-use std::sync::Arc;
+use std::{cell::Cell, sync::Arc};
 
+use authrai_core::Version;
 use cel::common::ast::{
     CallExpr, ComprehensionExpr, Expr, IdedExpr, LiteralValue, SelectExpr, operators,
 };
@@ -17,13 +18,18 @@ use super::{
     wildcards::Guard,
 };
 
-/// Compiles `tree`, whose regular expressions are `patterns`.
-pub fn lower(tree: &IdedExpr, patterns: &Patterns) -> Option<Node> {
-    Scope { patterns, variables: Vec::new() }.node(tree)
+/// Compiles `tree`, whose regular expressions are `patterns`. Also returns the oldest version that
+/// has all of its variables.
+pub fn lower(tree: &IdedExpr, patterns: &Patterns) -> Option<(Node, Version)> {
+    let version = Cell::new(Version::FIRST);
+    let root = Scope { patterns, version: &version, variables: Vec::new() }.node(tree)?;
+    Some((root, version.get()))
 }
 
 struct Scope<'a> {
     patterns: &'a Patterns,
+    /// The version of the newest variable so far.
+    version: &'a Cell<Version>,
     /// The enclosing loops' variables, innermost last. Their names are distinct.
     variables: Vec<LoopVariable<'a>>,
 }
@@ -43,7 +49,7 @@ impl Scope<'_> {
                     Some(depth) => {
                         Some(Node::Item { depth, source: self.variables[depth].source.clone() })
                     }
-                    None => variables::named(name).map(Node::Variable),
+                    None => self.variable(name),
                 }
             }
             Expr::Select(select) => self.select(select),
@@ -57,18 +63,20 @@ impl Scope<'_> {
         }
     }
 
+    fn variable(&self, name: &str) -> Option<Node> {
+        let variable = variables::named(name)?;
+        self.version.set(self.version.get().max(variable.added_in));
+        Some(Node::Variable(variable))
+    }
+
     fn select(&self, select: &SelectExpr) -> Option<Node> {
         if let Some((record, _)) = record(&select.operand.expr) {
-            // `rewrite` has already replaced `has()` on optional fields. The rest are always set.
-            if select.test {
-                return Some(Node::Bool(true));
-            }
-
             let name = format!("{record}.{}", select.field);
-            if name == ARGUMENTS {
-                return Some(Node::Arguments);
-            }
-            return variables::named(&name).map(Node::Variable);
+            let field =
+                if name == ARGUMENTS { Some(Node::Arguments) } else { self.variable(&name) };
+
+            // `rewrite` has already replaced `has()` on optional fields. The rest are always set.
+            return if select.test { Some(Node::Bool(true)) } else { field };
         }
 
         let key = Node::Text(select.field.as_str().into());
@@ -129,7 +137,7 @@ impl Scope<'_> {
     fn comprehension(&self, expr: &ComprehensionExpr) -> Option<Node> {
         let range = self.node(&expr.iter_range)?;
         let source = range.source().map(|source| source.extended("[]"));
-        let mut inner = Scope { patterns: self.patterns, variables: self.variables.clone() };
+        let mut inner = Scope { variables: self.variables.clone(), ..*self };
         inner.variables.push(LoopVariable { name: &expr.iter_var, source });
 
         let Expr::Call(step) = &expr.loop_step.expr else { return None };

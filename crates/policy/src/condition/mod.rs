@@ -41,7 +41,7 @@ mod wildcards;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use authrai_core::limits;
+use authrai_core::{Version, limits};
 
 pub use self::{
     arguments::parse_large,
@@ -61,6 +61,8 @@ pub struct Condition {
     root: Node,
     /// The worst-case evaluation cost for arguments of the nominal size, in steps.
     pub steps: u64,
+    /// The oldest version that can compile the expression.
+    pub version: Version,
     /// Whether the expression may read `call.arguments`. False positives are possible.
     pub(crate) may_read_arguments: bool,
 }
@@ -100,11 +102,12 @@ impl Condition {
         rewrite::rewrite(&mut expression);
         wildcards::guard(&mut expression, None);
 
-        let root = lower::lower(&expression, &patterns).ok_or_else(|| ConditionError {
-            position: None,
-            message: "uses a form of CEL that is not supported; simplify it".to_owned(),
-        })?;
-        Ok(Self { root, steps, may_read_arguments: text.contains("arguments") })
+        let (root, version) =
+            lower::lower(&expression, &patterns).ok_or_else(|| ConditionError {
+                position: None,
+                message: "uses a form of CEL that is not supported; simplify it".to_owned(),
+            })?;
+        Ok(Self { root, steps, version, may_read_arguments: text.contains("arguments") })
     }
 
     /// Evaluates the condition, or returns why it failed.

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use authrai_core::Version;
 use chrono::DateTime;
 
 use super::{
@@ -17,22 +18,30 @@ const ID_STEPS: u64 = 4;
 /// `now`, or a field of `agent`, `person`, `request` or `call` other than `call.arguments`.
 pub struct Variable {
     pub name: &'static str,
+    /// A policy that reads the variable can be saved only once this version is active.
+    pub added_in: Version,
     read: Reader,
 }
 
 enum Reader {
     /// Takes constant time and cannot fail.
     Plain(for<'a> fn(&PolicyInput<'a>) -> Value<'a>),
-    Metered(for<'a> fn(&PolicyInput<'a>, &mut Meter) -> Result<Value<'a>, Cause>),
+    Metered(MeteredReader),
 }
+
+type MeteredReader = for<'a> fn(&PolicyInput<'a>, &mut Meter) -> Result<Value<'a>, Cause>;
 
 const fn plain(name: &'static str, read: for<'a> fn(&PolicyInput<'a>) -> Value<'a>) -> Variable {
-    Variable { name, read: Reader::Plain(read) }
+    Variable { name, added_in: Version::FIRST, read: Reader::Plain(read) }
 }
 
-static VARIABLES: [Variable; 26] = [
+const fn metered(name: &'static str, read: MeteredReader) -> Variable {
+    Variable { name, added_in: Version::FIRST, read: Reader::Metered(read) }
+}
+
+static VARIABLES: &[Variable] = &[
     plain("now", now),
-    Variable { name: "agent.id", read: Reader::Metered(agent_id) },
+    metered("agent.id", agent_id),
     plain("agent.name", |input| input.agent.name.as_str().into()),
     plain("agent.owner", |input| input.agent.owner.as_str().into()),
     plain("agent.description", |input| text(input.agent.description.as_deref())),
@@ -40,9 +49,9 @@ static VARIABLES: [Variable; 26] = [
     plain("agent.model_name", |input| text(input.agent.model_name.as_deref())),
     plain("agent.framework", |input| text(input.agent.framework.as_deref())),
     plain("agent.metadata", |input| Value::Metadata(&input.agent.metadata)),
-    Variable { name: "person.id", read: Reader::Metered(person_id) },
-    Variable { name: "person.roles", read: Reader::Metered(roles) },
-    Variable { name: "person.groups", read: Reader::Metered(groups) },
+    metered("person.id", person_id),
+    metered("person.roles", roles),
+    metered("person.groups", groups),
     plain("request.scope", |input| Value::List(List::Texts(input.scope))),
     plain("request.ttl", |input| Value::Int(i64::try_from(input.ttl_s).unwrap_or(i64::MAX))),
     plain("request.target_service", |input| input.target_service.into()),
@@ -65,6 +74,12 @@ pub fn named(name: &str) -> Option<&'static Variable> {
 }
 
 impl Variable {
+    /// Marks a variable that was added after the first release.
+    #[allow(dead_code, reason = "the first release has no such variable")]
+    const fn since(self, version: u32) -> Self {
+        Self { added_in: Version::since(version), ..self }
+    }
+
     pub fn read<'a>(&self, input: &PolicyInput<'a>, meter: &mut Meter) -> Result<Value<'a>, Cause> {
         match self.read {
             Reader::Plain(read) => Ok(read(input)),

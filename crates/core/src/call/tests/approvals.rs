@@ -187,7 +187,11 @@ fn a_call_that_names_an_approval_is_admitted_only_by_consuming_it() {
 #[test]
 fn an_approval_is_void_once_its_rule_agent_or_reviewer_has_changed() {
     let stricter = call_rule(Effect::RequireApproval(require_approval(30)));
-    let rules = Some(CheckedRules { rules: vec![stricter].into(), steps: 1 });
+    let rules = Some(CheckedRules {
+        rules: vec![stricter].into(),
+        steps: 1,
+        version: crate::Version::FIRST,
+    });
     let changes: [Action; 3] = [
         UpdatePolicy { rules, ..update_policy(1) }.into(),
         RotateAgentKey { id: agent(1), public_key: [77; 32], secret_hash: [77; 32] }.into(),

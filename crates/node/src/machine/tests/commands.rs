@@ -279,7 +279,11 @@ fn change_of_policy() -> impl Strategy<Value = PolicyCommand> {
         let owners = option::weighted(0.2, vec(text(), 1));
         let rule =
             (effect.clone(), owners).prop_map(|(effect, owners)| Rule { owners, ..rule(effect) });
-        vec(rule, 0..4).prop_map(|rules| CheckedRules { rules: rules.into(), steps: 10 })
+        vec(rule, 0..4).prop_map(|rules| CheckedRules {
+            rules: rules.into(),
+            steps: 10,
+            version: Version::FIRST,
+        })
     };
     prop_oneof![
         4 => (id(), text(), rules(), any::<bool>()).prop_map(|(id, name, rules, is_active)| {

@@ -3,9 +3,9 @@
 
 use authrai_cluster::{Machine, Unproposable, limits::COMMAND_MAX_BYTES};
 use authrai_core::{
-    Action, Command,
+    Action, Command, Version,
     limits::{PROPOSED_MAX_BYTES, STORED_ITEM_MAX_BYTES},
-    testing::world::*,
+    testing::{samples::new_policy, world::*},
 };
 
 use super::{AuthMachine, encoded};
@@ -60,4 +60,17 @@ fn bytes_that_are_not_a_command_are_not_proposable() {
         let result = AuthMachine::check_command(invalid);
         assert!(matches!(result, Err(Unproposable::Unreadable(_))), "{result:?}");
     }
+}
+
+#[test]
+fn a_policy_that_needs_a_later_version_is_gated_whatever_its_first_byte_claims() {
+    let later = Version(Version::NEWEST.0 + 1);
+    let mut policy = new_policy(1, Vec::new());
+    policy.rules.version = later;
+
+    let mut bytes = encoded(&command(ALICE, policy.into()));
+    assert_eq!(AuthMachine::version_of(&bytes), later.0);
+
+    bytes[0] = Version::FIRST.to_byte();
+    assert!(matches!(AuthMachine::check_command(&bytes), Err(Unproposable::Unreadable(_))));
 }
