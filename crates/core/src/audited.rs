@@ -190,11 +190,12 @@ pub(super) fn only(mut all: Data, names: &[&str]) -> Data {
 pub(super) fn change(mut old: Data, new: Data, changed: &[&str], kept: &[&str]) -> Data {
     let mut changes = Data::new();
     for &name in changed {
+        // A field that a later version added is omitted while it is unused.
+        let from = old.remove(name).unwrap_or_default();
+        let to = new.get(name).unwrap_or(&Value::Null);
+
         let mut values = Data::new();
-        if let Some(from) = old.remove(name)
-            && let Some(to) = new.get(name)
-            && from != *to
-        {
+        if from != *to {
             values.insert("from".into(), from);
             values.insert("to".into(), to.clone());
         }

@@ -79,7 +79,7 @@ pub use crate::rejection::{
 pub(crate) use audited::Text;
 pub use audited::{Data, Subject, origin_only, without_secrets};
 pub use authrai_codec::{Since, Version};
-pub use catalog::{event_names, is_event_name};
+pub use catalog::event_names;
 pub use commands::{Action, Command, Resource, RetryEffect, Visible};
 pub use decision::{Decide, Decided, Decision};
 pub use events::{Event, Fact};

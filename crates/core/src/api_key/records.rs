@@ -109,7 +109,8 @@ impl Record for ApiKey {
 
     fn quota(&self) -> (OrgId, u64) {
         let parties = self.creators.bytes() + self.secret_set_by.bytes();
-        (self.tenant.org, limits::API_KEY_BYTES + parties + size_of_val(&*self.sponsors) as u64)
+        let sponsors = self.sponsors.len() as u64 * limits::PARTY_BYTES;
+        (self.tenant.org, limits::API_KEY_BYTES + parties + sponsors)
     }
 }
 

@@ -193,8 +193,7 @@ impl SecretHolders {
 
     /// Returns the size charged against quotas, in bytes.
     pub(crate) fn bytes(&self) -> u64 {
-        let parties = (self.direct.len() + self.link_issuers.len()) * size_of::<Party>();
-        let provenance = self.provenance.len() * (size_of::<Party>() + size_of::<Millis>());
-        (parties + provenance) as u64
+        let parties = self.direct.len() + self.link_issuers.len() + self.provenance.len();
+        parties as u64 * crate::limits::PARTY_BYTES
     }
 }

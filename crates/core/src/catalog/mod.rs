@@ -28,10 +28,5 @@ pub fn event_names() -> &'static [&'static str] {
     &NAMES
 }
 
-/// Returns whether an audit event has this name.
-pub fn is_event_name(name: &str) -> bool {
-    event_names().binary_search(&name).is_ok()
-}
-
 #[cfg(test)]
 mod tests;

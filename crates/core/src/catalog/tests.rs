@@ -26,9 +26,9 @@ fn the_events_of_the_product_document_exist() {
         "policy.deactivated",
         "billing.plan_upgraded",
     ] {
-        assert!(is_event_name(name), "{name}");
+        assert!(event_type(name).is_some(), "{name}");
     }
-    assert!(!is_event_name("token.*") && !is_event_name("*"));
+    assert!(event_type("token.*").is_none() && event_type("*").is_none());
 }
 
 /// Returns the type at `path` within `kind`, and whether the value is always present.

@@ -60,10 +60,13 @@ fn data(provider: &IdentityProvider) -> Data {
 
 fn change_data(old: &IdentityProvider, new: &IdentityProvider, changed: &[&str]) -> Data {
     let mut old = data(old);
+    let mut new = data(new);
+
     // The event data shows only the claim names, not their values, so record the change as
     // redacted.
     old.remove("required_claims");
-    change(old, data(new), changed, &[ID, "name", "has_client_secret", "has_scim_secret"])
+    new.remove("required_claims");
+    change(old, new, changed, &[ID, "name", "has_client_secret", "has_scim_secret"])
 }
 
 impl IdentityProviderEvent {

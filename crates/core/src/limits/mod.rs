@@ -294,6 +294,8 @@ pub const ITEM_INDEX_BYTES: u64 = 256;
 pub const TOKEN_FIXED_BYTES: u64 = 89;
 /// Storage charged per API key.
 pub const API_KEY_BYTES: u64 = 1024;
+/// Storage charged per key or person that a credential refers to, with its epoch or timestamp.
+pub const PARTY_BYTES: u64 = 25;
 /// Storage charged per token record, valid or not.
 pub const TOKEN_RECORD_BYTES: u64 = 256;
 /// Storage charged per open throttle window.
@@ -477,6 +479,8 @@ pub const WEBHOOKS_PER_ORGANIZATION_MAX: usize = 100;
 pub const WEBHOOKS_MAX: usize = 50_000;
 /// Maximum webhook URL length.
 pub const WEBHOOK_URL_MAX_BYTES: usize = 2_048;
+/// Maximum event names in a webhook's filter.
+pub const WEBHOOK_EVENTS_MAX: usize = 256;
 /// Maximum size of an encrypted signing secret or chat URL.
 pub const WEBHOOK_SEALED_SECRET_MAX_BYTES: usize = WEBHOOK_URL_MAX_BYTES + 128;
 /// Default grace period for the old signing secret after a rotation.

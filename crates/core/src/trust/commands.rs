@@ -1,6 +1,9 @@
 //! Commands for trusted issuers and agent identities.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use authrai_token::{Algorithm, NamedKey, SkippedKey};
 use serde::{Deserialize, Serialize};
@@ -113,7 +116,9 @@ fn check(issuer: &TrustedIssuer) -> Result<(), Rejection> {
     if !jwk::are_bounded(&issuer.skipped_keys, limits::TRUSTED_KEYS_MAX) {
         return Err(invalid("jwks", "has too many unusable keys"));
     }
-    if issuer.algorithms.is_empty() || issuer.algorithms.len() > Algorithm::ALL.len() {
+
+    let algorithms: BTreeSet<_> = issuer.algorithms.iter().collect();
+    if algorithms.is_empty() || algorithms.len() < issuer.algorithms.len() {
         return Err(invalid("algorithms", "must have at least one entry and no duplicates"));
     }
 

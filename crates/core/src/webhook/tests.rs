@@ -54,7 +54,7 @@ fn validation_error_names_the_invalid_endpoint_field() {
     assert_eq!(faulty(&|new| new.url.push('\n')), "url");
     assert_eq!(faulty(&|new| new.events.clear()), "events");
     assert_eq!(faulty(&|new| new.events = names(&["*", "token.issued"])), "events");
-    assert_eq!(faulty(&|new| new.events = names(&["token.isued"])), "events");
+    assert_eq!(faulty(&|new| new.events = names(&["token.*"])), "events");
     assert_eq!(faulty(&|new| new.description = Some("x".repeat(1_001))), "description");
     assert_eq!(faulty(&|new| new.sealed_secret.clear()), "secret");
     let too_long = limits::WEBHOOK_SEALED_SECRET_MAX_BYTES + 1;

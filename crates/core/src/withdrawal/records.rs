@@ -90,7 +90,7 @@ impl Withdrawal {
     }
 
     fn bytes(&self) -> u64 {
-        RECORD_BYTES + size_of_val(self.terms.as_slice()) as u64
+        RECORD_BYTES + self.terms.as_flattened().len() as u64
     }
 }
 
