@@ -341,21 +341,22 @@ fn enlarge(action: &mut Action, fill: Fill) {
     }
 }
 
-/// Returns the lengths of a snapshot's records.
-fn record_lengths(bytes: &[u8]) -> Vec<usize> {
+/// Splits a snapshot into its encoded records.
+pub(super) fn snapshot_records(bytes: &[u8]) -> Vec<&[u8]> {
     let mut rest = &bytes[authrai_core::snapshot::MAGIC.len()..];
-    let mut lengths = Vec::new();
+    let mut records = Vec::new();
     while let Some((length, behind)) = rest.split_first_chunk::<4>() {
         let length = u32::from_be_bytes(*length) as usize;
-        lengths.push(length);
+        records.push(&behind[..length]);
         rest = &behind[length..];
     }
-    lengths
+    records
 }
 
 /// Asserts that every record of the machine's snapshot is within the limit.
 fn assert_records_fit(machine: &AuthMachine) {
-    let longest = record_lengths(&snapshot(machine)).into_iter().max().unwrap_or(0);
+    let longest =
+        snapshot_records(&snapshot(machine)).into_iter().map(<[u8]>::len).max().unwrap_or(0);
     assert!(longest <= limits::ITEM_MAX_BYTES, "a record of {longest} bytes");
 }
 
@@ -395,6 +396,11 @@ proptest! {
 const ESCAPED: Fill = Fill { character: '"', excess: 0 };
 /// Has the longest encoding in UTF-8.
 const WIDEST: Fill = Fill { character: '\u{10ffff}', excess: 0 };
+
+/// Makes every string and list of `action` longer than its limit by `excess`, which may be 0.
+pub(super) fn fill_to_limits(action: &mut Action, excess: usize) {
+    enlarge(action, Fill { character: 'é', excess });
+}
 
 /// Runs the largest resource-creating commands, and returns the length of each one's longest event.
 fn largest_events(fill: Fill) -> Vec<(&'static str, usize)> {

@@ -22,6 +22,7 @@ mod restoration_commands;
 mod restore;
 mod seeds;
 mod step;
+mod upgrade;
 mod upstream_commands;
 mod webhook_commands;
 
