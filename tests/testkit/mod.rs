@@ -3,6 +3,7 @@
 pub mod browser;
 pub mod cluster;
 pub mod dns;
+pub mod fixtures;
 pub mod harness;
 pub mod http2;
 pub mod identity_provider;

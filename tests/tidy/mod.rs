@@ -4,6 +4,7 @@ mod bodies;
 mod dependencies;
 mod imports;
 mod layers;
+mod layout;
 mod portable;
 mod sources;
 mod style;
