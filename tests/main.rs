@@ -7,3 +7,4 @@ mod docs;
 mod node;
 mod testkit;
 mod tidy;
+mod upgrade;
