@@ -3,6 +3,7 @@
 
 mod files;
 mod recording;
+mod script;
 
 use std::{collections::BTreeMap, fs, path::Path};
 

@@ -1,0 +1,116 @@
+//! Tests of `scripts/fixtures` in a scratch repository, with a stand-in for Cargo.
+
+use std::process::Output;
+
+use tempfile::TempDir;
+
+use crate::testkit::process::{bash, run_to_end};
+
+/// Shell functions for the tests. `cargo` writes `$CONTENT` to the newest version's files.
+const FUNCTIONS: &str = r#"
+cargo() {
+  local name newest="$(tr -dc 0-9 <crates/codec/src/version.rs)"
+  for name in backup data expected.json layout.txt log.jsonl.zst; do
+    echo "${CONTENT:-first}" >"tests/upgrade/v$newest/$name"
+  done
+  [[ "${CONTENT:-}" != broken ]] || { echo "a test failed" >&2; return 101; }
+}
+export -f cargo
+
+set_newest() { echo "    pub const NEWEST: Self = Self($1);" >crates/codec/src/version.rs; }
+commit() { git add .; git -c user.name=Test -c user.email=test@example.com commit -qm Change; }
+"#;
+
+struct Repository(TempDir);
+
+impl Repository {
+    /// Creates a repository with committed fixtures for version 1, and an older tag without any.
+    fn new() -> Self {
+        let repository = Self(tempfile::tempdir().expect("a folder"));
+        repository.succeeds(
+            r#"git init -q
+            mkdir -p scripts crates/codec/src
+            cp "$SCRIPT" scripts/
+            set_newest 1
+            commit
+            git tag v0.0.1
+            scripts/fixtures
+            commit"#,
+        );
+        repository
+    }
+
+    fn run(&self, script: &str) -> Output {
+        // Git hooks set variables that would point these commands at the real repository.
+        let isolation = "unset ${!GIT_@}; export GIT_CONFIG_GLOBAL=/dev/null GIT_CONFIG_NOSYSTEM=1";
+        let mut command = bash(&format!("{isolation}\n{FUNCTIONS}\n{script}"));
+        command.env("SCRIPT", concat!(env!("CARGO_MANIFEST_DIR"), "/scripts/fixtures"));
+        run_to_end(command.current_dir(self.0.path()))
+    }
+
+    #[track_caller]
+    fn succeeds(&self, script: &str) {
+        let output = self.run(script);
+        assert!(output.status.success(), "{script}: {}", String::from_utf8_lossy(&output.stderr));
+    }
+
+    #[track_caller]
+    fn fails(&self, script: &str, expected: &str) {
+        let output = self.run(script);
+        let message = String::from_utf8_lossy(&output.stderr);
+        assert!(!output.status.success() && message.contains(expected), "{script}: {message}");
+    }
+}
+
+#[tier::extended]
+#[test]
+fn only_an_unreleased_version_is_recorded() {
+    let repository = Repository::new();
+    repository.succeeds("git tag nightly; CONTENT=second scripts/fixtures; commit; git tag v0.1.0");
+    repository.fails("CONTENT=third scripts/fixtures", "v0.1.0 released tests/upgrade/v1");
+
+    repository.succeeds("set_newest 2; CONTENT=third scripts/fixtures");
+    repository.succeeds("grep second tests/upgrade/v1/backup; grep third tests/upgrade/v2/backup");
+}
+
+#[tier::extended]
+#[test]
+fn a_failed_recording_keeps_the_previous_fixtures() {
+    let repository = Repository::new();
+    repository.fails("CONTENT=broken scripts/fixtures", "a test failed");
+    repository.succeeds("git diff --exit-code");
+}
+
+#[tier::extended]
+#[test]
+fn a_copy_that_may_lack_tags_is_rejected() {
+    for (copy, expected) in [
+        (r#"git clone -q --depth 1 "file://$PWD" copy"#, "this clone is shallow"),
+        ("git clone -q --no-tags . copy", "does not fetch tags"),
+        ("git checkout-index --all --prefix=copy/", "not a git repository"),
+    ] {
+        let repository = Repository::new();
+        repository.succeeds(copy);
+        repository.fails("copy/scripts/fixtures", expected);
+        repository.fails("copy/scripts/fixtures --check", expected);
+    }
+}
+
+#[tier::extended]
+#[test]
+fn the_check_finds_missing_fixtures_and_changes_to_released_data() {
+    let repository = Repository::new();
+    repository.succeeds("git tag v0.1.0; echo renamed >tests/upgrade/v1/layout.txt");
+    repository.succeeds("CONTENT=broken scripts/fixtures --check");
+
+    let changed = "tests/upgrade/v1 has changed since v0.1.0";
+    for (change, expected) in [
+        ("set_newest 2", "tests/upgrade/v2/backup is missing"),
+        ("echo other >tests/upgrade/v1/backup", changed),
+        ("touch tests/upgrade/v1/extra", changed),
+        ("set_newest 2; scripts/fixtures; rm -r tests/upgrade/v1; commit; git tag v0.2.0", changed),
+    ] {
+        repository.succeeds(&format!("git reset --hard v0.1.0; git clean -fd; {change}"));
+        repository.fails("scripts/fixtures --check", expected);
+    }
+}
