@@ -1,6 +1,7 @@
 //! Compares every stored type with the layout that each version recorded in
 //! `tests/upgrade/vN/layout.txt`. Bincode is positional, so an older binary misreads any change
-//! that is not marked as newer. Unlike sample data, this covers every field and every tag.
+//! that is not marked as newer. Unlike sample data, this covers every field and every tag. It also
+//! covers the core's limits, because replicas with different limits decide differently.
 
 mod scanner;
 mod tests;
@@ -43,7 +44,7 @@ impl Item<'_> {
         let uses_codec =
             self.file.text.contains("codec::encode(") || self.file.text.contains("codec::decode(");
         match self.definition.kind {
-            Kind::Tagged => true,
+            Kind::Tagged | Kind::Limit => true,
             Kind::Decodable => uses_codec || STORAGE_CRATES.contains(&crate_of(self.file)),
             Kind::EncodeOnly => uses_codec,
             Kind::Alias => false,
@@ -63,9 +64,13 @@ fn scan<'a>(files: &[&'a Source], version: u32) -> Vec<Item<'a>> {
 
     let mut items = Vec::new();
     for file in files {
-        if markers.iter().any(|marker| file.text.contains(marker)) {
+        let has_limits = file.path.starts_with("crates/core/src/limits/");
+        if has_limits || markers.iter().any(|marker| file.text.contains(marker)) {
             let tokens = tokens::tokenize(&file.production_lines().join("\n"));
-            let definitions = scanner::definitions(&tokens, version);
+            let mut definitions = scanner::definitions(&tokens, version);
+            if has_limits {
+                definitions.extend(scanner::limits(&tokens));
+            }
             items.extend(definitions.into_iter().map(|definition| Item { file, definition }));
         }
     }
@@ -178,7 +183,7 @@ fn every_change_to_a_stored_type_has_a_version_gate() {
         let next = version + 1;
         assert!(
             changes.is_empty(),
-            r#"A binary of version {version} would misread these types:
+            r#"A binary of version {version} would disagree about these:
 
 {changes}
 Keep the existing members and their order, and mark each new one (docs/adding-a-field.md):
@@ -187,6 +192,7 @@ Keep the existing members and their order, and mark each new one (docs/adding-a-
     a variant            27 (since {next}) => TeamsWrite = "teams:write",
     a command or record  25 (since {next}) ArchivePolicy: ...;
     a policy attribute   plain("agent.team", ...).since({next}),
+    a limit              a second constant, chosen by `state.version`
 
 If you only renamed something, rename it in tests/upgrade/v{version}/layout.txt too.
 If version {version} has not been released, you can run scripts/fixtures instead."#

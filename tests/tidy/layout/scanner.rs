@@ -13,6 +13,8 @@ pub enum Kind {
     /// Derives only `Serialize`, for JSON or a digest.
     EncodeOnly,
     Alias,
+    /// A constant that decisions may read.
+    Limit,
 }
 
 #[derive(Debug)]
@@ -44,6 +46,15 @@ pub fn definitions(tokens: &[Token], version: u32) -> Vec<Definition> {
         found.extend(nested.filter(|definition| definition.kind != Kind::Alias));
     }
     found
+}
+
+/// Returns the constants in `tokens`, each with its value as the only member.
+pub fn limits(tokens: &[Token]) -> impl Iterator<Item = Definition> {
+    tokens.split(|token| token.word() == ";").filter_map(|statement| {
+        let name = behind(statement, "const")?.first()?.word().to_owned();
+        let value = render(behind(statement, "=")?);
+        (name != "_").then(|| Definition { name, kind: Kind::Limit, members: vec![value] })
+    })
 }
 
 /// Reads a struct or an enum, given the tokens before and after its keyword.
@@ -143,10 +154,11 @@ fn since(member: &[Token]) -> Option<u32> {
         return number(version);
     }
 
-    match behind(member, ":").unwrap_or(member) {
-        [wrapper, _, version, ..] if wrapper.word() == "Since" => number(version),
-        _ => None,
+    let field_type = behind(member, ":").unwrap_or(member);
+    if until(field_type, "<").last()?.word() != "Since" {
+        return None;
     }
+    number(behind(field_type, "<")?.first()?)
 }
 
 /// Removes the newer elements of all tuples and variants within a member.
