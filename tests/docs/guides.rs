@@ -42,9 +42,10 @@ stop() {
 
 /// Returns a page's commands as a script.
 fn script(page: &str) -> String {
-    let scripts = fences(page).map(|(info, commands, _)| match info {
-        "sh" => pages::script(commands).lines().map(completed).collect(),
-        "sh serve" => format!("{{\n{commands}}} >> served.log 2>&1 &\n"),
+    let scripts = fences(page).into_iter().map(|fence| match fence.language {
+        _ if fence.title.is_some() => fence.save_command(),
+        "sh" => pages::script(fence.text).lines().map(completed).collect(),
+        "sh serve" => format!("{{\n{}}} >> served.log 2>&1 &\n", fence.text),
         _ => String::new(),
     });
     scripts.collect()

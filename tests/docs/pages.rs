@@ -12,7 +12,7 @@ use std::{
     time::Duration,
 };
 
-pub use self::commands::{blocks, fences, follow, read, script};
+pub use self::commands::{blocks, fences, follow, read, script, steps};
 
 use crate::testkit::{
     cluster::Script,
@@ -32,10 +32,10 @@ pub async fn follow_with_dev(path: &str, flags: &[&str]) -> String {
     let welcome = node.printed();
     let export = welcome.lines().find(|line| line.trim().starts_with("export "));
     let page = page.replace(SHOWN_ADDRESS, node.address());
-    let mut blocks = blocks(&page, "sh");
-    assert!(!blocks.is_empty(), "{path} must contain its commands");
-    blocks.insert(0, (export.expect("an export line"), ""));
-    follow(&blocks, folder.path(), &[]);
+    let mut steps = steps(&page, "sh");
+    assert!(!steps.is_empty(), "{path} must contain its commands");
+    steps.insert(0, (export.expect("an export line").to_owned(), ""));
+    follow(&steps, folder.path(), &[]);
     node.stop();
     welcome.replace(node.address(), SHOWN_ADDRESS)
 }
@@ -54,7 +54,7 @@ fn the_commands_that_kill_a_leader_print_the_documented_output() {
     let page = read("docs/cluster.md")
         .replace(SHOWN_PORTS, script.address(0).strip_suffix('0').expect("ten ports"))
         .replace("\nscripts/cluster", &format!("\n{}", script.command()));
-    follow(&blocks(&page, "bash"), folder.path(), &Script::environment());
+    follow(&steps(&page, "bash"), folder.path(), &Script::environment());
 }
 
 #[tier::extended]
@@ -161,14 +161,14 @@ async fn the_commands_on_domains_print_the_documented_output() {
     let node = TestNode::start_with(&[("dns.servers", &servers)]).await;
     let key = node.api.key.clone().expect("a key");
     let environment = [("AUTHRAI_URL", node.api.url.clone()), ("AUTHRAI_KEY", key)];
-    follow(&blocks(&read("docs/domains.md"), "sh"), folder.path(), &environment);
+    follow(&steps(&read("docs/domains.md"), "sh"), folder.path(), &environment);
     node.stop().await;
 }
 
 /// Runs a page that needs no node. Returns its folder.
 fn follow_offline(path: &str) -> tempfile::TempDir {
     let folder = tempfile::tempdir().expect("a folder");
-    follow(&blocks(&read(path), "sh"), folder.path(), &[]);
+    follow(&steps(&read(path), "sh"), folder.path(), &[]);
     folder
 }
 

@@ -51,7 +51,7 @@ fn check_the_documented_tests(url: &str, key: &str) {
 
     let commands = blocks(&page, "console")[1].0.replace("$ ", "");
     let environment = [("AUTHRAI_URL", url.to_owned()), ("AUTHRAI_KEY", key.to_owned())];
-    follow(&[(&commands, "…\n✓ 5 tests passed.")], folder.path(), &environment);
+    follow(&[(commands, "…\n✓ 5 tests passed.")], folder.path(), &environment);
 }
 
 #[tier::extended]

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::{
-    docs::pages::{blocks, follow, read},
+    docs::pages::{follow, read, steps},
     testkit::harness::{TestNode, assert_fields, text},
 };
 
@@ -184,6 +184,6 @@ async fn the_commands_on_tenants_print_the_documented_output() {
     let operator_key = node.operator.key.clone().expect("a key");
     let environment =
         [("AUTHRAI_URL", node.api.url.clone()), ("AUTHRAI_OPERATOR_KEY", operator_key)];
-    follow(&blocks(&read("docs/tenants.md"), "sh"), folder.path(), &environment);
+    follow(&steps(&read("docs/tenants.md"), "sh"), folder.path(), &environment);
     node.stop().await;
 }

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::{
-    docs::pages::{blocks, follow, read},
+    docs::pages::{follow, read, steps},
     testkit::{
         cluster::{Script, caller, leader},
         harness::{Caller, TestNode, text, until, until_true},
@@ -265,7 +265,7 @@ async fn the_commands_on_retention_print_the_documented_output() {
         ("AUTHRAI_OPERATOR_KEY", key(&node.operator)),
     ];
     for page in ["docs/runbooks/failing-archive.md", "docs/audit-retention.md"] {
-        follow(&blocks(&read(page), "sh"), place.parent.path(), &environment);
+        follow(&steps(&read(page), "sh"), place.parent.path(), &environment);
     }
     node.stop().await;
 }

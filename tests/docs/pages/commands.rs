@@ -6,6 +6,9 @@
 //!   the comment `# exits with 1`. With `# exits with 1 if …`, it may also succeed.
 //! - A `text` or `json` block directly after a command block is its expected output, including
 //!   standard error. Without one, the commands must print nothing.
+//! - A block with `title="PATH"` is a file that the reader saves before the next commands. It is
+//!   never a command or an output. Paths outside the reader's folder are not written.
+//! - Consecutive blocks with `tab="NAME"` show one thing in several languages or hosts.
 //! - In expected output, `…` matches one or more characters, and a line with only `…` matches any
 //!   lines. The number of spaces is ignored, because column widths depend on the values.
 
@@ -25,27 +28,71 @@ pub fn read(path: &str) -> String {
     text.unwrap_or_else(|error| panic!("{path}: {error}"))
 }
 
-/// Returns each fenced block's info string and contents, and the text before it.
-pub fn fences(page: &str) -> impl Iterator<Item = (&str, &str, &str)> {
+/// A fenced block.
+pub struct Fence<'a> {
+    /// The info string without its attributes, such as `yaml` or `sh serve`.
+    pub language: &'a str,
+    /// The path of the file that the reader saves the block as.
+    pub title: Option<&'a str>,
+    pub text: &'a str,
+    /// The output that the page shows directly after the block.
+    pub shown: &'a str,
+}
+
+impl Fence<'_> {
+    /// Returns the commands that save the block, if it is a file in the reader's folder.
+    pub fn save_command(&self) -> String {
+        match self.title {
+            Some(path) if !path.starts_with(['/', '~']) => format!(
+                "mkdir -p \"$(dirname '{path}')\"\ncat > '{path}' <<'END_OF_FILE'\n{}END_OF_FILE\n",
+                self.text
+            ),
+            _ => String::new(),
+        }
+    }
+}
+
+/// Returns every fenced block.
+pub fn fences(page: &str) -> Vec<Fence<'_>> {
+    let mut fences: Vec<Fence<'_>> = Vec::new();
     let mut parts = page.split("```");
-    std::iter::from_fn(move || {
-        let (before, block) = (parts.next()?, parts.next()?);
+
+    while let (Some(prose), Some(block)) = (parts.next(), parts.next()) {
         let (info, text) = block.split_once('\n').expect("a fence ends its line");
-        Some((info, text, before))
-    })
+        let is_output = ["text", "json"].contains(&info) && prose.trim().is_empty();
+        if is_output && let Some(previous) = fences.last_mut() {
+            previous.shown = text;
+        }
+
+        let attributes = [" title=", " tab="].iter().filter_map(|name| info.find(name)).min();
+        let language = &info[..attributes.unwrap_or(info.len())];
+        let title = info.split_once(" title=\"").and_then(|(_, rest)| rest.split('"').next());
+        fences.push(Fence { language, title, text, shown: "" });
+    }
+
+    fences
 }
 
 /// Returns each block in `language`.
 pub fn blocks<'a>(page: &'a str, language: &str) -> Vec<Block<'a>> {
-    let mut fences = fences(page).peekable();
-    let mut blocks = Vec::new();
-    while let Some((_, commands, _)) = fences.find(|(info, ..)| *info == language) {
-        let output = fences.next_if(|(info, _, before)| {
-            ["text", "json"].contains(info) && before.trim().is_empty()
-        });
-        blocks.push((commands, output.map_or("", |(_, text, _)| text)));
+    let fences = fences(page).into_iter().filter(|fence| fence.language == language);
+    fences.map(|fence| (fence.text, fence.shown)).collect()
+}
+
+/// Returns the command blocks in `language`. Each first saves the titled files that precede it.
+pub fn steps<'a>(page: &'a str, language: &str) -> Vec<(String, &'a str)> {
+    let mut steps = Vec::new();
+    let mut unsaved = String::new();
+
+    for fence in fences(page) {
+        if fence.title.is_some() {
+            unsaved += &fence.save_command();
+        } else if fence.language == language {
+            steps.push((std::mem::take(&mut unsaved) + fence.text, fence.shown));
+        }
     }
-    blocks
+
+    steps
 }
 
 /// Returns the commands as a script that checks the exit codes given in their comments.
@@ -67,7 +114,7 @@ pub fn script(commands: &str) -> String {
 }
 
 /// Runs the blocks in one shell in `folder`. Each must succeed, and print what the page shows.
-pub fn follow(blocks: &[Block<'_>], folder: &Path, environment: &[(&str, String)]) {
+pub fn follow(blocks: &[(String, &str)], folder: &Path, environment: &[(&str, String)]) {
     assert!(!blocks.is_empty(), "the page must contain its commands");
     let scripts = blocks.iter().map(|(commands, _)| script(commands) + "printf '\\x1e'\n");
     let mut shell = bash(&format!("exec 2>&1\n{}", scripts.collect::<String>()));
@@ -128,6 +175,19 @@ fn a_page_can_leave_out_only_what_it_marks() {
     ] {
         assert_eq!(shows(shown, printed), expected, "{shown:?} for {printed:?}");
     }
+}
+
+#[test]
+fn a_titled_block_is_saved_verbatim_before_the_next_commands() {
+    let page = "```sh\ntest ! -e rules\n```\n\
+                ```json tab=\"One\" title=\"rules/a.json\"\n\"$HOME\"\n```\n\
+                ```sh title=\"never-run.sh\"\nfalse\n```\n\
+                ```sh tab=\"Shell\"\ncat rules/a.json\n```\n\
+                ```text\n\"$HOME\"\n```\n";
+    let steps = steps(page, "sh");
+    assert_eq!(steps.len(), 2);
+
+    follow(&steps, tempfile::tempdir().expect("a folder").path(), &[]);
 }
 
 #[test]

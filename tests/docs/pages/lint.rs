@@ -79,8 +79,9 @@ fn the_start_page_lists_every_command_that_no_test_runs() {
 fn no_page_shows_test_plumbing() {
     let mut found = Vec::new();
     for (name, page) in all_pages() {
-        let scripts = fences(&page).filter(|(info, ..)| ["sh", "sh serve", "bash"].contains(info));
-        for line in scripts.flat_map(|(_, commands, _)| commands.lines()) {
+        let mut scripts = fences(&page);
+        scripts.retain(|fence| ["sh", "sh serve", "bash"].contains(&fence.language));
+        for line in scripts.iter().flat_map(|fence| fence.text.lines()) {
             if PLUMBING.iter().any(|plumbing| line.contains(plumbing)) {
                 found.push(format!("{name}: {line}"));
             }

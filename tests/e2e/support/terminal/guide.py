@@ -8,10 +8,8 @@ import sys
 from support.gateway.gateways import eventually
 from support.harness import assert_shows, free_port, run_shell
 from support.terminal.dialogue import talking_to
+from support.terminal.fences import SHELLS, steps
 from support.terminal.programs import DOCS, listens
-
-# A block's language and text, and any output that directly follows it.
-STEP = r"^```(sh|sh serve|python|yaml)\n(.*?)^```\n(?:```text\n(.*?)^```)?"
 
 
 class Guide(contextlib.ExitStack):
@@ -27,7 +25,7 @@ class Guide(contextlib.ExitStack):
         )
         for documented, free in addresses.items():
             text = text.replace(documented, free)
-        self.steps = re.findall(STEP, text, re.MULTILINE | re.DOTALL)
+        self.steps = steps(text, [*SHELLS, "python", "yaml"])
         programs = [os.path.dirname(it) for it in (os.environ["AUTHRAI_BIN"], sys.executable)]
         path = ":".join([*programs, f"{os.environ['NODE_PACKAGES']}/node_modules/.bin", os.environ["PATH"]])
         self.env = {"PATH": path, "MCP_INSPECTOR_SECRET_STORE": "file", "MCP_INSPECTOR_SECRET_KEY": "k" * 32}

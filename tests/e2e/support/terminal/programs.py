@@ -10,13 +10,18 @@ import time
 from pathlib import Path
 
 from support.harness import ROOT, TIMEOUT_S, free_port
+from support.terminal.fences import SHELLS, fences, steps
 
 DOCS = ROOT / "docs"
 LANGUAGES = {"python": [sys.executable, "{}.py"], "typescript": ["node", "{}.mjs"]}
 
 
 def blocks(language, page):
-    return re.findall(rf"^```{language}\n(.*?)^```", (DOCS / page).read_text(), re.MULTILINE | re.DOTALL)
+    """Returns the text of a page's blocks in a language. Shell blocks also save the files that precede them."""
+    text = (DOCS / page).read_text()
+    if language in SHELLS:
+        return [step.text for step in steps(text, [language])]
+    return [fence.text for fence in fences(text) if fence.language == language]
 
 
 class Reader:
