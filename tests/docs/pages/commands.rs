@@ -8,6 +8,7 @@
 //!   standard error. Without one, the commands must print nothing.
 //! - A block with `title="PATH"` is a file that the reader saves before the next commands. It is
 //!   never a command or an output. Paths outside the reader's folder are not written.
+//! - A `diff` block with a title is one edit to the files that the title matches.
 //! - Consecutive blocks with `tab="NAME"` show one thing in several languages or hosts.
 //! - In expected output, `…` matches one or more characters, and a line with only `…` matches any
 //!   lines. The number of spaces is ignored, because column widths depend on the values.
@@ -42,13 +43,16 @@ pub struct Fence<'a> {
 impl Fence<'_> {
     /// Returns the commands that save the block, if it is a file in the reader's folder.
     pub fn save_command(&self) -> String {
-        match self.title {
-            Some(path) if !path.starts_with(['/', '~']) => format!(
-                "mkdir -p \"$(dirname '{path}')\"\ncat > '{path}' <<'END_OF_FILE'\n{}END_OF_FILE\n",
-                self.text
-            ),
-            _ => String::new(),
-        }
+        let Some(path) = self.title.filter(|path| !path.starts_with(['/', '~'])) else {
+            return String::new();
+        };
+
+        let command = if self.language == "diff" {
+            format!("'{}/tests/docs/edit' {path}", env!("CARGO_MANIFEST_DIR"))
+        } else {
+            format!("mkdir -p \"$(dirname '{path}')\"\ncat > '{path}'")
+        };
+        format!("{command} <<'END_OF_FILE'\n{}END_OF_FILE\n", self.text)
     }
 }
 
@@ -188,6 +192,20 @@ fn a_titled_block_is_saved_verbatim_before_the_next_commands() {
     assert_eq!(steps.len(), 2);
 
     follow(&steps, tempfile::tempdir().expect("a folder").path(), &[]);
+}
+
+#[test]
+fn a_diff_applies_only_to_a_file_that_has_its_old_lines() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let file = folder.path().join("rules");
+    std::fs::write(&file, "a\n[*]\nz\n").expect("written");
+    let edit = fences("```diff title=\"rules\"\n a\n-[*]\n+b && c\n```\n")[0].save_command();
+
+    for applies in [true, false] {
+        let output = bash(&edit).current_dir(folder.path()).output().expect("bash");
+        assert_eq!(output.status.success(), applies);
+        assert_eq!(std::fs::read_to_string(&file).expect("a file"), "a\nb && c\nz\n");
+    }
 }
 
 #[test]

@@ -5,6 +5,8 @@ import shlex
 from pathlib import PurePosixPath
 from typing import NamedTuple
 
+from support.harness import ROOT
+
 FENCE = re.compile(r"(.*?)^```([^\n]*)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 ATTRIBUTE = re.compile(r' (\w+)="([^"]*)"')
 SHELLS = ("sh", "sh serve")
@@ -65,5 +67,9 @@ def save_command(fence):
     if fence.title.startswith(("/", "~")):
         return ""
 
+    body = f"<<'END_OF_FILE'\n{fence.text}END_OF_FILE\n"
+    if fence.language == "diff":
+        return f"{shlex.quote(str(ROOT))}/tests/docs/edit {fence.title} {body}"
+
     folder = shlex.quote(str(PurePosixPath(fence.title).parent))
-    return f"mkdir -p {folder}\ncat > {shlex.quote(fence.title)} <<'END_OF_FILE'\n{fence.text}END_OF_FILE\n"
+    return f"mkdir -p {folder}\ncat > {shlex.quote(fence.title)} {body}"
