@@ -6,7 +6,7 @@ from pathlib import Path
 from playwright.sync_api import expect
 
 # Matches a consent page's URL in a client's output.
-CONSENT_URL = r"(http://\S+/oauth/authorize\?\S+)\s"
+CONSENT_URL = r"(https?://\S+/oauth/authorize\?\S+)\s"
 
 
 def press(page, name):

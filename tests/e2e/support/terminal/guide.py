@@ -25,6 +25,7 @@ class Guide(contextlib.ExitStack):
         )
         for documented, free in addresses.items():
             text = text.replace(documented, free)
+        self.text = text
         self.steps = steps(text, [*SHELLS, "python", "yaml"])
         programs = [os.path.dirname(it) for it in (os.environ["AUTHRAI_BIN"], sys.executable)]
         path = ":".join([*programs, f"{os.environ['NODE_PACKAGES']}/node_modules/.bin", os.environ["PATH"]])
@@ -35,6 +36,11 @@ class Guide(contextlib.ExitStack):
         found, text, shown = self.steps.pop(0)
         assert found == language, text
         return text, shown
+
+    def copy(self, prefix, printed):
+        """Fills in a placeholder such as `org_…` in later commands and files, from earlier output."""
+        value = re.search(rf"{prefix}[\w-]+", printed)[0]
+        self.steps = [step._replace(text=step.text.replace(f"{prefix}…", value)) for step in self.steps]
 
     def shell(self, commands):
         """Runs commands with the variables and functions that earlier ones have defined."""
