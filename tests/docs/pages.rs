@@ -6,23 +6,23 @@ mod commands;
 mod lint;
 mod rules;
 
-use std::{
-    path::Path,
-    process::{Child, Command},
-    time::Duration,
-};
-
 pub use self::commands::{blocks, fences, follow, read, script, steps};
 
 use crate::testkit::{
     cluster::Script,
-    harness::{TestNode, free_address, until},
+    dns::DnsServer,
+    harness::TestNode,
     process::{Node, bash, run_to_end},
 };
 
 /// Starts `authrai dev` with `flags`, pastes its `export` line, and runs the page's commands.
 /// Returns the node's output, rewritten to use the documented address.
 pub async fn follow_with_dev(path: &str, flags: &[&str]) -> String {
+    follow_edited(path, flags, |_| {}).await
+}
+
+/// Like `follow_with_dev`, but `edit` adds what the reader does outside the terminal.
+async fn follow_edited(path: &str, flags: &[&str], edit: fn(&mut Vec<(String, &str)>)) -> String {
     let page = read(path);
     let start = ["dev"].iter().chain(flags).copied().collect::<Vec<_>>().join(" ");
     let says_how = ["authrai ", "scripts/"].iter().any(|it| page.contains(&format!("{it}{start}")));
@@ -34,6 +34,7 @@ pub async fn follow_with_dev(path: &str, flags: &[&str]) -> String {
     let page = page.replace(SHOWN_ADDRESS, node.address());
     let mut steps = steps(&page, "sh");
     assert!(!steps.is_empty(), "{path} must contain its commands");
+    edit(&mut steps);
     steps.insert(0, (export.expect("an export line").to_owned(), ""));
     follow(&steps, folder.path(), &[]);
     node.stop();
@@ -54,7 +55,25 @@ fn the_commands_that_kill_a_leader_print_the_documented_output() {
     let page = read("docs/cluster.md")
         .replace(SHOWN_PORTS, script.address(0).strip_suffix('0').expect("ten ports"))
         .replace("\nscripts/cluster", &format!("\n{}", script.command()));
-    follow(&steps(&page, "bash"), folder.path(), &Script::environment());
+
+    let paste = r#"
+        cluster=.authrai-cluster/cluster.json
+        export AUTHRAI_KEY=$(jq -r .api_key $cluster) AUTHRAI_URL=$(jq -r '[.nodes[].url] | join(",")' $cluster)"#;
+    let kill_leader = r#"
+        leader=$(AUTHRAI_OPERATOR_KEY=$(jq -r .operator_key $cluster) authrai cluster status --json | jq .leader)
+        kill -9 $(jq ".nodes[] | select(.id == $leader) | .pid" $cluster)"#;
+    let ask_every_node = "
+        for url in ${AUTHRAI_URL//,/ }; do
+          authrai token verify $token --url $url  # exits with 1
+          authrai audit check --url $url --json | jq -c '{ok, length}'
+        done";
+    let responses = "… not valid: revoked. …\n{\"ok\":true,\"length\":4}\n".repeat(3);
+
+    let mut steps = steps(&page, "bash");
+    steps.insert(4, (ask_every_node.to_owned(), &responses));
+    steps.insert(2, (kill_leader.to_owned(), ""));
+    steps.insert(1, (paste.to_owned(), ""));
+    follow(&steps, folder.path(), &Script::environment());
 }
 
 #[tier::extended]
@@ -67,7 +86,16 @@ async fn the_commands_for_beginners_print_the_documented_output() {
 #[tier::extended]
 #[tokio::test]
 async fn the_commands_on_the_http_api_print_the_documented_output() {
-    let welcome = follow_with_dev("docs/http-api.md", &[]).await;
+    let welcome = follow_edited("docs/http-api.md", &[], |steps| {
+        // The reader copies the agent's ID and the token from the first two responses.
+        for (index, (commands, _)) in steps.iter_mut().enumerate() {
+            *commands = format!("{} | tee {index}.json", commands.trim_end())
+                .replace("agent_…", "'$(jq -r .id 0.json)'")
+                .replace("rai_live_…", "'$(jq -r .token 1.json)'");
+        }
+    })
+    .await;
+
     let page = read("docs/http-api.md");
     assert!(commands::shows(blocks(&page, "console")[0].1, &welcome), "{welcome}");
     follow_with_dev("docs/idempotency.md", &[]).await;
@@ -109,7 +137,29 @@ async fn the_commands_on_delegation_print_the_documented_output() {
 #[tier::extended]
 #[tokio::test]
 async fn the_commands_for_somebody_who_leaves_print_the_documented_output() {
-    follow_with_dev("docs/offboarding.md", &[]).await;
+    const IN_THE_DASHBOARD: &str = r#"
+        link=$(authrai person sign-in-link Ada -q --yes)
+        curl -s -c ada.jar $AUTHRAI_URL/sign-in/link -H "Origin: $AUTHRAI_URL" -d "secret=${link#*#}"
+        ada() { curl -s -b ada.jar -H 'AuthRAI-Session: 1' "$AUTHRAI_URL/v1/$@"; }
+        laptop=$(ada api-keys --json '{"name":"laptop","environment":"live"}' | jq -r .key)
+        production=$(ada api-keys --json '{"name":"production","environment":"live"}' | jq -r .key)
+        ada agents --json '{"name":"crawler","owner":"search"}' -o /dev/null"#;
+    const STATUSES: &str = r#"
+        ada me -o /dev/null -w '%{http_code} '
+        for key in $laptop $production; do
+          curl -s $AUTHRAI_URL/v1/agents -H "Authorization: Bearer $key" -o /dev/null -w '%{http_code} '
+        done"#;
+    const PERSONAL_DATA: &str = r#"
+        authrai audit export audit.json > /dev/null
+        grep --count -e 'Ada"' -e ada@acme audit.json  # exits with 1"#;
+
+    follow_edited("docs/offboarding.md", &[], |steps| {
+        steps.push((PERSONAL_DATA.to_owned(), "0"));
+        steps.insert(4, (STATUSES.to_owned(), "401 401 401"));
+        steps.insert(3, (STATUSES.to_owned(), "401 401 200"));
+        steps.insert(1, (IN_THE_DASHBOARD.to_owned(), ""));
+    })
+    .await;
 }
 
 #[tier::extended]
@@ -118,50 +168,24 @@ async fn the_commands_on_fleets_print_the_documented_output() {
     follow_with_dev("docs/fleet.md", &[]).await;
 }
 
-/// The page's DNS server, which stops when dropped.
-struct Python(Child);
-
-impl Drop for Python {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
-impl Python {
-    async fn start(folder: &Path, port: u16) -> Self {
-        let page = read("docs/domains.md");
-        let (script, _) = blocks(&page, "python")[0];
-        std::fs::write(folder.join("txt.py"), script).expect("written");
-        let arguments = ["txt.py", &port.to_string(), "zone.txt"];
-        let child = Command::new("python3").args(arguments).current_dir(folder).spawn();
-        let server = Self(child.expect("python3"));
-        let client = tokio::net::UdpSocket::bind("127.0.0.1:0").await.expect("a port");
-        client.connect(("127.0.0.1", port)).await.expect("connected");
-        // A query for the root name: an empty name, then type and class.
-        let question = b"\0\0\x01\0\0\x01\0\0\0\0\0\0\0\0\x10\0\x01";
-        until("the DNS server of the page", || async {
-            let _ = client.send(question).await;
-            let mut buffer = [0; 512];
-            let response = client.recv(&mut buffer);
-            tokio::time::timeout(Duration::from_millis(50), response).await.ok()?.ok()
-        })
-        .await;
-        server
-    }
-}
-
 #[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn the_commands_on_domains_print_the_documented_output() {
     let folder = tempfile::tempdir().expect("a folder");
-    let port = free_address().port();
-    let _server = Python::start(folder.path(), port).await;
-    let servers = format!("127.0.0.1:{port}");
-    let node = TestNode::start_with(&[("dns.servers", &servers)]).await;
+    let dns = DnsServer::start().await;
+    let node = TestNode::start_with(&[("dns.servers", &dns.setting())]).await;
     let key = node.api.key.clone().expect("a key");
     let environment = [("AUTHRAI_URL", node.api.url.clone()), ("AUTHRAI_KEY", key)];
-    follow(&steps(&read("docs/domains.md"), "sh"), folder.path(), &environment);
+
+    let page = read("docs/domains.md");
+    let (before, after) = page.split_once("Create the record").expect("the step");
+    follow(&steps(before, "sh"), folder.path(), &environment);
+
+    let domains = node.api.get("/v1/domains").await.expect(200);
+    let value = domains["data"][0]["txt_record"]["value"].as_str().expect("a value");
+    dns.set("_authrai-challenge.acme.example", &[value]);
+
+    follow(&steps(after, "sh"), folder.path(), &environment);
     node.stop().await;
 }
 
@@ -181,7 +205,7 @@ fn the_template_against_prompt_injection_passes_its_tests() {
 fn the_documented_check_job_fails_on_a_misspelled_tool_and_on_a_warning() {
     let folder = follow_offline("docs/test-policies.md");
     let page = read("docs/test-policies.md");
-    let (workflow, _) = blocks(&page, "yaml")[0];
+    let (workflow, _) = blocks(&page, "yaml").pop().expect("a workflow");
     let (_, job) = workflow.split_once("- run: ").expect("a command");
 
     for (tools, passes) in [("refund", true), ("refnud", false), ("refund, 'wipe_*'", false)] {

@@ -21,7 +21,7 @@ from authrai.testing import DevNode
 from langchain_core.tools import StructuredTool
 
 PAGE = (Path(__file__).parents[3] / "docs" / "tools.md").read_text()
-BLOCKS = re.findall(r"^```python\n(.*?)^```", PAGE, re.MULTILINE | re.DOTALL)
+BLOCKS = re.findall(r"^```python[^\n]*\n(.*?)^```", PAGE, re.MULTILINE | re.DOTALL)
 GUARD, PLAIN, LIST, LANGCHAIN, RESUME, LANGGRAPH, OPENAI, WAKE, PYDANTIC, WOKEN, READY_MADE, WITH_TOKEN, SERVICE = (
     BLOCKS
 )
@@ -54,11 +54,14 @@ def served(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Reader]:
     with DevNode() as node, socket.create_server(("127.0.0.1", 0)) as listener, pytest.MonkeyPatch.context() as patch:
         program = Path(shutil.which(os.environ.get("AUTHRAI_BIN", "authrai")) or "").absolute()
         reader = Reader(node, f"127.0.0.1:{listener.getsockname()[1]}")
-        (commands,) = re.findall(r"^```sh\n(.*?)^```", PAGE.replace("127.0.0.1:8000", reader.address), re.M | re.S)
+        page = PAGE.replace("127.0.0.1:8000", reader.address)
+        folder = tmp_path_factory.mktemp("page")
+        for title, text in re.findall(r'^```yaml title="(.+?)"\n(.*?)^```', page, re.M | re.S):
+            (folder / title).write_text(text)
+
+        (commands,) = re.findall(r"^```sh\n(.*?)^```", page, re.M | re.S)
         script = ["bash", "-ec", f'PATH="{program.parent}:$PATH"\n{commands}env']
-        shown = subprocess.check_output(
-            script, cwd=tmp_path_factory.mktemp("page"), env=os.environ | node.env, text=True
-        )
+        shown = subprocess.check_output(script, cwd=folder, env=os.environ | node.env, text=True)
         for name, value in re.findall(r"^(AUTHRAI_\w+)=(.*)", shown, re.MULTILINE):
             patch.setenv(name, value)
         reader.run(SERVICE)

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -30,6 +30,9 @@ test("a small refund is paid immediately, and a large one after approval", async
   await once(probe, "listening");
   const { port } = probe.address() as AddressInfo;
   await once(probe.close(), "close");
+
+  const [shop = ""] = blocks('yaml title="shop.yaml"');
+  writeFileSync(join(folder, "shop.yaml"), shop.replaceAll("8000", `${port}`));
 
   const [guard, start, resume, list, withToken, service, ...others] = blocks("typescript");
   assert.deepEqual(others, []);

@@ -8,15 +8,17 @@ use reqwest::{
 };
 use serde_json::json;
 
-use crate::testkit::harness::{Caller, TestNode, TestResponse, text, until};
+use crate::{
+    docs::pages::blocks,
+    testkit::harness::{Caller, TestNode, TestResponse, text, until},
+};
 
 const PAGE: &str = include_str!("../../../docs/agent-signatures.md");
 
 /// Returns the headers that the shell example creates for `body`, with additional signature
 /// parameters in shell syntax.
 fn signed(parameters: &str, agent: &str, key: &str, body: &str) -> HeaderMap {
-    let (_, after) = PAGE.split_once("```bash\n").expect("an example");
-    let (script, _) = after.split_once("```").expect("the end of the example");
+    let (script, _) = blocks(PAGE, "bash")[0];
     let script = script.replace(";nonce=", &format!("{parameters};nonce="));
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("body");

@@ -1,13 +1,12 @@
 """Webhook messages: the reference library and the receivers of docs/webhooks.md accept them."""
 
-import json
 import subprocess
 
 import pytest
 import requests
 import standardwebhooks
 
-from support.harness import TIMEOUT_S, run_shell, running_node
+from support.harness import TIMEOUT_S, assert_shows, run_shell, running_node
 from support.servers.webhook_receiver import serving
 from support.terminal.programs import LANGUAGES, Reader, blocks
 
@@ -81,8 +80,11 @@ def test_messages_are_sent_only_to_trusted_certificates(tmp_path):
 def test_the_documented_receivers_accept_only_signed_messages(language, node, tmp_path):
     reader = Reader(node, tmp_path, language)
     (command,), (program,) = blocks("sh", "webhooks.md"), blocks(language, "webhooks.md")
-    webhook = json.loads(run_shell(node, command, tmp_path, HOOK_URL=f"{reader.url}/hook").stdout)
-    with reader.serving(program, HOOK_SECRET=webhook["secret"]) as receiver:
+    created = run_shell(node, command, tmp_path, HOOK_URL=f"{reader.url}/hook")
+    assert_shows(blocks("text", "webhooks.md")[0], created)
+    webhook = node.get("/v1/webhooks")["data"][0]
+
+    with reader.serving(program, HOOK_SECRET=created.stdout.split()[-1]) as receiver:
         agent = node.agent()
         assert receiver.stdout.readline() == f"created {agent['id']}\n"
         assert requests.post(f"{reader.url}/hook", json={}, timeout=TIMEOUT_S).status_code == 400

@@ -19,7 +19,7 @@ from support.terminal.programs import DOCS, blocks
 
 REFERENCE_PAGES = ["gateway.md", "gateway-tools.md", "gateway-operations.md"]
 #: How many blocks at the end of the HTTP guide start at its Stripe section. test_openapi_import.py runs the last.
-STRIPE_STEPS = 4
+STRIPE_STEPS = 3
 
 
 def test_the_mcp_guide_leads_to_a_protected_call_and_an_approval(node, page, tmp_path):
@@ -93,17 +93,16 @@ def complete(request):
 
 @pytest.mark.nightly
 def test_the_http_guide_keeps_the_key_from_a_stock_client(node, tmp_path):
+    # The rule on the model must also hold for a prompt that is too long for conditions to see.
+    long_prompt = {"Say hello.": "Say hello. " * 1000}
     with (
         RecordingUpstream(handler=complete) as openai,
-        Guide("gateway-http.md", node, tmp_path, {"https://api.openai.com": openai.url}) as guide,
+        Guide("gateway-http.md", node, tmp_path, {"https://api.openai.com": openai.url, **long_prompt}) as guide,
     ):
-        guide.run()
         (tmp_path / "openai.secret").write_text(f"{SECRET}\n")
         guide.run()
         openai.reset()
         guide.serve(guide.port)
-        # The rule on the model must also hold for a prompt that is too long for conditions to see.
-        (tmp_path / "ask.py").write_text(guide.take("python")[0].replace("Say hello.", "Say hello. " * 1000))
         guide.run()
         (tmp_path / "renewing.py").write_text(guide.take("python")[0])
         assert_shows("Hello!", guide.shell("python renewing.py"))
@@ -126,7 +125,6 @@ def test_the_http_guide_holds_large_and_full_stripe_refunds(node, tmp_path):
         guide.run()
         stripe.reset()
 
-        (tmp_path / "refund.py").write_text(guide.take("python")[0])
         with Gateway(node, tmp_path).running():
             guide.run()
     assert [request.body for request in stripe.requests] == [b"charge=ch_1&amount=500"]

@@ -2,19 +2,16 @@
 
 import json
 import os
-import re
 import subprocess
 import sys
 
 import requests
 
-from support.harness import ROOT
-
-PAGE = ROOT / "docs" / "agent-signatures.md"
+from support.terminal.programs import blocks
 
 
 def signed_headers(agent, body):
-    example = re.search(r"```python\n(.*?)```", PAGE.read_text(), re.DOTALL).group(1)
+    (example,) = blocks("python", "agent-signatures.md")
     env = {**os.environ, "AGENT_ID": agent["id"], "AGENT_KEY": agent["secret_key"]}
     made = subprocess.run([sys.executable, "-c", example], input=body, env=env, capture_output=True, check=True)
     return dict(line.split(": ", 1) for line in made.stdout.decode().splitlines())

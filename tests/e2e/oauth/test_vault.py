@@ -2,7 +2,6 @@
 
 import contextlib
 import os
-import re
 
 import hvac
 import jwt
@@ -12,6 +11,7 @@ from support.deployment.proxies import SERVERS
 from support.gateway.gateways import SECRET, eventually
 from support.harness import assert_shows, run_shell
 from support.servers import real_upstreams
+from support.terminal.fences import steps
 from support.terminal.programs import DOCS
 
 pytestmark = pytest.mark.nightly
@@ -27,8 +27,12 @@ class Deployer:
     def __init__(self, tenant, vault, folder):
         self.tenant, self.vault, self.folder = tenant, vault, folder
         (folder / "shell").touch()
-        self.follow(SETUP)
+        register, configure = SETUP.split("Export that issuer")
+        self.follow(register)
         self.id = tenant.call("GET", "/v1/agents?name=deployer").json()["data"][0]["id"]
+
+        self.shell("export AUTHRAI_ISSUER=$(authrai whoami -o json | jq -r .issuer)")
+        self.follow(configure.replace("agent_…", self.id))
 
     def shell(self, commands):
         """Runs commands with the variables that earlier ones have set."""
@@ -37,10 +41,9 @@ class Deployer:
         return run_shell(self.tenant, script, self.folder, PATH=path, VAULT_ADDR=self.vault, VAULT_TOKEN=SECRET)
 
     def follow(self, text):
-        steps = re.findall(r"^```sh\n(.*?)^```\n(?:```text\n(.*?)^```)?", text, re.MULTILINE | re.DOTALL)
-        assert steps
-        for commands, shown in steps:
-            assert_shows(shown, self.shell(commands))
+        assert steps(text)
+        for step in steps(text):
+            assert_shows(step.shown, self.shell(step.text))
 
     def token(self, **fields):
         return token_of(self.tenant, self.id, **fields)

@@ -45,7 +45,7 @@ def test_a_job_and_a_pod_get_tokens_without_a_secret(node, tmp_path, tmp_path_fa
     second = run_shell(node, without_program, tmp_path, **job).stdout.strip()
     for token in (first, second):
         verdict = node.post("/v1/tokens/verify", {"token": token}, 200)
-        assert verdict["agent_id"] == (tmp_path / "release.txt").read_text().strip()
+        assert verdict["agent_id"] == node.get("/v1/agents", name="release")["data"][0]["id"]
     for language in LANGUAGES:
         reader = Reader(node, tmp_path_factory.mktemp(language), language)
         assert_shows("granted deploy.web", reader.run(*blocks(language, PAGE), **job))
@@ -61,7 +61,7 @@ def test_a_job_and_a_pod_get_tokens_without_a_secret(node, tmp_path, tmp_path_fa
     mounted = {"AUTHRAI_ISSUER": node.url, "AUTHRAI_ASSERTION_FILE": str(tmp_path / "token")}
     shown = run_shell(node, "authrai token --scope pages.read", tmp_path, **mounted)
     verdict = node.post("/v1/tokens/verify", {"token": shown.stdout.strip()}, 200)
-    assert verdict["agent_id"] == (tmp_path / "crawler.txt").read_text().strip(), shown.stderr
+    assert verdict["agent_id"] == node.get("/v1/agents", name="pages-crawler")["data"][0]["id"], shown.stderr
 
     token = github.sign(node.url)
     assert_shows(blocks("text", PAGE)[-1], run_shell(node, check, tmp_path, TOKEN=token))

@@ -40,11 +40,11 @@ def test_a_protected_server_serves_only_agents_with_a_valid_token(language, name
             done = subprocess.run(command, **terminal(registered), capture_output=True, timeout=2 * TIMEOUT_S)
             assert done.stdout == "report.txt\n", done.stderr
         # An agent's host gets its token from the CLI.
-        agent = json.loads((registered / "client.json").read_text())
+        agent = terminal(registered)["env"]
         variables = {
             "AUTHRAI_ISSUER": node.url,
-            "AUTHRAI_CLIENT_ID": agent["id"],
-            "AUTHRAI_CLIENT_SECRET": agent["secret_key"],
+            "AUTHRAI_CLIENT_ID": agent["AUTHRAI_CLIENT_ID"],
+            "AUTHRAI_CLIENT_SECRET": agent["AUTHRAI_CLIENT_SECRET"],
             "XDG_RUNTIME_DIR": str(registered),
         }
         (config,) = blocks("json", "agent-hosts.md")
@@ -56,7 +56,7 @@ def test_a_protected_server_serves_only_agents_with_a_valid_token(language, name
         node.post("/v1/tokens/revoke", {"token": headers["Authorization"].removeprefix("Bearer ")}, 200)
         assert call(url, headers) == 401, "revoked in the middle of a session"
         for target in ("https://other.example", "any"):
-            other = node.token(agent["id"], scope=["files.read"], target_service=target)["token"]
+            other = node.token(agent["AUTHRAI_CLIENT_ID"], scope=["files.read"], target_service=target)["token"]
             assert call(url, {"Authorization": f"Bearer {other}"}) == 401, target
 
 
@@ -71,11 +71,11 @@ def test_the_client_waits_for_a_tool_that_outlasts_the_default_httpx_timeout(reg
 
 
 def test_the_commands_for_other_hosts_print_a_token(node, registered):
-    agent = json.loads((registered / "client.json").read_text())
+    agent = terminal(registered)["env"]
     variables = {
         "AUTHRAI_ISSUER": node.url,
-        "AUTHRAI_CLIENT_ID": agent["id"],
-        "AUTHRAI_CLIENT_SECRET": agent["secret_key"],
+        "AUTHRAI_CLIENT_ID": agent["AUTHRAI_CLIENT_ID"],
+        "AUTHRAI_CLIENT_SECRET": agent["AUTHRAI_CLIENT_SECRET"],
     }
     url = f"http://{registered.name}/mcp"
     export, request = blocks("sh", "agent-hosts.md")
@@ -96,7 +96,7 @@ def test_the_client_of_a_revoked_agent_gets_no_new_token(node, tmp_path):
     folder = register(node, tmp_path)
     (revoke,) = re.findall(r"`(authrai agent revoke .*?)`", (DOCS / "mcp.md").read_text())
     with serving(folder, "python"):
-        done = run_shell(node, revoke, folder)
+        done = run_shell(node, revoke, folder, AUTHRAI_CLIENT_ID=terminal(folder)["env"]["AUTHRAI_CLIENT_ID"])
         assert done.returncode == 0, done.stderr
         for client in LANGUAGES:
             command = program(folder, client, "client")

@@ -1,10 +1,8 @@
 """People sign in through oidc-provider, in Chromium. Also runs docs/single-sign-on.md."""
 
-import json
-
 import pytest
 
-from support.harness import run_shell, running_node
+from support.harness import assert_shows, run_shell, running_node
 from support.people.person import api_get, look_at
 from support.servers.identity_provider import CLIENT, allow_redirect, log_in, running_provider
 from support.terminal.programs import blocks
@@ -85,8 +83,8 @@ def test_the_commands_of_the_guide_let_an_administrator_sign_in(issuer, page, tm
     variables = {"ISSUER": issuer, **{name.upper(): value for name, value in CLIENT.items()}}
     with running_node(tmp_path) as node:
         done = run_shell(node, "".join(blocks("sh", GUIDE)), tmp_path, **variables)
-        provider = json.loads((tmp_path / "provider.json").read_text())
-        assert done.stdout == "".join([f"{provider.get('redirect_uri')}\n", *blocks("text", GUIDE)]), provider
+        assert_shows("".join(blocks("text", GUIDE)), done)
+        (provider,) = node.get("/v1/identity-providers")["data"]
         allow_redirect(issuer, provider)
         log_in(page, f"{node.url}/sign-in", "grace+platform+finance")
         (person,) = node.call("GET", "/v1/people", params={"role": "admin", "q": "grace"}).json()["data"]

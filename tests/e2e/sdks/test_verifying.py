@@ -30,8 +30,9 @@ def block(language, page=PAGE):
 def resource(node, tmp_path_factory):
     """Registers the resource as the page describes."""
     folder = tmp_path_factory.mktemp("resource")
-    assert run_shell(node, block("sh", PROXIES), folder).returncode == 0
-    return (folder / "resource.txt").read_text().strip()
+    done = run_shell(node, block("sh", PROXIES), folder)
+    assert_shows(block("text", PROXIES), done)
+    return re.search(r"res_\w+", done.stdout)[0]
 
 
 @pytest.fixture(scope="module")

@@ -2,7 +2,6 @@
 
 import contextlib
 import os
-import re
 import subprocess
 import time
 from pathlib import Path
@@ -12,6 +11,7 @@ import requests
 import yaml
 
 from support.harness import ROOT, TIMEOUT_S, free_port
+from support.terminal.fences import fences
 
 PAGE = (ROOT / "docs" / "proxies.md").read_text()
 SERVERS = Path(os.environ["SERVERS"])
@@ -39,7 +39,7 @@ def running(command, address, folder, not_yet=None):
 
 def configuration(language, authrai, service, resource):
     """Returns the blocks in this language, with the test's addresses and resource id substituted."""
-    blocks = re.findall(rf"^```{language}\n(.*?)^```", PAGE, re.MULTILINE | re.DOTALL)
+    blocks = [fence.text for fence in fences(PAGE) if fence.language == language]
     config = "".join(blocks).replace("127.0.0.1:8080", authrai).replace("127.0.0.1:9000", service)
     return config.replace("RESOURCE_ID", resource)
 

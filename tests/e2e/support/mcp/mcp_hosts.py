@@ -12,10 +12,13 @@ from support.harness import run_shell
 from support.mcp import scripted_model
 from support.people.person import CONSENT_URL, consent
 from support.terminal.dialogue import talking_to
-from support.terminal.programs import blocks
+from support.terminal.fences import fences
+from support.terminal.programs import DOCS
 
 PAGE = "connect-mcp-hosts.md"
-_, INSPECTOR, CLAUDE, CODEX, GEMINI, END, PIN = blocks("sh", PAGE)
+_, INSPECTOR, CLAUDE, CODEX, GEMINI, END, PIN = (
+    fence.text for fence in fences((DOCS / PAGE).read_text()) if fence.language == "sh"
+)
 OUTCOME = r"Outcome: (.*)\.$"
 APPROVAL_LINK = r"Outcome: (http\S+)\.$"
 
