@@ -3,9 +3,10 @@
 use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},
+    sync::LazyLock,
 };
 
-use regex::Regex;
+use regex::{Regex, RegexSet};
 
 use super::{blocks, fences, read};
 
@@ -75,19 +76,73 @@ fn the_start_page_lists_every_command_that_no_test_runs() {
     }
 }
 
+/// Patterns of shell code that hides what a reader wants to see, and what to write instead.
+const HABITS: [(&str, &str); 5] = [
+    (r"<<", "show a block with title=\"PATH\""),
+    (r"\b(echo|printf) .*>", "show a block with title=\"PATH\""),
+    (r"\bsed -i", "show a diff block with title=\"PATH\""),
+    (r"^\s*(\w+ ?\(\)|function )", "repeat the command instead of defining a function"),
+    (r"\$\(authrai .*\| *jq", "refer to the object by name, or use -q"),
+];
+
+/// Returns the commands in a page that only a test would run, each with its fix.
+fn plumbing_in(page: &str) -> Vec<String> {
+    static PATTERNS: LazyLock<RegexSet> =
+        LazyLock::new(|| RegexSet::new(HABITS.map(|(pattern, _)| pattern)).expect("patterns"));
+    static REDIRECTION: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r" (?:>>? ?|-o )([\w/-]+\.[a-z][\w.-]*)").expect("a pattern"));
+
+    let mut scripts = fences(page);
+    scripts.retain(|fence| {
+        fence.title.is_none() && ["sh", "sh serve", "bash"].contains(&fence.language)
+    });
+
+    let mut found = Vec::new();
+    for line in scripts.iter().flat_map(|fence| fence.text.lines()) {
+        if PLUMBING.iter().any(|plumbing| line.contains(plumbing)) {
+            found.push(format!("{line}: move this to the test"));
+        }
+
+        for habit in PATTERNS.matches(line) {
+            let (_, fix) = HABITS[habit];
+            found.push(format!("{line}: {fix}"));
+        }
+
+        if let Some(redirection) = REDIRECTION.captures(line) {
+            let name = redirection[1].rsplit('/').next().expect("a file name");
+            if page.matches(name).count() == page.matches(&redirection[0]).count() {
+                found.push(format!("{line}: nothing reads {name}, so show the output"));
+            }
+        }
+    }
+
+    found
+}
+
 #[test]
 fn no_page_shows_test_plumbing() {
     let mut found = Vec::new();
     for (name, page) in all_pages() {
-        let mut scripts = fences(&page);
-        scripts.retain(|fence| ["sh", "sh serve", "bash"].contains(&fence.language));
-        for line in scripts.iter().flat_map(|fence| fence.text.lines()) {
-            if PLUMBING.iter().any(|plumbing| line.contains(plumbing)) {
-                found.push(format!("{name}: {line}"));
-            }
-        }
+        found.extend(plumbing_in(&page).iter().map(|problem| format!("{name}: {problem}")));
     }
     assert!(found.is_empty(), "see tests/docs/pages/commands.rs:\n{}", found.join("\n"));
+}
+
+#[test]
+fn plumbing_is_told_from_what_a_reader_would_type() {
+    for (commands, is_plumbing) in [
+        ("cat <<'END'", true),
+        ("echo 'webhooks: []' > none.yaml\nauthrai apply -f none.yaml", true),
+        ("sed -i s/a/b/ policies.yaml", true),
+        ("api() { curl \"$@\"; }", true),
+        ("id=$(authrai agent get mailer -o json | jq -r .id)", true),
+        ("authrai policy create Sales -q > policy.txt", true),
+        ("authrai audit keys > audit.keys\nauthrai audit verify --key audit.keys", false),
+        ("token=$(authrai token issue mailer -q)", false),
+    ] {
+        let found = plumbing_in(&format!("```sh\n{commands}\n```\n"));
+        assert_eq!(!found.is_empty(), is_plumbing, "{commands}");
+    }
 }
 
 #[test]
