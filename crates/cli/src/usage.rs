@@ -37,8 +37,8 @@ pub fn failure(mut error: Error, program: &Command, arguments: &[String]) -> Fai
     Failure::new(Exit::Usage, message.trim_start_matches("error: ").trim_end())
 }
 
-/// Returns a tip for two mistakes: passing a flag that is deliberately unsupported, and running
-/// `authrai call TOOL` without `decide`.
+/// Returns a tip for common mistakes: passing a flag that is deliberately unsupported, running
+/// `authrai call TOOL` without `decide`, and omitting the `--` before a server's command.
 fn tip(error: &Error, arguments: &[String]) -> Option<&'static str> {
     if error.kind() == ErrorKind::InvalidSubcommand
         && arguments.first().is_some_and(|noun| noun == "call")
@@ -53,8 +53,18 @@ fn tip(error: &Error, arguments: &[String]) -> Option<&'static str> {
         (ErrorKind::UnknownArgument, "--env" | "--environment") => {
             Some("the API key determines the environment; `authrai whoami` shows it")
         }
+        (ErrorKind::UnknownArgument, typed)
+            if !typed.starts_with("--") && is_gateway_add_without_separator(arguments) =>
+        {
+            Some("put `--` before a server's command: `authrai gateway add NAME -- COMMAND`")
+        }
         _ => None,
     }
+}
+
+fn is_gateway_add_without_separator(arguments: &[String]) -> bool {
+    let is_gateway_add = arguments.iter().take(2).eq(["gateway", "add"]);
+    is_gateway_add && !arguments.iter().any(|argument| argument == "--")
 }
 
 /// For a line that starts with a verb, such as `offboard ada` or `list agents`, suggests the
@@ -93,7 +103,9 @@ mod tests {
             .arg(Arg::new("name"))
             .arg(Arg::new("status").long("status").value_parser(["active"]))
             .arg(Arg::new("id").long("id").value_parser(echo));
-        let program = Command::new("authrai").no_binary_name(true).subcommand(get);
+        let add = Command::new("add").arg(Arg::new("name")).arg(Arg::new("url"));
+        let gateway = Command::new("gateway").subcommand(add);
+        let program = Command::new("authrai").no_binary_name(true).subcommands([get, gateway]);
         let error = program.clone().try_get_matches_from(arguments).unwrap_err();
         let arguments: Vec<String> = arguments.iter().map(|&word| word.into()).collect();
         failure(error, &program, &arguments).message
@@ -118,5 +130,16 @@ mod tests {
             assert!(message.contains(r"a\nforged\u001b[2J'"), "{message}");
             assert!(!message.contains("\nforged"), "{message}");
         }
+    }
+
+    #[test]
+    fn only_a_server_command_without_a_separator_gets_the_tip_to_add_one() {
+        let tip = "put `--` before";
+        assert!(message(&["gateway", "add", "files", "npx", "-y"]).contains(tip));
+        assert!(message(&["gateway", "add", "files", "uvx", "mcp-server-git"]).contains(tip));
+
+        assert!(!message(&["gateway", "add", "files", "--htpp"]).contains(tip));
+        assert!(!message(&["gateway", "add", "files", "-y", "--", "npx"]).contains(tip));
+        assert!(!message(&["get", "-y"]).contains(tip));
     }
 }
