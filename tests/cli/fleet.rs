@@ -130,6 +130,9 @@ async fn an_agent_stands_only_for_its_one_pending_request() {
     run(&user, &format!("approval deny {delete}"), 0).await;
     assert_eq!(user.get(&["approval", "get", "mailer", "-q"]).await, send);
     assert_says(&run(&user, "approval approve mailer", 64).await, "mail.send");
+    let requester = log_in(api).await;
+    let link = format!("/approvals/{send}");
+    assert_says(&run(&requester, "approval approve mailer", 1).await, &link);
     assert_eq!(status(&send).await, "pending");
     run(&user, "approval approve mailer --yes", 0).await;
     assert_eq!([status(&send).await, status(&unrelated).await], ["approved", "pending"]);

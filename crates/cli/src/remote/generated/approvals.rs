@@ -1,6 +1,6 @@
 //! Lets a reviewer refer to a pending request by its agent.
 
-use authrai_sys::untrusted::word;
+use authrai_sys::untrusted::{line, word};
 use clap::ArgMatches;
 use serde_json::json;
 
@@ -70,7 +70,7 @@ pub async fn of_agent(flags: &ArgMatches, given: &str, how: Match) -> Result<Str
 /// confirmation. The agent may have replaced the request that the reviewer saw earlier.
 ///
 /// # Errors
-/// If the request cannot be read, or as [`Confirm::warn`].
+/// If the request cannot be read, the caller cannot approve it, or as [`Confirm::warn`].
 pub async fn review(client: &Client, approve: &Request, flags: &ArgMatches) -> Result<(), Failure> {
     if !flags.get_one::<String>("id").is_some_and(|given| is_agent(given)) {
         return Ok(());
@@ -83,6 +83,10 @@ pub async fn review(client: &Client, approve: &Request, flags: &ArgMatches) -> R
     let confirm = Confirm::of(flags);
     if confirm.yes {
         output::note(facts.trim_end());
+    } else if let Some(reason) = &approval.cannot_approve {
+        let url = line(&approval.approval_url);
+        let message = format!("{}\nReviewers can open it at {url}", line(reason));
+        return Err(Failure::new(Exit::Negative, message));
     }
     confirm.warn(&format!("{facts}This approves the request {}.", word(&approval.id)))
 }
