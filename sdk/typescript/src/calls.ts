@@ -157,7 +157,7 @@ function decisionOf(token: string, request: CallRequest, body: unknown): Decisio
   }
   if (decision === "pending" && typeof approvalUrl === "string") {
     const text =
-      `The call has not run, because a person must approve it. Show the user this link: ${approvalUrl}\n` +
+      `The call has not run, because a person must approve it. Show the user this link: ${approvalUrl} \n` +
       "Once it is approved, call the tool again with exactly the same arguments.";
     return { decision, text, approvalId: rest.approval_id, approvalUrl, expiresAt: new Date(rest.expires_at) };
   }

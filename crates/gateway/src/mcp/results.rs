@@ -112,9 +112,10 @@ pub fn denied(message: &str) -> Rejection {
 }
 
 fn pending(url: &str, next_step: &str) -> Rejection {
+    // Where a client prints raw JSON, the space keeps `\n` from becoming part of the link.
     let text = format!(
         "The call has not run, because a person must approve it. Show the user this link: \
-         {url}\n{next_step}"
+         {url} \n{next_step}"
     );
     Rejection::new(StatusCode::OK, "approval_required", text)
 }

@@ -96,7 +96,7 @@ class PendingCall(_NotAllowed):
     def text(self) -> str:
         """What to tell the model instead of the tool's result."""
         return (
-            f"The call has not run, because a person must approve it. Show the user this link: {self.approval_url}\n"
+            f"The call has not run, because a person must approve it. Show the user this link: {self.approval_url} \n"
             "Once it is approved, call the tool again with exactly the same arguments."
         )
 
