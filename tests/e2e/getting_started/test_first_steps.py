@@ -7,11 +7,11 @@ import subprocess
 
 import pytest
 
-from support.gateway.gateways import eventually
 from support.harness import ROOT, TIMEOUT_S, assert_shows, free_port, run_shell, running_node
 from support.people.person import open_link, press
-from support.terminal.guide import Guide, with_state
-from support.terminal.programs import DOCS, blocks, listens
+from support.terminal.guide import Guide
+from support.terminal.programs import DOCS, blocks
+from support.terminal.readme import APPROVAL_URL, Readme
 
 #: Guides that work whatever a node already contains. The others must ask for an empty node.
 SHELL_GUIDES = ["getting-started.md", "approve-one-action.md", "budgets.md"]
@@ -33,44 +33,58 @@ def opened(page, node, folder, port=None):
     return guide
 
 
-def follow_readme(guide):
-    """Returns the URL of the approval that the README leaves pending."""
-    guide.run()
-    (approval,) = re.findall(r"http\S+/approvals/\w+", guide.run())
-    guide.run()
-    guide.terminal(with_state(guide.take("sh serve")[0]))
-    eventually(lambda: listens(guide.port), lambda: "the gateway is not listening")
-    guide.run()
-    assert not guide.steps
-    return approval
+def test_the_readme_leads_to_one_write_per_approval(node, page, tmp_path):
+    with Readme(node, tmp_path / "readme") as readme:
+        written = readme.folder / "memos/plan.txt"
+        (approval,) = re.findall(APPROVAL_URL, readme.follow_until_held())
+        assert not written.exists()
 
-
-def test_the_readme_leads_to_an_approved_call_and_a_call_through_the_gateway(node, page, tmp_path):
-    with opened("../README.md", node, tmp_path / "readme") as guide:
-        approval = follow_readme(guide)
         open_link(page, node.sign_in_url)
         page.goto(approval)
         press(page, "Approve")
-        assert [guide.shell("refund 14900").returncode for _ in range(2)] == [0, 75]
+        assert "Successfully wrote to plan.txt" in readme.shell(readme.call).stdout
+        assert written.read_text() == "Ship it"
+
+        written.unlink()
+        assert "a person must approve it" in readme.shell(readme.call).stdout
+        assert not written.exists()
+
+        readme.approve_in_terminal()
+        readme.shell(readme.call)
+        assert written.read_text() == "Ship it"
+        assert not readme.steps
+
+
+def follow_readme(node, folder, port):
+    with Readme(node, folder, port) as readme:
+        readme.follow_until_held()
+        readme.approve_in_terminal()
+
+        # `gateway add` never takes over a resource, so the next run needs its name to be free.
+        done = readme.shell("authrai policy delete 'Review changes' --yes\nauthrai resource delete memos --yes")
+        assert done.returncode == 0, done.stderr
 
 
 @pytest.mark.nightly
 def test_the_first_guides_work_in_any_order_after_any_start(tmp_path, monkeypatch):
     port, node_port = free_port(), free_port()
-    monkeypatch.setattr("conftest.free_port", lambda: node_port)
+    monkeypatch.setattr("support.harness.free_port", lambda: node_port)
     for start, order in enumerate([list, reversed]):
         (tmp_path / "out").unlink(missing_ok=True)
         with running_node(tmp_path) as node:
             for at, name in enumerate(order(["../README.md", *SHELL_GUIDES, *PROGRAM_GUIDES])):
-                with opened(name, node, tmp_path / f"{start}-{at}", port) as guide:
+                folder = tmp_path / f"{start}-{at}"
+                if name == "../README.md":
+                    follow_readme(node, folder, port)
+                    continue
+
+                with opened(name, node, folder, port) as guide:
                     if name in SHELL_GUIDES:
                         while guide.steps:
                             guide.run()
-                    elif name in PROGRAM_GUIDES:
+                    else:
                         done = guide.shell(blocks("sh", name)[0])
                         assert done.returncode == 0, done.stderr
-                    else:
-                        follow_readme(guide)
 
 
 def test_every_other_guide_asks_for_an_empty_node():
