@@ -48,7 +48,8 @@ RUN set -e; \
     printf 'root:x:0:\nauthrai:x:10001:\n' >etc/group; \
     echo 'hosts: files dns' >etc/nsswitch.conf; \
     install -d -m 1777 tmp; \
-    install -d -m 700 -o 10001 -g 10001 var/lib/authrai etc/authrai
+    install -d -m 700 -o 10001 -g 10001 var/lib/authrai; \
+    install -d -m 711 -o 10001 -g 10001 etc/authrai
 
 FROM scratch
 LABEL org.opencontainers.image.title=authrai org.opencontainers.image.licenses=Apache-2.0

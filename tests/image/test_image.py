@@ -76,6 +76,10 @@ class Image(unittest.TestCase):
         self.assertEqual(programs, [BINARY])
         self.assertEqual(self.config["User"], "10001:10001")
 
+    def test_an_arbitrary_user_can_reach_the_binary_and_the_charts_mounts(self):
+        for path in (BINARY, "etc", "etc/authrai", "var", "var/lib"):
+            self.assertTrue((self.root / path).stat().st_mode & 0o001, path)
+
     def test_the_image_trusts_the_public_certificate_authorities(self):
         bundle = self.root / "etc/ssl/certs/ca-certificates.crt"
         self.assertIn("ISRG Root X1", run("openssl", "storeutl", "-noout", "-text", "-certs", bundle))
