@@ -13,6 +13,7 @@ use authrai_core::{
     cluster::{BackupOrigin, Restore},
     id::Tenant,
     key_file::ActivateKeyVersion,
+    operator_key::OperatorRole,
 };
 use authrai_node::{
     audit::{SignError, Signer},
@@ -138,7 +139,7 @@ fn command(contents: &Contents, cluster: ClusterId, operator_key: &Secret) -> Co
             at: origin.at_ms,
             sha256: *sha256,
         },
-        operator_key: new_operator_key(name, KeyHash::of(operator_key)),
+        operator_key: new_operator_key(name, OperatorRole::Admin, KeyHash::of(operator_key)),
     };
 
     Command {

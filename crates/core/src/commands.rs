@@ -401,8 +401,7 @@ commands! { command;
     218 DisconnectAccount: &[Node], Everywhere, Harmless, Never;
     219 ReleaseUpstreamToken: &[Node], Committed, Harmless, AtQuota;
 
-    220 RecordClusterOperation: if command.operation.is_node_initiated() { &[Node] } else { &[Operator] },
-            Committed, Harmless, Never;
+    220 RecordClusterOperation: command.operation.callers(), Committed, Harmless, Never;
     225 ReportHardware: &[Node], Committed, Harmless, Never;
     226 SetCapacity: &[Operator], Committed, Harmless, Never;
 

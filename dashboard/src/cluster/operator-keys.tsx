@@ -1,6 +1,6 @@
 // Operator key management.
 
-import { Button, TextInput } from "@mantine/core";
+import { Button, Radio, Stack, TextInput } from "@mantine/core";
 import { useForm } from "@mantine/form";
 import { Link } from "@tanstack/react-router";
 import type { Schema } from "../api/client";
@@ -16,21 +16,19 @@ import { Time } from "../ui/time";
 
 type OperatorKey = Schema<"OperatorKey">;
 
+const ROLES = {
+  admin: { label: "Admin", description: "This key controls the cluster and can create API keys for any organization." },
+  backup: { label: "Backup", description: "This key can only create backups, which hold every organization's data." },
+};
+
 function CreateForm() {
-  const form = useForm({ initialValues: { name: "" } });
+  const form = useForm<Pick<OperatorKey, "name" | "role">>({ initialValues: { name: "", role: "admin" } });
   return (
     <ApiForm
       form={form}
       submit="Create key"
       action={(body) => (api) => api.POST("/v1/cluster/operator-keys", { body })}
-      onDone={({ key }) =>
-        showSecret(
-          "New operator key",
-          "operator key",
-          key,
-          "This key controls the cluster and can create API keys for any organization.",
-        )
-      }
+      onDone={({ key, role }) => showSecret("New operator key", "operator key", key, ROLES[role].description)}
     >
       <TextInput
         label="Name"
@@ -39,6 +37,13 @@ function CreateForm() {
         data-autofocus
         {...form.getInputProps("name")}
       />
+      <Radio.Group label="Role" {...form.getInputProps("role")}>
+        <Stack gap="xs">
+          {Object.entries(ROLES).map(([role, { label, description }]) => (
+            <Radio key={role} value={role} label={label} description={description} />
+          ))}
+        </Stack>
+      </Radio.Group>
     </ApiForm>
   );
 }
@@ -71,6 +76,7 @@ export function OperatorKeys() {
         </>
       ),
     },
+    { title: "Role", cell: ({ role }) => ROLES[role].label },
     { title: "Secret", cell: ({ key }) => <span className="mono">{key}</span> },
     { title: "Created", end: true, cell: (key) => <Time at={key.created_at} /> },
     {

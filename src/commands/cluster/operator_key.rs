@@ -14,7 +14,10 @@ use authrai_cli::{
     output::print_once,
     styled::{joined, shown_once},
 };
-use authrai_core::{id::OperatorKeyId, operator_key::OperatorKey};
+use authrai_core::{
+    id::OperatorKeyId,
+    operator_key::{OperatorKey, OperatorRole},
+};
 use authrai_node::requests::setup;
 use authrai_sys::secrets::Secret;
 
@@ -73,7 +76,10 @@ async fn replace_key(server: &Server, lost: Option<OperatorKeyId>) -> Result<(),
         );
         Failure::new(Exit::Unavailable, message)
     })?;
-    let keys: Vec<_> = app.requests.views().load().state.operator_keys.values().cloned().collect();
+    let mut keys: Vec<_> =
+        app.requests.views().load().state.operator_keys.values().cloned().collect();
+    // The replacement is an admin key. An admin can replace a backup key through the API.
+    keys.retain(|key| key.role == OperatorRole::Admin);
     let lost = find_lost(&keys, lost)?;
 
     let result =
@@ -102,7 +108,7 @@ fn find_lost(
         return Ok(key);
     }
 
-    let mut message = "specify the lost key; the cluster has these operator keys:".to_owned();
+    let mut message = "specify the lost key; the cluster has these admin keys:".to_owned();
     for key in keys {
         message += &format!("\n  --lost {}  {}, ends with {}", key.id, key.name, key.last_four);
     }

@@ -227,6 +227,26 @@ async fn every_route_accepts_only_the_callers_in_its_description() {
     node.stop().await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_backup_key_is_rejected_by_every_route_except_the_backup() {
+    let node = TestNode::start().await;
+    let body = json!({"name": "backups", "role": "backup"});
+    let created = node.operator.post("/v1/cluster/operator-keys", &body).await.expect(201);
+    let backup_key = node.api.with_key(created["key"].as_str());
+
+    let mut accepted = Vec::new();
+    for route in route_table().into_iter().filter(|route| !route.access.is_public()) {
+        let status = status(&backup_key, &route).await.as_u16();
+        if status != 401 && status != 403 {
+            accepted.push(format!("{} {}: {status}", route.method, route.path));
+        }
+    }
+    assert_eq!(accepted, ["GET /v1/cluster/backup: 200"]);
+
+    backup_key.get("/v1/cluster").await.expect_problem(403, "wrong_kind_of_key");
+    node.stop().await;
+}
+
 #[tokio::test]
 async fn each_section_of_a_configuration_needs_its_own_permissions() {
     let node = TestNode::start().await;

@@ -19,6 +19,7 @@ use crate::{
         Tenant,
     },
     identity_provider::IdentityProvider,
+    operator_key::OperatorRole,
     organization::OrganizationStatus,
     session::Session,
 };
@@ -105,6 +106,8 @@ pub enum Caller<'a> {
     Provider(&'a IdentityProvider),
     Agent(&'a Agent),
     Operator,
+    /// An operator key with the backup role.
+    BackupOperator,
     Node(u64),
     Setup,
 }
@@ -117,9 +120,11 @@ impl<'a> Caller<'a> {
             Self::Person(session, environment, ..) => Ok(Tenant { org: session.org, environment }),
             Self::Provider(provider) => Ok(Tenant::live(provider.org)),
             Self::Agent(agent) => Ok(agent.tenant),
-            Self::SigningIn(_) | Self::Operator | Self::Node(_) | Self::Setup => {
-                Err(Rejection::forbidden("this requires an API key"))
-            }
+            Self::SigningIn(_)
+            | Self::Operator
+            | Self::BackupOperator
+            | Self::Node(_)
+            | Self::Setup => Err(Rejection::forbidden("this requires an API key")),
         }
     }
 
@@ -188,7 +193,7 @@ impl<'a> Caller<'a> {
         match self {
             Self::ApiKey(key, _) => key.permissions.covers(permissions),
             Self::Person(_, _, held, _) => held.covers(permissions),
-            Self::Agent(_) | Self::SigningIn(_) | Self::Provider(_) => false,
+            Self::Agent(_) | Self::SigningIn(_) | Self::Provider(_) | Self::BackupOperator => false,
             Self::Operator | Self::Node(_) | Self::Setup => true,
         }
     }
@@ -258,7 +263,10 @@ pub(crate) enum Allowed {
     Provider,
     /// An agent acting for itself.
     Agent,
+    /// An operator key with the admin role.
     Operator,
+    /// An operator key with the backup role.
+    BackupOperator,
     Node,
     Setup,
 }
@@ -279,6 +287,7 @@ impl Allowed {
             | Self::Provider
             | Self::Agent
             | Self::Operator
+            | Self::BackupOperator
             | Self::Node
             | Self::Setup => None,
         }
@@ -326,8 +335,12 @@ pub(crate) fn admit<'a>(
             check_organization(state, agent.tenant.org)?;
             (Allowed::Agent, Caller::Agent(agent), "an agent")
         }
-        (Actor::Operator(id), _) if !state.operator_keys.contains(&id) => return Err(unknown),
-        (Actor::Operator(_), _) => (Allowed::Operator, Caller::Operator, "an operator key"),
+        (Actor::Operator(id), _) => match state.operator_keys.get(&id).ok_or(unknown)?.role {
+            OperatorRole::Admin => (Allowed::Operator, Caller::Operator, "an operator key"),
+            OperatorRole::Backup => {
+                (Allowed::BackupOperator, Caller::BackupOperator, "a backup key")
+            }
+        },
         (Actor::Node(id), _) => (Allowed::Node, Caller::Node(id), "a node"),
         (Actor::Setup(()), _) => (Allowed::Setup, Caller::Setup, "setup"),
     };

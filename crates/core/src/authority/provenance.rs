@@ -98,9 +98,12 @@ impl Caller<'_> {
             Self::ApiKey(key, _) => state.holders_of_key(key),
             Self::Person(session, ..) => state.holders_of_session(session),
             Self::Provider(provider) => provider.scim_secret_set_by.clone(),
-            Self::SigningIn(_) | Self::Agent(_) | Self::Operator | Self::Node(_) | Self::Setup => {
-                SecretHolders::default()
-            }
+            Self::SigningIn(_)
+            | Self::Agent(_)
+            | Self::Operator
+            | Self::BackupOperator
+            | Self::Node(_)
+            | Self::Setup => SecretHolders::default(),
         }
     }
 

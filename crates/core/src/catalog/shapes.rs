@@ -349,7 +349,7 @@ shapes! {
     PlansUpdated { changes: Changes(&Plans) }
 
     /// An operator key, without its secret.
-    OperatorKey { operator_key_id: Text, name: Text, last_four: Text }
+    OperatorKey { operator_key_id: Text, name: Text, last_four: Text, role: Text }
     /// A node's token signing key. `public_key` is hex-encoded.
     SigningKey {
         kid: Text, node: Text, public_key: Text, created_at: Time, retired_at: TIME_OR_NULL, revoked_at: TIME_OR_NULL,

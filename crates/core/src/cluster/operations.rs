@@ -7,8 +7,11 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Decide, Decided, Decision, Millis, State, authority::caller::Caller, cluster::ClusterEvent,
-    codec::stored_enum, id::Tenant,
+    Decide, Decided, Decision, Millis, State,
+    authority::caller::{Allowed, Caller, Callers},
+    cluster::ClusterEvent,
+    codec::stored_enum,
+    id::Tenant,
 };
 
 stored_enum! {
@@ -31,15 +34,15 @@ stored_enum! {
 }
 
 impl ClusterOperation {
-    /// Whether a node performs the operation without an operator.
-    pub(crate) const fn is_node_initiated(self) -> bool {
+    /// Returns who may perform the operation.
+    pub(crate) const fn callers(self) -> Callers {
         match self {
-            Self::KeyFileGiven(_) => true,
+            Self::KeyFileGiven(_) => &[Allowed::Node],
+            Self::BackupOrdered(_) => &[Allowed::Operator, Allowed::BackupOperator],
             Self::LeaderChangeOrdered(_)
             | Self::NodeRemovalOrdered(_)
             | Self::VersionActivationOrdered(())
-            | Self::ClockConfirmed(_)
-            | Self::BackupOrdered(_) => false,
+            | Self::ClockConfirmed(_) => &[Allowed::Operator],
         }
     }
 }

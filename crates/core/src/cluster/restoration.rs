@@ -46,6 +46,7 @@ impl Decide for Restore {
             return Ok(Decision::unchanged(Arc::clone(restoration)));
         }
         self.operator_key.check_texts()?;
+        self.operator_key.check_is_admin()?;
         self.operator_key.check_secret(state)?;
 
         let restoration =

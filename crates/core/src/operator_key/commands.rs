@@ -9,7 +9,7 @@ use crate::{
     authority::caller::Caller,
     id::{OperatorKeyId, Tenant},
     limits,
-    operator_key::{OperatorKey, OperatorKeyEvent},
+    operator_key::{OperatorKey, OperatorKeyEvent, OperatorRole},
     reply::Deleted,
     text,
 };
@@ -26,6 +26,7 @@ pub struct CreateOperatorKey {
     pub secret_hash: Hash,
     /// The secret's last four characters.
     pub last_four: String,
+    pub role: OperatorRole,
 }
 
 impl CreateOperatorKey {
@@ -37,12 +38,21 @@ impl CreateOperatorKey {
             secret_hash: self.secret_hash,
             last_four: self.last_four.clone(),
             created_at: at,
+            role: self.role,
         })
     }
 
     pub(crate) fn check_texts(&self) -> Result<(), Rejection> {
         text::name("name", &self.name)?;
         text::last_four(&self.last_four)
+    }
+
+    /// Requires the admin role, for a key that may be the only way to manage the cluster.
+    pub(crate) fn check_is_admin(&self) -> Result<(), Rejection> {
+        if self.role != OperatorRole::Admin {
+            return Err(Rejection::forbidden("setup can only create an admin operator key"));
+        }
+        Ok(())
     }
 
     pub(crate) fn check_secret(&self, state: &State) -> Result<(), Rejection> {
@@ -63,8 +73,11 @@ impl Decide for CreateOperatorKey {
             return Decision::repeated(key, self.key(key.created_at) == *key, KIND);
         }
 
-        if matches!(caller, Caller::Setup) && !state.operator_keys.is_empty() {
-            return Err(Rejection::forbidden("the cluster already has an operator key"));
+        if matches!(caller, Caller::Setup) {
+            self.check_is_admin()?;
+            if !state.operator_keys.is_empty() {
+                return Err(Rejection::forbidden("the cluster already has an operator key"));
+            }
         }
         self.check_secret(state)?;
         Rejection::check_room(
@@ -97,6 +110,7 @@ impl Decide for ReplaceOperatorKey {
             return Decision::repeated(key, self.new.key(key.created_at) == *key, KIND);
         }
 
+        self.new.check_is_admin()?;
         self.new.check_secret(state)?;
         let lost = state.operator_keys.get(&self.lost).ok_or(Rejection::NotFound(KIND))?;
 
@@ -109,7 +123,8 @@ impl Decide for ReplaceOperatorKey {
     }
 }
 
-/// Deletes an operator key. The last one cannot be deleted, or nobody could manage the cluster.
+/// Deletes an operator key. The last admin key cannot be deleted, or nobody could manage the
+/// cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeleteOperatorKey(pub OperatorKeyId);
 
@@ -118,7 +133,11 @@ impl Decide for DeleteOperatorKey {
 
     fn decide(&self, state: &State, at: Millis, _caller: Caller<'_>) -> Decided<Deleted> {
         let key = state.operator_keys.get(&self.0).ok_or(Rejection::NotFound(KIND))?;
-        if state.operator_keys.len() == 1 {
+        let admin_remains = state
+            .operator_keys
+            .values()
+            .any(|other| other.id != key.id && other.role == OperatorRole::Admin);
+        if !admin_remains {
             return Err(Rejection::CannotDeleteLast(KIND));
         }
 

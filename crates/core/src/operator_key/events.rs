@@ -27,6 +27,7 @@ fn data(key: &OperatorKey) -> Data {
         "operator_key_id": key.id.to_string(),
         "name": key.name,
         "last_four": key.last_four,
+        "role": key.role.as_str(),
     }))
 }
 

@@ -9,4 +9,4 @@ mod tests;
 
 pub use commands::{CreateOperatorKey, DeleteOperatorKey, ReplaceOperatorKey};
 pub use events::OperatorKeyEvent;
-pub use records::{OperatorKey, OperatorKeys};
+pub use records::{OperatorKey, OperatorKeys, OperatorRole};

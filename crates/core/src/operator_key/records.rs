@@ -4,9 +4,20 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Hash, Millis,
+    codec::stored_tags,
     collections::{Record, Table},
     id::OperatorKeyId,
 };
+
+stored_tags! {
+    /// What an operator key may do. A key's role never changes.
+    pub enum OperatorRole {
+        /// Manages the cluster and its organizations.
+        1 => Admin = "admin",
+        /// Can only create backups.
+        2 => Backup = "backup",
+    }
+}
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OperatorKey {
@@ -19,6 +30,7 @@ pub struct OperatorKey {
     pub last_four: String,
     /// When the key was created.
     pub created_at: Millis,
+    pub role: OperatorRole,
 }
 
 impl Record for OperatorKey {

@@ -1,6 +1,11 @@
 //! Operator key tests.
 
-use crate::{operator_key::*, reply::*, testing::world::*, *};
+use crate::{
+    operator_key::*,
+    reply::*,
+    testing::{samples, world::*},
+    *,
+};
 
 const KIND: ResourceKind = ResourceKind::OperatorKey(());
 
@@ -83,4 +88,32 @@ fn invalid_operator_key_commands_are_rejected() {
     }
     let result = world.run_as(OPERATOR, Action::CreateOperatorKey(new_operator(120)));
     assert!(matches!(result, Err(Rejection::TooMany(_))), "{result:?}");
+}
+
+#[test]
+fn a_backup_key_does_not_make_the_last_admin_key_deletable() {
+    let mut world = World::new();
+    world.events(OPERATOR, new_backup_key(2).into());
+
+    let delete_admin = DeleteOperatorKey(op(1)).into();
+    world.rejects("the last admin key", OPERATOR, delete_admin, Rejection::CannotDeleteLast(KIND));
+    assert_eq!(world.events(OPERATOR, DeleteOperatorKey(op(2)).into()), ["operator_key.deleted"]);
+}
+
+#[test]
+fn setup_never_leaves_a_cluster_with_only_a_backup_key() {
+    let replace = ReplaceOperatorKey { lost: op(1), new: new_backup_key(2) };
+    let restore = cluster::Restore { operator_key: new_backup_key(2), ..samples::new_restore(1) };
+
+    for (mut world, action) in [
+        (World { state: State::default() }, Action::from(new_backup_key(2))),
+        (World::new(), replace.into()),
+        (World::new(), restore.into()),
+    ] {
+        let result = world.run_as(SETUP, action);
+        assert_eq!(
+            result,
+            Err(Rejection::forbidden("setup can only create an admin operator key"))
+        );
+    }
 }

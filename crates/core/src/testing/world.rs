@@ -126,7 +126,12 @@ pub fn new_operator(n: u8) -> CreateOperatorKey {
         name: format!("Operator {n}"),
         secret_hash: hash(100 + n),
         last_four: format!("o{n:03}"),
+        role: OperatorRole::Admin,
     }
+}
+
+pub fn new_backup_key(n: u8) -> CreateOperatorKey {
+    CreateOperatorKey { role: OperatorRole::Backup, ..new_operator(n) }
 }
 
 pub fn new_agent(n: u8) -> CreateAgent {

@@ -310,6 +310,19 @@ fn command_needs_exactly_the_permissions_in_its_row() {
 }
 
 #[test]
+fn a_backup_key_can_only_record_a_backup() {
+    let mut world = world();
+    world.events(OPERATOR, new_backup_key(2).into());
+
+    for Row { command, .. } in rows() {
+        let is_backup = matches!(&command, Action::RecordClusterOperation(record)
+            if matches!(record.operation, ClusterOperation::BackupOrdered(_)));
+        let result = check_caller(&world, Actor::Operator(op(2)), &command);
+        assert_eq!((result.is_ok(), is_forbidden(&result)), (is_backup, !is_backup), "{command:?}");
+    }
+}
+
+#[test]
 fn a_test_key_cannot_change_resources_of_the_whole_organization() {
     let world = World::new();
     let mut organization_wide = 0;

@@ -141,6 +141,7 @@ pub(crate) fn an_operator_key() -> OperatorKey {
         secret_hash: hash(2),
         last_four: "abcd".into(),
         created_at: 3,
+        role: OperatorRole::Admin,
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! Authorization is expressed in types. A handler that takes a [`Caller`] runs only for a valid API
 //! key or session with the required permissions. A handler that takes an [`Operator`] runs only for
-//! a valid operator key.
+//! a valid operator key with the admin role.
 
 use std::{fmt::Display, marker::PhantomData, sync::Arc};
 
@@ -55,8 +55,11 @@ pub struct Caller<P, K = Tenant> {
     permission: PhantomData<P>,
 }
 
-/// A caller with a valid operator key.
+/// A caller with a valid operator key that has the admin role.
 pub type Operator = Caller<(), OperatorKeyId>;
+
+/// A caller with a valid operator key that has the admin or the backup role.
+pub struct BackupOperator(pub Operator);
 
 /// A caller with any valid credential. The route filters its response by the caller's permissions.
 pub type AnyCaller = Caller<(), ()>;
@@ -67,10 +70,10 @@ impl<P, K> Caller<P, K> {
     async fn new(
         app: &App,
         parts: &Parts,
+        credential: Credential<'_>,
         needed: Permissions,
         check: impl Fn(&Principal) -> ApiResult<K>,
     ) -> ApiResult<Self> {
-        let credential = credential_of(app, parts)?;
         let mut principal = Principal::authenticate(app, &credential)?;
         principal.count(app, needed, &parts.extensions)?;
         let scope = check(&principal)?;
@@ -324,7 +327,9 @@ impl<P: Requires> FromRequestParts<App> for Caller<P> {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, app: &App) -> ApiResult<Self> {
-        Self::new(app, parts, P::permissions().collect(), require_permissions::<P>).await
+        let credential = credential_of(app, parts)?;
+        Self::new(app, parts, credential, P::permissions().collect(), require_permissions::<P>)
+            .await
     }
 }
 
@@ -332,11 +337,17 @@ impl FromRequestParts<App> for Operator {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, app: &App) -> ApiResult<Self> {
-        Self::new(app, parts, Permissions::all(), |principal| match principal {
-            Principal::Operator(key) => Ok(key.id),
-            other => Err(wrong_kind("an operator key (rai_op_…)", kind_of(other))),
-        })
-        .await
+        let credential = credential_of(app, parts)?;
+        Self::new(app, parts, credential, Permissions::all(), require_operator).await
+    }
+}
+
+impl FromRequestParts<App> for BackupOperator {
+    type Rejection = Problem;
+
+    async fn from_request_parts(parts: &mut Parts, app: &App) -> ApiResult<Self> {
+        let credential = credential_of(app, parts)?.for_backup();
+        Operator::new(app, parts, credential, Permissions::all(), require_operator).await.map(Self)
     }
 }
 
@@ -344,7 +355,8 @@ impl FromRequestParts<App> for AnyCaller {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, app: &App) -> ApiResult<Self> {
-        Self::new(app, parts, Permissions::default(), |_| Ok(())).await
+        let credential = credential_of(app, parts)?;
+        Self::new(app, parts, credential, Permissions::default(), |_| Ok(())).await
     }
 }
 
@@ -360,6 +372,13 @@ fn credential_of<'a>(app: &App, parts: &'a Parts) -> ApiResult<Credential<'a>> {
         cookies::check_proof(&parts.method, &parts.headers)?;
     }
     Ok(credential)
+}
+
+fn require_operator(principal: &Principal) -> ApiResult<OperatorKeyId> {
+    match principal {
+        Principal::Operator(key) => Ok(key.id),
+        other => Err(wrong_kind("an operator key (rai_op_…)", kind_of(other))),
+    }
 }
 
 /// Returns the principal's tenant if it has the permissions `P`.
@@ -451,6 +470,16 @@ pub fn recheck_permitted<P: Requires>(app: &App, headers: &HeaderMap) -> ApiResu
 /// If this node knows that the key is no longer valid.
 pub fn recheck(app: &App, headers: &HeaderMap) -> ApiResult<()> {
     last_known(app, headers).map(drop)
+}
+
+/// Rechecks the key of a [`BackupOperator`].
+///
+/// # Errors
+///
+/// If this node knows that the key is no longer valid.
+pub fn recheck_backup(app: &App, headers: &HeaderMap) -> ApiResult<()> {
+    let credential = Credential::read(app, headers)?.for_backup();
+    Principal::look_up(&app.views.without_lease().state, 0, &credential).map(drop)
 }
 
 /// Checks an operator key against local state without a lease, then applies its rate limit.

@@ -43,6 +43,8 @@ pub struct Credential<'a> {
     /// The SHA-256 of `text`.
     pub hash: Hash,
     pub text: &'a str,
+    /// Whether the request creates a backup. Otherwise, a backup key does not authenticate.
+    pub(super) is_for_backup: bool,
 }
 
 impl<'a> Credential<'a> {
@@ -108,8 +110,13 @@ impl<'a> Credential<'a> {
         Err(invalid_key(format!("This is {other}. To call this API, send an API key (rai_pk_…).")))
     }
 
+    /// Marks the request as one that creates a backup.
+    pub(super) const fn for_backup(self) -> Self {
+        Self { is_for_backup: true, ..self }
+    }
+
     fn new(claim: Claim, text: &'a str) -> Self {
-        Self { claim, hash: Sha256::digest(text).into(), text }
+        Self { claim, hash: Sha256::digest(text).into(), text, is_for_backup: false }
     }
 }
 

@@ -8,7 +8,7 @@ use authrai_core::{
     Actor, Hash, Millis, Party, Permissions, State,
     api_key::ApiKey,
     id::{Environment, OrgId, Tenant},
-    operator_key::OperatorKey,
+    operator_key::{OperatorKey, OperatorRole},
     organization::OrganizationStatus,
     person::Person,
     session::Session,
@@ -23,7 +23,7 @@ use crate::{
     caller_rate::{self, RatedCaller},
     freshness::serving::serve,
     objects::Reader,
-    problem::{Problem, error},
+    problem::{Code, Problem, error},
     request::{client::Client, context::context_of},
 };
 
@@ -71,10 +71,7 @@ impl Principal {
         match credential.claim {
             Claim::ApiKey => authenticate_api_key(state, at, hash),
             Claim::Session(tenant) => authenticate_person(state, at, hash, tenant),
-            Claim::OperatorKey => {
-                let key = state.operator_keys.by_secret(hash).ok_or_else(unknown_key)?;
-                Ok(Self::Operator(Arc::clone(key)))
-            }
+            Claim::OperatorKey => authenticate_operator(state, credential),
         }
     }
 
@@ -188,6 +185,18 @@ fn authenticate_api_key(state: &State, at: Millis, hash: &Hash) -> Result<Princi
         _ if state.api_keys.is_suspended(key.id) => Err(error::api_key_suspended()),
         OrganizationStatus::Deleted => Err(unknown_key()),
         OrganizationStatus::Active => Ok(Principal::ApiKey(Arc::clone(key))),
+    }
+}
+
+/// Checks the role here rather than per route, so that a new route rejects backup keys by default.
+fn authenticate_operator(state: &State, credential: &Credential<'_>) -> Result<Principal, Problem> {
+    let key = state.operator_keys.by_secret(&credential.hash).ok_or_else(unknown_key)?;
+    match key.role {
+        OperatorRole::Backup if !credential.is_for_backup => Err(Code::WRONG_KIND_OF_KEY.problem(
+            "This operator key has the backup role, so it can only create backups. Pass it to \
+             `authrai backup create` in AUTHRAI_OPERATOR_KEY, and use another key for this request.",
+        )),
+        OperatorRole::Admin | OperatorRole::Backup => Ok(Principal::Operator(Arc::clone(key))),
     }
 }
 

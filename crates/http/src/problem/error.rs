@@ -141,6 +141,10 @@ impl From<Rejection> for Problem {
                      to expire."
                 ))
                 .retry_after(LIMIT_RETRY_AFTER_S),
+            Rejection::CannotDeleteLast(ResourceKind::OperatorKey(())) => Code::LAST_ONE.problem(
+                "This is the last operator key with the admin role, and without one all access \
+                 would be lost. Create another one first.",
+            ),
             Rejection::CannotDeleteLast(kind) => Code::LAST_ONE.problem(format!(
                 "This is the last {}, and without one all access would be lost. Create another one \
                  first.",

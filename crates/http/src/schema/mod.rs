@@ -9,7 +9,7 @@ mod formats;
 
 use authrai_audit::Format;
 use authrai_cluster::lease;
-use authrai_core::{limits, upstream, verify};
+use authrai_core::{limits, operator_key, upstream, verify};
 use authrai_node::{
     audit::{
         Order,
@@ -219,6 +219,8 @@ schemas! {
     /// The ID of a trusted issuer, identity, resource, domain, webhook, identity provider or local
     /// person.
     TrustAnchorId = id("tis").pattern(Some("^(tis|idn|res|dom|wh|idp|usr)_[0-7][0-9a-hjkmnp-tv-z]{25}$"));
+    OperatorRole(Word) =
+        words(operator_key::OperatorRole::ALL.map(operator_key::OperatorRole::as_str));
     SigningKeyStatus(Word) = words(SIGNING_KEY_STATUSES);
     AgentId(String) = id("agent");
     TokenId(String) = id("tok");

@@ -6,7 +6,7 @@ use authrai_core::{
     Action, Decide, Millis, Permissions,
     api_key::{ApiKey, CreateApiKey, RotateApiKey},
     id::{ApiKeyId, Environment, OperatorKeyId, OrgId},
-    operator_key::{CreateOperatorKey, OperatorKey},
+    operator_key::{CreateOperatorKey, OperatorKey, OperatorRole},
 };
 use authrai_sys::{
     mint,
@@ -43,9 +43,15 @@ impl NewApiKey {
 }
 
 /// Returns the command that creates an operator key.
-pub fn new_operator_key(name: String, key: KeyHash) -> CreateOperatorKey {
+pub fn new_operator_key(name: String, role: OperatorRole, key: KeyHash) -> CreateOperatorKey {
     let KeyHash { hash: secret_hash, last_four } = key;
-    CreateOperatorKey { id: OperatorKeyId::from_ulid(mint::ulid()), name, secret_hash, last_four }
+    CreateOperatorKey {
+        id: OperatorKeyId::from_ulid(mint::ulid()),
+        name,
+        secret_hash,
+        last_four,
+        role,
+    }
 }
 
 impl Requests {
@@ -93,9 +99,10 @@ impl Requests {
         &self,
         context: RequestContext,
         name: String,
+        role: OperatorRole,
     ) -> ProposalResult<WithSecret<OperatorKey>> {
         let secret = Secret::mint(KeyKind::Operator);
-        let create = new_operator_key(name, KeyHash::of(&secret));
+        let create = new_operator_key(name, role, KeyHash::of(&secret));
         self.propose_with_secret(context, create, &secret).await
     }
 

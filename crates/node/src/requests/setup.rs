@@ -11,7 +11,7 @@ use authrai_core::{
     audit::SetAuditSettings,
     billing::{ChangePlan, Plan, SetPlans},
     id::{Environment, OperatorKeyId, OrgId},
-    operator_key::ReplaceOperatorKey,
+    operator_key::{OperatorRole, ReplaceOperatorKey},
     organization::CreateOrganization,
     person::PersonStatus,
 };
@@ -49,7 +49,7 @@ pub async fn first_operator_key(
 /// Creates the first operator key from its hash, unless the cluster has one.
 pub async fn hashed_operator_key(requests: &Requests, key: &KeyHash) -> Result<(), CommandError> {
     if requests.views().load().state.operator_keys.is_empty() {
-        let create = new_operator_key("first operator".into(), key.clone());
+        let create = new_operator_key("first operator".into(), OperatorRole::Admin, key.clone());
         when_ready(requests.propose(context(), create)).await?;
     }
     Ok(())
@@ -65,7 +65,11 @@ pub async fn replace_operator_key(
 ) -> Result<(), CommandError> {
     let secret = Secret::mint(KeyKind::Operator);
     show(&secret).map_err(CommandError::Failed)?;
-    let new = new_operator_key("replacement of a lost key".into(), KeyHash::of(&secret));
+    let new = new_operator_key(
+        "replacement of a lost key".into(),
+        OperatorRole::Admin,
+        KeyHash::of(&secret),
+    );
     when_ready(requests.propose(context(), ReplaceOperatorKey { lost, new })).await?;
     Ok(())
 }

@@ -8,6 +8,7 @@ pub mod settings;
 pub mod suspension;
 
 use authrai_cluster::{Admission, Handle, MemberStatus, WaitingNode};
+use authrai_core::operator_key::OperatorRole;
 use authrai_http::{
     extract::{Checked, request_body, rules},
     limits,
@@ -457,6 +458,9 @@ request_body! {
     pub struct CreateOperatorKey {
         /// A name that describes the key's purpose.
         required name: String as schema::Name = name,
+        /// The key's role: `admin` (the default), or `backup` to allow only creating backups.
+        omittable role: OperatorRole as schema::OperatorRole =
+            rules::one_of(OperatorRole::ALL, OperatorRole::as_str),
     }
 }
 
@@ -467,6 +471,8 @@ pub struct OperatorKey {
     pub id: schema::OperatorKeyId,
     /// A display name. It does not have to be unique.
     pub name: String,
+    /// An `admin` key manages the cluster. A `backup` key can only create backups.
+    pub role: schema::OperatorRole,
     /// The full key when it is created. Otherwise, only its prefix and last four characters.
     #[schema(format = Password, examples("rai_op_…x7Qz"))]
     pub key: String,
@@ -486,6 +492,7 @@ impl From<&authrai_core::operator_key::OperatorKey> for OperatorKey {
         Self {
             id: schema::OperatorKeyId(key.id.to_string()),
             name: key.name.clone(),
+            role: schema::OperatorRole(key.role.as_str()),
             key: format!("{}…{}", KeyKind::Operator.prefix(), key.last_four),
             created_at: time(key.created_at),
         }

@@ -3024,6 +3024,8 @@ export interface components {
         CreateOperatorKeyParams: {
             /** @description A name that describes the key's purpose. */
             name: string;
+            /** @description The key's role: `admin` (the default), or `backup` to allow only creating backups. */
+            role?: components["schemas"]["OperatorRole"];
         };
         CreateOrganizationApiKeyParams: {
             /** @description The environment that the key gives access to. */
@@ -5049,6 +5051,8 @@ export interface components {
             key: string;
             /** @description A display name. It does not have to be unique. */
             name: string;
+            /** @description An `admin` key manages the cluster. A `backup` key can only create backups. */
+            role: components["schemas"]["OperatorRole"];
         };
         /** @description An audit log event. */
         OperatorKeyCreatedEvent: components["schemas"]["AuditEventBase"] & {
@@ -5064,6 +5068,7 @@ export interface components {
             last_four: string;
             name: string;
             operator_key_id: string;
+            role: string;
         };
         /** @description An audit log event. */
         OperatorKeyDeletedEvent: components["schemas"]["AuditEventBase"] & {
@@ -5111,6 +5116,8 @@ export interface components {
              */
             type: "operator_key.created" | "operator_key.deleted";
         };
+        /** @enum {string} */
+        OperatorRole: "admin" | "backup";
         /** @enum {string} */
         OrderName: "asc" | "desc";
         /** @description A tenant of the cluster, with its own plan, keys, agents and policies. */
@@ -9135,6 +9142,7 @@ export type OperatorKeyData = components['schemas']['OperatorKeyData'];
 export type OperatorKeyDeletedEvent = components['schemas']['OperatorKeyDeletedEvent'];
 export type OperatorKeyList = components['schemas']['OperatorKeyList'];
 export type OperatorKeyMessage = components['schemas']['OperatorKeyMessage'];
+export type OperatorRole = components['schemas']['OperatorRole'];
 export type OrderName = components['schemas']['OrderName'];
 export type Organization = components['schemas']['Organization'];
 export type OrganizationActivatedEvent = components['schemas']['OrganizationActivatedEvent'];

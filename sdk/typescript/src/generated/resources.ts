@@ -571,6 +571,8 @@ export class Cluster extends Resource {
    * Webhook secrets in the backup are encrypted, and the key file that decrypts them is not
    * included, so keep a separate copy of it. Private signing keys are never backed up.
    *
+   * This is the only operation that accepts an operator key with the `backup` role.
+   *
    * Fails with 409 `conflict` on a learner, which cannot record the backup in the audit log.
    */
   backUp(options?: RequestOptions): Promise<Response> {
@@ -605,7 +607,7 @@ export class Cluster extends Resource {
    * Permanently deletes an operator key. Once this request has succeeded, every node rejects it. API
    * keys and operator keys that it created remain valid.
    *
-   * Fails with 409 `last_one` if it is the only operator key.
+   * Fails with 409 `last_one` if it is the only operator key with the `admin` role.
    */
   deleteOperatorKey(id: string, options?: RequestOptions): Promise<m.Deleted> {
     return this.api.call({ method: "DELETE", path: "/v1/cluster/operator-keys/{id}", retry: "always", ids: [id] }, options);

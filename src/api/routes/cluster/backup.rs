@@ -9,7 +9,10 @@ use authrai_cluster::{
 use authrai_core::{cluster::ClusterOperation, collections::Span};
 use authrai_http::{
     app::App,
-    auth::{Operator, caller::recheck},
+    auth::{
+        Operator,
+        caller::{BackupOperator, recheck_backup},
+    },
     extract::{Json, List, Page, Query, Reply, WriteResult},
     problem::{ApiResult, Code, ProblemBody, error::shutting_down},
     schema,
@@ -45,6 +48,8 @@ pub(crate) fn router() -> Routes {
 /// Webhook secrets in the backup are encrypted, and the key file that decrypts them is not
 /// included, so keep a separate copy of it. Private signing keys are never backed up.
 ///
+/// This is the only operation that accepts an operator key with the `backup` role.
+///
 /// Fails with 409 `conflict` on a learner, which cannot record the backup in the audit log.
 #[utoipa::path(
     get, path = "/v1/cluster/backup", tag = "Cluster", operation_id = "backUpCluster",
@@ -58,7 +63,10 @@ pub(crate) fn router() -> Routes {
     ),
     security(("operator_key" = [])),
 )]
-async fn back_up(operator: Operator, presented: HeaderMap) -> ApiResult<Response> {
+async fn back_up(
+    BackupOperator(operator): BackupOperator,
+    presented: HeaderMap,
+) -> ApiResult<Response> {
     let app = &operator.app;
     if !app.voter {
         let detail = "This node is a learner, so it cannot record a backup in the audit log. No \
@@ -111,7 +119,7 @@ fn chunks(
             chunk = backup.next() => chunk?.map_err(|BackupAborted(why)| io::Error::other(why)),
             () = app.stopping.cancelled() => Err(io::Error::other("the node is shutting down")),
         };
-        let chunk = match recheck(&app, &presented) {
+        let chunk = match recheck_backup(&app, &presented) {
             Ok(()) => chunk.map(Bytes::from),
             Err(_) => Err(io::Error::other("the operator's key was deleted")),
         };

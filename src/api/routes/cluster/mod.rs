@@ -14,7 +14,7 @@ use authrai_core::{
     cluster::ClusterOperation,
     collections::Span,
     id::{OperatorKeyId, SigningKeyId},
-    operator_key::DeleteOperatorKey,
+    operator_key::{DeleteOperatorKey, OperatorRole},
 };
 use authrai_http::{
     auth::{Operator, caller::recheck, observer::Observer},
@@ -340,10 +340,11 @@ async fn revoke_key(operator: Operator, Id(kid): Id<SigningKeyId>) -> WriteResul
 )]
 async fn create_operator_key(
     operator: Operator,
-    Json(CreateOperatorKey { name }): Json<CreateOperatorKey>,
+    Json(CreateOperatorKey { name, role }): Json<CreateOperatorKey>,
 ) -> WriteResult<OperatorKey> {
+    let role = role.unwrap_or(OperatorRole::Admin);
     let context = operator.idempotent_context();
-    let completed = operator.app.requests.create_operator_key(context, name).await?;
+    let completed = operator.app.requests.create_operator_key(context, name, role).await?;
     Ok(Reply::created(completed.map(OperatorKey::from)))
 }
 
@@ -370,7 +371,7 @@ async fn list_operator_keys(
 /// Permanently deletes an operator key. Once this request has succeeded, every node rejects it. API
 /// keys and operator keys that it created remain valid.
 ///
-/// Fails with 409 `last_one` if it is the only operator key.
+/// Fails with 409 `last_one` if it is the only operator key with the `admin` role.
 #[utoipa::path(
     delete, path = "/v1/cluster/operator-keys/{id}", tag = "Cluster",
     operation_id = "deleteOperatorKey",

@@ -218,7 +218,7 @@ pub const OPERATIONS: &[Operation] = operations! {
     cluster "revoke-key" revokeSigningKey [];
     cluster "rotate-key-file" rotateKeyFile [];
     cluster "rotate-log-key" rotateLogKey [];
-    cluster "operator-keys" listOperatorKeys [name key created_at id];
+    cluster "operator-keys" listOperatorKeys [name role key created_at id];
     cluster "create-operator-key" createOperatorKey ("name") [];
     cluster "delete-operator-key" deleteOperatorKey [];
 };

@@ -844,6 +844,8 @@ class AsyncCluster(_Resource):
         Webhook secrets in the backup are encrypted, and the key file that decrypts them is not
         included, so keep a separate copy of it. Private signing keys are never backed up.
 
+        This is the only operation that accepts an operator key with the `backup` role.
+
         Fails with 409 `conflict` on a learner, which cannot record the backup in the audit log.
 
         Args:
@@ -872,6 +874,7 @@ class AsyncCluster(_Resource):
 
         Args:
             name: A name that describes the key's purpose.
+            role: The key's role: `admin` (the default), or `backup` to allow only creating backups.
             idempotency_key: Makes the call safe to retry for 24 hours. Defaults to a random key.
             timeout: Replaces the client's deadline, in seconds.
         """
@@ -883,7 +886,7 @@ class AsyncCluster(_Resource):
         Permanently deletes an operator key. Once this request has succeeded, every node rejects it. API
         keys and operator keys that it created remain valid.
 
-        Fails with 409 `last_one` if it is the only operator key.
+        Fails with 409 `last_one` if it is the only operator key with the `admin` role.
 
         Args:
             id: The operator key's ID.

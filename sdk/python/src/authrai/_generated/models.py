@@ -1248,25 +1248,13 @@ class NotReplayed(Model):
     """Denials beyond a requester's audit budget, which were counted without their details."""
 
 
-class OperatorKey(Model):
-    """A credential for managing the cluster and its organizations."""
-
-    created_at: datetime
-    """When the key was created."""
-    id: str
-    """The operator key's unique identifier."""
-    key: str = Field(..., repr=False)
-    """The full key when it is created. Otherwise, only its prefix and last four characters."""
-    name: str
-    """A display name. It does not have to be unique."""
-
-
 class OperatorKeyData(Model):
     """An operator key, without its secret."""
 
     last_four: str
     name: str
     operator_key_id: str
+    role: str
 
 
 class OperatorKeyDeletedEvent(AuditEventBase):
@@ -1277,34 +1265,7 @@ class OperatorKeyDeletedEvent(AuditEventBase):
     """The name of the event."""
 
 
-class OperatorKeyList(Model):
-    """One page of a list."""
-
-    data: list[OperatorKey]
-    """The results, newest first."""
-    has_more: bool
-    """Whether there may be more results after this page."""
-    limit: int
-    """
-    The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
-    MiB.
-    """
-    names: Names
-    """Display names of the objects referenced in the results."""
-    next_starting_after: str | None
-    """
-    Pass this as `starting_after`, with the same filters and no `offset`, to get the next page.
-    Null on the last page.
-    """
-    offset: int
-    """The `offset` that was applied."""
-    searched: int | None = None
-    """
-    The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-    Omitted if both are exact.
-    """
-    total: int
-    """The total number of results across all pages."""
+OperatorRole = TypeAliasType("OperatorRole", Literal["admin", "backup"] | str)
 
 
 class OrganizationCreatedData(Model):
@@ -5118,12 +5079,57 @@ class NodeMessage(WebhookMessageBase):
     """The name of the event."""
 
 
+class OperatorKey(Model):
+    """A credential for managing the cluster and its organizations."""
+
+    created_at: datetime
+    """When the key was created."""
+    id: str
+    """The operator key's unique identifier."""
+    key: str = Field(..., repr=False)
+    """The full key when it is created. Otherwise, only its prefix and last four characters."""
+    name: str
+    """A display name. It does not have to be unique."""
+    role: OperatorRole
+    """An `admin` key manages the cluster. A `backup` key can only create backups."""
+
+
 class OperatorKeyCreatedEvent(AuditEventBase):
     """An audit log event."""
 
     data: OperatorKeyData
     event: Literal["operator_key.created"]
     """The name of the event."""
+
+
+class OperatorKeyList(Model):
+    """One page of a list."""
+
+    data: list[OperatorKey]
+    """The results, newest first."""
+    has_more: bool
+    """Whether there may be more results after this page."""
+    limit: int
+    """
+    The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
+    MiB.
+    """
+    names: Names
+    """Display names of the objects referenced in the results."""
+    next_starting_after: str | None
+    """
+    Pass this as `starting_after`, with the same filters and no `offset`, to get the next page.
+    Null on the last page.
+    """
+    offset: int
+    """The `offset` that was applied."""
+    searched: int | None = None
+    """
+    The number of items scanned to compute `total` or `offset`, if the scan stopped early.
+    Omitted if both are exact.
+    """
+    total: int
+    """The total number of results across all pages."""
 
 
 class OperatorKeyMessage(WebhookMessageBase):

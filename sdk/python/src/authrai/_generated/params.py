@@ -94,11 +94,6 @@ class CreateDomainParams(TypedDict):
     """
 
 
-class CreateOperatorKeyParams(TypedDict):
-    name: str
-    """A name that describes the key's purpose."""
-
-
 class CreateOrganizationParams(TypedDict):
     name: str
     """A display name. It does not have to be unique."""
@@ -641,6 +636,9 @@ class OffboardPersonParams(TypedDict):
     Whether to also suspend everything in `secrets_seen` that can be suspended, and revoke the
     tokens that the person requested. Requires all permissions. Defaults to false.
     """
+
+
+OperatorRole: TypeAlias = Literal["admin", "backup"]
 
 
 OrderName: TypeAlias = Literal["asc", "desc"]
@@ -1798,6 +1796,13 @@ class CreateIdentityProviderParams(TypedDict):
     The claim that identifies a person: `sub`, or `oid`, which is the default for Entra.
     Cannot be changed later.
     """
+
+
+class CreateOperatorKeyParams(TypedDict):
+    name: str
+    """A name that describes the key's purpose."""
+    role: NotRequired[OperatorRole]
+    """The key's role: `admin` (the default), or `backup` to allow only creating backups."""
 
 
 class CreateOrganizationApiKeyParams(TypedDict):
