@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::io::{self, Seek};
+use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 
 use authrai_cli::{
@@ -10,13 +11,17 @@ use authrai_cli::{
     progress,
     remote::{Client, Request},
 };
-use authrai_cluster::backup::{Contents, check_frames};
+use authrai_cluster::backup::{self, Contents};
 use authrai_core::rfc3339;
 use authrai_net::outbound::fault;
+use authrai_node::machine::AuthMachine;
+use authrai_sys::clock;
 use clap::Args;
-use tempfile::NamedTempFile;
 
-use super::offline::{shown_gaps, shown_size};
+use super::{
+    directory,
+    offline::{shown_gaps, shown_size},
+};
 use crate::commands::{
     cluster::operator::{Target, connect},
     run::serve::SkipEntries,
@@ -27,12 +32,15 @@ use crate::commands::{
 #[derive(Debug, Args)]
 #[command(mut_arg("entries", |skip| skip.requires("data_dir")))]
 pub struct Create {
-    /// File to write
+    /// File to write, or with --keep, an existing directory
     #[arg(value_parser = new_file())]
     file: PathBuf,
     /// Overwrite the file if it exists
     #[arg(long)]
     force: bool,
+    /// Write a timestamped file in the directory, and keep only the newest COUNT backups there
+    #[arg(long, value_name = "COUNT", conflicts_with = "force")]
+    keep: Option<NonZeroUsize>,
     #[command(flatten)]
     target: Target,
     /// Read a stopped node's data directory instead; needs no quorum or operator key
@@ -45,39 +53,53 @@ pub struct Create {
     skip: SkipEntries,
 }
 
-/// Writes the backup to a temporary file, verifies its frames, and renames it into place.
+/// Writes the backup to a temporary file, verifies it, and renames it into place.
 ///
 /// # Errors
 /// If the backup is incomplete or the file cannot be written.
 pub async fn run(create: Create) -> Result<(), Failure> {
-    let Create { file, force, target, data_dir, allow_damage, skip } = create;
-    if !force && file.exists() {
-        return Err(exists_already(&file));
-    }
+    let Create { file: path, force, keep, target, data_dir, allow_damage, skip } = create;
+    let folder = if keep.is_some() {
+        directory::remove_abandoned_drafts(&path)?;
+        path.as_path()
+    } else if !force && path.exists() {
+        return Err(exists_already(&path));
+    } else {
+        folder_of(&path)
+    };
 
-    let folder = folder_of(&file);
-    let write_failed = |error: io::Error| cannot_write(&file, &error);
-    // Readable only by the owner, and deleted on error.
-    let mut draft = NamedTempFile::new_in(folder).map_err(write_failed)?;
+    let write_failed = |error: io::Error| cannot_write(&path, &error);
+    let mut draft = directory::new_draft(folder).map_err(write_failed)?;
     let mut summary = String::new();
     if let Some(data_dir) = data_dir {
         let stopped = Stopped::open(&data_dir, folder, skip.entries)?;
-        write_stopped(&stopped, allow_damage, draft.as_file_mut(), &file)?;
+        write_stopped(&stopped, allow_damage, draft.as_file_mut(), &path)?;
         summary = stopped.summary() + "\n";
     } else {
-        download_backup(&connect(&target)?, draft.as_file_mut(), &file).await?;
+        download_backup(&connect(&target)?, draft.as_file_mut(), &path).await?;
     }
 
     draft.as_file().sync_all().map_err(write_failed)?;
-    let contents = verify_draft(draft.as_file_mut(), &file)?;
+    let contents = verify_draft(draft.as_file_mut(), &path)?;
+    let file = if keep.is_some() {
+        verify_restorable(draft.as_file_mut(), &path)?;
+        folder.join(directory::file_name(clock::now_ms(), &contents.origin.cluster_hex()))
+    } else {
+        path.clone()
+    };
+
     let persisted = if force { draft.persist(&file) } else { draft.persist_noclobber(&file) };
     persisted.map_err(|error| match error.error.kind() {
         io::ErrorKind::AlreadyExists => exists_already(&file),
         _ => write_failed(error.error),
     })?;
     File::open(folder).and_then(|folder| folder.sync_all()).map_err(write_failed)?;
+    print(&report(&file, &contents, &summary))?;
 
-    print(&report(&file, &contents, &summary))
+    if let Some(keep) = keep {
+        directory::prune(&file, keep)?;
+    }
+    Ok(())
 }
 
 /// Backs up a stopped node. Corrupt data requires `--allow-damage`, because another node may have
@@ -139,11 +161,20 @@ fn interrupted(error: &reqwest::Error) -> Failure {
 /// which would leave the file truncated.
 fn verify_draft(draft: &mut File, file: &Path) -> Result<Contents, Failure> {
     draft.rewind().map_err(|error| cannot_write(file, &error))?;
-    check_frames(buffered(draft)).map_err(|error| {
+    backup::check_frames(buffered(draft)).map_err(|error| {
         Failure::new(
             Exit::Data,
             format!("the downloaded backup is incomplete: {error}. Nothing was written; try again"),
         )
+    })
+}
+
+/// Runs the checks of `authrai backup verify`, so that a bad backup never displaces a good one.
+fn verify_restorable(draft: &mut File, file: &Path) -> Result<(), Failure> {
+    draft.rewind().map_err(|error| cannot_write(file, &error))?;
+    backup::check(buffered(draft), &mut AuthMachine::default()).map(drop).map_err(|error| {
+        let remedy = "It was discarded, and older backups were kept. Try another node";
+        Failure::new(Exit::Data, format!("the new backup cannot be restored: {error}. {remedy}"))
     })
 }
 

@@ -1,6 +1,7 @@
 //! `authrai backup`: backs up a cluster to a single file, and restores it as a new cluster.
 
 mod create;
+mod directory;
 mod lift;
 mod offline;
 
@@ -20,6 +21,10 @@ Uses the operator key from AUTHRAI_OPERATOR_KEY or `authrai login`. Any node can
 backup, and the cluster keeps accepting writes. The file contains every write acknowledged before \
 the command started. It does not contain the key file: keep a separate copy of secrets.key_file.
 
+For scheduled backups, use a key from `authrai cluster create-operator-key NAME --role backup`, \
+which can do nothing else. With --keep, the new backup is fully verified before older backups of \
+the same cluster are deleted, which needs as much memory as a node needs for the state.
+
 With --data-dir, backs up everything on one stopped node without modifying the directory. Use this \
 to recover a cluster that has permanently lost its quorum: see docs/runbooks/lost-quorum.md.")]
     Create(create::Create),
@@ -30,7 +35,7 @@ corruption it finds. Needs as much memory as a node needs for the state.
 
 Exit codes: 0 intact, 1 not intact, 66 the file cannot be read.")]
     Verify {
-        /// The backup file
+        /// The backup file, or a directory from `create --keep` to use its newest backup
         file: PathBuf,
     },
     /// Create a new cluster from a backup, in an empty data directory
@@ -42,7 +47,7 @@ Revocations made after the backup are lost. To be safe, the old cluster's tokens
 stop working, and API keys, agents and trust anchors are suspended until you run \
 `authrai backup lift`.")]
     Restore {
-        /// The backup file
+        /// The backup file, or a directory from `create --keep` to use its newest backup
         file: PathBuf,
         /// Restore without the old key file; its secrets are lost, and the audit log gets a new key
         #[arg(long)]
@@ -71,9 +76,9 @@ state at the time of the backup, so first redo any later revocations and deletio
 pub fn run(command: Command) -> Result<(), Failure> {
     match command {
         Command::Create(args) => block_on(create::run(args)),
-        Command::Verify { file } => offline::verify(&file),
+        Command::Verify { file } => offline::verify(&directory::resolve(file)?),
         Command::Restore { file, key_file_lost, node } => {
-            offline::restore(&file, key_file_lost, node)
+            offline::restore(&directory::resolve(file)?, key_file_lost, node)
         }
         Command::Suspended(args) => block_on(lift::suspended(args)),
         Command::Lift { selection, target } => block_on(lift::run(selection, target)),
