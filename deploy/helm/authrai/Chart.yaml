@@ -4,5 +4,6 @@ description: A self-hosted, clustered identity and token service for AI agents
 type: application
 version: 0.1.0
 appVersion: 0.1.0
-# A node reads its id from the pod index label.
-kubeVersion: ">=1.28.0-0"
+keywords: [identity, oauth, mcp, agents]
+# The scaling policy is a ValidatingAdmissionPolicy.
+kubeVersion: ">=1.30.0-0"

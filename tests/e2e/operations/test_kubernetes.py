@@ -13,10 +13,11 @@ import requests
 import yaml
 
 from support.deployment.control_plane import DEADLINE_S, PROGRAMS, ControlPlane, needs_kubernetes, until
-from support.deployment.kubelet import MACHINES, Kubelet
+from support.deployment.kubelet import ASSIGNED_IDS, MACHINES, Kubelet
 from support.gateway.gateways import SECRET, Client, Gateway, tool_text
 from support.harness import ROOT, TIMEOUT_S, Node
 from support.servers.recording_upstream import RecordingUpstream, tool
+from support.terminal import fences
 from support.terminal.programs import DOCS
 
 pytestmark = [pytest.mark.nightly, needs_kubernetes]
@@ -35,8 +36,8 @@ authrai() {
 
 def steps(heading, page="kubernetes.md"):
     """Returns the `sh` blocks under a heading."""
-    section = re.search(rf"^#+ {heading}\n(.*?)^#+ ", (DOCS / page).read_text(), re.MULTILINE | re.DOTALL)[1]
-    return re.findall(r"^```sh\n(.*?)^```", section, re.MULTILINE | re.DOTALL)
+    section = re.search(rf"^#+ {heading}\n(.*?)(^#+ |\Z)", (DOCS / page).read_text(), re.MULTILINE | re.DOTALL)[1]
+    return [step.text for step in fences.steps(section)]
 
 
 @pytest.fixture(scope="module")
@@ -201,7 +202,7 @@ def test_the_cluster_outlives_its_release_and_its_volumes_grow(reader):
     reader.run("helm uninstall authrai; kubectl delete pods --all")
     reader.run(steps("Install")[0][steps("Install")[0].index("helm install") :])
     pods = dict(reader.kubelet.pods)
-    reader.rejects(f"{UPGRADE} --set voters.storage.size=50Gi", "cannot change voters.storage in place")
+    reader.rejects(f"{UPGRADE} --set voters.storage.size=50Gi", "updates to statefulset spec")
     reader.follow("Grow the volumes")
     assert reader.verifies(token, VOTERS) and reader.kubelet.pods == pods
     assert not any(reader.kubelet.pod(name).is_deleted for name in VOTERS)
@@ -218,11 +219,12 @@ def test_learners_come_and_go_without_the_voters_secrets(reader):
     assert [it.name for it in (reader.folder / "certs").glob("*.key") if it.read_bytes() in seen] == ["node-101.key"]
 
     reader.rejects(f"{UPGRADE} --set learners.replicas=1", "each id below 102, then set learners.firstId=102")
+    reader.rejects(f"{UPGRADE} --set learners.replicas=0", "then set learners.firstId=103")
+    assert reader.get("statefulset authrai-learner")["spec"]["replicas"] == 2
     reader.follow("Remove learners")
     reader.wait_for_members([1, 2, 3], [102])
     reader.run(f"authrai cluster remove 102 --yes; {UPGRADE} --wait --set learners.firstId=103,learners.replicas=0")
     reader.rejects(f"{UPGRADE} --set learners.firstId=101,learners.replicas=2", "Set learners.firstId=103")
-    reader.rejects(f"{UPGRADE} --set learners.replicas=1", "authrai-learners lacks node-103.pem, node-103.key")
     again = steps("Add learners")[0].replace("{101..102}", "103").replace("102", "103").replace("=2", "=1")
     reader.run(f"kubectl delete secret authrai-learners\n{again}")
     reader.wait_for_members([1, 2, 3], [103])
@@ -248,16 +250,18 @@ def test_voters_are_added_above_and_removed_from_below(reader):
 def test_a_new_cluster_is_restored_from(reader, source):
     reader.install()
     reader.call("POST", "/v1/agents", {"name": "before", "owner": "tests"})
-    assert "monday.backup: intact" in reader.follow("Backups")
+    assert ".backup: a backup of cluster" in reader.follow("Backups")
+    stored_key = "$(kubectl get secret authrai-backup -o jsonpath={.data.key} | base64 -d)"
+    reader.rejects(f"AUTHRAI_OPERATOR_KEY={stored_key} authrai cluster status --url {reader.node.url}", "backup role")
     agent = reader.call("POST", "/v1/agents", {"name": "after", "owner": "tests"})
     reader.call("GET", f"/v1/agents/{agent['id']}", url=reader.kubelet.pod("authrai-1").url("http"))
-    reader.rejects(f"{UPGRADE} --set restore.file=monday.backup", "Restore into a new release")
+    reader.rejects(f"{UPGRADE} --set restore.file=latest", "cannot be imported into the current release")
 
     restore, start, suspended = steps("Restore")
     if source == "survivor":
         lose_two_disks(reader)
         values = re.search(r"`(restore.file=\S+)`", (DOCS / "kubernetes.md").read_text())[1]
-        restore = restore.replace("restore.file=monday.backup", values)
+        restore = restore.replace("restore.file=latest", values)
     reader.node.operator_key = re.search(r"rai_op_[\w-]+", reader.run(restore))[0]
     reader.run(start + suspended.replace("rai_op_…", reader.node.operator_key) + "authrai backup lift --all")
     reader.wait_for_members([4, 5, 6])
@@ -309,25 +313,62 @@ def test_the_ingress_and_the_monitors_select_the_nodes(reader):
     assert json.loads(dashboard) == json.loads((ROOT / "deploy/grafana/authrai.json").read_text())
 
 
-def test_an_install_with_the_wrong_secrets_is_rejected(reader):
-    certs, secret, install = steps("Install")[0].replace("\\\n", "").splitlines()
-    reader.rejects(install, "The Secret authrai-voters lacks ca.pem, secrets.key, operator.hash, node-1.pem")
-    reader.run(f"{certs}\nkubectl create secret generic authrai-voters --from-file=certs")
-    for file in ("ca.key", "operator.key"):
-        reader.rejects(install, f"The voters must not have {file}")
-    reader.run(f"kubectl delete secret authrai-voters\n{secret}\n{secret.replace('-voters', '-learners')}")
-    for file in ("secrets.key", "node-1.key"):
-        reader.rejects(install, f"The learners must not have {file}")
-    reader.rejects(f"{install} --set voters.replicas=1,voters.pending=2", "would wait forever")
-    assert reader.get("statefulsets")["items"] == []
+def test_a_renamed_release_runs_and_backs_up_as_openshifts_arbitrary_user(reader):
+    values = "global.openshift=true,fullnameOverride=idp,existingSecret=authrai-voters,service.port=8000"
+    reader.address = reader.kubelet.address_of("idp", 8000)
+    reader.install(
+        f"--set {values},clusterDomain=cluster.local,backup.existingSecret=authrai-backup"
+        " --set config.peers.round_trip_max_ms=300"
+    )
+    assert reader.verifies(reader.token(), ["idp-1", "idp-2", "idp-3"])
+
+    backups = "".join(steps("Backups")).replace("cronjob/authrai", "cronjob/idp")
+    assert ".backup: a backup of cluster" in reader.run(backups)
+    assert all(pod.ids.items() >= ASSIGNED_IDS.items() for pod in reader.kubelet.pods.values())
+
+
+def test_unsafe_scaling_is_rejected_when_helm_only_renders(reader):
+    def sync(values):
+        # No machine matches the selector, so no pod starts, and no rollout finishes.
+        base = "image.repository=authrai,publicUrl=https://a.test,nodeSelector.pool=none,scalingPolicy.create=false"
+        running = "voters.firstId=3,voters.replicas=5,learners.firstId=102,learners.replicas=2"
+        return f"helm template authrai authrai-0.1.0.tgz --set {base},{running},{values} | kubectl apply -f -"
+
+    reader.follow("The scaling policy", CHART / "README.md")
+    reader.run(sync("voters.pending=0"))
+    scale = "kubectl scale statefulset authrai --replicas=1 --dry-run=server"
+    until(lambda: "Change the chart's values" in reader.attempt(scale).stdout, "the policy")
+    reader.rejects("""kubectl patch statefulset authrai -p '{"spec":{"replicas":1}}'""", "Change the chart's values")
+
+    for values, message in {
+        "voters.replicas=3": "each id below 5, then set voters.firstId=5",
+        "voters.replicas=7": "First upgrade with voters.pending=2",
+        "voters.firstId=1,voters.replicas=7": "Set voters.firstId=3",
+        "voters.firstId=8": "Adding and removing voters at once",
+        "voters.firstId=7,voters.replicas=1": "Stopping a majority",
+        "learners.replicas=1": "then set learners.firstId=103",
+        "learners.firstId=101,learners.replicas=0": "Set learners.firstId=102",
+        "restore.file=latest,backup.claim=backups": "Restore into a new release",
+    }.items():
+        reader.rejects(sync(values), message)
+    specs = [item["spec"] for item in reader.get("statefulsets")["items"]]
+    assert [(spec["ordinals"]["start"], spec["replicas"]) for spec in specs] == [(3, 5), (102, 2)]
+
+    reader.run(sync("voters.pending=2"))
+    reader.rejects(sync("voters.replicas=7"), "wait for the rollout")
+    reader.run(sync("voters.firstId=5,voters.replicas=3"))
+
+    # The README's way to override the policy.
+    reader.run("kubectl delete statefulsets --all --cascade=orphan")
+    reader.run(sync("voters.firstId=1"))
 
 
 @pytest.mark.parametrize("restore", ["", "saved.backup"])
 def test_the_api_server_accepts_every_option_under_strict_validation(reader, restore):
     values = Path(__file__).with_name("chart-values.yaml")
-    # The longest name that the chart allows, which makes the CronJobs' names as long as Kubernetes allows.
-    render = f"helm template {'a' * 26} authrai-0.1.0.tgz -n {reader.kubelet.namespace} -f {values}"
+    # The longest name that the chart allows, which makes the learners' revision label as long as Kubernetes allows.
+    render = f"helm template {'a' * 36} authrai-0.1.0.tgz -n {reader.kubelet.namespace} -f {values}"
     created = reader.run(
         f"{render} --set restore.file={restore} | kubectl create --validate=strict --dry-run=server -f -"
     )
-    assert ("job.batch/" in created, "statefulset.apps/" in created) == (True, not restore)
+    assert ("-restore created" in created, "cronjob.batch/" in created) == (bool(restore), not restore)

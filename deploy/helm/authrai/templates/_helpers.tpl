@@ -1,7 +1,23 @@
-{{/* Templates that take a list expect the root context first. */}}
+{{/* Names, metadata and shared objects. Templates that take a list expect the root context first. */}}
+
+{{/* As a subchart, .Chart.Name is the alias, which may have capitals. */}}
+{{- define "authrai.appName" -}}
+{{ .Values.nameOverride | default .Chart.Name | lower }}
+{{- end }}
 
 {{- define "authrai.name" -}}
-{{ .Release.Name }}{{ if not (contains "authrai" .Release.Name) }}-authrai{{ end }}
+{{- $app := include "authrai.appName" . }}
+{{- $derived := contains $app .Release.Name | ternary .Release.Name (print .Release.Name "-" $app) }}
+{{- .Values.fullnameOverride | default $derived }}
+{{- end }}
+
+{{- define "authrai.namespace" -}}
+{{ .Values.namespaceOverride | default .Release.Namespace }}
+{{- end }}
+
+{{/* What follows a Service's name in its DNS name. */}}
+{{- define "authrai.domain" -}}
+{{ with .Values.clusterDomain }}.{{ include "authrai.namespace" $ }}.svc.{{ . }}{{ end }}
 {{- end }}
 
 {{/* The name of a component's workload and Service. Takes (list $ COMPONENT). */}}
@@ -9,105 +25,70 @@
 {{ include "authrai.name" (first .) }}{{ if ne (last .) "voter" }}-{{ last . }}{{ end }}
 {{- end }}
 
-{{/* Selectors and claim templates are immutable, so these labels must never change. Takes (list $ COMPONENT). */}}
-{{- define "authrai.selector" -}}
-app.kubernetes.io/name: authrai
-app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}
-app.kubernetes.io/component: {{ last . }}
+{{/* Takes (list $ SECTION), where SECTION is voters, learners, gateway or backup. */}}
+{{- define "authrai.secretName" -}}
+{{- $root := first . }}
+{{- $section := last . }}
+{{- $values := eq $section "voters" | ternary $root.Values (get $root.Values $section) }}
+{{- $values.existingSecret | default (print (include "authrai.name" $root) "-" $section) }}
+{{- end }}
+
+{{- define "authrai.serviceAccountName" -}}
+{{- $account := .Values.serviceAccount }}
+{{- $account.name | default ($account.create | ternary (include "authrai.name" .) "default") }}
+{{- end }}
+
+{{/* Selectors are immutable, so these labels must never change. */}}
+{{- define "authrai.releaseSelector" -}}
+app.kubernetes.io/name: {{ include "authrai.appName" . | quote }}
+app.kubernetes.io/instance: {{ quote .Release.Name }}
 {{- end }}
 
 {{/* Takes (list $ COMPONENT). */}}
-{{- define "authrai.labels" -}}
-{{ include "authrai.selector" . }}
-{{- with first . }}
-app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
-app.kubernetes.io/managed-by: {{ .Release.Service }}
-helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version | replace "+" "_" }}
-{{- end }}
-{{- end }}
-
-{{/* Takes (list $ NAME COMPONENT). */}}
-{{- define "authrai.metadata" -}}
-name: {{ index . 1 }}
-namespace: {{ (first .).Release.Namespace | quote }}
-labels: {{- include "authrai.labels" (list (first .) (last .)) | nindent 2 }}
+{{- define "authrai.selector" -}}
+{{ include "authrai.releaseSelector" (first .) }}
+app.kubernetes.io/component: {{ last . }}
 {{- end }}
 
 {{/* A label selector, in which the component `nodes` means voters and learners. Takes (list $ COMPONENT). */}}
 {{- define "authrai.podsOf" -}}
-matchLabels:
-  app.kubernetes.io/name: authrai
-  app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}
+matchLabels: {{- include "authrai.releaseSelector" (first .) | nindent 2 }}
 matchExpressions:
   - key: app.kubernetes.io/component
     operator: In
     values: [{{ eq (last .) "nodes" | ternary "voter, learner" (last .) }}]
 {{- end }}
 
-{{/* A pod template up to its containers. Takes (list $ COMPONENT VALUES). */}}
-{{- define "authrai.pod" -}}
+{{/*
+Omits versions, so that a new chart does not restart unchanged pods. Takes (list $ COMPONENT EXTRA), where EXTRA may
+have `labels` and `annotations`.
+*/}}
+{{- define "authrai.templateMetadata" -}}
+{{- $values := (first .).Values }}
+{{- $extra := last . }}
+{{- $labels := include "authrai.selector" (initial .) | fromYaml }}
+{{- range list $extra.labels $values.commonLabels ($values.global).commonLabels | compact }}
+{{- $labels = merge $labels . }}
+{{- end -}}
+labels: {{- toYaml $labels | nindent 2 }}
+{{- with merge (dict) ($extra.annotations | default dict) ($values.commonAnnotations | default dict) }}
+annotations: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end }}
+
+{{/* Takes (list $ NAME COMPONENT), and optionally EXTRA as above. */}}
+{{- define "authrai.metadata" -}}
 {{- $root := first . }}
-{{- $component := index . 1 }}
-{{- $values := last . -}}
-metadata:
-  labels:
-    {{- include "authrai.selector" (list $root $component) | nindent 4 }}
-    {{- with $values.podLabels }}{{ toYaml . | nindent 4 }}{{ end }}
-  {{- with $values.podAnnotations }}
-  annotations: {{- toYaml . | nindent 4 }}
-  {{- end }}
-spec:
-  automountServiceAccountToken: false
-  enableServiceLinks: false
-  securityContext:
-    runAsNonRoot: true
-    runAsUser: 10001
-    runAsGroup: 10001
-    fsGroup: 10001
-    # Otherwise, every start makes every file on the volume accessible to the group.
-    fsGroupChangePolicy: OnRootMismatch
-    seccompProfile: { type: RuntimeDefault }
-  {{- with $root.Values.image.pullSecrets }}
-  imagePullSecrets:
-    {{- range . }}
-    - name: {{ quote . }}
-    {{- end }}
-  {{- end }}
-  {{- range $key := list "nodeSelector" "tolerations" "affinity" "priorityClassName" "serviceAccountName" }}
-  {{- with get $values $key }}
-  {{ $key }}: {{ toJson . }}
-  {{- end }}
-  {{- end }}
-{{- end }}
-
-{{/* Spreads pods over machines, and if possible over zones. Takes (list $ COMPONENT). */}}
-{{- define "authrai.spread" -}}
-topologySpreadConstraints:
-  - topologyKey: kubernetes.io/hostname
-    maxSkew: 1
-    whenUnsatisfiable: {{ eq (last .) "voter" | ternary "DoNotSchedule" "ScheduleAnyway" }}
-    nodeTaintsPolicy: Honor
-    labelSelector:
-      matchLabels: {{- include "authrai.selector" . | nindent 8 }}
-  - topologyKey: topology.kubernetes.io/zone
-    maxSkew: 1
-    whenUnsatisfiable: ScheduleAnyway
-    labelSelector:
-      matchLabels: {{- include "authrai.selector" . | nindent 8 }}
-{{- end }}
-
-{{/* The fields that all containers share. Takes (list $ VALUES). */}}
-{{- define "authrai.container" -}}
-{{- with first . -}}
-image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
-imagePullPolicy: {{ .Values.image.pullPolicy }}
-{{- end }}
-terminationMessagePolicy: FallbackToLogsOnError
-resources: {{ toJson (last .).resources }}
-securityContext:
-  allowPrivilegeEscalation: false
-  readOnlyRootFilesystem: true
-  capabilities: { drop: [ALL] }
+{{- $extra := eq (len .) 4 | ternary (last .) dict }}
+{{- $metadata := include "authrai.templateMetadata" (list $root (index . 2) $extra) | fromYaml }}
+{{- $_ := merge $metadata.labels (dict
+  "app.kubernetes.io/version" $root.Chart.AppVersion
+  "app.kubernetes.io/managed-by" $root.Release.Service
+  "helm.sh/chart" (print $root.Chart.Name "-" $root.Chart.Version | replace "+" "_")
+) -}}
+name: {{ index . 1 | quote }}
+namespace: {{ include "authrai.namespace" $root | quote }}
+{{ toYaml $metadata }}
 {{- end }}
 
 {{/* Continues a YAML list with the items of a list, which may be nil. */}}
@@ -117,17 +98,19 @@ securityContext:
 {{- end }}
 {{- end }}
 
-{{/* Takes the readiness path. */}}
-{{- define "authrai.probes" -}}
-readinessProbe:
-  httpGet: { path: {{ . }}, port: http }
-  periodSeconds: 2
-  timeoutSeconds: 2
-livenessProbe:
-  httpGet: { path: /healthz, port: http }
-  periodSeconds: 10
-  timeoutSeconds: 5
-  failureThreshold: 6
+{{/* Takes (list $ NAME COMPONENT VALUES), with the Service's values. */}}
+{{- define "authrai.service" -}}
+{{- $service := last . -}}
+apiVersion: v1
+kind: Service
+metadata: {{- include "authrai.metadata" . | nindent 2 }}
+spec:
+  {{- omit $service "port" "nodePort" "labels" "annotations" | toYaml | nindent 2 }}
+  selector: {{- include "authrai.selector" (list (first .) (index . 2)) | nindent 4 }}
+  ports:
+    - name: http
+      targetPort: http
+      {{- pick $service "port" "nodePort" | toYaml | nindent 6 }}
 {{- end }}
 
 {{/* Takes (list $ COMPONENT). */}}

@@ -5,7 +5,8 @@
 
 {{/* A node's peer address. Takes (list $ ROLE ID). */}}
 {{- define "authrai.address" -}}
-{{ include "authrai.nameOf" (initial .) }}-{{ last . }}.{{ include "authrai.name" (first .) }}-peers:7600
+{{ include "authrai.nameOf" (initial .) }}-{{ last . }}.{{ include "authrai.name" (first .) }}-peers
+{{- include "authrai.domain" (first .) }}:7600
 {{- end }}
 
 {{/* An entry of founding.members. Takes (list $ ROLE ID). */}}
@@ -19,11 +20,11 @@
 {{- define "authrai.nodeEnv" -}}
 {{- $root := first . -}}
 - { name: AUTHRAI__PUBLIC_URL, value: {{ quote $root.Values.publicUrl }} }
-- { name: AUTHRAI__LISTEN, value: "0.0.0.0:8080" }
+- { name: AUTHRAI__LISTEN, value: "{{ $root.Values.listenAddress }}:8080" }
 # A subdirectory, because the node must own its data directory and does not own the volume.
 - { name: AUTHRAI__DATA_DIR, value: /var/lib/authrai/node }
-- { name: AUTHRAI_METRICS__LISTEN, value: "0.0.0.0:9464" }
-- { name: AUTHRAI_PEERS__LISTEN, value: "0.0.0.0:7600" }
+- { name: AUTHRAI_METRICS__LISTEN, value: "{{ $root.Values.listenAddress }}:9464" }
+- { name: AUTHRAI_PEERS__LISTEN, value: "{{ $root.Values.listenAddress }}:7600" }
 - { name: AUTHRAI_PEERS__ADVERTISE, value: {{ include "authrai.address" (append . "$(AUTHRAI__NODE_ID)") | quote }} }
 - { name: AUTHRAI_PEERS__CA_FILE, value: /etc/authrai/certs/ca.pem }
 - { name: AUTHRAI_PEERS__CERTIFICATE_FILE, value: "/etc/authrai/certs/node-$(AUTHRAI__NODE_ID).pem" }
@@ -60,14 +61,15 @@ voters' Secret, not even for certificates.
 {{- define "authrai.nodeVolumes" -}}
 {{- $root := first . }}
 {{- $role := last . }}
-{{- $name := include "authrai.name" $root }}
-{{- $values := get $root.Values (print $role "s") -}}
+{{- $section := list $root (print $role "s") }}
+{{- $secret := include "authrai.secretName" $section | quote }}
+{{- $values := include "authrai.values" $section | fromJson -}}
 - name: certs
   projected:
     defaultMode: 0440
     sources:
       - secret:
-          name: {{ $name }}-{{ $role }}s
+          name: {{ $secret }}
           items:
             - { key: ca.pem, path: ca.pem }
             {{- if eq $role "voter" }}
@@ -77,23 +79,44 @@ voters' Secret, not even for certificates.
             {{- include "authrai.nodeFiles" (list $root.Values.voters "pem") | indent 12 }}
       {{- if $root.Values.learners.replicas }}
       - secret:
-          name: {{ $name }}-learners
+          name: {{ include "authrai.secretName" (list $root "learners") | quote }}
           items: {{- include "authrai.nodeFiles" (list $root.Values.learners "pem") | indent 12 }}
       {{- end }}
 - name: keys
   secret:
-    secretName: {{ $name }}-{{ $role }}s
+    secretName: {{ $secret }}
     defaultMode: 0440
     items: {{- include "authrai.nodeFiles" (list $values "key") | indent 6 }}
 {{- include "authrai.items" $values.extraVolumes }}
 {{- end }}
 
-{{/* The spec of a node's PersistentVolumeClaim. Takes the role's values. */}}
+{{/* The spec of a node's PersistentVolumeClaim. Takes (list $ STORAGE). */}}
 {{- define "authrai.claim" -}}
-accessModes: [ReadWriteOnce]
-{{- with .storage.className }}
-storageClassName: {{ quote . }}
+{{- $global := (first .).Values.global | default dict }}
+{{- $storage := last . -}}
+accessModes: [{{ $storage.accessMode }}]
+{{- with coalesce $storage.className $global.defaultStorageClass $global.storageClass }}
+storageClassName: {{ eq . "-" | ternary "" . | quote }}
 {{- end }}
 resources:
-  requests: { storage: {{ .storage.size }} }
+  requests: { storage: {{ $storage.size }} }
+{{- end }}
+
+{{/*
+The annotations that scaling-policy.yaml compares. The voters also record the learners' ids, because the learners'
+StatefulSet may be deleted rather than updated. Takes (list $ ROLE).
+*/}}
+{{- define "authrai.scalingAnnotations" -}}
+{{- $values := (first .).Values -}}
+authrai/restoring: {{ empty $values.restore.file | not | quote }}
+authrai/learners-first-id: {{ int $values.learners.firstId | quote }}
+authrai/learners-replicas: {{ int $values.learners.replicas | quote }}
+{{- if eq (last .) "voter" }}
+authrai/voters-first-id: {{ int $values.voters.firstId | quote }}
+authrai/voters-replicas: {{ int $values.voters.replicas | quote }}
+authrai/voters-pending: {{ int $values.voters.pending | quote }}
+{{- else }}
+# Otherwise, Argo CD deletes the learners before the policy can reject the voters' update.
+argocd.argoproj.io/sync-options: PruneLast=true
+{{- end }}
 {{- end }}

@@ -1,45 +1,44 @@
-{{- if and .Values.backup.enabled (not .Values.restore.file) }}
-{{- $name := include "authrai.name" . }}
-{{- $values := .Values.backup }}
-{{- range $values.schedules }}
-{{- $file := printf "/backups/%s.backup" .name }}
----
+{{- if and .Values.enabled .Values.backup.enabled (not .Values.restore.file) }}
+{{- $of := list . "backup" }}
+{{- $values := include "authrai.values" $of | fromJson }}
+{{- $extra := dict "annotations" $values.workloadAnnotations -}}
 apiVersion: batch/v1
 kind: CronJob
-metadata: {{- include "authrai.metadata" (list $ (printf "%s-backup-%s" $name .name) "backup") | nindent 2 }}
+metadata: {{- include "authrai.metadata" (list . (include "authrai.nameOf" $of) "backup" $extra) | nindent 2 }}
 spec:
-  schedule: {{ quote .cron }}
+  schedule: {{ quote $values.schedule }}
   timeZone: {{ quote $values.timeZone }}
   concurrencyPolicy: Forbid
-  successfulJobsHistoryLimit: 1
   jobTemplate:
-    metadata:
-      labels: {{- include "authrai.selector" (list $ "backup") | nindent 8 }}
+    metadata: {{- include "authrai.templateMetadata" (append $of dict) | nindent 6 }}
     spec:
       activeDeadlineSeconds: {{ int $values.deadlineSeconds }}
       template:
-        {{- include "authrai.pod" (list $ "backup" $values) | nindent 8 }}
+        {{- include "authrai.pod" (append $of $values) | nindent 8 }}
           restartPolicy: Never
-          initContainers:
-            - name: create
-              # Replaces the previous file only once the new one is complete.
-              args: [backup, create, {{ $file }}, --force, "--url=http://{{ $name }}"]
-              {{- include "authrai.container" (list $ $values) | nindent 14 }}
+          {{- with include "authrai.jobInitContainers" $values }}
+          initContainers: {{- indent 12 . }}
+          {{- end }}
+          containers:
+            - name: backup
+              args:
+                - backup
+                - create
+                - /backups
+                - --keep={{ int $values.keep }}
+                - --url=http://{{ include "authrai.name" . }}{{ include "authrai.domain" . }}:{{ .Values.service.port }}
+              {{- include "authrai.container" (list . $values) | nindent 14 }}
               env:
                 - name: AUTHRAI_OPERATOR_KEY
-                  valueFrom: { secretKeyRef: { name: {{ $name }}-backup, key: key } }
+                  valueFrom:
+                    secretKeyRef:
+                      name: {{ include "authrai.secretName" $of | quote }}
+                      key: {{ quote $values.existingSecretKey }}
                 {{- include "authrai.items" $values.extraEnv | indent 16 }}
               volumeMounts:
                 - { name: backups, mountPath: /backups }
                 {{- include "authrai.items" $values.extraVolumeMounts | indent 16 }}
-          containers:
-            - name: verify
-              args: [backup, verify, {{ $file }}]
-              {{- include "authrai.container" (list $ $values) | nindent 14 }}
-              volumeMounts:
-                - { name: backups, mountPath: /backups, readOnly: true }
           volumes:
             - { name: backups, persistentVolumeClaim: { claimName: {{ quote $values.claim }} } }
             {{- include "authrai.items" $values.extraVolumes | indent 12 }}
-{{- end }}
 {{- end }}

@@ -1,57 +1,58 @@
-{{- if .Values.gateway.enabled }}
+{{- if and .Values.enabled .Values.gateway.enabled }}
 {{- $of := list . "gateway" }}
 {{- $name := include "authrai.nameOf" $of }}
-{{- $values := .Values.gateway -}}
-apiVersion: v1
-kind: Service
-metadata: {{- include "authrai.metadata" (list . $name "gateway") | nindent 2 }}
-spec:
-  selector: {{- include "authrai.selector" $of | nindent 4 }}
-  ports:
-    - { name: http, port: 80, targetPort: http }
+{{- $values := include "authrai.values" $of | fromJson }}
+{{- $secret := dict "secretRef" (dict "name" (include "authrai.secretName" $of)) }}
+{{- $_ := set $values "extraEnvFrom" (append ($values.extraEnvFrom | default list) $secret) }}
+{{- $extra := dict "annotations" $values.workloadAnnotations -}}
+{{ include "authrai.service" (list . $name "gateway" $values.service) }}
+{{- if ($values.podDisruptionBudget).enabled }}
 ---
 {{ include "authrai.disruptionBudget" $of }}
+{{- end }}
 ---
 apiVersion: apps/v1
 kind: Deployment
-metadata: {{- include "authrai.metadata" (list . $name "gateway") | nindent 2 }}
+metadata: {{- include "authrai.metadata" (list . $name "gateway" $extra) | nindent 2 }}
 spec:
-  replicas: {{ int $values.replicas }}
+  {{- with $values.replicas }}
+  replicas: {{ int . }}
+  {{- end }}
   strategy:
     rollingUpdate: { maxUnavailable: 0 }
   selector:
     matchLabels: {{- include "authrai.selector" $of | nindent 6 }}
   template:
     {{- include "authrai.pod" (append $of $values) | nindent 4 }}
-      {{- include "authrai.spread" $of | nindent 6 }}
       # Calls get 25 seconds to finish.
       terminationGracePeriodSeconds: 45
+      {{- with $values.extraInitContainers }}
+      initContainers: {{ toJson . }}
+      {{- end }}
       containers:
         - name: gateway
           args:
             - gateway
             - run
             - --config=/etc/gateway/gateway.yaml
-            - --listen=0.0.0.0:8090
-            - --metrics-listen=0.0.0.0:9464
+            - --listen={{ .Values.listenAddress }}:8090
+            - --metrics-listen={{ .Values.listenAddress }}:9464
             - --log-format=json
           {{- include "authrai.container" (list . $values) | nindent 10 }}
-          envFrom: [{ secretRef: { name: {{ $name }} } }]
           {{- with $values.extraEnv }}
           env: {{ toJson . }}
           {{- end }}
           ports:
             - { name: http, containerPort: 8090 }
             - { name: metrics, containerPort: 9464 }
-          {{- include "authrai.probes" "/readyz" | nindent 10 }}
-          {{- if semverCompare ">=1.30.0-0" .Capabilities.KubeVersion.Version }}
+          {{- include "authrai.probes" (list "/readyz" $values) | nindent 10 }}
           # Keeps serving until Kubernetes has removed the pod from its Service.
           lifecycle: { preStop: { sleep: { seconds: 10 } } }
-          {{- end }}
           volumeMounts:
             - { name: files, mountPath: /etc/gateway, readOnly: true }
             {{- include "authrai.items" $values.extraVolumeMounts | indent 12 }}
+        {{- include "authrai.items" $values.extraContainers | indent 8 }}
       volumes:
-        - { name: files, configMap: { name: {{ $name }} } }
+        - { name: files, configMap: { name: {{ $values.existingConfigMap | default $name | quote }} } }
         {{- include "authrai.items" $values.extraVolumes | indent 8 }}
 {{- end }}

@@ -1,16 +1,12 @@
 {{- $hosts := dict "voter" (urlParse .Values.publicUrl).hostname "gateway" .Values.gateway.ingress.host }}
 {{- range $component, $ingress := dict "voter" .Values.ingress "gateway" .Values.gateway.ingress }}
-{{- if $ingress.enabled }}
+{{- if and $.Values.enabled $ingress.enabled }}
 {{- $name := include "authrai.nameOf" (list $ $component) }}
 {{- $host := get $hosts $component | lower | quote }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: Ingress
-metadata:
-  {{- include "authrai.metadata" (list $ $name $component) | nindent 2 }}
-  {{- with $ingress.annotations }}
-  annotations: {{- toYaml . | nindent 4 }}
-  {{- end }}
+metadata: {{- include "authrai.metadata" (list $ $name $component $ingress) | nindent 2 }}
 spec:
   {{- with $ingress.className }}
   ingressClassName: {{ quote . }}

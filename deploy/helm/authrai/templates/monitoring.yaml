@@ -1,14 +1,12 @@
 {{- $name := include "authrai.name" . }}
 {{- $values := .Values.monitoring }}
-{{- if $values.podMonitor }}
+{{- if and .Values.enabled $values.podMonitor }}
 {{- range $component := list "nodes" (.Values.gateway.enabled | ternary "gateway" "") | compact }}
 {{- $of := list $ $component }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
-metadata:
-  {{- include "authrai.metadata" (list $ (include "authrai.nameOf" $of) $component) | nindent 2 }}
-    {{- with $values.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+metadata: {{- include "authrai.metadata" (list $ (include "authrai.nameOf" $of) $component $values) | nindent 2 }}
 spec:
   selector: {{- include "authrai.podsOf" $of | nindent 4 }}
   podMetricsEndpoints:
@@ -19,22 +17,19 @@ spec:
         - { action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name] }
 {{- end }}
 {{- end }}
-{{- if $values.prometheusRule }}
+{{- if and .Values.enabled $values.prometheusRule }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
-metadata:
-  {{- include "authrai.metadata" (list . $name "monitoring") | nindent 2 }}
-    {{- with $values.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+metadata: {{- include "authrai.metadata" (list . $name "monitoring" $values) | nindent 2 }}
 spec: {{- .Files.Get "files/alerts.yaml" | nindent 2 }}
 {{- end }}
-{{- if $values.grafanaDashboard }}
+{{- if and .Values.enabled $values.grafanaDashboard }}
+{{- $extra := dict "labels" (merge (dict) $values.labels (dict "grafana_dashboard" "1")) }}
 ---
 apiVersion: v1
 kind: ConfigMap
-metadata:
-  {{- include "authrai.metadata" (list . (print $name "-dashboard") "monitoring") | nindent 2 }}
-    {{- merge (dict) $values.labels (dict "grafana_dashboard" "1") | toYaml | nindent 4 }}
+metadata: {{- include "authrai.metadata" (list . (print $name "-dashboard") "monitoring" $extra) | nindent 2 }}
 data:
   authrai.json: | {{- .Files.Get "files/dashboard.json" | nindent 4 }}
 {{- end }}

@@ -1,4 +1,4 @@
-{{- if .Values.networkPolicy.enabled }}
+{{- if and .Values.enabled .Values.networkPolicy.enabled }}
 {{- range $component := list "nodes" (.Values.gateway.enabled | ternary "gateway" "") | compact }}
 {{- $of := list $ $component }}
 ---
@@ -14,7 +14,7 @@ spec:
       from:
         # The gateway and the backups are clients too.
         - podSelector:
-            matchLabels: { app.kubernetes.io/name: authrai, app.kubernetes.io/instance: {{ quote $.Release.Name }} }
+            matchLabels: {{- include "authrai.releaseSelector" $ | nindent 14 }}
         {{- include "authrai.items" . | indent 8 }}
       {{- end }}
     {{- if eq $component "nodes" }}
@@ -26,5 +26,20 @@ spec:
     - ports: [{ port: 9464 }]
       from: {{ toJson . }}
     {{- end }}
+{{- end }}
+{{- with .Values.networkPolicy.egress }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {{- include "authrai.metadata" (list $ (print (include "authrai.name" $) "-egress") "egress") | nindent 2 }}
+spec:
+  policyTypes: [Egress]
+  podSelector:
+    matchLabels: {{- include "authrai.releaseSelector" $ | nindent 6 }}
+  egress:
+    - to:
+        - podSelector:
+            matchLabels: {{- include "authrai.releaseSelector" $ | nindent 14 }}
+    {{- include "authrai.items" . | indent 4 }}
 {{- end }}
 {{- end }}

@@ -1,3 +1,4 @@
+{{- if .Values.enabled }}
 {{- $name := include "authrai.name" . -}}
 # Gives each node a DNS name for its peers.
 apiVersion: v1
@@ -7,9 +8,7 @@ spec:
   clusterIP: None
   # No node is ready until it has reached the others.
   publishNotReadyAddresses: true
-  selector:
-    app.kubernetes.io/name: authrai
-    app.kubernetes.io/instance: {{ .Release.Name | quote }}
+  selector: {{- include "authrai.releaseSelector" . | nindent 4 }}
   ports:
     - { name: peers, port: 7600, targetPort: peers }
 
@@ -20,25 +19,20 @@ spec:
 {{- end }}
 {{- range $role := $roles }}
 {{- $of := list $ $role }}
-{{- $values := get $.Values (print $role "s") }}
-{{- range $suffix := list "" "-all" }}
+{{- $workload := include "authrai.nameOf" $of }}
+{{- $values := include "authrai.values" (list $ (print $role "s")) | fromJson }}
+{{- $service := eq $role "voter" | ternary $.Values.service $values.service }}
+{{- $internal := pick $service "port" "labels" "ipFamilyPolicy" "ipFamilies" | merge (dict "type" "ClusterIP") }}
 ---
-apiVersion: v1
-kind: Service
-metadata: {{- include "authrai.metadata" (list $ (print (include "authrai.nameOf" $of) $suffix) $role) | nindent 2 }}
-spec:
-  {{- if $suffix }}
-  # Without a quorum no node is ready, but nodes still serve verifications with `max_staleness`.
-  publishNotReadyAddresses: true
-  {{- end }}
-  selector: {{- include "authrai.selector" $of | nindent 4 }}
-  ports:
-    - { name: http, port: 80, targetPort: http }
-{{- end }}
+{{ include "authrai.service" (list $ $workload $role $service) }}
+---
+# Without a quorum no node is ready, but nodes still serve verifications with `max_staleness`.
+{{ include "authrai.service" (list $ (print $workload "-all") $role (set $internal "publishNotReadyAddresses" true)) }}
+{{- if ($values.podDisruptionBudget).enabled }}
 ---
 {{ include "authrai.disruptionBudget" $of }}
+{{- end }}
 
-{{- if not $.Values.restore.file }}
 {{- $members := list }}
 {{- range include "authrai.ids" $.Values.voters | splitList " " }}
 {{- $members = append $members (include "authrai.member" (list $ "voter" .)) }}
@@ -47,16 +41,14 @@ spec:
 {{- range eq $role "voter" | ternary $learners (list "$(AUTHRAI__NODE_ID)") }}
 {{- $members = append $members (include "authrai.member" (list $ "learner" .)) }}
 {{- end }}
+{{- $annotations := merge (include "authrai.scalingAnnotations" $of | fromYaml) $values.workloadAnnotations }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
-metadata:
-  {{- include "authrai.metadata" (list $ (include "authrai.nameOf" $of) $role) | nindent 2 }}
-  annotations:
-    authrai/listed-ids: {{ include "authrai.ids" $values | quote }}
+metadata: {{- include "authrai.metadata" (list $ $workload $role (dict "annotations" $annotations)) | nindent 2 }}
 spec:
   serviceName: {{ $name }}-peers
-  replicas: {{ int $values.replicas }}
+  replicas: {{ empty $.Values.restore.file | ternary (int $values.replicas) 0 }}
   ordinals: { start: {{ int $values.firstId }} }
   # The first voter is not ready until the others run, both at founding and after a full restart.
   podManagementPolicy: Parallel
@@ -66,10 +58,12 @@ spec:
     matchLabels: {{- include "authrai.selector" $of | nindent 6 }}
   template:
     {{- include "authrai.pod" (append $of $values) | nindent 4 }}
-      {{- include "authrai.spread" $of | nindent 6 }}
       {{- $server := $.Values.config.server | default dict }}
       {{- $drain := div (dig "drain_ms" 1000 $server) 1000 }}
       terminationGracePeriodSeconds: {{ add $drain (dig "shutdown_grace_s" 20 $server) 30 }}
+      {{- with $values.extraInitContainers }}
+      initContainers: {{ toJson . }}
+      {{- end }}
       containers:
         - name: authrai
           args: [serve]
@@ -91,14 +85,21 @@ spec:
             - { name: peers, containerPort: 7600 }
             - { name: metrics, containerPort: 9464 }
           {{- /* Not /readyz, which a faulty leader can make fail on every node. */}}
-          {{- include "authrai.probes" "/readyz/verify" | nindent 10 }}
+          {{- include "authrai.probes" (list "/readyz/verify" $values) | nindent 10 }}
           volumeMounts: {{- include "authrai.nodeMounts" $values | nindent 12 }}
+        {{- include "authrai.items" $values.extraContainers | indent 8 }}
       volumes: {{- include "authrai.nodeVolumes" $of | nindent 8 }}
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim
       metadata:
         name: data
-      spec: {{- include "authrai.claim" $values | nindent 8 }}
+        {{- /* Claim templates are immutable, so they omit commonLabels and commonAnnotations. */}}
+        {{- range $key := list "labels" "annotations" }}
+        {{- with get $values.storage $key }}
+        {{ $key }}: {{ toJson . }}
+        {{- end }}
+        {{- end }}
+      spec: {{- include "authrai.claim" (list $ $values.storage) | nindent 8 }}
 {{- end }}
 {{- end }}

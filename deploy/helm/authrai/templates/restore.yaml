@@ -1,27 +1,30 @@
-{{- if .Values.restore.file }}
+{{- if and .Values.enabled .Values.restore.file }}
 {{- $name := include "authrai.name" . }}
-{{- $values := .Values.voters }}
-{{- $file := print "/backups/" .Values.restore.file | quote }}
+{{- $values := include "authrai.values" (list . "voters") | fromJson }}
+{{- $file := eq .Values.restore.file "latest" | ternary "/backups" (print "/backups/" .Values.restore.file) | quote }}
+{{- $extra := dict "annotations" $values.workloadAnnotations }}
+{{- $keep := dict "helm.sh/resource-policy" "keep" "argocd.argoproj.io/sync-options" "Prune=false,Delete=false" }}
+{{- $storage := merge (dict "annotations" $keep) $values.storage }}
 {{- $claim := printf "data-%s-%d" $name (int $values.firstId) -}}
-# The voters' StatefulSet adopts the claim with this name.
+# The voters' StatefulSet adopts the claim with this name, so it must outlive this manifest.
 apiVersion: v1
 kind: PersistentVolumeClaim
-metadata:
-  {{- include "authrai.metadata" (list . $claim "voter") | nindent 2 }}
-  annotations:
-    helm.sh/resource-policy: keep
-spec: {{- include "authrai.claim" $values | nindent 2 }}
+metadata: {{- include "authrai.metadata" (list . $claim "voter" $storage) | nindent 2 }}
+spec: {{- include "authrai.claim" (list . $storage) | nindent 2 }}
 ---
 apiVersion: batch/v1
 kind: Job
-metadata: {{- include "authrai.metadata" (list . (print $name "-restore") "restore") | nindent 2 }}
+metadata: {{- include "authrai.metadata" (list . (print $name "-restore") "restore" $extra) | nindent 2 }}
 spec:
   backoffLimit: 0
   template:
     {{- include "authrai.pod" (list . "restore" $values) | nindent 4 }}
       restartPolicy: Never
+      {{- $initContainers := include "authrai.jobInitContainers" $values }}
+      {{- if or $initContainers .Values.restore.survivor }}
+      initContainers: {{- indent 8 $initContainers }}
+      {{- end }}
       {{- if .Values.restore.survivor }}
-      initContainers:
         - name: create
           args: [backup, create, {{ $file }}, --data-dir=/survivor/node]
           {{- include "authrai.container" (list . $values) | nindent 10 }}

@@ -31,6 +31,8 @@ from support.harness import free_port
 
 MACHINES = ["a", "b", "c"]
 IS_ROOT = os.geteuid() == 0
+# What OpenShift assigns to a pod that does not choose its own.
+ASSIGNED_IDS = {"runAsUser": 1000680000, "runAsGroup": 0, "fsGroup": 1000680000}
 
 
 def now():
@@ -207,6 +209,7 @@ class Pod:
         self.kubelet, self.metadata, self.spec = kubelet, pod["metadata"], pod["spec"]
         self.name, self.ip = self.metadata["name"], next(self.addresses)
         self.folder = kubelet.folder / f"{self.name}-{self.metadata['uid']}"
+        self.ids = ASSIGNED_IDS | self.spec["securityContext"]
         self.is_deleted = self.is_ready = False
         # The exit code of each process, what the last one saw, and the pods that were ready when it was stopped.
         self.exits, self.mounts, self.variables, self.ready_at_stop = [], {}, {}, None
@@ -235,7 +238,7 @@ class Pod:
 
     def _volume(self, volume):
         """Returns a volume's folder. As with `fsGroup`, the pod's user gets access only through its group."""
-        group = self.spec["securityContext"]["fsGroup"] if IS_ROOT else -1
+        group = self.ids["fsGroup"] if IS_ROOT else -1
         if claim := volume.get("persistentVolumeClaim"):
             found = self.kubelet.plane.expect("GET", f"{self.kubelet.api}/persistentvolumeclaims/{claim['claimName']}")
             folder = self.kubelet.folder / found["metadata"]["uid"]
@@ -280,11 +283,15 @@ class Pod:
         def local(pod, port):
             return f"127.0.0.1:{kubelet.port_of(pod, int(port))}"
 
+        def service(match):
+            return kubelet.address_of(match[1], int(match[2] or 80))
+
+        text = text.replace(f".{kubelet.namespace}.svc.cluster.local", "")
         with kubelet.lock:
             text = re.sub(r"0\.0\.0\.0:(\d+)", lambda it: local(self.name, it[1]), text)
             # Peers connect directly, because a relay would delay their heartbeats on a busy machine.
             text = re.sub(r"([\w-]+)\.[\w-]+-peers:(\d+)", lambda it: local(it[1], it[2]), text)
-            text = re.sub(r"(?<=http://)[a-z-]+(?![\w.:-])", lambda it: kubelet.address_of(it[0], 80), text)
+            text = re.sub(r"(?<=http://)([a-z-]+)(?::(\d+))?(?![\w.:-])", service, text)
         for path, folder in self.mounts.items():
             text = re.sub(rf"(?<![\w/.-]){re.escape(path)}(?![\w.-])", str(folder), text)
         return text
@@ -298,8 +305,7 @@ class Pod:
         }
         command = [self.kubelet.program, *(self._localize(expand(it, variables)) for it in container["args"])]
         env = {name: self._localize(value) for name, value in variables.items()}
-        ids = self.spec["securityContext"]
-        user = {"user": ids["runAsUser"], "group": ids["runAsGroup"], "extra_groups": [ids["fsGroup"]]}
+        user = {"user": self.ids["runAsUser"], "group": self.ids["runAsGroup"], "extra_groups": [self.ids["fsGroup"]]}
         with (self.folder / f"{container['name']}.log").open("a") as log:
             process = subprocess.Popen(command, env=env, cwd="/", stdout=log, stderr=log, **(user if IS_ROOT else {}))
         try:

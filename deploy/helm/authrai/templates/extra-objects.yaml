@@ -1,0 +1,6 @@
+{{- if .Values.enabled }}
+{{- range .Values.extraObjects }}
+---
+{{ tpl (kindIs "string" . | ternary . (toYaml .)) $ }}
+{{- end }}
+{{- end }}
