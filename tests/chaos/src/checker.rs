@@ -22,6 +22,7 @@ pub mod proofs;
 mod rule;
 mod tree;
 mod unavailability;
+mod upgrade;
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
@@ -155,6 +156,7 @@ pub fn check(history: &[Event]) -> Verdict {
     people::check(history, &known, &mut verdict);
     promises::check(history, &mut verdict);
     unavailability::check(history, &mut verdict);
+    upgrade::check(history, &mut verdict);
     verdict
 }
 

@@ -91,8 +91,7 @@ impl Api {
         body: Option<&Value>,
         extra: &Extra,
     ) -> Written {
-        let mut request = self.client.request(method, format!("http://{node}/v1{path}"));
-        request = extra.add_to(request.bearer_auth(key).timeout(WRITE_MAX));
+        let mut request = extra.add_to(self.request(key, method, node, path));
         if let Some(body) = body {
             request = request.json(body);
         }
@@ -134,6 +133,18 @@ impl Api {
             }
         };
         Written { outcome, body, unexpected: None, code, index }
+    }
+
+    /// Starts a request whose response the caller interprets.
+    pub fn request(
+        &self,
+        key: &str,
+        method: Method,
+        node: SocketAddr,
+        path: &str,
+    ) -> RequestBuilder {
+        let request = self.client.request(method, format!("http://{node}/v1{path}"));
+        request.bearer_auth(key).timeout(WRITE_MAX)
     }
 
     /// Sends a read. Returns `None` if there is no response.

@@ -14,7 +14,7 @@ use crate::{
         limits::{THROTTLE_LIMIT, THROTTLED},
     },
     network::{Link, Network},
-    process::{Process, Settings},
+    process::{Process, Release, Settings},
     receiver::Receiver,
 };
 
@@ -48,10 +48,10 @@ pub struct Cluster {
 impl Cluster {
     /// Creates a cluster of `size`, with an organization and its API key.
     pub async fn create(settings: Settings, size: Size, recorder: Recorder) -> io::Result<Self> {
-        let (network, old) = (settings.network.clone(), settings.upgrade);
+        let network = settings.network.clone();
         settings.certify(1, true)?;
         let mut first = Process::set_up(&settings, 1, true)?;
-        first.is_old = old;
+        first.release = Release::Old;
         let operator_key = first.init(&settings)?;
         let mut api = Api::new(operator_key).map_err(io::Error::other)?;
         network.serve(1).await?;
@@ -61,14 +61,14 @@ impl Cluster {
         for id in 2..=size.voters + size.learners {
             settings.certify(id, id <= size.voters)?;
             let mut node = Process::set_up(&settings, id, id <= size.voters)?;
-            node.is_old = old;
+            node.release = Release::Old;
             network.serve(id).await?;
             node.start(&settings, Some(1))?;
             admit(&api, &network, 1, &mut node).await.map_err(io::Error::other)?;
             processes.push(node);
         }
         let organization;
-        (organization, api.api_key) = create_organization(&api, &network).await?;
+        (organization, api.api_key) = create_organization(&api, &settings, "chaos").await?;
         api.organization.clone_from(&organization);
         create(&api, &network, &api.api_key, "/resources", calls::resource()).await?;
         create_policy(&api, &network).await?;
@@ -281,21 +281,31 @@ pub async fn create(
     }
 }
 
-/// Creates the main organization, which most clients use, and returns its id and API key.
-async fn create_organization(api: &Api, network: &Network) -> io::Result<(String, String)> {
+/// Creates an organization, and returns its ID and an API key with every permission.
+pub async fn create_organization(
+    api: &Api,
+    settings: &Settings,
+    name: &str,
+) -> io::Result<(String, String)> {
     let missing = || io::Error::other("the organization was not created");
-    let body = json!({"name": "chaos", "plan": "unlimited"});
-    let organization = create(api, network, &api.operator_key, "/organizations", body).await?;
-    let organization = organization.text("id").ok_or_else(missing)?;
-    let path = format!("/organizations/{organization}/api-keys");
-    let body = json!({"name": "first", "environment": "live"});
-    let mut usual = create(api, network, &api.operator_key, &path, body).await?.body;
-    // Only a key with every permission can create people.
-    let mut all = usual["permissions"].take();
-    all.as_array_mut().ok_or_else(missing)?.push("billing:write".into());
-    let body = json!({"name": "all", "environment": "live", "permissions": all});
-    let key = create(api, network, &api.operator_key, &path, body).await?;
-    Ok((organization, key.text("key").ok_or_else(missing)?))
+    let body = json!({"name": name, "plan": "unlimited"});
+    let created = create(api, &settings.network, &api.operator_key, "/organizations", body).await?;
+    let organization = created.text("id").ok_or_else(missing)?;
+
+    let key = create_admin_key(api, settings, Release::Old, &organization)?;
+    Ok((organization, key["key"].as_str().ok_or_else(missing)?.to_owned()))
+}
+
+/// Creates an API key with `--permissions '*'`, as that release's CLI understands it.
+pub fn create_admin_key(
+    api: &Api,
+    settings: &Settings,
+    release: Release,
+    organization: &str,
+) -> io::Result<Value> {
+    let mut arguments = vec!["org", "create-key", organization, "--name=admin", "--yes"];
+    arguments.extend(["--environment=live", "--permissions=*", "--output=json"]);
+    Ok(serde_json::from_str(&settings.operate(release, &api.operator_key, &arguments)?)?)
 }
 
 /// Adds a policy that throttles each agent owned by [`THROTTLED`], lets services call each

@@ -91,7 +91,7 @@ impl Bench {
         let size = Size { voters: nodes, learners: 0 };
         let settings = Settings {
             binary,
-            upgrade: false,
+            next_binary: None,
             folder: folder.to_owned(),
             network: Network::claim()?,
             own_disks: false,

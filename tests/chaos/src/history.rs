@@ -5,6 +5,7 @@
 
 pub mod calls;
 pub mod gateways;
+pub mod upgrade;
 
 use std::{
     fs::File,
@@ -169,6 +170,16 @@ pub enum Event {
         gateways: u64,
         /// Whether the run is steady and long enough that disk and memory usage must level off.
         levels_off: bool,
+    },
+    /// The checkout's commit, and the SHA-256 of each binary under test.
+    Provenance {
+        commit: String,
+        sha256: String,
+        next_sha256: Option<String>,
+    },
+    /// A step of the upgrade rehearsal.
+    Upgrade {
+        what: upgrade::UpgradeEvent,
     },
     /// A request for a credential. `credential` holds its number if one was received.
     Issued {

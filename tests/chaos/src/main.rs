@@ -4,7 +4,7 @@
 //! [`load`] contains the clients, and [`history`] records their requests and responses. [`fault`]
 //! disrupts the nodes and [`gateways`] ([`process`]) and the nodes' connections ([`network`]),
 //! while the archive's [`store`] suffers outages. [`checker`] validates the history, and reads
-//! nothing else.
+//! nothing else. [`upgrade`] rehearses the move to another binary before the faults begin.
 
 mod checker;
 mod client;
@@ -24,6 +24,7 @@ mod receiver;
 mod report;
 mod run;
 mod store;
+mod upgrade;
 
 use std::{path::PathBuf, process::ExitCode};
 

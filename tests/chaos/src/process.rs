@@ -22,6 +22,8 @@ use crate::{
     store::{ENDPOINT, Store},
 };
 
+/// The nodes' default lease duration.
+pub const LEASE_MS: u64 = 2_000;
 /// How long a process may take to exit after SIGTERM.
 const STOP_MAX: Duration = Duration::from_secs(60);
 /// The size of a node's dedicated disk: enough for an hour of log and audit journal.
@@ -34,21 +36,32 @@ const SPARE_BYTES: u64 = 64 * 1024;
 /// The interval between uploads of a chain.
 const ARCHIVE_EVERY_S: u64 = 2;
 
+/// Marks each start in a process's log.
+const LOG_START: &str = "--- start,";
+
 /// The plans on offer. The hostile tenant and the tests of limits use `free`.
 const PLANS: &str = "[\
     { name = 'free', price = 'Free', agents = 25, tokens_per_month = 10000, webhooks = 2, requests_per_second = 20 }, \
     { name = 'unlimited', price = 'Self-hosted', requests_per_second = 1000000 }]";
 
-/// The environment variable that makes a test build support a second state machine version.
-const NEXT_VERSION: &str = "AUTHRAI_TEST_NEXT_VERSION";
+/// How many entries before its snapshot a node keeps during an upgrade rehearsal. This is the
+/// minimum, so that a stopped node soon needs a snapshot.
+pub const REHEARSAL_LOG_ENTRIES: u64 = 100;
+
+/// Which binary a process runs. Without an upgrade, both are the same.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Release {
+    Old,
+    New,
+}
 
 /// The settings shared by all nodes in a run.
 pub struct Settings {
     pub binary: PathBuf,
     pub folder: PathBuf,
     pub network: Network,
-    /// Whether the nodes are upgraded to a second version during the run.
-    pub upgrade: bool,
+    /// The binary that the cluster is upgraded to during the run.
+    pub next_binary: Option<PathBuf>,
     /// Whether each node gets its own disk (tmpfs), which can be filled.
     pub own_disks: bool,
     /// The number of log entries between two snapshots.
@@ -77,13 +90,41 @@ impl Settings {
             arguments.extend(["--learner-ids", &id]);
         }
         arguments.push("--out");
-        self.run(&arguments, &self.folder.join("certs")).map(drop)
+        self.run(Release::Old, &arguments, &self.folder.join("certs")).map(drop)
     }
 
-    /// Runs the binary on `file` to completion and returns its output.
-    pub fn run(&self, arguments: &[&str], file: &Path) -> io::Result<String> {
-        finished(Command::new(&self.binary).env(NEXT_VERSION, "1").args(arguments).arg(file))
+    /// Runs a binary on `file` to completion and returns its output.
+    pub fn run(&self, release: Release, arguments: &[&str], file: &Path) -> io::Result<String> {
+        finished(Command::new(self.binary_of(release)).args(arguments).arg(file))
     }
+
+    /// Runs an operator's command against the first node, and returns its output.
+    pub fn operate(&self, release: Release, key: &str, arguments: &[&str]) -> io::Result<String> {
+        let mut command = Command::new(self.binary_of(release));
+        command.args(arguments).current_dir(&self.folder);
+        command.env("AUTHRAI_URL", format!("http://{}", self.network.api(1)));
+        command.env("AUTHRAI_OPERATOR_KEY", key).env_remove("AUTHRAI_KEY").env("NO_PROXY", "*");
+        finished(&mut command)
+    }
+
+    fn binary_of(&self, release: Release) -> &Path {
+        match (release, &self.next_binary) {
+            (Release::New, Some(next)) => next,
+            _ => &self.binary,
+        }
+    }
+}
+
+/// Returns a file's SHA-256 in hex.
+pub fn sha256(file: &Path) -> io::Result<String> {
+    let output = finished(Command::new("sha256sum").arg(file))?;
+    Ok(output.split(' ').next().unwrap_or_default().to_owned())
+}
+
+/// Finds the operator key in the output of a command that created a cluster.
+fn operator_key_in(output: &str) -> io::Result<String> {
+    let key = output.split_whitespace().find(|word| word.starts_with("rai_op_"));
+    key.map(str::to_owned).ok_or_else(|| io::Error::other("no operator key was printed"))
 }
 
 /// Runs a command to completion and returns its output.
@@ -105,8 +146,8 @@ pub struct Process {
     pub voter: bool,
     /// The drift of its lease clock in parts per million, positive if the clock runs fast.
     pub clock_ppm: i64,
-    /// Whether the node has yet to be upgraded to the run's second version.
-    pub is_old: bool,
+    /// The binary for its next start.
+    pub release: Release,
 }
 
 impl Process {
@@ -129,6 +170,10 @@ impl Process {
                  archive_url = \"{url}\"\narchive_every = \"{every}s\"\n"
             )
         });
+        let log_keep = match settings.next_binary {
+            Some(_) => format!("log_keep_entries = {REHEARSAL_LOG_ENTRIES}\n"),
+            None => String::new(),
+        };
         let config = format!(
             "listen = \"{api}\"\n\
              data_dir = \"{data}\"\n\
@@ -137,6 +182,7 @@ impl Process {
              [plans]\noffered = {PLANS}\n\
              [webhooks]\nprivate_hosts = \"*\"\nretry_schedule = \"1,1,1,2,2,2,5,5,5,5,5,5,10,10,10\"\n\
              [storage]\nsnapshot_every_entries = {snapshot_every}\n\
+             {log_keep}\
              {audit}\
              [peers]\n\
              listen = \"{peer}\"\n\
@@ -158,15 +204,49 @@ impl Process {
             vote = if voter { "" } else { "voter = false\n" },
         );
         fs::write(settings.folder.join(format!("node-{id}.toml")), config)?;
-        Ok(Self { id, folder, own_disk, child: None, voter, clock_ppm: 0, is_old: false })
+        Ok(Self { id, folder, own_disk, child: None, voter, clock_ppm: 0, release: Release::New })
     }
 
     /// Prepares gateway `id`, without starting it.
     pub fn gateway(settings: &Settings, id: u64) -> io::Result<Self> {
-        let folder = settings.folder.join(format!("gateway-{id}"));
+        Self::in_folder(settings.folder.join(format!("gateway-{id}")), id, Release::Old)
+    }
+
+    /// Restores a backup with the new binary, as a single node without peers or an archive. Returns
+    /// the node, which has not started, and its operator key.
+    pub fn restore(
+        settings: &Settings,
+        backup: &Path,
+        key_file: &Path,
+    ) -> io::Result<(Self, String)> {
+        let id = FIRST_GATEWAY - 1;
+        let node = Self::in_folder(settings.folder.join("restored"), id, Release::New)?;
+        fs::copy(key_file, node.key_file())?;
+
+        let config = Self::config(settings, id);
+        let text = format!(
+            "listen = \"{}\"\ndata_dir = \"{}\"\npublic_url = \"http://chaos.test\"\n",
+            settings.network.api(id),
+            node.data_dir().display(),
+        );
+        fs::write(&config, text)?;
+
+        let mut restore = node.program(settings);
+        restore.args(["backup", "restore"]).arg(backup).arg("--config").arg(config);
+        Ok((node, operator_key_in(&finished(&mut restore)?)?))
+    }
+
+    fn in_folder(folder: PathBuf, id: u64, release: Release) -> io::Result<Self> {
         fs::create_dir_all(folder.join("data"))?;
-        let (own_disk, voter, is_old) = (false, false, false);
-        Ok(Self { id, folder, own_disk, child: None, voter, clock_ppm: 0, is_old })
+        Ok(Self { id, folder, own_disk: false, child: None, voter: false, clock_ppm: 0, release })
+    }
+
+    pub fn data_dir(&self) -> PathBuf {
+        self.folder.join("data")
+    }
+
+    pub fn key_file(&self) -> PathBuf {
+        self.data_dir().join("secrets.key")
     }
 
     const fn is_gateway(&self) -> bool {
@@ -185,9 +265,7 @@ impl Process {
     pub fn init(&self, settings: &Settings) -> io::Result<String> {
         let mut init = self.program(settings);
         init.args(["cluster", "init", "--config"]).arg(Self::config(settings, self.id));
-        let message = finished(&mut init)?;
-        let key = message.split_whitespace().find(|word| word.starts_with("rai_op_"));
-        key.map(str::to_owned).ok_or_else(|| io::Error::other("init printed no operator key"))
+        operator_key_in(&finished(&mut init)?)
     }
 
     /// Starts the process. With `via`, a node joins the cluster of that node.
@@ -198,7 +276,7 @@ impl Process {
             None if self.is_gateway() => {
                 config = settings.gateway_config();
                 // A gateway should write no files. If it does, they count toward its footprint.
-                let data = self.folder.join("data");
+                let data = self.data_dir();
                 command.current_dir(&data).envs([("HOME", &data), ("TMPDIR", &data)]);
                 let address = settings.network.api(self.id).to_string();
                 command.args(["gateway", "run", "--listen", &address])
@@ -219,13 +297,11 @@ impl Process {
     /// Returns the node's command, without arguments. When a file size limit simulates a full disk,
     /// writing past it returns an error instead of raising a fatal signal.
     fn program(&self, settings: &Settings) -> Command {
-        let mut command = Command::new(&settings.binary);
+        let binary = settings.binary_of(self.release);
+        let mut command = Command::new(binary);
         if !self.own_disk {
             command = Command::new("bash");
-            command.args(["-c", "trap '' XFSZ; exec \"$0\" \"$@\""]).arg(&settings.binary);
-        }
-        if settings.upgrade && !self.is_old {
-            command.env(NEXT_VERSION, "1");
+            command.args(["-c", "trap '' XFSZ; exec \"$0\" \"$@\""]).arg(binary);
         }
         if let Some(proxy) = settings.archive.as_ref().and_then(|archive| archive.store.proxy) {
             command.env(ENDPOINT, format!("http://{proxy}"));
@@ -236,8 +312,14 @@ impl Process {
     fn log(&self) -> io::Result<File> {
         let path = self.folder.with_extension("log");
         let mut log = OpenOptions::new().create(true).append(true).open(path)?;
-        writeln!(log, "--- start, clock {} ppm", self.clock_ppm)?;
+        writeln!(log, "{LOG_START} {:?} binary, clock {} ppm", self.release, self.clock_ppm)?;
         Ok(log)
+    }
+
+    /// Returns what the process has logged since its last start.
+    pub fn output(&self) -> io::Result<String> {
+        let log = fs::read_to_string(self.folder.with_extension("log"))?;
+        Ok(log.rsplit(LOG_START).next().unwrap_or_default().to_owned())
     }
 
     /// Sends a signal, unless the process has exited.
@@ -363,7 +445,7 @@ impl Process {
             fs::read_to_string(format!("/proc/{}/status", self.child.as_ref()?.id())).ok()?;
         let resident = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
         let memory_kib: u64 = resident.split_whitespace().next()?.parse().ok()?;
-        let data = self.folder.join("data");
+        let data = self.data_dir();
         Some(Footprint {
             disk_bytes: occupied_bytes(&data),
             journal_bytes: occupied_bytes(&data.join("journal")),
@@ -422,7 +504,7 @@ mod tests {
             binary,
             folder: folder.to_owned(),
             network: Network::claim().expect("a network"),
-            upgrade: false,
+            next_binary: None,
             own_disks: false,
             snapshot_every: *SNAPSHOT_EVERY.start(),
             archive: None,

@@ -5,7 +5,27 @@ use std::fmt::Write;
 use crate::{
     checker::{Count, Rule, Verdict},
     fault::Kind,
+    history::Event,
 };
+
+/// Returns the lines that identify what was tested.
+pub fn provenance(history: &[Event]) -> String {
+    let mut lines = Vec::new();
+    for event in history {
+        match event {
+            Event::Begun { again, .. } => lines.push(format!("- command: `{again}`\n")),
+            Event::Provenance { commit, sha256, next_sha256 } => {
+                lines.push(format!("- checkout's commit: {commit}\n"));
+                lines.push(format!("- binary's SHA-256: {sha256}\n"));
+                if let Some(next_sha256) = next_sha256 {
+                    lines.push(format!("- next binary's SHA-256: {next_sha256}\n"));
+                }
+            }
+            _ => {}
+        }
+    }
+    lines.concat()
+}
 
 /// Returns the tables of injected faults, checks and violations.
 pub fn tables(verdict: &Verdict) -> String {

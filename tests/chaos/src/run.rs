@@ -8,7 +8,7 @@ use std::{
 };
 
 use clap::Args;
-use reqwest::{Method, Url};
+use reqwest::Url;
 use tokio::time::{Instant, sleep};
 
 use crate::{
@@ -20,15 +20,12 @@ use crate::{
     history::{self, Event, Recorder},
     network::Network,
     organizations::{self, LONG_RETENTION_FACTOR},
-    process::{Archive, SNAPSHOT_EVERY, Settings},
+    process::{Archive, LEASE_MS, SNAPSHOT_EVERY, Settings, sha256},
     report,
     store::Store,
+    upgrade,
 };
 
-/// The nodes' default lease duration.
-const LEASE_MS: u64 = 2_000;
-/// How long the mixed-version cluster serves clients after each upgrade step.
-const MIXED_FOR: Duration = Duration::from_secs(3);
 /// The pause between faults.
 const CALM_MS: std::ops::Range<u64> = 500..2_000;
 /// Log entries between snapshots, per minute of run time. Longer runs have a larger state, so their
@@ -88,11 +85,16 @@ pub struct Options {
     /// The binary under test
     #[arg(long, value_name = "FILE", env = "AUTHRAI_BIN")]
     binary: PathBuf,
-    /// Start with a rolling upgrade under load, to a test-only version if the binary has one
-    #[arg(long)]
-    upgrade: bool,
-    /// The binary was built without the skewed-clock feature, so it has neither adjustable clocks
-    /// nor a test-only version
+    /// First rehearse an upgrade to this binary, which must have a higher state machine version
+    #[arg(long, value_name = "NEXT_BINARY")]
+    upgrade: Option<PathBuf>,
+    /// Also test the features that tests/upgrade/next.patch adds
+    #[arg(long, requires = "upgrade")]
+    probe_teams: bool,
+    /// The checkout's commit, for the report
+    #[arg(long, hide = true, env = "AUTHRAI_CHAOS_COMMIT", default_value = "unknown")]
+    commit: String,
+    /// The binary that runs during the faults was built without the skewed-clock feature
     #[arg(long, hide = true)]
     no_test_hooks: bool,
     /// Give each node its own temporary disk (tmpfs)
@@ -132,7 +134,8 @@ impl Options {
         command.extend(build.split_whitespace().map(str::to_owned));
         command.push(format!("--seed {seed} --nodes {nodes} --learners {learners}"));
         command.extend((self.gateways > 0).then(|| format!("--gateways {}", self.gateways)));
-        command.extend(self.upgrade.then(|| "--upgrade".to_owned()));
+        command.extend(self.upgrade.as_ref().map(|next| format!("--upgrade {}", next.display())));
+        command.extend(self.probe_teams.then(|| "--probe-teams".to_owned()));
         if self.round_trip_ms > 0 {
             command.push(format!("--round-trip-ms {}", self.round_trip_ms));
         }
@@ -191,11 +194,7 @@ pub async fn run(options: Options) -> io::Result<bool> {
         elapsed.as_secs()
     );
     if options.no_test_hooks {
-        println!("The binary lacks the skewed-clock feature, so no clock was skewed.");
-        if options.upgrade {
-            println!("It also has no test-only version, so the upgrade was a rolling restart.");
-        }
-        println!();
+        println!("The binary lacks the skewed-clock feature, so no clock was skewed.\n");
     }
     // The history is checked even if the run failed.
     let mut passed = check(&history)?;
@@ -233,6 +232,7 @@ fn own_copy(binary: &Path, folder: &Path, name: &str) -> io::Result<PathBuf> {
 pub fn check(history: &Path) -> io::Result<bool> {
     let history = history::read(history)?;
     let verdict = checker::check(&history);
+    println!("{}", report::provenance(&history));
     println!("{}", report::tables(&verdict));
     println!("{}", growth::table(&history, verdict.lasted_ns));
     verdict.described.iter().for_each(|violation| println!("VIOLATION {violation}"));
@@ -246,6 +246,14 @@ pub fn check(history: &Path) -> io::Result<bool> {
 async fn faults(options: &Options, seed: u64, folder: &Path, recorder: Recorder) -> io::Result<()> {
     let own_disks = options.own_disks && options.kill_cycles.is_none();
     let binary = own_copy(&options.binary, folder, "authrai")?;
+    let next = options.upgrade.as_deref();
+    let next_binary = next.map(|next| own_copy(next, folder, "authrai-next")).transpose()?;
+    recorder.record(Event::Provenance {
+        commit: options.commit.clone(),
+        sha256: sha256(&binary)?,
+        next_sha256: next_binary.as_deref().map(sha256).transpose()?,
+    });
+
     let size = Size { voters: options.nodes, learners: options.learners };
     let network = Network::claim()?;
     network.set_round_trip(Duration::from_millis(options.round_trip_ms));
@@ -256,9 +264,9 @@ async fn faults(options: &Options, seed: u64, folder: &Path, recorder: Recorder)
         None => Store::folder(folder)?,
     };
     let archive = Some(Archive { store: store.clone(), retention_s: options.retention });
-    let (folder, upgrade) = (folder.to_owned(), options.upgrade && !options.no_test_hooks);
+    let folder = folder.to_owned();
     let settings =
-        Settings { binary, upgrade, folder, network, own_disks, snapshot_every, archive };
+        Settings { binary, next_binary, folder, network, own_disks, snapshot_every, archive };
     let mut cluster = Box::pin(Cluster::create(settings, size, recorder.clone())).await?;
     Box::pin(organizations::create_all(&cluster, options.organizations, options.retention)).await?;
     let _forwarders = Box::pin(gateways::start(&mut cluster, options.gateways)).await?;
@@ -276,8 +284,8 @@ async fn faults(options: &Options, seed: u64, folder: &Path, recorder: Recorder)
 
 /// Injects all faults and upgrades while clients use the cluster.
 async fn inject(options: &Options, cluster: &mut Cluster, seed: u64) -> io::Result<()> {
-    if options.upgrade {
-        upgrade(cluster).await?;
+    if options.upgrade.is_some() {
+        Box::pin(upgrade::rehearse(cluster, options.probe_teams)).await?;
     }
     match options.kill_cycles {
         Some(cycles) => kill_cycles(cluster, cycles, seed).await,
@@ -287,45 +295,6 @@ async fn inject(options: &Options, cluster: &mut Cluster, seed: u64) -> io::Resu
             Box::pin(schedule(cluster, until, Schedule::new(seed, only, &options.skipped()))).await
         }
     }
-}
-
-/// Performs a rolling upgrade under load, learners first and gateways last, then activates the new
-/// state machine version, if any. After each step, the cluster serves clients for a while.
-async fn upgrade(cluster: &mut Cluster) -> io::Result<()> {
-    sleep(MIXED_FOR).await;
-    let recorder = cluster.world.recorder().clone();
-    let (mut ids, voters) = (cluster.ids(), cluster.voters());
-    ids.sort_by_key(|id| voters.contains(id));
-    ids.extend(cluster.gateway_ids());
-    let kind = match cluster.settings.upgrade {
-        true => "upgrade of a process",
-        false => "restart instead of an upgrade",
-    };
-    for id in &ids {
-        recorder.record(Event::FaultBegins { at: recorder.now() });
-        let node = cluster.node(*id)?;
-        node.stop().await?;
-        node.is_old = false;
-        cluster.start(*id)?;
-        let (at, detail) = (recorder.now(), id.to_string());
-        recorder.record(Event::Fault { at, kind: kind.into(), detail });
-        until_recovered(cluster).await?;
-        sleep(MIXED_FOR).await;
-    }
-    if !cluster.settings.upgrade {
-        println!("      restarted {ids:?} one by one, on the same version");
-        return Ok(());
-    }
-    cluster.write_as_operator(Method::POST, "/cluster/version", None, None).await?;
-    let (api, leader) = (cluster.world.api(), cluster.leader().await?);
-    let status = api.read(&api.operator_key, cluster.world.network().api(leader), "/v1/cluster");
-    if status.await.is_none_or(|(_, status)| status["version"].as_u64() <= Some(1)) {
-        return Err(io::Error::other("the cluster has not activated the new version"));
-    }
-    let (at, detail) = (recorder.now(), String::new());
-    recorder.record(Event::Fault { at, kind: "raised to the new version".into(), detail });
-    println!("      upgraded {ids:?} one by one, and activated the new version");
-    Ok(())
 }
 
 /// Injects faults of all kinds in sequence.
@@ -450,8 +419,9 @@ mod tests {
         assert_eq!(again(&long.split(' ').collect::<Vec<_>>()), format!("{start} {long}"));
         assert_eq!(again(&["--kill-cycles", "9"]), format!("{start} --kill-cycles 9"));
         assert_eq!(
-            again(&["--build=--debug", "--upgrade"]),
-            "scripts/chaos --debug --seed 7 --nodes 5 --learners 1 --upgrade --minutes 2"
+            again(&["--build=--debug", "--upgrade", "b", "--probe-teams"]),
+            "scripts/chaos --debug --seed 7 --nodes 5 --learners 1 --upgrade b --probe-teams \
+             --minutes 2"
         );
     }
 }

@@ -55,6 +55,10 @@ pub enum Rule {
     Undelivered,
     /// A node returned only 503 for too long while no fault was active.
     Unavailable,
+    /// A phase of the upgrade rehearsal failed or never ran.
+    UpgradeIncomplete,
+    /// During a rolling upgrade, a request failed on one node and then on another.
+    RetryFailed,
     /// The cluster did not recover.
     NotRecovered,
     /// A response that violates the API contract.
@@ -63,7 +67,7 @@ pub enum Rule {
 
 impl Rule {
     /// Every rule, with the report label for its violation.
-    pub const NAMES: [(Self, &'static str); 27] = [
+    pub const NAMES: [(Self, &'static str); 29] = [
         (Self::ValidAfterRevoke, "valid after an acknowledged revoke"),
         (Self::ValidAfterDead, "valid again after revoked or expired"),
         (Self::TooStale, "a stale verdict older than stated or allowed"),
@@ -89,6 +93,8 @@ impl Rule {
         (Self::KeptGrowing, "disk or memory that did not level off"),
         (Self::Undelivered, "an event never delivered to a webhook"),
         (Self::Unavailable, "only 503 for 30 s without faults"),
+        (Self::UpgradeIncomplete, "an upgrade phase that did not pass"),
+        (Self::RetryFailed, "a request that failed twice during an upgrade"),
         (Self::NotRecovered, "the cluster did not recover"),
         (Self::UnexpectedResponse, "a response that violates the contract"),
     ];

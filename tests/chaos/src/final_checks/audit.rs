@@ -8,10 +8,13 @@ use sha2::{Digest, Sha256};
 use tokio::time::{Instant, sleep};
 
 use super::FinalChecks;
-use crate::history::{
-    ChainLink, Event,
-    calls::{Admission, CallEvent},
-    gateways::GatewayEvent,
+use crate::{
+    history::{
+        ChainLink, Event,
+        calls::{Admission, CallEvent},
+        gateways::GatewayEvent,
+    },
+    process::Release,
 };
 
 /// How long the audit chain heads may take to converge.
@@ -97,7 +100,7 @@ impl FinalChecks<'_> {
         let links: Vec<_> = parse(&export)?.iter().map(Logged::link).collect();
         let pruned = links.first().map_or(length, |link| link.seq.saturating_sub(1)).to_string();
         let arguments = ["audit", "verify", "--after-seq", &pruned];
-        let verified = self.cluster.settings.run(&arguments, &file);
+        let verified = self.cluster.settings.run(Release::New, &arguments, &file);
         let accepted = verified.inspect_err(|error| eprintln!("{error}")).is_ok();
         let length = links.last().map_or(length, |link| link.seq);
         world.recorder().record(Event::Export { chain: chain.into(), accepted, links });
