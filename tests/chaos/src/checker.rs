@@ -8,11 +8,10 @@
 //! However, once a node has reported a credential revoked or expired ("dead" in this crate), it
 //! must never report it valid again. Neither may any other node, once all earlier leases have
 //! expired.
-//!
-//! The checker makes one pass over the revocations and two over the verifications.
 
 pub mod calls;
 pub mod chains;
+pub mod evidence;
 mod final_state;
 pub mod gateways;
 pub mod leveling;
@@ -100,6 +99,11 @@ impl Verdict {
         self.violations.values().sum()
     }
 
+    /// Returns the number of checks with this report label.
+    pub fn counted(&self, what: &str) -> u64 {
+        self.promises.get(what).copied().unwrap_or(0)
+    }
+
     fn count(&mut self, what: &'static str) {
         self.count_all(what, 1);
     }
@@ -148,6 +152,7 @@ pub fn check(history: &[Event]) -> Verdict {
     first_pass(history, &mut known);
     second_pass(history, &known, lease_ns, &mut verdict);
     check_stale_verdicts(history, &known, &mut verdict);
+    evidence::count(history, &known, lease_ns, &mut verdict);
     final_state::check(history, &mut known, &revokes, &mut verdict);
     calls::check(history, &mut verdict);
     chains::check(history, &mut verdict);

@@ -6,6 +6,7 @@ use crate::{
         OUTAGE, STALE_VERDICTS, Verdict,
         calls::{ADMITTED_CALLS, APPROVALS, BUDGETS, CALLS_AFTER_REVOKE},
         chains::{ARCHIVED_WRITES, DURING_OUTAGES, OBJECTS, ON_PAGES, PRUNED},
+        evidence::{AT_RISK_WITHIN_LEASE, REVOCATIONS},
         gateways::{AFTER_REVOKE, DENIED, FORWARDED, STILL_FORWARDING},
         people::{
             CODES, ENDED_WITH_GRANT, ENDED_WITH_PERSON, LARGE_SUSPENSIONS, REFRESHES, SINGLE_USES,
@@ -17,6 +18,10 @@ use crate::{
 };
 
 const VERIFIED_PER_SECOND_MIN: u64 = 100;
+/// In a run of this length, every third has all kinds of fault, so their loads are comparable.
+const LONG_RUN_S: u64 = 1_800;
+/// How many times more revocations a long run's busiest third may have than its quietest.
+const SLOWDOWN_MAX: u64 = 4;
 /// The minimum number of checks per audit log guarantee.
 const AUDIT: [(&str, u64); 7] = [
     (ON_PAGES, 1),
@@ -39,7 +44,8 @@ const PEOPLE_AND_CALLS: [(&str, u64); 6] = [
 /// The minimums for a run with gateways.
 const GATEWAYS: [(&str, u64); 3] = [(FORWARDED, 10), (DENIED, 1), (AFTER_REVOKE, 1)];
 /// The minimums for the other guarantees, which a steady run does not test.
-const PROMISES: [(&str, u64); 9] = [
+const PROMISES: [(&str, u64); 10] = [
+    (AT_RISK_WITHIN_LEASE, 100),
     ("responses to idempotent requests", 1),
     ("reads no older than the client's own write", 1),
     (THROTTLES, 2),
@@ -83,6 +89,10 @@ pub fn gaps(verdict: &Verdict) -> Vec<String> {
     if verdict.derived_dead == 0 {
         gaps.push("No token from which another one derives was revoked.".into());
     }
+    if seconds >= LONG_RUN_S {
+        let busiest = REVOCATIONS.iter().map(|third| verdict.counted(third)).max().unwrap_or(0);
+        gaps.extend(too_few(verdict, &REVOCATIONS.map(|third| (third, busiest / SLOWDOWN_MAX))));
+    }
     gaps.extend(too_few(verdict, &PROMISES));
     if verdict.every_kind {
         gaps.extend(too_few(verdict, &WITH_EVERY_KIND));
@@ -92,7 +102,7 @@ pub fn gaps(verdict: &Verdict) -> Vec<String> {
 
 fn too_few(verdict: &Verdict, promises: &[(&str, u64)]) -> Vec<String> {
     let gap = |(promise, least): &(&str, u64)| {
-        let times = verdict.promises.get(*promise).copied().unwrap_or(0);
+        let times = verdict.counted(promise);
         (times < *least).then(|| format!("{promise}: {times}, but at least {least} are necessary."))
     };
     promises.iter().filter_map(gap).collect()
@@ -153,6 +163,16 @@ mod tests {
         let mut idle = sufficient();
         (idle.verified.done, idle.certainly_dead) = (999, 0);
         assert_eq!(gaps(&idle).len(), 2);
+    }
+
+    #[test]
+    fn a_long_run_whose_revocations_dry_up_proves_nothing() {
+        let mut long = Verdict { lasted_ns: LONG_RUN_S * 1_000_000_000, ..sufficient() };
+        long.verified.done = LONG_RUN_S * VERIFIED_PER_SECOND_MIN;
+        for (thirds, expected) in [([400, 300, 100], 0), ([400, 300, 99], 1)] {
+            long.promises.extend(REVOCATIONS.into_iter().zip(thirds));
+            assert_eq!(gaps(&long).len(), expected);
+        }
     }
 
     #[test]

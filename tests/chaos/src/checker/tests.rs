@@ -94,6 +94,7 @@ fn a_correct_history_passes() {
     assert_eq!(verdict.acknowledged_writes(), 3);
     assert_eq!(verdict.certainly_dead, 1);
     assert_eq!(verdict.final_checks, 4);
+    assert_eq!(evidence::REVOCATIONS.map(|third| verdict.counted(third)), [1, 0, 0]);
 }
 
 #[test]
@@ -106,6 +107,32 @@ fn a_valid_verdict_after_any_acknowledged_revocation_is_caught() {
         expect(&ended(late, VerifyResult::Dead, shown), &[Rule::ValidAfterRevoke]);
         let overlapping = vec![revoke, verified(2, 200, 202, VerifyResult::Valid)];
         expect(&ended(overlapping, VerifyResult::Dead, shown), &[]);
+    }
+}
+
+#[test]
+fn only_verdicts_on_a_once_valid_token_after_its_revocation_could_have_gone_wrong() {
+    use VerifyResult::{Dead, Missing, Refused, Valid};
+
+    for (before, outcome, sent_ms, after, expected) in [
+        (Valid, Outcome::Done, 201, Dead, [1, 1]),
+        (Valid, Outcome::Done, 2_200, Valid, [1, 1]),
+        (Valid, Outcome::Done, 2_201, Dead, [1, 0]),
+        (Valid, Outcome::Done, 200, Dead, [0, 0]),
+        (Valid, Outcome::Done, 201, Refused, [0, 0]),
+        (Valid, Outcome::Done, 201, Missing, [0, 0]),
+        (Valid, Outcome::Unknown, 201, Dead, [0, 0]),
+        (Refused, Outcome::Done, 201, Dead, [0, 0]),
+    ] {
+        let verdict = check(&history(vec![
+            verified(2, 30, 31, before),
+            revoked(100, 200, outcome, TOKEN),
+            verified(2, sent_ms, sent_ms + 1, after),
+        ]));
+
+        let labels = [evidence::AT_RISK, evidence::AT_RISK_WITHIN_LEASE];
+        let counted = labels.map(|label| verdict.counted(label));
+        assert_eq!(counted, expected, "{before:?}, {outcome:?}, {after:?} at {sent_ms}");
     }
 }
 
