@@ -143,8 +143,8 @@ def _command() -> str:
     return shlex.join(kept)
 
 
-def _show(name: str, text: str, publish: bool) -> None:
-    text = f"{report.heading(_command())}\n\n{text}"
+def _show(name: str, text: str, provenance: dict[str, str], publish: bool) -> None:
+    text = f"{report.heading(_command(), **provenance)}\n\n{text}"
     print(text)
     if publish:
         report.publish(name, text)
@@ -154,15 +154,17 @@ def _run(session: Session, arguments: argparse.Namespace) -> bool:
     """Runs the measurements, and returns whether all targets are met."""
     if arguments.quick:
         return instructions.check(instructions.count(session, session.node("counted")), arguments.accept)
+
+    provenance = report.provenance(session.binary)
     if arguments.account:
-        _show("account", account.table(session), arguments.publish)
+        _show("account", account.table(session), provenance, arguments.publish)
         return True
     rows = _measure(session, arguments.only)
-    _show("results", report.markdown(rows), arguments.publish)
+    _show("results", report.markdown(rows), provenance, arguments.publish)
     if arguments.publish:
         chart.publish(rows)
     if arguments.json:
-        table = {"rows": [row.json() for row in rows]}
+        table = {**provenance, "rows": [row.json() for row in rows]}
         arguments.json.write_text(json.dumps(table, indent=2, ensure_ascii=False) + "\n")
     return all(row.met is not False for row in rows)
 

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import datetime
+import hashlib
 import os
 import platform
 import re
+import subprocess
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -54,10 +56,20 @@ def _machine() -> str:
     )
 
 
-def heading(command: str) -> str:
-    """Returns the sentence that precedes the table."""
+def provenance(binary: Path) -> dict[str, str]:
+    """Returns the checkout's commit and the binary's SHA-256."""
+    describe = ["git", "describe", "--always", "--dirty", "--abbrev=40", "--exclude=*"]
+    try:
+        commit = subprocess.run(describe, cwd=ROOT, capture_output=True, text=True, check=True).stdout.strip()
+    except (FileNotFoundError, subprocess.CalledProcessError):
+        commit = "unknown"
+    return {"commit": commit, "sha256": hashlib.sha256(binary.read_bytes()).hexdigest()}
+
+
+def heading(command: str, commit: str, sha256: str) -> str:
+    """Returns the paragraph that precedes the table."""
     date = datetime.datetime.now(tz=datetime.UTC).strftime("%-d %B %Y")
-    return f"`{command}` on {date}; {_machine()}."
+    return f"`{command}` on {date}; {_machine()}.\nCommit `{commit}`, binary SHA-256 `{sha256}`."
 
 
 def publish(name: str, text: str) -> None:
