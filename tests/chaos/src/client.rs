@@ -1,5 +1,6 @@
 //! The harness's API client, which also classifies each response for the history.
 
+mod gateways;
 pub mod oauth;
 pub mod pages;
 
@@ -8,10 +9,7 @@ use std::{net::SocketAddr, time::Duration};
 use reqwest::{Client, Method, RequestBuilder, StatusCode, redirect::Policy};
 use serde_json::{Value, json};
 
-use crate::{
-    gateways::{TOOL, UPSTREAM},
-    history::{Outcome, Status, VerifyResult, gateways::Reply},
-};
+use crate::history::{Outcome, Status, VerifyResult};
 
 /// The read timeout. A paused node never responds.
 pub const READ_MAX: Duration = Duration::from_secs(3);
@@ -205,32 +203,6 @@ impl Api {
         let response = request.timeout(WRITE_MAX).send().await.ok()?;
         let status = response.status();
         Some((status, response.json().await.unwrap_or(Value::Null)))
-    }
-
-    /// Calls the upstream's tool through a gateway. The error describes a contract violation.
-    pub async fn call_tool(
-        &self,
-        gateway: SocketAddr,
-        token: &str,
-        body: &Value,
-    ) -> Result<Reply, String> {
-        let request = self.client.post(format!("http://{gateway}/{UPSTREAM}/{TOOL}"));
-        let request = request.bearer_auth(token).json(body).timeout(WRITE_MAX);
-        let Ok(response) = request.send().await else { return Ok(Reply::Unknown) };
-        let status = response.status().as_u16();
-        let Ok(text) = response.text().await else { return Ok(Reply::Unknown) };
-        let problem: Value = serde_json::from_str(&text).unwrap_or(Value::Null);
-        match (status, problem["code"].as_str().unwrap_or_default()) {
-            // The upstream fails some calls, which must not tempt the gateway to retry them.
-            (204 | 500, _) if text.is_empty() => Ok(Reply::Forwarded),
-            (403, "call_denied") => Ok(Reply::Denied),
-            (401, "invalid_token") => Ok(Reply::InvalidToken),
-            (429, "rate_limited")
-            | (502, "upstream_unreachable")
-            | (503, "authrai_unavailable" | "overloaded") => Ok(Reply::Refused),
-            (_, "outcome_unknown") => Ok(Reply::Unknown),
-            _ => Err(format!("the gateway: {status} {text}")),
-        }
     }
 
     /// Verifies `tokens` on a node. The second value describes a contract violation, if any.

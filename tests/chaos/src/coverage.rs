@@ -7,7 +7,7 @@ use crate::{
         calls::{ADMITTED_CALLS, APPROVALS, BUDGETS, CALLS_AFTER_REVOKE},
         chains::{ARCHIVED_WRITES, DURING_OUTAGES, OBJECTS, ON_PAGES, PRUNED},
         evidence::{AT_RISK_WITHIN_LEASE, REVOCATIONS},
-        gateways::{AFTER_REVOKE, DENIED, FORWARDED, STILL_FORWARDING},
+        gateways::{PROCESSES, REFRESHED, STILL_FORWARDING, labels},
         people::{
             CODES, ENDED_WITH_GRANT, ENDED_WITH_PERSON, LARGE_SUSPENSIONS, REFRESHES, SINGLE_USES,
         },
@@ -15,6 +15,7 @@ use crate::{
         proofs::{CHECKPOINTS, CONSISTENCY_PROOFS, RECEIPTS},
     },
     fault::Kind,
+    history::gateways::Upstream,
 };
 
 const VERIFIED_PER_SECOND_MIN: u64 = 100;
@@ -41,8 +42,6 @@ const PEOPLE_AND_CALLS: [(&str, u64); 6] = [
     (APPROVALS, 1),
     (CALLS_AFTER_REVOKE, 1),
 ];
-/// The minimums for a run with gateways.
-const GATEWAYS: [(&str, u64); 3] = [(FORWARDED, 10), (DENIED, 1), (AFTER_REVOKE, 1)];
 /// The minimums for the other guarantees, which a steady run does not test.
 const PROMISES: [(&str, u64); 10] = [
     (AT_RISK_WITHIN_LEASE, 100),
@@ -66,8 +65,7 @@ pub fn gaps(verdict: &Verdict) -> Vec<String> {
     let mut gaps = too_few(verdict, &AUDIT);
     gaps.extend(too_few(verdict, &PEOPLE_AND_CALLS));
     if verdict.gateways > 0 {
-        gaps.extend(too_few(verdict, &GATEWAYS));
-        gaps.extend(too_few(verdict, &[(STILL_FORWARDING, verdict.gateways)]));
+        gaps.extend(too_few(verdict, &gateway_minimums(verdict.gateways)));
     }
     if verdict.every_kind {
         let kinds = Kind::all().map(Kind::name).chain([OUTAGE]);
@@ -100,6 +98,16 @@ pub fn gaps(verdict: &Verdict) -> Vec<String> {
     gaps
 }
 
+/// Returns the minimums for a run in which each upstream is behind this many gateways.
+fn gateway_minimums(replicas: u64) -> Vec<(&'static str, u64)> {
+    let pairs = replicas * Upstream::ALL.len() as u64;
+    let mut minimums = vec![(STILL_FORWARDING, pairs), (REFRESHED, 1), (PROCESSES, 2)];
+    for labels in Upstream::ALL.map(labels) {
+        minimums.extend([(labels.forwarded, 10), (labels.denied, 1), (labels.after_revoke, 1)]);
+    }
+    minimums
+}
+
 fn too_few(verdict: &Verdict, promises: &[(&str, u64)]) -> Vec<String> {
     let gap = |(promise, least): &(&str, u64)| {
         let times = verdict.counted(promise);
@@ -118,8 +126,9 @@ mod tests {
     }
 
     fn promises() -> Vec<(&'static str, u64)> {
-        let others = [(DURING_OUTAGES, 1), (STILL_FORWARDING, 2)];
-        [&AUDIT[..], &PEOPLE_AND_CALLS, &GATEWAYS, &PROMISES, &WITH_EVERY_KIND, &others].concat()
+        let others = [(DURING_OUTAGES, 1)];
+        [&AUDIT[..], &PEOPLE_AND_CALLS, &gateway_minimums(2), &PROMISES, &WITH_EVERY_KIND, &others]
+            .concat()
     }
 
     /// Returns the result of a ten-second run with sufficient coverage.

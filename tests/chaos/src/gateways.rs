@@ -1,8 +1,12 @@
-//! Starts and stops the gateways, which share one configuration and one HTTP upstream.
+//! Starts and stops the gateways and their upstreams. A gateway cannot have both a stdio server and
+//! personal accounts, so there are two groups of replicas.
+
+pub mod stdio_server;
+pub mod token_endpoint;
 
 use std::{fs, io};
 
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::{
     io::copy_bidirectional,
     net::{TcpListener, TcpStream},
@@ -13,71 +17,193 @@ use crate::{
     cluster::{Cluster, create},
     history::{
         Event,
-        gateways::{FIRST_GATEWAY, GatewayEvent},
+        gateways::{Arrival, FIRST_GATEWAY, GatewayEvent, Upstream},
     },
     load::World,
     process::Process,
 };
 
 const PUBLIC_URL: &str = "http://gateway.chaos.test";
-/// The upstream's name.
-pub const UPSTREAM: &str = "shop";
-/// The upstream's only operation, which is also its path and its scope.
+/// Each upstream's only tool, which is also its scope and its HTTP path.
 pub const TOOL: &str = "order";
+/// Long enough that a token is revoked before it expires, even during a fault.
+pub const TOKEN_TTL_S: u64 = 300;
+/// File names in the run's folder.
+const STDIO_ARRIVALS: &str = "stdio-arrivals.jsonl";
+const SESSION_KEY: &str = "session.secret";
+const GATEWAY_SECRET: &str = "gateway.secret";
 
-/// Returns the upstream's resource, which tokens must be for.
-pub fn resource() -> String {
-    format!("{PUBLIC_URL}/{UPSTREAM}")
+impl Upstream {
+    const fn name(self) -> &'static str {
+        match self {
+            Self::Http => "shop",
+            Self::Stdio => "kiosk",
+            Self::Accounts => "market",
+        }
+    }
+
+    /// Returns its path at a gateway.
+    pub fn path(self) -> String {
+        let suffix = if self == Self::Stdio { "/mcp" } else { "" };
+        format!("/{}{suffix}", self.name())
+    }
+
+    /// Returns the resource that its tokens must be for.
+    pub fn resource(self) -> String {
+        format!("{PUBLIC_URL}{}", self.path())
+    }
 }
 
-/// Starts `count` gateways. They reach the nodes until the returned tasks are dropped.
-pub async fn start(cluster: &mut Cluster, count: u64) -> io::Result<JoinSet<()>> {
-    let (mut forwarders, mut urls) = (JoinSet::new(), Vec::new());
-    if count == 0 {
-        return Ok(forwarders);
+/// The running gateways. They reach the nodes until this is dropped.
+pub struct Gateways {
+    /// The replicas in front of the HTTP API and the stdio server.
+    pub shared: Vec<u64>,
+    /// The replicas with personal accounts.
+    pub personal: Vec<u64>,
+    /// The number of voters, which have the first slots. Only they handle personal accounts.
+    pub voters: usize,
+    _servers: JoinSet<()>,
+}
+
+/// Starts `replicas` gateways in each group.
+pub async fn start(cluster: &mut Cluster, replicas: u64) -> io::Result<Option<Gateways>> {
+    if replicas == 0 {
+        return Ok(None);
     }
-    register(&cluster.world).await?;
-    let upstream = cluster.world.network().upstream();
+
+    let mut servers = JoinSet::new();
+    let mut urls = Vec::new();
+    let ip = cluster.world.network().upstream().ip();
     for place in 0..cluster.nodes.len() {
-        let listener = TcpListener::bind((upstream.ip(), 0)).await?;
+        let listener = TcpListener::bind((ip, 0)).await?;
         urls.push(format!("http://{}", listener.local_addr()?));
-        forwarders.spawn(forward(listener, cluster.world.clone(), place));
+        servers.spawn(forward(listener, cluster.world.clone(), place));
     }
-    let (settings, organization) = (&cluster.settings, &cluster.organization);
+    let listener = TcpListener::bind((ip, 0)).await?;
+    let issuer = format!("http://{}", listener.local_addr()?);
+    servers.spawn(token_endpoint::serve(listener));
+    fs::write(cluster.settings.folder.join(SESSION_KEY), format!("{:032x}", fastrand::u128(..)))?;
+
+    let upstreams = shared_upstreams(cluster).await?;
+    let shared = start_replicas(cluster, replicas, &urls, &upstreams)?;
+
+    let voters = cluster.voters().len();
+    let upstreams = personal_upstreams(cluster, &issuer).await?;
+    let personal = start_replicas(cluster, replicas, &urls[..voters], &upstreams)?;
+
+    cluster.ready().await.map_err(io::Error::other)?;
+    Ok(Some(Gateways { shared, personal, voters, _servers: servers }))
+}
+
+fn start_replicas(
+    cluster: &mut Cluster,
+    replicas: u64,
+    urls: &[String],
+    upstreams: &Value,
+) -> io::Result<Vec<u64>> {
+    let organization = &cluster.organization;
     let issuer = format!("http://chaos.test/o/{organization}/live");
     let config = json!({
-        "public_url": PUBLIC_URL, "allow_http": true,
+        "public_url": PUBLIC_URL, "allow_http": true, "session_key_file": SESSION_KEY,
         "authrai": {
             "urls": urls, "issuer": issuer, "organization": organization, "environment": "live",
         },
-        "upstreams": {UPSTREAM: {"url": format!("http://{upstream}"), "protocol": "http"}},
+        "upstreams": upstreams,
     });
-    fs::write(settings.gateway_config(), config.to_string())?;
-    let operation = json!({"route": format!("POST /{TOOL}"), "scope": TOOL, "body": "any"});
-    let tools = json!({"operations": {TOOL: operation}});
-    fs::write(settings.folder.join(format!("{UPSTREAM}.tools.yaml")), tools.to_string())?;
-    for id in FIRST_GATEWAY..FIRST_GATEWAY + count {
+
+    let first = FIRST_GATEWAY + cluster.gateways.len() as u64;
+    let ids: Vec<_> = (first..first + replicas).collect();
+    for &id in &ids {
+        fs::write(cluster.settings.gateway_config(id), config.to_string())?;
         cluster.gateways.push(Process::gateway(&cluster.settings, id)?);
         cluster.start(id)?;
     }
-    cluster.ready().await.map_err(io::Error::other)?;
-    Ok(forwarders)
+    Ok(ids)
 }
 
-/// Creates the resource, whose events record each call's body, and the policy for its calls.
-async fn register(world: &World) -> io::Result<()> {
-    let (api, network) = (world.api(), world.network());
+/// Registers the HTTP API and the stdio server, and returns their configuration.
+async fn shared_upstreams(cluster: &Cluster) -> io::Result<Value> {
+    register(cluster, Upstream::Http, None).await?;
+    register(cluster, Upstream::Stdio, None).await?;
+
+    // A build could replace this binary during the run.
+    let command = cluster.settings.folder.join("stdio-server");
+    fs::copy(std::env::current_exe()?, &command)?;
+    let arrivals = cluster.settings.folder.join(STDIO_ARRIVALS);
+    fs::write(&arrivals, "")?;
+
+    let url = format!("http://{}", cluster.world.network().upstream());
+    Ok(json!({
+        Upstream::Http.name(): {"url": url, "protocol": "http"},
+        Upstream::Stdio.name(): {"command": command, "args": ["stdio-server", arrivals]},
+    }))
+}
+
+/// Registers the API with personal accounts, and returns its configuration.
+async fn personal_upstreams(cluster: &Cluster, issuer: &str) -> io::Result<Value> {
+    let api = cluster.world.api();
+    let network = cluster.world.network();
+    let url = format!("http://{}/personal", network.upstream());
+    let accounts = json!({
+        "type": "oauth", "issuer": issuer, "client_id": "chaos",
+        "authorization_endpoint": format!("{issuer}/authorize"),
+        "token_endpoint": format!("{issuer}/token"),
+    });
+
+    let mut registered = accounts.clone();
+    registered["url"] = url.as_str().into();
+    let id = register(cluster, Upstream::Accounts, Some(registered)).await?;
+
+    let path = format!("/resources/{id}/gateway-secret");
+    let secret = create(api, network, &api.api_key, &path, json!({})).await?.text("secret");
+    let secret = secret.ok_or_else(|| io::Error::other(format!("{path} returned no secret")))?;
+    fs::write(cluster.settings.folder.join(GATEWAY_SECRET), secret)?;
+
+    Ok(json!({Upstream::Accounts.name(): {
+        "url": url, "protocol": "http", "accounts": accounts, "gateway_secret_file": GATEWAY_SECRET,
+    }}))
+}
+
+/// Creates an upstream's tools file, its policy, and its resource, whose events record each call's
+/// id. Returns the resource's ID.
+async fn register(
+    cluster: &Cluster,
+    upstream: Upstream,
+    accounts: Option<Value>,
+) -> io::Result<String> {
+    let api = cluster.world.api();
+    let network = cluster.world.network();
+    let name = upstream.name();
+    let tools_path = cluster.settings.folder.join(format!("{name}.tools.yaml"));
+    fs::write(tools_path, tools_file(upstream).to_string())?;
+
+    let (audited, condition) = match upstream {
+        Upstream::Stdio => ("id", "call.arguments.forbidden == true"),
+        Upstream::Http | Upstream::Accounts => ("body", "call.arguments.body.forbidden == true"),
+    };
     let body = json!({
-        "identifier": resource(), "name": UPSTREAM, "scopes": [{"name": TOOL}],
-        "tools": [{"name": TOOL, "scope": TOOL, "audit_arguments": ["body"]}],
+        "identifier": upstream.resource(), "name": name, "upstream": accounts,
+        "scopes": [{"name": TOOL}], "default_scope": [TOOL],
+        "allowed_people": "everyone", "token_ttl": TOKEN_TTL_S,
+        "tools": [{"name": TOOL, "scope": TOOL, "audit_arguments": [audited]}],
     });
-    create(api, network, &api.api_key, "/resources", body).await?;
-    let rule = json!({
-        "effect": "deny", "resources": [UPSTREAM], "tools": [TOOL],
-        "condition": "call.arguments.body.forbidden == true",
-    });
-    let body = json!({"name": UPSTREAM, "rules": [rule]});
-    create(api, network, &api.api_key, "/policies", body).await.map(drop)
+    let resource = create(api, network, &api.api_key, "/resources", body).await?;
+
+    let rule =
+        json!({"effect": "deny", "resources": [name], "tools": [TOOL], "condition": condition});
+    create(api, network, &api.api_key, "/policies", json!({"name": name, "rules": [rule]})).await?;
+    resource.text("id").ok_or_else(|| io::Error::other(format!("the resource {name} has no ID")))
+}
+
+fn tools_file(upstream: Upstream) -> Value {
+    if upstream != Upstream::Stdio {
+        let operation = json!({"route": format!("POST /{TOOL}"), "scope": TOOL, "body": "any"});
+        return json!({"operations": {TOOL: operation}});
+    }
+
+    let properties = json!({"id": {"type": "string"}, "forbidden": {"type": "boolean"}});
+    let schema = json!({"type": "object", "properties": properties});
+    json!({"tools": {TOOL: {"scope": TOOL}}, "definitions": [{"name": TOOL, "inputSchema": schema}]})
 }
 
 /// Forwards connections to whichever node is in the slot `place`. A gateway reads its nodes' URLs
@@ -93,16 +219,29 @@ async fn forward(listener: TcpListener, world: World, place: usize) {
     }
 }
 
-/// Stops the gateways, and records the calls that reached the upstream. Each of them was decided
+/// Stops the gateways, and records the calls that reached an upstream. Each of them was decided
 /// before the final checks begin, so these must find its event.
 pub async fn stop(cluster: &mut Cluster) -> io::Result<()> {
+    if cluster.gateways.is_empty() {
+        return Ok(());
+    }
+
     let mut stopped = Ok(());
     for gateway in &mut cluster.gateways {
         stopped = stopped.and(gateway.stop().await);
     }
-    for (id, times) in cluster.upstream.arrivals() {
-        let what = GatewayEvent::Reached { id, times };
-        cluster.world.recorder().record(Event::Gateway { what });
+
+    let mut arrivals = Vec::new();
+    for (id, header) in cluster.upstream.arrivals() {
+        let credential = header.as_deref().and_then(token_endpoint::parse_header);
+        arrivals.push(Arrival { id, credential, process: None });
+    }
+    for line in fs::read_to_string(cluster.settings.folder.join(STDIO_ARRIVALS))?.lines() {
+        arrivals.push(serde_json::from_str(line)?);
+    }
+
+    for arrival in arrivals {
+        cluster.world.recorder().record(Event::Gateway { what: GatewayEvent::Reached(arrival) });
     }
     stopped
 }

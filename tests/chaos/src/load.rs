@@ -3,6 +3,7 @@
 //! Immediately after a revocation is acknowledged, they verify on every node to catch verdicts from
 //! a stale view.
 
+mod accounts;
 mod attacks;
 mod auditing;
 pub mod calls;
@@ -36,7 +37,8 @@ pub use pool::Pool;
 
 use crate::{
     client::{Api, Extra, Written},
-    history::{Bound, Event, Outcome, Recorder, VerifyResult},
+    gateways::Gateways,
+    history::{Bound, Event, Outcome, Recorder, VerifyResult, gateways::Upstream},
     network::Network,
 };
 
@@ -48,6 +50,8 @@ const VERIFIERS: usize = 2;
 const REGISTERS: u32 = 3;
 /// The hostile tenant's clients.
 const ATTACKERS: usize = 2;
+/// Concurrent callers of the stdio server, and people with accounts, whom a gateway could mix up.
+const RIVALS: usize = 2;
 /// The delay before retrying a failed create.
 const AGAIN: Duration = Duration::from_millis(100);
 /// The maximum number of concurrent post-revocation probes.
@@ -121,7 +125,7 @@ impl World {
 
     /// Starts the clients. With a `rate`, the load is steady: that many short-lived tokens per
     /// second replace the clients whose records would pile up on the nodes.
-    pub fn start(&self, seed: u64, rate: Option<u64>, gateways: Vec<u64>) -> Load {
+    pub fn start(&self, seed: u64, rate: Option<u64>, gateways: Option<&Gateways>) -> Load {
         let mut clients = JoinSet::new();
         let mut number = seed;
         let mut rng = || {
@@ -131,8 +135,12 @@ impl World {
         clients.spawn(auditing::audit(self.clone(), rng()));
         clients.spawn(small::issue(self.clone(), rng()));
         clients.spawn(calls::race(self.clone(), rng()));
-        if !gateways.is_empty() {
-            clients.spawn(gateways::call(self.clone(), gateways, rng()));
+        if let Some(Gateways { shared, personal, voters, .. }) = gateways {
+            clients.spawn(gateways::call(self.clone(), Upstream::Http, shared.clone(), rng()));
+            for _ in 0..RIVALS {
+                clients.spawn(gateways::call(self.clone(), Upstream::Stdio, shared.clone(), rng()));
+                clients.spawn(accounts::call(self.clone(), personal.clone(), *voters, rng()));
+            }
         }
         if let Some(rate) = rate {
             clients.spawn(steady::issue(self.clone(), rate, rng()));

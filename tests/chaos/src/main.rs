@@ -37,7 +37,7 @@ struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
     #[command(flatten)]
-    run: run::Options,
+    run: Option<run::Options>,
 }
 
 #[derive(Debug, Subcommand)]
@@ -59,6 +59,12 @@ enum Command {
         /// The history.jsonl of a run
         history: PathBuf,
     },
+    /// Act as the MCP server behind the gateways
+    #[command(hide = true)]
+    StdioServer {
+        /// The file to which calls are appended
+        arrivals: PathBuf,
+    },
 }
 
 #[tokio::main]
@@ -71,7 +77,10 @@ async fn main() -> ExitCode {
         Some(Command::Figures { nodes, round_trip_ms, binary }) => {
             run::figures(binary, nodes, round_trip_ms).await
         }
-        None => run::run(arguments.run).await,
+        Some(Command::StdioServer { arrivals }) => {
+            gateways::stdio_server::serve(&arrivals).map(|()| true)
+        }
+        None => run::run(arguments.run.expect("--binary is required without a subcommand")).await,
     };
     match passed {
         Ok(true) => ExitCode::SUCCESS,

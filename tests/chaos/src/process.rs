@@ -77,9 +77,9 @@ pub struct Archive {
 }
 
 impl Settings {
-    /// Returns the path of the configuration that all gateways share.
-    pub fn gateway_config(&self) -> PathBuf {
-        self.folder.join("gateway.yaml")
+    /// Returns the path of a gateway's configuration.
+    pub fn gateway_config(&self, id: u64) -> PathBuf {
+        self.folder.join(format!("gateway-{id}.yaml"))
     }
 
     /// Creates the certificate for node `id`. All lower ids must already have theirs.
@@ -181,6 +181,7 @@ impl Process {
              public_url = \"http://chaos.test\"\n\
              [plans]\noffered = {PLANS}\n\
              [webhooks]\nprivate_hosts = \"*\"\nretry_schedule = \"1,1,1,2,2,2,5,5,5,5,5,5,10,10,10\"\n\
+             [oauth]\nprivate_hosts = \"*\"\n\
              [storage]\nsnapshot_every_entries = {snapshot_every}\n\
              {log_keep}\
              {audit}\
@@ -274,7 +275,7 @@ impl Process {
         let mut config = Self::config(settings, self.id);
         match via {
             None if self.is_gateway() => {
-                config = settings.gateway_config();
+                config = settings.gateway_config(self.id);
                 // A gateway should write no files. If it does, they count toward its footprint.
                 let data = self.data_dir();
                 command.current_dir(&data).envs([("HOME", &data), ("TMPDIR", &data)]);

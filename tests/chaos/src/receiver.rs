@@ -25,7 +25,8 @@ pub struct Receiver(Arc<Mutex<HashMap<String, Received>>>);
 
 #[derive(Default)]
 struct Received {
-    times: u64,
+    /// Each request's `Authorization` header.
+    credentials: Vec<Option<String>>,
     is_accepted: bool,
 }
 
@@ -47,9 +48,13 @@ impl Receiver {
         self.received().get(event).is_some_and(|it| it.is_accepted)
     }
 
-    /// Returns how often each id arrived, whether or not it was accepted.
-    pub fn arrivals(&self) -> Vec<(String, u64)> {
-        self.received().iter().map(|(id, it)| (id.clone(), it.times)).collect()
+    /// Returns each request's id and `Authorization` header, whether or not it was accepted.
+    pub fn arrivals(&self) -> Vec<(String, Option<String>)> {
+        let mut arrivals = Vec::new();
+        for (id, received) in self.received().iter() {
+            arrivals.extend(received.credentials.iter().map(|header| (id.clone(), header.clone())));
+        }
+        arrivals
     }
 
     fn received(&self) -> MutexGuard<'_, HashMap<String, Received>> {
@@ -60,6 +65,7 @@ impl Receiver {
         let mut stream = BufReader::new(stream);
         loop {
             let mut length = 0;
+            let mut credential = None;
             let mut line = String::new();
             loop {
                 line.clear();
@@ -70,17 +76,18 @@ impl Receiver {
                 if header.is_empty() {
                     break;
                 }
-                if let Some((name, value)) = header.split_once(':')
-                    && name.eq_ignore_ascii_case("content-length")
-                {
+                let Some((name, value)) = header.split_once(':') else { continue };
+                if name.eq_ignore_ascii_case("content-length") {
                     length = value.trim().parse().unwrap_or(0);
+                } else if name.eq_ignore_ascii_case("authorization") {
+                    credential = Some(value.trim().to_owned());
                 }
             }
             let mut body = vec![0; length.min(BODY_MAX_BYTES)];
             stream.read_exact(&mut body).await?;
             let rejected = fastrand::u32(0..REJECT_ONE_IN) == 0;
             let status = if rejected { "500 Not Now" } else { "204 No Content" };
-            self.record(&body, !rejected);
+            self.record(&body, credential, !rejected);
             let answer = format!("HTTP/1.1 {status}\r\nContent-Length: 0\r\n\r\n");
             // RFC 9110: a 204 has no Content-Length.
             let answer =
@@ -89,11 +96,11 @@ impl Receiver {
         }
     }
 
-    fn record(&self, body: &[u8], is_accepted: bool) {
+    fn record(&self, body: &[u8], credential: Option<String>, is_accepted: bool) {
         let body: Value = serde_json::from_slice(body).unwrap_or(Value::Null);
         let mut all = self.received();
         let received = all.entry(body["id"].as_str().unwrap_or_default().into()).or_default();
-        received.times += 1;
+        received.credentials.push(credential);
         received.is_accepted |= is_accepted;
     }
 }

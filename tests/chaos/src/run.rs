@@ -52,7 +52,8 @@ pub struct Options {
     /// Number of additional learners
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(0..=5))]
     learners: u64,
-    /// Number of gateways, through which clients call a tool
+    /// Number of gateways in front of each upstream: an HTTP API, a stdio server, and an API with
+    /// personal accounts
     #[arg(long, value_name = "N", default_value_t = 0)]
     #[arg(value_parser = clap::value_parser!(u64).range(0..=5))]
     gateways: u64,
@@ -269,8 +270,8 @@ async fn faults(options: &Options, seed: u64, folder: &Path, recorder: Recorder)
         Settings { binary, next_binary, folder, network, own_disks, snapshot_every, archive };
     let mut cluster = Box::pin(Cluster::create(settings, size, recorder.clone())).await?;
     Box::pin(organizations::create_all(&cluster, options.organizations, options.retention)).await?;
-    let _forwarders = Box::pin(gateways::start(&mut cluster, options.gateways)).await?;
-    let load = cluster.world.start(seed, options.rate, cluster.gateway_ids());
+    let gateways = Box::pin(gateways::start(&mut cluster, options.gateways)).await?;
+    let load = cluster.world.start(seed, options.rate, gateways.as_ref());
     if options.rate.is_none() {
         cluster.world.await_many_grants().await;
     }

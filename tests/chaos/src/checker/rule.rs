@@ -49,6 +49,10 @@ pub enum Rule {
     ForwardedTwice,
     /// A call reached the upstream, but no event in the archive has its id.
     ForwardedWithoutEvent,
+    /// A call reached the upstream with an account that is not its grant's, or without its own.
+    WrongAccount,
+    /// One process of a stdio server received calls from two callers.
+    SharedProcess,
     /// Disk or memory usage kept growing under a steady load.
     KeptGrowing,
     /// An event was never delivered to a webhook.
@@ -67,7 +71,7 @@ pub enum Rule {
 
 impl Rule {
     /// Every rule, with the report label for its violation.
-    pub const NAMES: [(Self, &'static str); 29] = [
+    pub const NAMES: [(Self, &'static str); 31] = [
         (Self::ValidAfterRevoke, "valid after an acknowledged revoke"),
         (Self::ValidAfterDead, "valid again after revoked or expired"),
         (Self::TooStale, "a stale verdict older than stated or allowed"),
@@ -90,6 +94,8 @@ impl Rule {
         (Self::ForwardedDespitePolicy, "a call forwarded against the policy"),
         (Self::ForwardedTwice, "a call forwarded twice"),
         (Self::ForwardedWithoutEvent, "a forwarded call without its event"),
+        (Self::WrongAccount, "a call forwarded with the wrong account"),
+        (Self::SharedProcess, "a stdio process that served two callers"),
         (Self::KeptGrowing, "disk or memory that did not level off"),
         (Self::Undelivered, "an event never delivered to a webhook"),
         (Self::Unavailable, "only 503 for 30 s without faults"),

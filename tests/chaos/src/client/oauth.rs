@@ -27,7 +27,7 @@ pub struct Exchange<'a> {
 }
 
 /// A public client that people consent to, and the service it calls.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Host {
     pub client_id: String,
     /// The issuer's path, relative to the cluster URL.

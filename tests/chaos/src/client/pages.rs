@@ -8,7 +8,7 @@ use reqwest::{
 };
 
 use super::{
-    Api, READ_MAX,
+    Api, READ_MAX, WRITE_MAX,
     oauth::{CHALLENGE, Host, REDIRECT, encoded},
 };
 
@@ -42,6 +42,42 @@ impl Api {
         host: &Host,
         cookie: &str,
     ) -> Result<String, Failure> {
+        parameter(&self.allow(node, host, cookie).await?, "code")
+    }
+
+    /// Like [`Self::consent`], for a resource with personal accounts. The person returns from the
+    /// upstream's sign-in with `upstream_code`.
+    pub async fn link_account(
+        &self,
+        node: SocketAddr,
+        host: &Host,
+        cookie: &str,
+        upstream_code: &str,
+    ) -> Result<String, Failure> {
+        let to_upstream = self.allow(node, host, cookie).await?;
+        let callback = Url::parse(&parameter(&to_upstream, "redirect_uri")?)
+            .map_err(|error| Failure::Unexpected(error.to_string()))?;
+        let state = parameter(&to_upstream, "state")?;
+
+        let query = encoded(&[("code", upstream_code), ("state", &state)]);
+        let request = self.client.get(format!("http://{node}{}?{query}", callback.path()));
+        let response = request.header(COOKIE, cookie).timeout(WRITE_MAX).send().await;
+        let response = response.map_err(|_| Failure::Unknown)?;
+
+        // A node that is out of file descriptors cannot reach the token endpoint.
+        if response.status() == StatusCode::BAD_GATEWAY {
+            return Err(Failure::Unknown);
+        }
+        parameter(&check_status(response, StatusCode::SEE_OTHER)?, "code")
+    }
+
+    /// Submits the consent page, and returns the redirect.
+    async fn allow(
+        &self,
+        node: SocketAddr,
+        host: &Host,
+        cookie: &str,
+    ) -> Result<Response, Failure> {
         let query = encoded(&[
             ("response_type", "code"),
             ("client_id", &host.client_id),
@@ -59,8 +95,7 @@ impl Api {
         let mut form = inputs(&page);
         form.push(("decision", "allow"));
         let allow = self.post_form(node, &path, &form).header(COOKIE, cookie);
-        let response = expect(allow, StatusCode::SEE_OTHER).await?;
-        code_in(&response).ok_or_else(|| Failure::Unexpected("a consent without a code".into()))
+        expect(allow, StatusCode::SEE_OTHER).await
     }
 }
 
@@ -69,6 +104,10 @@ async fn expect(request: RequestBuilder, wanted: StatusCode) -> Result<Response,
         Err(error) if error.is_connect() => return Err(Failure::Refused),
         response => response.map_err(|_| Failure::Unknown)?,
     };
+    check_status(response, wanted)
+}
+
+fn check_status(response: Response, wanted: StatusCode) -> Result<Response, Failure> {
     match response.status() {
         status if status == wanted => Ok(response),
         StatusCode::TOO_MANY_REQUESTS => Err(Failure::Refused),
@@ -87,7 +126,13 @@ fn attribute<'a>(tag: &'a str, name: &str) -> Option<&'a str> {
     tag.split_once(&format!(" {name}=\""))?.1.split('"').next()
 }
 
-fn code_in(redirect: &Response) -> Option<String> {
-    let url = Url::parse(redirect.headers().get(LOCATION)?.to_str().ok()?).ok()?;
-    url.query_pairs().find(|(name, _)| name == "code").map(|(_, code)| code.into_owned())
+/// Returns a query parameter of a redirect's target.
+fn parameter(redirect: &Response, name: &str) -> Result<String, Failure> {
+    let location = redirect.headers().get(LOCATION);
+    let missing = || Failure::Unexpected(format!("the redirect to {location:?} has no {name}"));
+
+    let url = location.and_then(|location| Url::parse(location.to_str().ok()?).ok());
+    let url = url.ok_or_else(missing)?;
+    let (_, value) = url.query_pairs().find(|(key, _)| key == name).ok_or_else(missing)?;
+    Ok(value.into_owned())
 }

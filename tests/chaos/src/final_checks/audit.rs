@@ -65,7 +65,11 @@ impl Logged {
     /// Returns the id of the call through a gateway that this event admits.
     fn gateway_call(&self) -> Option<String> {
         let arguments = self.data.arguments.as_ref().filter(|_| self.event == "call.allowed")?;
-        // Events record an object as a JSON string.
+        if let Some(id) = arguments["id"].as_str() {
+            return Some(id.to_owned());
+        }
+
+        // An HTTP call has it in its body. Events record an object as a JSON string.
         let body: Value = serde_json::from_str(arguments["body"].as_str()?).ok()?;
         body["id"].as_str().map(str::to_owned)
     }

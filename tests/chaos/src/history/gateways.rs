@@ -7,6 +7,39 @@ use super::Span;
 /// Gateways are numbered from here, and nodes from 1.
 pub const FIRST_GATEWAY: u64 = 241;
 
+/// A server behind the gateways.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Upstream {
+    /// An HTTP API that takes no credential.
+    Http,
+    /// An MCP server that the gateways start.
+    Stdio,
+    /// An HTTP API that takes each person's own OAuth token.
+    Accounts,
+}
+
+impl Upstream {
+    pub const ALL: [Self; 3] = [Self::Http, Self::Stdio, Self::Accounts];
+}
+
+/// A personal account's access token.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AccountToken {
+    pub account: u32,
+    /// How often the account had been refreshed when the token was issued.
+    pub refreshes: u32,
+}
+
+/// A call, as an upstream received it.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Arrival {
+    pub id: String,
+    pub credential: Option<AccountToken>,
+    /// Identifies the stdio server's process.
+    pub process: Option<u64>,
+}
+
 /// A gateway's response to a call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -26,6 +59,9 @@ pub enum Reply {
 pub struct Sent {
     pub id: String,
     pub gateway: u64,
+    pub upstream: Upstream,
+    /// The number of the calling agent or, with personal accounts, of the grant's account.
+    pub caller: u32,
     pub span: Span,
     pub token: u32,
     /// Whether the policy denies it.
@@ -38,16 +74,13 @@ pub struct Sent {
 #[serde(rename_all = "snake_case")]
 pub enum GatewayEvent {
     Sent(Sent),
-    /// The revocation of a token was acknowledged at this time.
+    /// The revocation of a token, its grant or its person was acknowledged at this time.
     Revoked {
         token: u32,
         at: u64,
     },
-    /// How often the upstream had received a call once all gateways had exited.
-    Reached {
-        id: String,
-        times: u64,
-    },
+    /// One arrival of a call. These are recorded once all gateways have exited.
+    Reached(Arrival),
     /// The archive has a `call.allowed` event with this call's id.
     Archived {
         id: String,

@@ -29,7 +29,7 @@ pub const SCOPE: &str = "tools.call";
 pub struct Person {
     pub number: u32,
     pub id: String,
-    cookie: String,
+    pub cookie: String,
     /// The number of consents that created a grant, or may have.
     pub consents: usize,
 }
@@ -119,7 +119,7 @@ impl World {
         }
     }
 
-    async fn pause_after(&self, node: u64, failure: Failure) {
+    pub(super) async fn pause_after(&self, node: u64, failure: Failure) {
         if let Failure::Unexpected(answer) = failure {
             let at = self.recorder().now();
             self.recorder().record(Event::Unclassifiable { at, node, answer });

@@ -60,19 +60,10 @@ pub async fn come_and_leave(
     while let Some(person) = world.person(&mut rng).await {
         let mut grants = consent(&world, &host, &person, consents, &mut rng).await;
 
-        let suspension = Revoke {
-            target: Target::Person(person.number),
-            method: Method::PATCH,
-            path: format!("/people/{}", person.id),
-            body: Some(json!({"status": "suspended"})),
-        };
         if let Some(grant) = grants.pop() {
-            let (target, path) =
-                (Target::Credential(grant.number), format!("/grants/{}", grant.id));
-            let deletion = Revoke { target, method: Method::DELETE, path, body: None };
-            end(&world, &deletion, &[grant], &mut rng).await;
+            end(&world, &Revoke::grant(grant.number, &grant.id), &[grant], &mut rng).await;
         }
-        end(&world, &suspension, &grants, &mut rng).await;
+        end(&world, &Revoke::person(&person), &grants, &mut rng).await;
         for _ in (0..consents).take_while(|_| !world.stopped()) {
             sleep(pause).await;
         }
@@ -103,11 +94,27 @@ async fn consent(
 }
 
 /// A request that revokes grants.
-struct Revoke {
+pub struct Revoke {
     target: Target,
     method: Method,
     path: String,
     body: Option<Value>,
+}
+
+impl Revoke {
+    pub fn person(person: &Person) -> Self {
+        Self {
+            target: Target::Person(person.number),
+            method: Method::PATCH,
+            path: format!("/people/{}", person.id),
+            body: Some(json!({"status": "suspended"})),
+        }
+    }
+
+    pub fn grant(number: u32, id: &str) -> Self {
+        let path = format!("/grants/{id}");
+        Self { target: Target::Credential(number), method: Method::DELETE, path, body: None }
+    }
 }
 
 /// Builds fresh chains on the grants, revokes them, and probes every node. Older tokens would prove
@@ -139,7 +146,7 @@ async fn chains(world: &World, grants: &[Grant], rng: &mut fastrand::Rng) -> Vec
 
 /// Retries the revocation on any node until it is acknowledged. Returns false if the load stops
 /// first, or if an attempt with an unknown outcome already deleted the grant.
-async fn send(world: &World, revoke: &Revoke, rng: &mut fastrand::Rng) -> bool {
+pub async fn send(world: &World, revoke: &Revoke, rng: &mut fastrand::Rng) -> bool {
     let (api, recorder) = (world.api(), world.recorder());
     let Revoke { target, method, path, body } = revoke;
     loop {
