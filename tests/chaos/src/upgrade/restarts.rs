@@ -29,16 +29,18 @@ pub async fn switch_node(
     release: Release,
 ) -> io::Result<()> {
     let ids = cluster.ids();
-    let fallbacks = ids.iter().cycle().skip(1);
-    let clients: Vec<_> = ids
-        .iter()
-        .zip(fallbacks)
-        .map(|(first, fallback)| Client {
-            nodes: [tenant.admin(cluster, *first), tenant.admin(cluster, *fallback)],
+    let mut clients = Vec::new();
+    for &first in &ids {
+        // Like a load balancer, never retry on the node that is down. Under a revocation load, any
+        // node may briefly lose its lease.
+        let others: Vec<_> = ids.iter().filter(|other| ![first, id].contains(other)).collect();
+        let fallback = *fastrand::choice(others).expect("there are at least three nodes");
+        clients.push(Client {
+            nodes: [tenant.admin(cluster, first), tenant.admin(cluster, fallback)],
             token: &tenant.token,
             recorder: cluster.world.recorder().clone(),
-        })
-        .collect();
+        });
+    }
 
     let is_over = Cell::new(false);
     let requests = join_all(clients.iter().map(|client| client.run(&is_over)));
