@@ -8,7 +8,10 @@ use std::{
 
 use futures_util::future::join_all;
 use serde_json::json;
-use tokio::time::sleep;
+use tokio::{
+    sync::Notify,
+    time::{sleep, timeout},
+};
 
 use super::{AGAIN, World};
 use crate::{
@@ -21,7 +24,10 @@ use crate::{
 
 /// Clients per gateway.
 const CLIENTS: usize = 2;
-/// How long a token is used before it is revoked.
+/// How long a revocation waits for the token's first decision. Revoking a token that has never
+/// worked proves little.
+const FIRST_DECISION_MAX: Duration = Duration::from_secs(10);
+/// How long a token is then used before it is revoked.
 const USED_MS: std::ops::Range<u64> = 200..2_000;
 const PAUSE_MS: std::ops::Range<u64> = 20..200;
 /// The policy denies one in this many calls.
@@ -81,11 +87,14 @@ impl Caller<'_> {
         mut rng: fastrand::Rng,
     ) {
         let is_over = AtomicBool::new(false);
+        let decided = Notify::new();
         let targets = gateways.repeat(CLIENTS).into_iter();
-        let clients =
-            join_all(targets.map(|gateway| self.call_until(&is_over, gateway, rng.fork())));
+        let clients = join_all(
+            targets.map(|gateway| self.call_until(&is_over, &decided, gateway, rng.fork())),
+        );
 
         let revoke = async {
+            let _ = timeout(FIRST_DECISION_MAX, decided.notified()).await;
             sleep(Duration::from_millis(rng.u64(USED_MS))).await;
             let is_acknowledged = Box::pin(revocation).await;
             is_over.store(true, Ordering::Relaxed);
@@ -99,14 +108,23 @@ impl Caller<'_> {
         tokio::join!(clients, revoke);
     }
 
-    async fn call_until(&self, is_over: &AtomicBool, gateway: u64, mut rng: fastrand::Rng) {
+    async fn call_until(
+        &self,
+        is_over: &AtomicBool,
+        decided: &Notify,
+        gateway: u64,
+        mut rng: fastrand::Rng,
+    ) {
         while !is_over.load(Ordering::Relaxed) {
-            self.send(gateway, rng.u8(..FORBIDDEN_ONE_IN) == 0).await;
+            let reply = self.send(gateway, rng.u8(..FORBIDDEN_ONE_IN) == 0).await;
+            if matches!(reply, Reply::Forwarded | Reply::InvalidToken) {
+                decided.notify_one();
+            }
             sleep(Duration::from_millis(rng.u64(PAUSE_MS))).await;
         }
     }
 
-    async fn send(&self, gateway: u64, is_forbidden: bool) {
+    async fn send(&self, gateway: u64, is_forbidden: bool) -> Reply {
         let Self { world, upstream, number: caller, token, text, session } = *self;
         let id = format!("{:016x}", fastrand::u64(..));
         let arguments = json!({"id": id, "forbidden": is_forbidden});
@@ -126,6 +144,7 @@ impl Caller<'_> {
         });
         let sent = Sent { id, gateway, upstream, caller, span, token, is_forbidden, reply };
         self.record(GatewayEvent::Sent(sent));
+        reply
     }
 
     fn record(&self, what: GatewayEvent) {
