@@ -72,7 +72,8 @@ def _install(prefix: Path) -> Path:
         if not shutil.which("micromamba"):
             raise RuntimeError("install Vault, or micromamba")
         channel = ["--override-channels", "--channel", "conda-forge"]
-        subprocess.run(["micromamba", "create", "--yes", "--quiet", "--prefix", prefix, *channel, "vault"], check=True)
+        create = ["micromamba", "create", "--yes", "--quiet", "--prefix", str(prefix), *channel, "vault=2.0.1"]
+        subprocess.run(create, check=True)
     return program
 
 
