@@ -143,10 +143,9 @@ install_new_node() {
   fi
 }
 
-# Installs the packages that directory $1 locks into directory $2. The other arguments go to npm.
+# Installs the packages that directory $1 locks into directory $2.
 install_node_packages() {
   local source="$1" prefix="$2" stamp
-  shift 2
   stamp="$(cat "$source"/package*.json | sha256sum | cut -d' ' -f1)"
   if [[ "$(cat "$prefix/stamp" 2>/dev/null)" == "$stamp" ]]; then
     return
@@ -154,7 +153,7 @@ install_node_packages() {
   echo "Installing Node.js packages into $prefix"
   mkdir -p "$prefix"
   cp "$source"/package*.json "$prefix"
-  PATH="$new_node/bin:$PATH" npm --prefix "$prefix" ci --no-audit --no-fund --loglevel=error "$@"
+  PATH="$new_node/bin:$PATH" npm --prefix "$prefix" ci --ignore-scripts --no-audit --no-fund --loglevel=error
   echo "$stamp" >"$prefix/stamp"
 }
 
@@ -167,13 +166,14 @@ prepare_python_tests() {
   install_new_node
   install_node_packages tests/interop/js "$target/js"
   PATH="$new_node/bin:$PATH" scripts/sdk node "$target/js"
+  # Claude Code's install script would put its native binary here.
+  ln -sf "../@anthropic-ai/claude-code-linux-$(node --print process.arch)/claude" "$target/js/node_modules/.bin/claude"
 }
 
 # Installs the clients and MCP servers for the gateway's differential tests.
 install_nightly_packages() {
   PYTHON="$python" scripts/sdk python "$venv" --requirement tests/e2e/requirements-nightly.txt
-  # The install scripts only build MongoDB's optional native modules.
-  install_node_packages tests/interop/js/nightly "$target/js-nightly" --ignore-scripts
+  install_node_packages tests/interop/js/nightly "$target/js-nightly"
 }
 
 # Versions 1 and 2 of the MCP Python SDK cannot share an environment.
@@ -208,7 +208,7 @@ install_linters() {
     rm -rf "$linters"
     "$python" -m venv "$linters"
     "$linters/bin/pip" install --quiet --disable-pip-version-check "ruff==$ruff"
-    npm install --global --prefix "$linters" --no-audit --no-fund --loglevel=error "@biomejs/biome@$biome"
+    npm install --ignore-scripts --global --prefix "$linters" --no-audit --no-fund --loglevel=error "@biomejs/biome@$biome"
     echo "$stamp" >"$linters/stamp"
   fi
   if [[ ! -x "$linters/bin/actionlint" ]] && command -v micromamba >/dev/null; then

@@ -56,7 +56,7 @@ def compare(session: Session) -> list[Row]:
 def _server(directory: Path) -> Iterator[int]:
     """Installs Cerbos under `directory`, and runs it for the duration of the block, which gets its port."""
     shutil.copytree(SOURCE, directory)
-    install = ["npm", "install", "--no-audit", "--no-fund", "--no-package-lock", "--silent"]
+    install = ["npm", "install", "--ignore-scripts", "--no-audit", "--no-fund", "--no-package-lock", "--silent"]
     subprocess.run(install, cwd=directory, check=True, capture_output=True)
 
     port = free_port()

@@ -39,7 +39,7 @@ class Oidc:
 def provider(directory: Path, core: str) -> Iterator[Oidc]:
     """Installs the provider under `directory`, and runs it for the duration of the block."""
     shutil.copytree(SOURCE, directory)
-    install = ["npm", "install", "--no-audit", "--no-fund", "--no-package-lock", "--silent"]
+    install = ["npm", "install", "--ignore-scripts", "--no-audit", "--no-fund", "--no-package-lock", "--silent"]
     subprocess.run(install, cwd=directory, check=True, capture_output=True)
     port = free_port()
     command = ["node", str(directory / "server.mjs"), str(port)]

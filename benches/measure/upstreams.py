@@ -58,7 +58,8 @@ class Upstreams:
         say("installing the reference MCP server and mcp-proxy")
         self._packages.mkdir(exist_ok=True)
         shutil.copy(SOURCE / "package.json", self._packages)
-        subprocess.run(["npm", "install", "--no-audit", "--no-fund", "--silent"], cwd=self._packages, check=True)
+        install = ["npm", "install", "--ignore-scripts", "--no-audit", "--no-fund", "--silent"]
+        subprocess.run(install, cwd=self._packages, check=True)
         return self._packages / "node_modules/.bin"
 
     @property

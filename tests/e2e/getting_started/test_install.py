@@ -101,7 +101,7 @@ def install(user, folder, *packages):
     (folder / "reporter").write_text(SIGNAL_REPORTER)
     package(folder / "reporter", folder)
     archives = " ".join(f"./authrai-{name}-{VERSION}.tgz" for name in packages)
-    installed = shell(f"npm install --offline --prefix . {archives}", user, folder)
+    installed = shell(f"npm install --ignore-scripts --offline --prefix . {archives}", user, folder)
     assert installed.returncode == 0, installed.stderr
     return folder / "node_modules/.bin/authrai"
 
