@@ -29,7 +29,9 @@ jobs:
         with:
           persist-credentials: false
       - if: github.event_name == 'push'
-        run: scripts/release --check "$GITHUB_REF_NAME"
+        run: |
+          scripts/release --check "$GITHUB_REF_NAME"
+          scripts/stamp "$REPOSITORY_URL"
       - uses: actions/setup-node@249970729cb0ef3589644e2896645e5dc5ba9c38 # v6.5.0
         with:
           node-version: 24.16.0
@@ -37,9 +39,6 @@ jobs:
         with:
           micromamba-version: 2.9.0-0
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component llvm-tools
-      # npm accepts a provenance statement only from the repository that the manifest names.
-      - run: npm pkg set repository.type=git "repository.url=git+$REPOSITORY_URL.git"
-        working-directory: sdk/typescript
       - run: scripts/release
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
@@ -195,10 +194,11 @@ jobs:
         with:
           persist-credentials: false
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - run: scripts/stamp "$REPOSITORY_URL"
       - if: env.HAS_FIRST_TOKEN == 'false'
         uses: rust-lang/crates-io-auth-action@c6f97d42243bad5fab37ca0427f495c86d5b1a18 # v1.0.5
         id: trusted
       # scripts/release has already verified the crate, so no dependency's build script runs with the token.
-      - run: cargo publish --locked --no-verify --package authrai-client
+      - run: cargo publish --locked --allow-dirty --no-verify --package authrai-client
         env:
           CARGO_REGISTRY_TOKEN: ${{ steps.trusted.outputs.token || secrets.FIRST_CRATES_TOKEN }}

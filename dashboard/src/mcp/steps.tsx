@@ -9,6 +9,7 @@ import { useCan, useIdentity } from "../api/session";
 import { GrantList } from "../grants/list";
 import { invite } from "../people/forms";
 import { MissingPermissions } from "../people/missing-permissions";
+import { IS_PUBLISHED } from "../published";
 import type { Resource } from "../resources/form";
 import { variables } from "../resources/snippets";
 import { useStats } from "../stats/stats";
@@ -93,9 +94,12 @@ export function Protect({ resource }: { resource?: Resource }) {
           ),
         }}
       />
-      <Text c="dimmed">
-        The SDKs are not published yet. Install them from <Code>sdk/</Code> in an AuthRAI checkout, not from a registry.
-      </Text>
+      {!IS_PUBLISHED && (
+        <Text c="dimmed">
+          The SDKs are not published yet. Install them from <Code>sdk/</Code> in an AuthRAI checkout, not from a
+          registry.
+        </Text>
+      )}
       <Evidence query={stats} what="token counts">
         {({ totals: { issued } }) =>
           issued

@@ -96,9 +96,10 @@ def test_every_other_guide_asks_for_an_empty_node():
 
 
 def test_nothing_installs_our_package_names_from_a_registry():
-    ours = r"""['"`]?(authrai(\[|-client(?! --path)|['"`]?$)|@authrai/)"""
+    ours = r"""['"`]?(authrai(\[|-cli\b|-client(?! --path)|['"`]?$)|@authrai/)"""
     for page in [ROOT / "README.md", *DOCS.rglob("*.md"), *ROOT.glob("examples/*/*.md"), *ROOT.glob("sdk/*/*.md")]:
-        assert not re.search(rf"\b([Ii]nstall|add|npx|uvx) {ours}", page.read_text(), re.MULTILINE), page
+        visible = re.sub(r"<!--.*?-->", "", page.read_text(), flags=re.DOTALL)
+        assert not re.search(rf"\b([Ii]nstall|add|npx|uvx) {ours}", visible, re.MULTILINE), page
     for file in ROOT.glob("examples/*/requirements.txt"):
         assert not re.search("^authrai", file.read_text(), re.MULTILINE), file
     for file in ROOT.glob("examples/*/package.json"):
@@ -107,7 +108,7 @@ def test_nothing_installs_our_package_names_from_a_registry():
 
 @pytest.mark.nightly
 def test_pip_installs_the_sdk_from_a_checkout(node, tmp_path):
-    (install,) = re.findall(r"^\$ (pip install.*)", (DOCS / "sdks.md").read_text(), re.MULTILINE)
+    (install,) = re.findall(r"^\$ (pip install.*/sdk/python.*)", (DOCS / "sdks.md").read_text(), re.MULTILINE)
     (tmp_path / "authrai").symlink_to(ROOT)
     script = f"python3 -m venv .venv && . .venv/bin/activate && {install.replace('$HOME', '$PWD')}"
     subprocess.run(["bash", "-c", script], cwd=tmp_path, check=True, timeout=20 * TIMEOUT_S)
