@@ -1,4 +1,5 @@
-# Builds a tag on every platform and publishes it. A manual run only builds. CONTRIBUTING.md lists the one-time setup.
+# Tests a tag, builds it on every platform and publishes it. A manual run publishes nothing. CONTRIBUTING.md lists the
+# one-time setup.
 name: Release
 
 on:
@@ -14,6 +15,9 @@ env:
   REPOSITORY_URL: ${{ github.server_url }}/${{ github.repository }}
 
 jobs:
+  test:
+    uses: ./.github/workflows/test.yml
+
   build:
     strategy:
       matrix:
@@ -23,7 +27,10 @@ jobs:
           - { platform: linux-arm64, runner: ubuntu-24.04-arm, files: "*arm64*" }
           - { platform: macos-arm64, runner: macos-15, files: "*arm64*" }
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 120
+    timeout-minutes: 180
+    permissions:
+      contents: read
+      pages: read
     steps:
       - uses: actions/checkout@d23441a48e516b6c34aea4fa41551a30e30af803 # v6.1.0
         with:
@@ -39,7 +46,11 @@ jobs:
         with:
           micromamba-version: 2.9.0-0
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component llvm-tools
+      - uses: actions/configure-pages@45bfe0192ca1faeb007ade9deae92b16b8254a0d # v6.0.0
+        id: pages
       - run: scripts/release
+        env:
+          AUTHRAI_DOCS_URL: ${{ steps.pages.outputs.base_url }}
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           name: ${{ matrix.platform }}
@@ -47,6 +58,13 @@ jobs:
             target/dist/files/${{ matrix.files }}
             target/dist/files/authrai_cli-*.whl
           if-no-files-found: error
+      # This runs other people's packages, so it follows the upload.
+      - if: runner.os == 'Linux'
+        run: |-
+          sudo apt-get update -qq
+          sudo apt-get install -y -qq --no-install-recommends buildah python3-venv
+          sudo env "PATH=$PATH" "RUSTUP_HOME=$(rustup show home)" "RUSTUP_TOOLCHAIN=$RUSTUP_TOOLCHAIN" \
+            scripts/release --smoke
 
   gather:
     needs: build
@@ -71,7 +89,7 @@ jobs:
   # The registries follow this job, one job each, so that a failed one can be rerun alone.
   github:
     if: github.event_name == 'push'
-    needs: gather
+    needs: [test, gather]
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     environment: release
@@ -202,3 +220,13 @@ jobs:
       - run: cargo publish --locked --allow-dirty --no-verify --package authrai-client
         env:
           CARGO_REGISTRY_TOKEN: ${{ steps.trusted.outputs.token || secrets.FIRST_CRATES_TOKEN }}
+
+  # The site shows the install commands only once they work, and not for a pre-release.
+  docs:
+    if: ${{ !contains(github.ref_name, '-') }}
+    needs: [ghcr, pypi, npm, crates]
+    permissions:
+      contents: read
+      id-token: write
+      pages: write
+    uses: ./.github/workflows/docs.yml
