@@ -159,6 +159,7 @@ install_node_packages() {
 
 # Installs and builds what the Python tests need besides AuthRAI.
 prepare_python_tests() {
+  local modules="$target/js/node_modules"
   install_python_packages
   unpack_servers
   install_traefik
@@ -166,8 +167,10 @@ prepare_python_tests() {
   install_new_node
   install_node_packages tests/interop/js "$target/js"
   PATH="$new_node/bin:$PATH" scripts/sdk node "$target/js"
-  # Claude Code's install script would put its native binary here.
-  ln -sf "../@anthropic-ai/claude-code-linux-$(node --print process.arch)/claude" "$target/js/node_modules/.bin/claude"
+
+  # These packages' install scripts would have put their native binaries on the path.
+  ln -sfr "$modules/@anthropic-ai/claude-code-linux-$(node --print process.arch)/claude" "$modules/.bin"
+  ln -sfr "$modules"/@cloudflare/workerd-linux-*/bin/workerd "$modules/.bin"
 }
 
 # Installs the clients and MCP servers for the gateway's differential tests.
