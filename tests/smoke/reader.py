@@ -50,11 +50,13 @@ class Reader(contextlib.ExitStack):
             "PIP_NO_INDEX": "1",
             "UV_FIND_LINKS": str(FILES),
             "UV_OFFLINE": "1",
-            "npm_config_ignore_scripts": "true",
             "npm_config_prefix": f"{home}/.local",
             "npm_config_registry": files_url,
         }
-        (home / ".npmrc").write_text(f"@authrai:registry={files_url}\naudit=false\nupdate-notifier=false\n")
+
+        # Unlike variables, this file also applies to the servers that the gateway starts.
+        settings = [f"@authrai:registry={files_url}", "ignore-scripts=true", "audit=false", "update-notifier=false"]
+        (home / ".npmrc").write_text("\n".join(settings))
 
     def allow_public_npm_packages(self, commands):
         """Opens the public registry for these commands. Our own scope stays local."""

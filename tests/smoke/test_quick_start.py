@@ -29,7 +29,7 @@ def test_a_reader_without_rust_gets_to_an_approved_call(reader):
     serve = block(readme, "gateway run")
     call = block(readme, "tools/call")
     reader.allow_public_npm_packages(serve + call)
-    reader.start(export, serve, until=r"[Ll]istening")
+    reader.start(export, serve, until="The gateway is listening")
 
     written = reader.folder / "memos/plan.txt"
     assert "a person must approve it" in reader.run(export, f"({call}) || true")
