@@ -618,6 +618,8 @@ export interface components {
             environment: components["schemas"]["Environment"];
             /** @description When the key expires, or null if it never does. */
             expires_at: string | null;
+            /** @description Whether the key gains the permissions that later releases add, as one created with `*` does. */
+            gains_new_permissions: boolean;
             /** @description The API key's unique identifier. */
             id: string;
             /**
@@ -630,7 +632,7 @@ export interface components {
             last_used_at: string | null;
             /** @description A display name. It does not have to be unique. */
             name: string;
-            /** @description The key's permissions. They never change. */
+            /** @description The key's permissions. They cannot be edited. */
             permissions: components["schemas"]["Permission"][];
             /** @description When the previous secret expires after a rotation, or null if no previous secret is valid. */
             previous_key_expires_at: string | null;
@@ -657,6 +659,7 @@ export interface components {
             enabled: boolean;
             environment: string;
             expires_at: string | null;
+            gains_new_permissions: boolean;
             last_four: string;
             name: string;
             permissions: string[];
@@ -2953,8 +2956,9 @@ export interface components {
             /** @description A name that describes the key's purpose. */
             name: string;
             /**
-             * @description The key's permissions. Defaults to all of the caller's permissions, and cannot exceed
-             *     them. A key created by an operator defaults to all except `billing:write`.
+             * @description The key's permissions, or `["*"]` for all, including those that later releases add.
+             *     Defaults to the caller's permissions, and cannot exceed them. A key created by an
+             *     operator defaults to all except `billing:write`.
              */
             permissions?: components["schemas"]["Permissions"] | null;
         };
@@ -3039,8 +3043,9 @@ export interface components {
             /** @description A name that describes the key's purpose. */
             name: string;
             /**
-             * @description The key's permissions. Defaults to all of the caller's permissions, and cannot exceed
-             *     them. A key created by an operator defaults to all except `billing:write`.
+             * @description The key's permissions, or `["*"]` for all, including those that later releases add.
+             *     Defaults to the caller's permissions, and cannot exceed them. A key created by an
+             *     operator defaults to all except `billing:write`.
              */
             permissions?: components["schemas"]["Permissions"] | null;
         };
@@ -5374,7 +5379,7 @@ export interface components {
         Period: "day" | "week" | "month";
         /** @enum {string} */
         Permission: "agents:read" | "agents:write" | "tokens:issue" | "tokens:read" | "tokens:revoke" | "policies:read" | "policies:write" | "approvals:read" | "approvals:write" | "audit:read" | "api_keys:read" | "api_keys:write" | "webhooks:read" | "webhooks:write" | "domains:read" | "domains:write" | "billing:read" | "billing:write" | "resources:read" | "resources:write" | "trusted_issuers:read" | "trusted_issuers:write" | "identity_providers:read" | "people:read" | "people:write" | "grants:read" | "grants:write";
-        Permissions: ("agents:read" | "agents:write" | "tokens:issue" | "tokens:read" | "tokens:revoke" | "policies:read" | "policies:write" | "approvals:read" | "approvals:write" | "audit:read" | "api_keys:read" | "api_keys:write" | "webhooks:read" | "webhooks:write" | "domains:read" | "domains:write" | "billing:read" | "billing:write" | "resources:read" | "resources:write" | "trusted_issuers:read" | "trusted_issuers:write" | "identity_providers:read" | "people:read" | "people:write" | "grants:read" | "grants:write")[];
+        Permissions: ("agents:read" | "agents:write" | "tokens:issue" | "tokens:read" | "tokens:revoke" | "policies:read" | "policies:write" | "approvals:read" | "approvals:write" | "audit:read" | "api_keys:read" | "api_keys:write" | "webhooks:read" | "webhooks:write" | "domains:read" | "domains:write" | "billing:read" | "billing:write" | "resources:read" | "resources:write" | "trusted_issuers:read" | "trusted_issuers:write" | "identity_providers:read" | "people:read" | "people:write" | "grants:read" | "grants:write" | "*")[];
         /** @description Someone who signs in, and on whose behalf agents can hold tokens. */
         Person: {
             /** @description The roles that were assigned directly. */

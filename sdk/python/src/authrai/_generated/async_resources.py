@@ -348,8 +348,9 @@ class AsyncApiKeys(_Resource):
             expires_at: When the key expires. Defaults to the creating key's expiry, and cannot be later. For a person,
                 the limit comes from the key behind their sign-in link, role or identity provider.
             name: A name that describes the key's purpose.
-            permissions: The key's permissions. Defaults to all of the caller's permissions, and cannot exceed them. A
-                key created by an operator defaults to all except `billing:write`.
+            permissions: The key's permissions, or `["*"]` for all, including those that later releases add. Defaults to
+                the caller's permissions, and cannot exceed them. A key created by an operator defaults to all except
+                `billing:write`.
             idempotency_key: Makes the call safe to retry for 24 hours. Defaults to a random key.
             timeout: Replaces the client's deadline, in seconds.
         """
@@ -1639,8 +1640,9 @@ class AsyncOrganizations(_Resource):
             expires_at: When the key expires. Defaults to the creating key's expiry, and cannot be later. For a person,
                 the limit comes from the key behind their sign-in link, role or identity provider.
             name: A name that describes the key's purpose.
-            permissions: The key's permissions. Defaults to all of the caller's permissions, and cannot exceed them. A
-                key created by an operator defaults to all except `billing:write`.
+            permissions: The key's permissions, or `["*"]` for all, including those that later releases add. Defaults to
+                the caller's permissions, and cannot exceed them. A key created by an operator defaults to all except
+                `billing:write`.
             idempotency_key: Makes the call safe to retry for 24 hours. Defaults to a random key.
             timeout: Replaces the client's deadline, in seconds.
         """

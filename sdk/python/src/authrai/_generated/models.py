@@ -169,6 +169,7 @@ class ApiKeyData(Model):
     enabled: bool
     environment: str
     expires_at: datetime | None
+    gains_new_permissions: bool
     last_four: str
     name: str
     permissions: list[str]
@@ -3487,6 +3488,8 @@ class ApiKey(Model):
     """The environment that the key gives access to."""
     expires_at: datetime | None
     """When the key expires, or null if it never does."""
+    gains_new_permissions: bool
+    """Whether the key gains the permissions that later releases add, as one created with `*` does."""
     id: str
     """The API key's unique identifier."""
     key: str = Field(..., repr=False)
@@ -3499,7 +3502,7 @@ class ApiKey(Model):
     name: str
     """A display name. It does not have to be unique."""
     permissions: list[Permission]
-    """The key's permissions. They never change."""
+    """The key's permissions. They cannot be edited."""
     previous_key_expires_at: datetime | None
     """When the previous secret expires after a rotation, or null if no previous secret is valid."""
     status: ApiKeyStatus

@@ -726,6 +726,7 @@ Permissions: TypeAlias = Sequence[
         "people:write",
         "grants:read",
         "grants:write",
+        "*",
     ]
 ]
 
@@ -1736,8 +1737,9 @@ class CreateApiKeyParams(TypedDict):
     """A name that describes the key's purpose."""
     permissions: NotRequired[Permissions | None]
     """
-    The key's permissions. Defaults to all of the caller's permissions, and cannot exceed
-    them. A key created by an operator defaults to all except `billing:write`.
+    The key's permissions, or `["*"]` for all, including those that later releases add.
+    Defaults to the caller's permissions, and cannot exceed them. A key created by an
+    operator defaults to all except `billing:write`.
     """
 
 
@@ -1818,8 +1820,9 @@ class CreateOrganizationApiKeyParams(TypedDict):
     """A name that describes the key's purpose."""
     permissions: NotRequired[Permissions | None]
     """
-    The key's permissions. Defaults to all of the caller's permissions, and cannot exceed
-    them. A key created by an operator defaults to all except `billing:write`.
+    The key's permissions, or `["*"]` for all, including those that later releases add.
+    Defaults to the caller's permissions, and cannot exceed them. A key created by an
+    operator defaults to all except `billing:write`.
     """
 
 
