@@ -5,6 +5,7 @@ import { tanstackRouter } from "@tanstack/router-plugin/vite";
 import react from "@vitejs/plugin-react";
 import { defineConfig } from "vite";
 import { compress } from "./build/compress";
+import { docsUrl } from "./build/docs-url";
 import { sentences } from "./build/sentences";
 
 /** Server-rendered pages use the same font, so its filename has no hash. */
@@ -12,7 +13,7 @@ const isFont = (names: string[]) => names.some((name) => name.startsWith("inter-
 
 export default defineConfig({
   base: "/dashboard/",
-  plugins: [tanstackRouter({ target: "react", autoCodeSplitting: true }), react(), sentences, compress],
+  plugins: [tanstackRouter({ target: "react", autoCodeSplitting: true }), react(), sentences, docsUrl, compress],
   build: {
     modulePreload: { polyfill: false },
     rollupOptions: {

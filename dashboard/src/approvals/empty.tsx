@@ -25,6 +25,7 @@ export function NonePending() {
   return (
     <Empty
       icon={IconCircleCheck}
+      guide="approve-one-action"
       title="Nothing is waiting for you"
       action={action}
       snippet={canWrite ? curl("/v1/policies", EXAMPLE) : undefined}

@@ -77,6 +77,7 @@ export function People() {
   const first = (
     <Empty
       icon={IconUsers}
+      guide="single-sign-on"
       title="No one can sign in yet"
       action={action || <MissingPermissions />}
       snippet={curl("/v1/people", { name: "Ada", roles: ["admin"] })}

@@ -129,7 +129,12 @@ function NoCalls({ page, period, isFiltered }: { page: Calls; period?: Period; i
     </Group>
   );
   return (
-    <Empty icon={IconActivity} title={`No ${isFiltered ? "matching " : ""}calls ${when}`} action={action}>
+    <Empty
+      icon={IconActivity}
+      guide="activity"
+      title={`No ${isFiltered ? "matching " : ""}calls ${when}`}
+      action={action}
+    >
       <Text>
         A call appears here when a guarded tool, an MCP server or the gateway asks AuthRAI about it. Token requests are
         in the <Link to="/audit">audit log</Link>.

@@ -79,6 +79,7 @@ function Agents() {
   const empty = (
     <Empty
       icon={IconRobot}
+      guide="getting-started"
       title="Create your first agent"
       action={create}
       snippet={curl("/v1/agents", { name: "mailer", owner: "sales" })}

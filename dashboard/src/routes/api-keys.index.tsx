@@ -45,6 +45,7 @@ function Keys() {
   const empty = (
     <Empty
       icon={IconKey}
+      guide="http-api"
       title="Create an API key"
       action={action}
       snippet={curl("/v1/api-keys", { name: "backend", environment, permissions: ["tokens:issue"] })}

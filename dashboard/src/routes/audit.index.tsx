@@ -59,7 +59,12 @@ function AuditLog() {
     <Page title="Audit log" description="Who did what, newest first." actions={actions}>
       <AuditFilters />
       {oldest.isSuccess && !oldest.data.data.length && !oldest.data.has_more && !log.organization_id ? (
-        <Empty icon={IconLogs} title="No events yet" snippet={curl("/v1/agents", { name: "mailer", owner: "sales" })}>
+        <Empty
+          icon={IconLogs}
+          guide="audit"
+          title="No events yet"
+          snippet={curl("/v1/agents", { name: "mailer", owner: "sales" })}
+        >
           Every change, token request and tool call is recorded as a tamper-evident event. Create an agent to see the
           first one.
         </Empty>

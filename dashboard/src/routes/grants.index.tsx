@@ -17,6 +17,7 @@ function Grants() {
   const first = (
     <Empty
       icon={IconLink}
+      guide="connect-mcp-hosts"
       title="No grants yet"
       action={
         can("resources:read") && (

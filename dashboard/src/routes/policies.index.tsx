@@ -37,7 +37,7 @@ function Policies() {
   const first = { name: "No writes", rules: [{ effect: "deny", scopes: ["db.write"] }] };
   const empty = (
     <>
-      <Empty icon={IconShield} title="Write your first policy" snippet={curl("/v1/policies", first)}>
+      <Empty icon={IconShield} guide="policies" title="Write your first policy" snippet={curl("/v1/policies", first)}>
         A policy can deny token requests and tool calls, give them a budget, or require a person's approval.
         {canWrite && " Start from a template below."}
       </Empty>

@@ -50,7 +50,13 @@ function Resources() {
         what="resources"
         columns={columns}
         empty={
-          <Empty icon={IconServer} title="No resources yet" action={action} snippet={curl("/v1/resources", FIRST)}>
+          <Empty
+            icon={IconServer}
+            guide="gateway-mcp"
+            title="No resources yet"
+            action={action}
+            snippet={curl("/v1/resources", FIRST)}
+          >
             Register a resource to show its name in logs, limit clients to its scopes, and let people connect hosts to
             it.
           </Empty>

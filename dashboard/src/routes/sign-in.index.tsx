@@ -57,6 +57,7 @@ function SignIn() {
   const none = (
     <Empty
       icon={IconLogin2}
+      guide="single-sign-on"
       title="People sign in with links"
       action={action || <MissingPermissions />}
       snippet={curl("/v1/identity-providers", FIRST)}

@@ -44,6 +44,7 @@ function LiveTokens() {
   const first = (
     <Empty
       icon={IconTicket}
+      guide="getting-started"
       title="No active tokens"
       action={<IssueButton />}
       snippet={curl("/v1/tokens", { agent_id: "agent_…", scope: ["db.read"], ttl: 300 })}

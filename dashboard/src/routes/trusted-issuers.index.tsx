@@ -56,6 +56,7 @@ function Issuers() {
         empty={
           <Empty
             icon={IconCloud}
+            guide="workloads"
             title="No trusted issuers yet"
             action={action}
             snippet={curl("/v1/trusted-issuers", FIRST)}

@@ -67,6 +67,7 @@ function Webhooks() {
   const empty = (
     <Empty
       icon={IconWebhook}
+      guide="slack"
       title="Send events to Slack, Teams or your own systems"
       action={action}
       snippet={curl("/v1/webhooks", FIRST)}

@@ -15,10 +15,12 @@ import {
 } from "@tabler/icons-react";
 import type { LinkProps } from "@tanstack/react-router";
 import { type Need, useCan } from "../api/session";
+import type { Guide } from "../ui/guides";
 
 export type PageEntry = {
   title: string;
   to: NonNullable<LinkProps["to"]>;
+  guide: Guide;
   /** The caller must meet one of these. */
   needs: Need[];
   /** Set for an organization's page that an operator's permissions would otherwise open. */
@@ -32,72 +34,74 @@ const SECTIONS: Section[] = [
   {
     title: "Overview",
     icon: IconLayoutDashboard,
-    pages: [{ title: "Overview", to: "/", needs: ["audit:read", "person"], isHiddenFromOperators: true }],
+    pages: [
+      { title: "Overview", to: "/", guide: "dashboard", needs: ["audit:read", "person"], isHiddenFromOperators: true },
+    ],
   },
   {
     title: "Cluster",
     icon: IconTopologyStar3,
-    pages: [{ title: "Cluster", to: "/cluster", needs: ["operator_key"] }],
+    pages: [{ title: "Cluster", to: "/cluster", guide: "cluster", needs: ["operator_key"] }],
   },
   {
     title: "Organizations",
     icon: IconBuilding,
-    pages: [{ title: "Organizations", to: "/organizations", needs: ["operator_key"] }],
+    pages: [{ title: "Organizations", to: "/organizations", guide: "tenants", needs: ["operator_key"] }],
   },
   {
     title: "Approvals",
     icon: IconCircleCheck,
-    pages: [{ title: "Approvals", to: "/approvals", needs: ["approvals:read", "person"] }],
+    pages: [{ title: "Approvals", to: "/approvals", guide: "approve-one-action", needs: ["approvals:read", "person"] }],
   },
   {
     title: "Activity",
     icon: IconActivity,
     pages: [
-      { title: "Calls", to: "/activity", needs: ["audit:read"], isHiddenFromOperators: true },
-      { title: "Audit log", to: "/audit", needs: ["audit:read"] },
-      { title: "Tokens", to: "/tokens", needs: ["tokens:read"] },
+      { title: "Calls", to: "/activity", guide: "activity", needs: ["audit:read"], isHiddenFromOperators: true },
+      { title: "Audit log", to: "/audit", guide: "audit", needs: ["audit:read"] },
+      { title: "Tokens", to: "/tokens", guide: "verifying", needs: ["tokens:read"] },
     ],
   },
   {
     title: "Agents",
     icon: IconRobot,
     pages: [
-      { title: "Agents", to: "/agents", needs: ["agents:read"] },
-      { title: "Trusted issuers", to: "/trusted-issuers", needs: ["trusted_issuers:read"] },
+      { title: "Agents", to: "/agents", guide: "fleet", needs: ["agents:read"] },
+      { title: "Trusted issuers", to: "/trusted-issuers", guide: "workloads", needs: ["trusted_issuers:read"] },
     ],
   },
   {
     title: "Resources",
     icon: IconServer,
     pages: [
-      { title: "Resources", to: "/resources", needs: ["resources:read"] },
-      { title: "Connect MCP", to: "/mcp", needs: ["resources:read"] },
+      { title: "Resources", to: "/resources", guide: "gateway-mcp", needs: ["resources:read"] },
+      { title: "Connect MCP", to: "/mcp", guide: "connect-mcp-hosts", needs: ["resources:read"] },
     ],
   },
   {
     title: "Policies",
     icon: IconShield,
-    pages: [{ title: "Policies", to: "/policies", needs: ["policies:read"] }],
+    pages: [{ title: "Policies", to: "/policies", guide: "policies", needs: ["policies:read"] }],
   },
   {
     title: "People",
     icon: IconUsers,
     pages: [
-      { title: "People", to: "/people", needs: ["people:read"] },
-      { title: "Grants", to: "/grants", needs: ["grants:read"] },
+      { title: "People", to: "/people", guide: "offboarding", needs: ["people:read"] },
+      { title: "Grants", to: "/grants", guide: "connect-mcp-hosts", needs: ["grants:read"] },
     ],
   },
   {
     title: "Settings",
     icon: IconSettings,
     pages: [
-      { title: "API keys", to: "/api-keys", needs: ["api_keys:read"] },
-      { title: "Webhooks", to: "/webhooks", needs: ["webhooks:read"] },
-      { title: "Sign-in", to: "/sign-in", needs: ["identity_providers:read"] },
-      { title: "Domains", to: "/domains", needs: ["domains:read"] },
-      { title: "Configuration", to: "/configuration", needs: ["policies:read"] },
-      { title: "Usage", to: "/usage", needs: ["billing:read"] },
-      { title: "Your account", to: "/me", needs: ["person"] },
+      { title: "API keys", to: "/api-keys", guide: "incidents", needs: ["api_keys:read"] },
+      { title: "Webhooks", to: "/webhooks", guide: "webhooks", needs: ["webhooks:read"] },
+      { title: "Sign-in", to: "/sign-in", guide: "single-sign-on", needs: ["identity_providers:read"] },
+      { title: "Domains", to: "/domains", guide: "domains", needs: ["domains:read"] },
+      { title: "Configuration", to: "/configuration", guide: "configuration-as-code", needs: ["policies:read"] },
+      { title: "Usage", to: "/usage", guide: "limits", needs: ["billing:read"] },
+      { title: "Your account", to: "/me", guide: "connect-mcp-hosts", needs: ["person"] },
     ],
   },
 ];

@@ -7,6 +7,7 @@ import { Outlet, useLocation } from "@tanstack/react-router";
 import { useCan, useIdentity } from "../api/session";
 import { Dialogs, hasDialog } from "../ui/dialog";
 import { Empty } from "../ui/empty";
+import { GuideLink } from "../ui/guide";
 import { Untrusted } from "../ui/untrusted";
 import { Page } from "../ui/page";
 import { Account } from "./account";
@@ -60,6 +61,7 @@ export function Shell() {
             <span>Search, or paste any ID or token</span>
             <Kbd visibleFrom="sm">Ctrl K</Kbd>
           </UnstyledButton>
+          <PageGuide />
           <Health />
           <EnvironmentMenu />
         </AppShell.Header>
@@ -75,6 +77,11 @@ export function Shell() {
       <Dialogs />
     </>
   );
+}
+
+function PageGuide() {
+  const guide = useLocation({ select: ({ pathname }) => pageAt(pathname)?.guide });
+  return guide && <GuideLink guide={guide} label="Guide" />;
 }
 
 function PermittedPage() {

@@ -6,6 +6,8 @@ import type { ReactNode } from "react";
 import { bearerFor } from "../api/client";
 import { word } from "./format";
 import { Snippet } from "./copy";
+import { GuideLink } from "./guide";
+import type { Guide } from "./guides";
 
 /** Maximum length of a JSON body printed on one line. */
 const LINE_MAX = 64;
@@ -19,9 +21,9 @@ export function curl(path: string, body: object): string {
   return [`curl ${location.origin}${path}`, headers, `-d ${word(json)}`].join(" \\\n  ");
 }
 
-type Props = { icon: Icon; title: string; children: ReactNode; action?: ReactNode; snippet?: string };
+type Props = { icon: Icon; title: string; children: ReactNode; action?: ReactNode; snippet?: string; guide?: Guide };
 
-export function Empty({ icon: Icon, title, children, action, snippet }: Props) {
+export function Empty({ icon: Icon, title, children, action, snippet, guide }: Props) {
   return (
     <Paper className="panel">
       <Stack align="center" gap="sm" py="xl" maw={680} mx="auto">
@@ -36,6 +38,7 @@ export function Empty({ icon: Icon, title, children, action, snippet }: Props) {
         </Text>
         {action}
         {snippet && <Snippet code={snippet} label="the first step" />}
+        {guide && <GuideLink guide={guide} />}
       </Stack>
     </Paper>
   );
