@@ -6,7 +6,7 @@
 venv="$target/python"
 servers="$target/servers"
 linters="$target/linters"
-book_tools="$target/book-tools"
+lychee="$target/lychee"
 new_node="$target/node"
 go_verifier="$target/go-verifier"
 # Unlike pyenv's, Debian's Python is built with profile-guided optimization. Schemathesis spends
@@ -220,12 +220,12 @@ install_linters() {
   fi
 }
 
-# With micromamba, installs mdBook and the link checker lychee as $book_tools/bin/NAME.
-install_book_tools() {
-  local packages=(mdbook=0.5.2 lychee=0.23.0)
-  if [[ "$(cat "$book_tools/stamp" 2>/dev/null)" != "${packages[*]}" ]] && command -v micromamba >/dev/null; then
-    from_conda_forge "$book_tools" "${packages[@]}"
-    echo "${packages[*]}" >"$book_tools/stamp"
+# With micromamba, installs the link checker as $lychee/bin/lychee.
+install_lychee() {
+  local package=lychee=0.23.0
+  if [[ "$(cat "$lychee/stamp" 2>/dev/null)" != "$package" ]] && command -v micromamba >/dev/null; then
+    from_conda_forge "$lychee" "$package"
+    echo "$package" >"$lychee/stamp"
   fi
 }
 

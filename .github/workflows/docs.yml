@@ -1,9 +1,11 @@
-# Publishes docs/ to GitHub Pages. In the repository settings, set the Pages source to "GitHub Actions".
+# Publishes the documentation site to GitHub Pages: from main until the first release, and then from each release's tag.
+# In the repository settings, set the Pages source to "GitHub Actions", and let `v*` tags deploy to `github-pages`.
 name: Docs
 
 on:
   push:
     branches: [main]
+  workflow_call:
   workflow_dispatch:
 
 permissions:
@@ -16,27 +18,52 @@ env:
   RUSTUP_TOOLCHAIN: 1.95.0
 
 jobs:
-  build:
+  releases:
     runs-on: ubuntu-24.04
-    container: rust:1.95.0-bookworm
-    timeout-minutes: 15
+    timeout-minutes: 5
+    outputs:
+      count: ${{ steps.list.outputs.count }}
+    steps:
+      - id: list
+        run: |
+          count="$(gh release list --exclude-drafts --exclude-pre-releases --json tagName --jq length)"
+          echo "count=$count" >>"$GITHUB_OUTPUT"
+        env:
+          GH_REPO: ${{ github.repository }}
+          GH_TOKEN: ${{ github.token }}
+
+  build:
+    needs: releases
+    # A build from main says that nothing is published, so it must not replace a release's site.
+    if: github.ref_type == 'tag' || needs.releases.outputs.count == '0'
+    runs-on: ubuntu-24.04
+    container: rust:1.95.0-bookworm@sha256:6258907abe69656e41cd992e0b705cdcfabcbbe3db374f92ed2d47121282d4a1
+    timeout-minutes: 30
     permissions:
       contents: read
       pages: read
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@d23441a48e516b6c34aea4fa41551a30e30af803 # v6.1.0
         with:
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v2
-      - uses: actions/configure-pages@v5
+      - if: github.ref_type == 'tag'
+        run: scripts/stamp "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
+      - uses: actions/setup-node@249970729cb0ef3589644e2896645e5dc5ba9c38 # v6.5.0
+        with:
+          node-version: 22.22.3
+      - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
+        with:
+          micromamba-version: 2.9.0-0
+      - uses: actions/configure-pages@45bfe0192ca1faeb007ade9deae92b16b8254a0d # v6.0.0
         id: pages
+      - run: rustup component add clippy
       - run: scripts/test extended docs
         env:
-          SOURCE_URL: ${{ github.server_url }}/${{ github.repository }}/blob/${{ github.sha }}
-          MDBOOK_OUTPUT__HTML__SITE_URL: ${{ steps.pages.outputs.base_path }}/
-      - uses: actions/upload-pages-artifact@v3
+          AUTHRAI_DOCS_URL: ${{ steps.pages.outputs.base_url }}
+          AUTHRAI_REPOSITORY_URL: ${{ github.server_url }}/${{ github.repository }}
+      - uses: actions/upload-pages-artifact@fc324d3547104276b827a68afc52ff2a11cc49c9 # v5.0.0
         with:
-          path: target/book
+          path: target/docs/site
 
   publish:
     needs: build
@@ -49,5 +76,5 @@ jobs:
       name: github-pages
       url: ${{ steps.deployment.outputs.page_url }}
     steps:
-      - uses: actions/deploy-pages@v4
+      - uses: actions/deploy-pages@cd2ce8fcbc39b97be8ca5fce6e763baed58fa128 # v5.0.0
         id: deployment

@@ -50,11 +50,10 @@ fn all_pages() -> BTreeMap<String, String> {
 
 #[test]
 fn the_site_includes_every_page() {
-    let summary = read("docs/SUMMARY.md");
+    let navigation = read("site/zensical.yml");
     for name in pages_in(&["docs", "docs/decisions", "docs/runbooks"]).keys() {
         let path = name.strip_prefix("docs/").expect("a page in docs/");
-        let is_listed = path == "SUMMARY.md" || summary.contains(&format!("({path})"));
-        assert!(is_listed, "add {path} to docs/SUMMARY.md");
+        assert!(navigation.contains(&format!(" {path}\n")), "add {path} to site/zensical.yml");
     }
 }
 
