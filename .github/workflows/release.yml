@@ -35,9 +35,12 @@ jobs:
       - uses: actions/checkout@d23441a48e516b6c34aea4fa41551a30e30af803 # v6.1.0
         with:
           persist-credentials: false
+          # scripts/fixtures compares with earlier tags.
+          fetch-depth: 0
       - if: github.event_name == 'push'
         run: |
           scripts/release --check "$GITHUB_REF_NAME"
+          scripts/fixtures --check
           scripts/stamp "$REPOSITORY_URL"
       - uses: actions/setup-node@249970729cb0ef3589644e2896645e5dc5ba9c38 # v6.5.0
         with:
