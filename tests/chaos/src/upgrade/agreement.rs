@@ -29,8 +29,10 @@ pub async fn check(cluster: &Cluster, tenant: &Tenant) -> io::Result<()> {
     let api = cluster.world.api();
     for key in [&tenant.admin_key, &api.api_key] {
         compare(cluster, key, "/billing", USAGE).await?;
-        compare(cluster, key, "/audit/verify", &["/head_hash"]).await?;
     }
+    compare(cluster, &tenant.admin_key, "/audit/verify", &["/head_hash"]).await?;
+    // The main chain is too long to verify on every poll.
+    compare(cluster, &api.api_key, "/audit?limit=1", &["/data/0/hash"]).await?;
     compare(cluster, &api.operator_key, "/cluster", CAPACITY).await
 }
 
