@@ -271,7 +271,7 @@ fn backup_format_is_stable() {
     let row = StoredRecord { tags: vec![b"t".to_vec()], bytes: b"r".to_vec() };
     out.records(&Slice { chain: b"c".to_vec(), from: 1, records: vec![row] }).expect("writes");
     let bytes = out.finish().expect("writes");
-    let mut want = b"ARAIBACK\x12".to_vec();
+    let mut want = b"ARAIBACK\x13".to_vec();
     want.extend([1, 26, 0, 0, 0]);
     want.extend(&bytes[14..18]);
     want.push(1);
@@ -292,7 +292,7 @@ fn backup_format_is_stable() {
     assert_eq!(bytes[100..108], 3u64.to_le_bytes());
     // The hash covers everything, including the checksums.
     let whole = crc32fast::hash(&bytes);
-    assert_eq!(whole, 3_466_865_543);
+    assert_eq!(whole, 2_186_771_570);
     let mut reader = Reader::new(bytes.as_slice()).expect("reads");
     assert_eq!(reader.next(), Ok(Frame::Header(origin())));
 }
