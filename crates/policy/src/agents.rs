@@ -27,17 +27,34 @@ enum AgentPattern {
 
 impl AgentLists {
     pub fn of(rule: &Rule) -> Self {
-        let agents = rule
-            .agents
-            .as_ref()
-            .map(|list| list.iter().map(|text| AgentPattern::new(text)).collect());
+        // A selector that nothing reads would match every agent, so list every field.
+        let Rule {
+            agents,
+            owners,
+            model_providers,
+            model_names,
+            frameworks,
+            effect: _,
+            tools: _,
+            except_tools: _,
+            except_scopes: _,
+            resources: _,
+            scopes: _,
+            target_services: _,
+            groups: _,
+            signed: _,
+            condition: _,
+            message: _,
+        } = rule;
+        let agents =
+            agents.as_ref().map(|list| list.iter().map(|text| AgentPattern::new(text)).collect());
 
         Self {
             agents,
-            owners: globs(rule.owners.as_ref()),
-            model_providers: globs(rule.model_providers.as_ref()),
-            model_names: globs(rule.model_names.as_ref()),
-            frameworks: globs(rule.frameworks.as_ref()),
+            owners: globs(owners.as_ref()),
+            model_providers: globs(model_providers.as_ref()),
+            model_names: globs(model_names.as_ref()),
+            frameworks: globs(frameworks.as_ref()),
         }
     }
 

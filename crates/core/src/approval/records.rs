@@ -173,16 +173,39 @@ impl Approval {
     }
 
     fn request(&self) -> impl Serialize + PartialEq {
-        let action = (self.call.as_ref().map(|call| call.digest), self.single_use);
-        (
-            self.agent,
-            &self.scope,
-            self.ttl_s,
-            &self.target_service,
-            &self.intent,
-            &self.source,
-            action,
-        )
+        // An approval must not cover a request that differs in a new field, so list every field.
+        let Self {
+            agent,
+            scope,
+            ttl_s,
+            target_service,
+            intent,
+            source,
+            call,
+            single_use,
+            id: _,
+            tenant: _,
+            policy_epoch: _,
+            rule: _,
+            rules_digest: _,
+            requirements: _,
+            error: _,
+            requesters: _,
+            reviews: _,
+            url: _,
+            status: _,
+            created_at: _,
+            expires_at: _,
+            decided_by: _,
+            decided_at: _,
+            token: _,
+            reason: _,
+            context_digest: _,
+            replaced: _,
+        } = self;
+
+        let call_digest = call.as_ref().map(|call| call.digest);
+        (agent, scope, ttl_s, target_service, intent, source, call_digest, single_use)
     }
 
     /// Hashes the request, rules and context. Identical requests have the same digest.

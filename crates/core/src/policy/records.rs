@@ -40,8 +40,20 @@ pub struct Policy {
 impl Policy {
     /// Returns the encoded length without traversing the rules.
     pub fn stored_bytes(&self) -> usize {
-        let Self { id, tenant, name, description, priority, rules, steps, .. } = self;
-        let Self { is_active, created_at, updated_at, revision, .. } = self;
+        let Self {
+            id,
+            tenant,
+            name,
+            description,
+            priority,
+            rules,
+            steps,
+            is_active,
+            created_at,
+            updated_at,
+            revision,
+        } = self;
+
         let others = (id, tenant, name, description, priority, steps);
         codec::encoded_len(&(others, is_active, created_at, updated_at, revision))
             + rules.stored_bytes()

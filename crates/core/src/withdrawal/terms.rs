@@ -4,6 +4,9 @@
 //! field is handled here. A field is ignored only if configuration files cannot change it, or if it
 //! is just a label.
 //!
+//! Terms are stored, so a [`crate::Since`] field must add none unless it is used on one side of the
+//! change. Otherwise, an older release would store different terms. `permit_if_changed` is safe.
+//!
 //! Throughout this module, `other` is the version of the object on the other side of the change.
 
 use std::collections::BTreeMap;
