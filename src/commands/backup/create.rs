@@ -97,7 +97,7 @@ pub async fn run(create: Create) -> Result<(), Failure> {
     print(&report(&file, &contents, &summary))?;
 
     if let Some(keep) = keep {
-        directory::prune(&file, keep)?;
+        directory::prune(&file, &contents, keep)?;
     }
     Ok(())
 }

@@ -4,7 +4,9 @@
 //! so names sort by age. Backups with other names are never deleted.
 
 use std::{
-    fs, io,
+    collections::BTreeMap,
+    fs::{self, File},
+    io,
     num::NonZeroUsize,
     path::{Path, PathBuf},
     time::Duration,
@@ -12,8 +14,9 @@ use std::{
 
 use authrai_cli::{
     Exit, Failure,
-    output::{folder_of, print},
+    output::{buffered, folder_of, print},
 };
+use authrai_cluster::backup::{self, Contents};
 use authrai_core::rfc3339;
 use tempfile::NamedTempFile;
 
@@ -42,18 +45,23 @@ pub(super) fn resolve(path: PathBuf) -> Result<PathBuf, Failure> {
         return Ok(path);
     }
 
-    list(&path)?.into_iter().rfind(|file| cluster_of(file).is_some()).ok_or_else(|| {
-        let message = format!(
-            "{} is a directory with no backups from `authrai backup create --keep`. Specify a file",
-            path.display()
-        );
-        Failure::new(Exit::NoInput, message)
-    })
+    let files = list(&path)?;
+    let newest_per_cluster: BTreeMap<_, _> =
+        files.iter().filter_map(|file| Some((cluster_of(file)?, name_of(file)?))).collect();
+    let names: Vec<_> = newest_per_cluster.into_values().collect();
+
+    let problem = match names.as_slice() {
+        [name] => return Ok(path.join(name)),
+        [] => "no backups that were created with --keep. Specify a file".to_owned(),
+        // After a data loss, the newest backup may be that of an empty replacement cluster.
+        _ => format!("backups of several clusters. Specify one of {}", names.join(", ")),
+    };
+    Err(Failure::new(Exit::NoInput, format!("{} is a directory with {problem}", path.display())))
 }
 
 /// Deletes the cluster's oldest backups next to `new`, until `keep` remain. Always keeps `new`, even
-/// if the clock went backward.
-pub(super) fn prune(new: &Path, keep: NonZeroUsize) -> Result<(), Failure> {
+/// if the clock went backward, and any backup that may have audit events that `new` has lost.
+pub(super) fn prune(new: &Path, contents: &Contents, keep: NonZeroUsize) -> Result<(), Failure> {
     let mut others = list(folder_of(new))?;
     others.retain(|file| {
         let is_same_cluster = cluster_of(file).is_some_and(|id| Some(id) == cluster_of(new));
@@ -61,9 +69,24 @@ pub(super) fn prune(new: &Path, keep: NonZeroUsize) -> Result<(), Failure> {
     });
 
     for file in others.iter().rev().skip(keep.get() - 1) {
-        remove(file)?;
+        if may_fill_gaps(file, contents) {
+            print(&format!("Kept {}, which may have the lost events\n", file.display()))?;
+        } else {
+            remove(file)?;
+        }
     }
     Ok(())
+}
+
+/// Returns whether `new` has a gap that the backup in `file` is not known to share.
+fn may_fill_gaps(file: &Path, new: &Contents) -> bool {
+    if new.gaps.is_empty() {
+        return false;
+    }
+
+    let Ok(file) = File::open(file) else { return true };
+    let Ok(older) = backup::check_frames(buffered(file)) else { return true };
+    new.gaps.iter().any(|gap| !older.gaps.contains(gap))
 }
 
 /// Deletes the drafts of killed processes, which would otherwise fill the disk.

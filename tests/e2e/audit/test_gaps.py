@@ -114,6 +114,20 @@ def test_a_gap_fails_only_its_own_reads_and_survives_a_restart_and_a_restore(tmp
     assert json.loads(part.read_text())[: len(later)] == later
 
 
+def test_retention_keeps_a_backup_from_before_a_gap(tmp_path):
+    backups = tmp_path / "backups"
+    backups.mkdir()
+
+    def back_up(node):
+        return run(node, "backup", "create", backups, "--keep", "1", "--url", node.url)
+
+    with damaged_node(tmp_path, flip, back_up) as (node, _, _):
+        (complete,) = backups.iterdir()
+        assert f"Kept {complete}" in back_up(node)
+        assert "Deleted" in back_up(node)
+    assert complete.exists() and len(list(backups.iterdir())) == 2
+
+
 @pytest.mark.nightly
 @pytest.mark.parametrize("harm", [flip, truncate, delete])
 def test_webhooks_the_archive_and_retention_continue_past_a_gap(tmp_path, harm):

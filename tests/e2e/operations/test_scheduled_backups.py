@@ -34,7 +34,16 @@ def test_only_this_clusters_oldest_backups_are_deleted(run, tmp_path):
     second = back_up(run, keep=2)
     newest = back_up(run, keep=2)
     assert set(os.listdir(tmp_path)) == unrelated | {second, newest}
+
+
+def test_a_directory_means_its_newest_backup_unless_it_has_several_clusters(run, tmp_path):
+    back_up(run, keep=2)
+    newest = back_up(run, keep=2)
     assert f"{newest}: intact" in run("authrai backup verify .").stdout
+
+    (tmp_path / "authrai-20200101T000000.000Z-00000000.backup").touch()
+    rejected = run("authrai backup verify .")
+    assert rejected.returncode == 66 and "several clusters" in rejected.stderr and newest in rejected.stderr
 
 
 def test_the_new_backup_is_kept_after_the_clock_went_backward(run, tmp_path):
