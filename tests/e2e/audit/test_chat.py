@@ -23,7 +23,8 @@ ARGUMENTS = {"order": "order-7f3a", "cents": 1234500, "iban": "DE89370400"}
 #: How each argument could appear. Only `order` is audited.
 SHOWN_ARGUMENTS = ("order-7f3a", "1234500", "12,345.00", "DE89370400")
 # Both vendors' mentions, links, templates, emoji and entities, and invisible characters. Longer text would be cut.
-HOSTILE = "<!here>@a<at>[a](https://e.co){{x}}:ok:&lt;\u202e\u200b\u2028zq"
+# The marker "zu" cannot occur in a random ID, because Crockford's base32 has no "u".
+HOSTILE = "<!here>@a<at>[a](https://e.co){{x}}:ok:&lt;\u202e\u200b\u2028zu"
 
 
 @pytest.fixture
@@ -169,7 +170,7 @@ def assert_harmless(message, tenant):
         assert not re.search(r"[@<\]{](?![\u2060…])|://", text), text
         hidden = [it for it in text if unicodedata.category(it) in ("Cc", "Cf", "Zl") and it not in "\n\u2060"]
         assert hidden == [] and "\nforged" not in text, text
-    assert not any("zq" in it or "e.co" in it or "@" in it for it in message.markup), message.markup
+    assert not any("zu" in it or "e.co" in it or "@" in it for it in message.markup), message.markup
 
 
 def test_hostile_text_neither_mentions_anyone_nor_forges_a_link(tenant, channels):
@@ -185,21 +186,21 @@ def test_hostile_text_neither_mentions_anyone_nor_forges_a_link(tenant, channels
     agent, reviewer = tenant.agent(name=f"{HOSTILE}1", owner=f"{HOSTILE}2"), new_key(tenant, name=f"{HOSTILE}3")
     link = tenant.post("/v1/people", {"name": f"{HOSTILE}4", "roles": ["admin"]}, 201)["sign_in_url"]
     # Registration rejects invisible characters.
-    host = Session(tenant, link).connect(PAYMENTS, "free", HOSTILE.split("\u202e")[0] + "zq5")
+    host = Session(tenant, link).connect(PAYMENTS, "free", HOSTILE.split("\u202e")[0] + "zu5")
     events = ["approval.requested", "policy.created"]
     both = channels(name=f"{HOSTILE}6", include_arguments=True, events=events)
 
-    scope, target = "held.<!channel>@here[a](b)zq7", "<!everyone>@e.co|zq8"
+    scope, target = "held.<!channel>@here[a](b)zu7", "<!everyone>@e.co|zu8"
     asked = request_token(tenant, agent, scope, target_service=target, intent=f"{HOSTILE}9\nforged")
     request_call(tenant, host, {"note": f"{HOSTILE}a\nforged", f"{HOSTILE}b": [{"c": f"{HOSTILE}c"}]})
     review(reviewer, asked, "deny", reason=f"{HOSTILE}d\nforged")
     reviewer.post("/v1/policies", {"name": f"{HOSTILE}e", "rules": [{"effect": "deny", "scopes": ["x"]}]}, 201)
     for channel in both:
-        messages = channel.until("zqe")
+        messages = channel.until("zue")
         tenant.post(f"{channel.path}/test", None, 200)
         for message in [*messages, channel.next()]:
             assert_harmless(message, tenant)
-        assert {it for it in "012345789abcde" if f"zq{it}" not in text_of(messages)} == set()
+        assert {it for it in "012345789abcde" if f"zu{it}" not in text_of(messages)} == set()
 
 
 @contextlib.contextmanager
