@@ -31,9 +31,8 @@ class Key(Node):
 
 def root_keys(node):
     """Creates an organization with two independent all-permission keys, as its operator would."""
-    permissions = node.get("/v1/api-keys")["data"][-1]["permissions"]
     organization = node.call("POST", "/v1/organizations", node.operator_key, json={"name": "Acme"}).json()["id"]
-    path, key = f"/v1/organizations/{organization}/api-keys", {"environment": "live", "permissions": permissions}
+    path, key = f"/v1/organizations/{organization}/api-keys", {"environment": "live", "permissions": ["*"]}
     for name in ("owner", "root"):
         yield Key(node, node.call("POST", path, node.operator_key, json=key | {"name": name}).json())
 
