@@ -222,10 +222,10 @@ install_linters() {
 
 # With micromamba, installs the link checker as $lychee/bin/lychee.
 install_lychee() {
-  local package=lychee=0.23.0
-  if [[ "$(cat "$lychee/stamp" 2>/dev/null)" != "$package" ]] && command -v micromamba >/dev/null; then
-    from_conda_forge "$lychee" "$package"
-    echo "$package" >"$lychee/stamp"
+  local version=0.23.0
+  if [[ "$(cat "$lychee/stamp" 2>/dev/null)" != "$version" ]] && command -v micromamba >/dev/null; then
+    from_conda_forge "$lychee" "lychee=$version"
+    echo "$version" >"$lychee/stamp"
   fi
 }
 
