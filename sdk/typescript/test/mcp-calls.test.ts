@@ -95,7 +95,7 @@ async function connect(t: TestContext, listenerOf: typeof version1, mode: "auto"
   return { client, call, ran, agent };
 }
 
-const approvalIn = (text: string) => /\/approvals\/(apr_\w+)\n/.exec(text)?.[1] ?? assert.fail(text);
+const approvalIn = (text: string) => /\/approvals\/(apr_\w+) \n/.exec(text)?.[1] ?? assert.fail(text);
 
 for (const [kind, listenerOf, mode] of [
   ["version 2", version2, "auto"],
