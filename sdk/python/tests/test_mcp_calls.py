@@ -67,7 +67,7 @@ def server(framework: str, authrai: DevNode) -> Iterator[Server]:
 
 def held(server: Server, told: str) -> Any:
     """Returns the approval that a tool result links to."""
-    return server.node.request("GET", f"/v1/approvals/{told.splitlines()[0].rpartition('/')[2]}")
+    return server.node.request("GET", f"/v1/approvals/{told.splitlines()[0].rstrip().rpartition('/')[2]}")
 
 
 def test_the_reviewer_sees_the_arguments_after_validation_and_with_defaults(server: Server) -> None:
