@@ -11,23 +11,43 @@ const TOOL_SEARCHES_PER_STEP: u64 = 4;
 /// Each piece between two stars requires a search and costs as much as a star-free pattern. Scope
 /// patterns repeat this for every requested scope, and a person's groups are charged the same way.
 pub fn selector_steps(rule: &Rule) -> u64 {
+    // List every field, so that a new selector cannot go uncharged.
+    let Rule {
+        tools,
+        except_tools,
+        except_scopes,
+        scopes,
+        agents,
+        owners,
+        target_services,
+        model_providers,
+        model_names,
+        frameworks,
+        groups,
+        resources,
+        condition: _,
+        message: _,
+        effect: _,
+        signed: _,
+    } = rule;
+
     let plain_lists = [
-        &rule.tools,
-        &rule.except_tools,
-        &rule.except_scopes,
-        &rule.agents,
-        &rule.owners,
-        &rule.target_services,
-        &rule.model_providers,
-        &rule.model_names,
-        &rule.frameworks,
+        tools,
+        except_tools,
+        except_scopes,
+        agents,
+        owners,
+        target_services,
+        model_providers,
+        model_names,
+        frameworks,
     ];
     let plain: u64 = plain_lists.into_iter().map(|list| count_searches(list.as_deref(), 1)).sum();
-    let scopes = count_searches(rule.scopes.as_deref(), limits::SCOPE_SEARCHES);
-    let groups = count_searches(rule.groups.as_deref(), limits::SCOPE_SEARCHES)
+    let scopes = count_searches(scopes.as_deref(), limits::SCOPE_SEARCHES);
+    let groups = count_searches(groups.as_deref(), limits::SCOPE_SEARCHES)
         * limits::GROUPS_PER_PERSON_MAX.div_ceil(limits::SCOPES_MAX) as u64;
 
-    let resources = rule.resources.as_ref().map_or(0, Vec::len) as u64;
+    let resources = resources.as_ref().map_or(0, Vec::len) as u64;
     limits::RULE_STEPS + (plain + scopes + groups) * limits::PATTERN_STEPS + resources
 }
 

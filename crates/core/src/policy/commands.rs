@@ -129,28 +129,48 @@ fn check_rules(rules: &[Rule]) -> Result<(), Rejection> {
 }
 
 fn is_bounded(rule: &Rule) -> bool {
+    // List every field, so that a new one cannot go unbounded.
+    let Rule {
+        tools,
+        except_tools,
+        except_scopes,
+        scopes,
+        agents,
+        owners,
+        target_services,
+        model_providers,
+        model_names,
+        frameworks,
+        groups,
+        resources,
+        condition,
+        message,
+        effect: _,
+        signed: _,
+    } = rule;
+
     let lists = [
-        &rule.tools,
-        &rule.except_tools,
-        &rule.except_scopes,
-        &rule.scopes,
-        &rule.agents,
-        &rule.owners,
-        &rule.target_services,
-        &rule.model_providers,
-        &rule.model_names,
-        &rule.frameworks,
-        &rule.groups,
+        tools,
+        except_tools,
+        except_scopes,
+        scopes,
+        agents,
+        owners,
+        target_services,
+        model_providers,
+        model_names,
+        frameworks,
+        groups,
     ];
     let lists_fit = lists.into_iter().flatten().all(|list| {
         list.len() <= limits::PATTERNS_MAX
             && list.iter().all(|pattern| pattern.len() <= limits::PATTERN_MAX_BYTES)
     });
-    let resources_fit = rule.resources.iter().all(|ids| ids.len() <= limits::PATTERNS_MAX);
+    let resources_fit = resources.iter().all(|ids| ids.len() <= limits::PATTERNS_MAX);
 
     let name = rule.throttle().and_then(|throttle| throttle.name.as_ref());
     let cost = rule.throttle().and_then(|throttle| throttle.cost.as_ref());
-    let texts_fit = [rule.condition.as_ref(), rule.message.as_ref(), name, cost]
+    let texts_fit = [condition.as_ref(), message.as_ref(), name, cost]
         .into_iter()
         .flatten()
         .all(|text| text.len() <= limits::CONDITION_MAX_BYTES);
