@@ -7,11 +7,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use authrai_codec::Version;
+
 use super::ids::DirectoryId;
 use super::types::{Admitted, Member, StoredMembership};
-
-/// The oldest state machine version.
-pub(crate) const FIRST_VERSION: u32 = 1;
 
 /// The state of the cluster at one log index.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -31,7 +30,7 @@ impl Default for ClusterState {
         ClusterState {
             membership: StoredMembership::default(),
             removed: BTreeSet::new(),
-            version: FIRST_VERSION,
+            version: Version::FIRST.0,
             admitted: BTreeMap::new(),
         }
     }

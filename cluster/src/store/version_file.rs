@@ -5,16 +5,17 @@
 //! or corrupt file is rewritten from them. Every release must be able to read the file, so its
 //! format can never change.
 
+use authrai_codec::Version;
+
 use super::data_dir::DataDir;
 use super::{checked, identity};
-use crate::base::cluster_state::FIRST_VERSION;
 use crate::base::error::{DamagedPart, Fatal};
 
 pub(crate) const FILE: &str = "version";
 
 fn read(dir: &DataDir) -> u32 {
-    let Ok(bytes) = dir.files.read(&dir.join(FILE)) else { return FIRST_VERSION };
-    checked::decode(FILE.as_bytes(), &bytes).unwrap_or(FIRST_VERSION)
+    let Ok(bytes) = dir.files.read(&dir.join(FILE)) else { return Version::FIRST.0 };
+    checked::decode(FILE.as_bytes(), &bytes).unwrap_or(Version::FIRST.0)
 }
 
 /// Checks that a binary that supports versions up to `newest` may open `dir`.
