@@ -61,7 +61,9 @@ pub fn fences(page: &str) -> Vec<Fence<'_>> {
     let mut fences: Vec<Fence<'_>> = Vec::new();
     let mut parts = page.split("```");
 
-    while let (Some(prose), Some(block)) = (parts.next(), parts.next()) {
+    while let Some(prose) = parts.next()
+        && let Some(block) = parts.next()
+    {
         let (info, text) = block.split_once('\n').expect("a fence ends its line");
         let is_output = ["text", "json"].contains(&info) && prose.trim().is_empty();
         if is_output && let Some(previous) = fences.last_mut() {

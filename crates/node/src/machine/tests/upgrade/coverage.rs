@@ -50,7 +50,8 @@ pub(super) fn required() -> BTreeSet<Case> {
 pub(super) fn cases(before: &State, batch: &[Command], effects: &Effects) -> BTreeSet<Case> {
     let mut cases: BTreeSet<_> = effects.records.iter().map(event_name).map(Case::Event).collect();
 
-    let ([command], [reply]) = (batch, effects.replies.as_slice()) else { return cases };
+    let [command] = batch else { return cases };
+    let reply = &effects.replies[0];
     let kind = command.action.variant();
     if let Err(rejection) | Ok(Outcome::Rejected(rejection)) = reply {
         cases.insert(Case::Rejection(rejection.variant()));
