@@ -385,10 +385,22 @@ fn replay(
 mod tests {
     use authrai_core::{
         ResourceKind,
-        testing::world::{World, key},
+        testing::world::{World, key, new_agent},
     };
 
     use super::*;
+
+    #[test]
+    fn a_batched_command_is_rejected_until_its_version_is_active() {
+        let state = World::new().state;
+        let proposal = Proposal::new(&state, RequestContext::of_node(1), new_agent(1).into(), None);
+
+        assert!(proposal.check_version(Version::FIRST).is_ok());
+        assert!(matches!(
+            proposal.check_version(Version(0)),
+            Err(CommandError::VersionNotActive { needs: 1, active: 0 })
+        ));
+    }
 
     #[test]
     fn retried_deletion_succeeds_only_if_the_resource_is_gone() {
