@@ -9,8 +9,8 @@ use super::{approvals, arguments, bulk, irreversible, scopes};
 use crate::{
     Exit, Failure,
     model::{
-        self, AuditVerified, CheckedProvider, CheckedToken, PendingApproval, PolicyWarning,
-        Problem, Verdict,
+        self, AuditVerified, CheckedProvider, CheckedToken, Domain, DomainStatus, PendingApproval,
+        PolicyWarning, Problem, Verdict,
     },
     output, pasted,
     remote::{
@@ -265,6 +265,9 @@ fn require_positive(operation: &Operation, response: &Value) -> Result<(), Failu
         }
         "checkTrustedIssuer" if !model::parse::<CheckedToken>(response)?.ok => {
             "the token was rejected for these reasons".into()
+        }
+        "verifyDomain" if model::parse::<Domain>(response)?.status != DomainStatus::Verified => {
+            "the domain is not verified. Publish the TXT record, then run this command again".into()
         }
         "verifyAuditLog" => match model::parse(response)? {
             AuditVerified { ok: true, .. } => return Ok(()),

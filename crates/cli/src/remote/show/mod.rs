@@ -185,7 +185,7 @@ async fn next_step(
             let step = "Deliveries to this webhook are failing. To inspect them and try again:";
             webhook.failing_since.is_some().then_some((step, commands))
         }
-        ("domain", "get" | "add" | "check") => {
+        ("domain", "get" | "add") => {
             let domain: Domain = model::parse(response).ok()?;
             let commands = vec![format!("authrai domain check {}", word(&domain.domain))];
             let step = "The domain is not verified. Publish the TXT record, then check it:";
