@@ -33,6 +33,13 @@ test("a key has the chosen permissions, and its secret is shown once", async ({ 
   expect((await api.as(key).get("/session")).permissions).toEqual(["tokens:issue"]);
   await expect(page.getByRole("heading", { level: 1 })).toHaveText("Backend");
   await expect(page.getByRole("main")).not.toContainText(key);
+  await expect(page.getByRole("main")).not.toContainText("an upgrade adds");
+});
+
+test("a key created with * says that upgrades add to its permissions", async ({ page, api, visit }) => {
+  const { id } = await api.post("/api-keys", { name: "Wildcard", environment: "live", permissions: ["*"] });
+  await visit(`/api-keys/${id}`);
+  await expect(page.getByRole("main")).toContainText("Also gains any that an upgrade adds.");
 });
 
 test("disabling a key lists its dependent keys, which then show as blocked", async ({ page, api, visit }) => {

@@ -77,7 +77,7 @@ function Key({ apiKey: key, exposure }: { apiKey: ApiKey; exposure: Query<Contai
   const aside = (
     <>
       <About apiKey={key} />
-      <Panel title="Permissions">
+      <Panel title="Permissions" description={key.gains_new_permissions && "Also gains any that an upgrade adds."}>
         <PermissionFacts permissions={key.permissions} />
       </Panel>
     </>
