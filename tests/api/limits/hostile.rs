@@ -18,6 +18,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use authrai_node::config::SAMPLE_PLANS;
 use reqwest::Method;
 use serde_json::{Value, json};
 use tokio::{
@@ -323,6 +324,7 @@ async fn work(api: Caller, agent: String, over: Arc<AtomicBool>) -> WorkResult {
 fn start(folder: &std::path::Path, dns: &DnsServer) -> Node {
     let mut command = authrai(&["dev", "--data-dir"]);
     command.arg(folder).env("AUTHRAI_DNS__SERVERS", dns.setting());
+    command.env("AUTHRAI_PLANS__OFFERED", SAMPLE_PLANS);
     Node::spawn(command)
 }
 
