@@ -84,7 +84,7 @@ def test_two_people_with_real_hosts_each_see_only_their_own_data(node, notes, br
         for login, connect in {"ada": claude_code, "bob": codex}.items():
             page = stack.enter_context(browser.new_context()).new_page()
             sign_in(node, page, name=login)
-            monkeypatch.setattr("mcp_hosts.consent", functools.partial(consent_twice, login=login))
+            monkeypatch.setattr("support.mcp.mcp_hosts.consent", functools.partial(consent_twice, login=login))
             (tmp_path / login).mkdir()
             hosts[login] = stack.enter_context(connect(page, tmp_path / login, notes.url, "read; ask 'Read my notes'"))
 
