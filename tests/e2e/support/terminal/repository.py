@@ -128,7 +128,7 @@ class Repository:
         own_issuer = settings.pop("issuer")
         for it in lists["trusted-issuers"]:
             it["audiences"] = [audience.replace(own_issuer, "(own issuer)") for audience in it["audiences"]]
-        ignored = GENERATED | {"warnings", "failing_since", "last_error", "missed_events"}
+        ignored = GENERATED | {"warnings", "failing_since", "last_error", "missed_events", "upstream_redirect_uri"}
 
         def comparable(found):
             return {k: names.get(v) if k.endswith("_id") else v for k, v in found.items() if k not in ignored}
