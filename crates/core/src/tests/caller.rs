@@ -173,7 +173,7 @@ fn rows_of_people() -> Vec<Row> {
 
     use Permission::{GrantsWrite, PeopleWrite, TokensRevoke};
     static ALL: LazyLock<Vec<Permission>> = LazyLock::new(|| {
-        let all = Permission::ALL.into_iter();
+        let all = Permissions::all().in_version(Version::FIRST);
         all.filter(|permission| !permission.as_str().starts_with("billing:")).collect()
     });
     let sign_in = SignIn {
