@@ -43,6 +43,26 @@ async fn killed_agents_and_keys_actors_are_restarted_without_data_loss() {
 }
 
 #[tokio::test]
+async fn a_signing_key_is_revoked_even_if_it_cannot_be_replaced_yet() {
+    let node = TestNode::start().await;
+    let agent = node.api.agent("worker").await;
+    let (token, _) = node.api.token(&agent, &["db.read"]).await;
+    let jwks = node.api.get("/.well-known/jwks.json").await.expect(200);
+    let kid = jwks["keys"][0]["kid"].as_str().expect("a key ID");
+    let key_store = node.folder().join("data/signing-keys");
+    std::fs::remove_dir_all(&key_store).expect("the key store");
+
+    let path = format!("/v1/cluster/keys/{kid}/revoke");
+    node.operator.post(&path, &serde_json::json!({})).await.expect(200);
+    assert_eq!(node.api.verdict(&token).await, "revoked");
+    assert!(!node.server().app().keys.can_sign());
+
+    std::fs::create_dir(&key_store).expect("the key store");
+    until_true("a new signing key", async || node.server().app().keys.can_sign()).await;
+    node.stop().await;
+}
+
+#[tokio::test]
 async fn a_restart_keeps_all_data_and_the_signing_key() {
     let node = TestNode::start().await;
     let agent = node.api.agent("kept").await;

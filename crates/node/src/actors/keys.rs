@@ -11,7 +11,7 @@ use arc_swap::ArcSwapOption;
 use authrai_core::{
     Actor as Author,
     id::SigningKeyId,
-    signing_key::{RegisterSigningKey, RetireSigningKey, RevokeSigningKey, SigningKey},
+    signing_key::{RegisterSigningKey, RetireSigningKey, SigningKey},
 };
 use authrai_sys::{clock, mint, secrets};
 use ractor::{Actor, ActorProcessingErr, ActorRef};
@@ -44,9 +44,9 @@ type Reply = oneshot::Sender<ProposalResult<Arc<SigningKey>>>;
 pub(super) enum KeysMessage {
     /// Replaces the key if it is missing, too old or unusable.
     Inspect,
-    Rotate(RequestContext, Reply),
-    /// Revokes a key of any node.
-    Revoke(RequestContext, SigningKeyId, Reply),
+    Rotate(Box<RequestContext>, Reply),
+    /// Replaces this revoked key if the node signs with it.
+    Revoked(SigningKeyId, oneshot::Sender<()>),
 }
 
 /// A handle to the keys actor.
@@ -65,17 +65,16 @@ impl Keys {
     /// Replaces this node's signing key. The old public key stays published until the last token
     /// signed with it has expired.
     pub async fn rotate(&self, context: RequestContext) -> ProposalResult<Arc<SigningKey>> {
-        call(&self.slot, |reply| KeysMessage::Rotate(context, reply)).await?
+        // The actor may have stopped in the middle of the rotation.
+        call(&self.slot, |reply| KeysMessage::Rotate(Box::new(context), reply))
+            .await
+            .unwrap_or(Err(CommandError::OutcomeUnknown))
     }
 
-    /// Revokes any node's signing key, along with every token it signed. If the key belongs to this
-    /// node, it is replaced.
-    pub async fn revoke(
-        &self,
-        context: RequestContext,
-        id: SigningKeyId,
-    ) -> ProposalResult<Arc<SigningKey>> {
-        call(&self.slot, |reply| KeysMessage::Revoke(context, id, reply)).await?
+    /// Tries to replace the revoked key `id` now, if this node signs with it.
+    pub async fn replace_revoked(&self, id: SigningKeyId) {
+        // A restarted actor replaces the key in its first inspection.
+        let _ = call(&self.slot, |reply| KeysMessage::Revoked(id, reply)).await;
     }
 }
 
@@ -126,10 +125,11 @@ impl Actor for KeysActor {
                 myself.send_after(pause, || KeysMessage::Inspect);
             }
             KeysMessage::Rotate(context, reply) => {
-                let _ = reply.send(self.rotate(context).await);
+                let _ = reply.send(self.rotate(*context).await);
             }
-            KeysMessage::Revoke(context, id, reply) => {
-                let _ = reply.send(self.revoke(context, id).await);
+            KeysMessage::Revoked(id, reply) => {
+                self.replace_revoked(id).await;
+                let _ = reply.send(());
             }
         }
         Ok(())
@@ -225,8 +225,13 @@ impl KeysActor {
         self.sign_with(id, &seed, sealed_by.version());
 
         for old in self.usable_keys() {
-            if old.number < registered.value.number {
-                self.node.proposals.propose(context.clone(), RetireSigningKey(old.id)).await?;
+            let retire = RetireSigningKey(old.id);
+            if old.number < registered.value.number
+                && let Err(error) = self.node.proposals.propose(context.clone(), retire).await
+            {
+                // The new key is already in use, so the error must not claim that nothing changed.
+                warn!(%error, "failed to retire an old signing key; the next rotation will retry");
+                return Err(CommandError::OutcomeUnknown);
             }
         }
         self.delete_others(id);
@@ -235,17 +240,15 @@ impl KeysActor {
         Ok(registered)
     }
 
-    async fn revoke(
-        &self,
-        context: RequestContext,
-        id: SigningKeyId,
-    ) -> ProposalResult<Arc<SigningKey>> {
-        let revoked = self.node.proposals.propose(context, RevokeSigningKey(id)).await?;
-        if self.is_current(id) {
-            self.signer.store(None);
-            self.rotate_own().await?;
+    async fn replace_revoked(&self, id: SigningKeyId) {
+        if !self.is_current(id) {
+            return;
         }
-        Ok(revoked)
+
+        self.signer.store(None);
+        if let Err(error) = self.rotate_own().await {
+            warn!(%error, "failed to replace a revoked signing key; retrying in a second");
+        }
     }
 
     fn sign_with(&self, id: SigningKeyId, seed: &[u8; 32], key_version: u32) {

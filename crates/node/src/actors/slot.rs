@@ -19,8 +19,8 @@ pub(super) const RESTARTING: CommandError =
 ///
 /// # Errors
 ///
-/// [`CommandError::NotReady`] if the actor stops before handling the message, in which case the
-/// message has no effect.
+/// [`CommandError::NotReady`] if the actor stops before it replies. That error tells clients that
+/// nothing changed, so replace it if the actor's own task commits a command for the message.
 pub(super) async fn call<M: Message, T>(
     slot: &Slot<M>,
     message: impl FnOnce(oneshot::Sender<T>) -> M,

@@ -15,6 +15,7 @@ use authrai_core::{
     collections::Span,
     id::{OperatorKeyId, SigningKeyId},
     operator_key::{DeleteOperatorKey, OperatorRole},
+    signing_key::RevokeSigningKey,
 };
 use authrai_http::{
     auth::{Operator, caller::recheck, observer::Observer},
@@ -326,7 +327,8 @@ async fn rotate_key(operator: Operator) -> WriteResult<SigningKey> {
     security(("operator_key" = [])),
 )]
 async fn revoke_key(operator: Operator, Id(kid): Id<SigningKeyId>) -> WriteResult<SigningKey> {
-    let completed = operator.app.keys.revoke(operator.context(), kid).await?;
+    let completed = operator.propose(RevokeSigningKey(kid)).await?;
+    operator.app.keys.replace_revoked(kid).await;
     Ok(Reply::ok(completed.map(|key| key.as_ref().into())))
 }
 
