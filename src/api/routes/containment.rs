@@ -246,21 +246,28 @@ impl Scope {
             secrets_seen: after.secrets_seen(),
             contains,
         });
-        Ok(Reply::ok(Completed { index, value: report.await?, replayed }))
+        let value = report.await.map_err(Problem::after_write)?;
+        Ok(Reply::ok(Completed { index, value, replayed }))
     }
 
     /// Cuts off the party, and suspends its footprint.
     ///
-    /// A thief can use a credential after we find it but before we suspend it, so this repeats
-    /// until it finds no more credentials. The first log entry quarantines every key and person
-    /// that could create new ones.
+    /// The first log entry quarantines every key and person that could create new credentials.
     pub(super) async fn contain<P, K>(
         self,
         caller: &Caller<P, K>,
     ) -> ApiResult<Completed<Contained>> {
         let leak = Leak { party: self.party, since: self.since };
         caller.propose(Contain::begin(self.org, leak)).await?;
+        self.suspend_footprint(caller).await.map_err(Problem::after_write)
+    }
 
+    /// A thief can use a credential after we find it but before we suspend it, so this repeats
+    /// until it finds no more credentials.
+    async fn suspend_footprint<P, K>(
+        self,
+        caller: &Caller<P, K>,
+    ) -> ApiResult<Completed<Contained>> {
         let agents = caller.app.requests.agents();
         let mut contained = Contained::default();
         loop {

@@ -223,6 +223,20 @@ impl Problem {
         }
     }
 
+    /// Adapts the problem to a repeatable request that has already committed a command. Clients
+    /// take every 429 and 503 except `outcome_unknown` to mean that nothing changed.
+    #[must_use]
+    pub fn after_write(self) -> Self {
+        const TOOK_EFFECT: &str = "Some or all of the changes were made before the request failed.";
+
+        if matches!(self.code.status, 429 | 503) {
+            let cause = self.code.title;
+            return Code::OUTCOME_UNKNOWN
+                .problem(format!("{TOOK_EFFECT} {cause}. Repeat the request."));
+        }
+        Self { detail: format!("{TOOK_EFFECT} {}", self.explanation()).into(), ..self }
+    }
+
     /// Returns the 422 for a request with these invalid fields.
     pub fn invalid(errors: Vec<FieldError>) -> Self {
         let detail = match errors.as_slice() {

@@ -107,3 +107,16 @@ fn an_explanation_does_not_claim_that_nothing_changed() {
     assert_eq!(problem.detail, "The node is busy. No changes were made. Retry.");
     assert_eq!(problem.explanation(), "The node is busy. Retry.");
 }
+
+#[test]
+fn a_failure_after_a_write_does_not_claim_that_nothing_changed() {
+    for (code, expected) in [
+        (Code::OVERLOADED, Code::OUTCOME_UNKNOWN),
+        (Code::LIMIT_REACHED, Code::OUTCOME_UNKNOWN),
+        (Code::VALIDATION_FAILED, Code::VALIDATION_FAILED),
+    ] {
+        let problem = code.unchanged("It failed.", "Retry.").after_write();
+        assert_eq!(problem.code.name, expected.name);
+        assert!(!problem.detail.contains("No changes"), "{}", problem.detail);
+    }
+}

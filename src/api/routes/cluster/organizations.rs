@@ -8,7 +8,7 @@ use authrai_http::{
     auth::Operator,
     extract::{Id, Json, List, Page, PathId, Query, Reply, WriteResult},
     freshness::catch_up::catch_up,
-    problem::ApiResult,
+    problem::{ApiResult, Problem},
     request::client::Client,
     schema,
 };
@@ -140,11 +140,13 @@ async fn update(
     check_organization(app, &operator.view().state, change).await?;
 
     // Update the record first, so that the retention stays unchanged if this update is rejected.
-    if changes_record {
+    let completed = if changes_record {
         operator.propose(update).await?;
-    }
-    let completed = operator.propose(change).await?;
-    let organization = find(&operator, id).await?;
+        operator.propose(change).await.map_err(Problem::after_write)?
+    } else {
+        operator.propose(change).await?
+    };
+    let organization = find(&operator, id).await.map_err(Problem::after_write)?;
     Ok(Reply::ok(completed.map(|()| organization)))
 }
 

@@ -74,15 +74,18 @@ async fn update(
 
     // The core may still reject the plans, so propose them first. The audit settings come last,
     // because their effects cannot be undone.
+    let mut adapt: fn(Problem) -> Problem = std::convert::identity;
     if let Some(plans) = plans {
         operator.propose(plans).await?;
+        adapt = Problem::after_write;
     }
     let capacity =
         SetCapacity { memory_bytes: memory_capacity, disk_bytes_per_day: daily_disk_capacity };
     if capacity != SetCapacity::default() {
-        operator.propose(capacity).await?;
+        operator.propose(capacity).await.map_err(adapt)?;
+        adapt = Problem::after_write;
     }
-    let changed = operator.propose(audit).await?;
+    let changed = operator.propose(audit).await.map_err(adapt)?;
     Ok(Reply::ok(changed.map(|()| ClusterSettings::from(&operator.view().state))))
 }
 

@@ -5,7 +5,7 @@ use authrai_core::{collections::Span, id::OrgId};
 use authrai_http::{
     auth::{Caller, perm},
     extract::{Json, List, Page, PathId, Query, Reply, WriteResult},
-    problem::ApiResult,
+    problem::{ApiResult, Problem},
 };
 use authrai_sys::clock;
 use authrai_wire::organization::billing::{Billing, ChangePlan, Plan};
@@ -85,6 +85,6 @@ async fn change_plan(
 ) -> WriteResult<Billing> {
     let completed =
         caller.propose(authrai_core::billing::ChangePlan { org: caller.org(), plan }).await?;
-    let billing = billing(&caller).await?;
+    let billing = billing(&caller).await.map_err(Problem::after_write)?;
     Ok(Reply::ok(completed.map(|_| billing)))
 }

@@ -16,7 +16,7 @@ use authrai_http::{
     auth::{Caller, perm},
     extract::{Id, Json, List, OptionalBody, Page, PathId, Query, Reply, WriteResult},
     freshness::catch_up::catch_up,
-    problem::{ApiResult, error::not_found},
+    problem::{ApiResult, Problem, error::not_found},
     request::client::Client,
     schema,
 };
@@ -157,7 +157,8 @@ async fn update(
             person: Person::new(footprint.state, &person),
             secrets_seen: footprint.secrets_seen(),
         })
-        .await?;
+        .await
+        .map_err(Problem::after_write)?;
     Ok(Reply::ok(completed.map(|_| updated)))
 }
 
@@ -227,7 +228,8 @@ async fn offboard(
         secrets_seen: after.secrets_seen(),
         contains,
     });
-    Ok(Reply::ok(Completed { index, value: report.await?, replayed }))
+    let value = report.await.map_err(Problem::after_write)?;
+    Ok(Reply::ok(Completed { index, value, replayed }))
 }
 
 /// Finds a person. An erased person is still found as long as any credentials derive from them, so
