@@ -5,6 +5,7 @@ use std::sync::LazyLock;
 
 use authrai_token::{call::ToolCall, verbatim::Verbatim};
 use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
+use percent_encoding::percent_decode_str;
 use serde_json::{Map, json};
 use url::{Url, form_urlencoded};
 
@@ -103,17 +104,21 @@ pub fn path(text: &[u8]) -> bool {
         let url = Url::parse(&url).expect("the URL is valid");
         assert_eq!(url.path(), path);
         assert!(url.query_pairs().eq(form_urlencoded::parse(query.as_bytes())));
+        assert_eq!(template.capture(&received_segments(&url)), Some(values));
 
-        let received = Target::parse(url.path(), "").expect("the path is valid");
-        assert_eq!(template.capture(&received.segments), Some(values));
-
-        let decoded = percent_encoding::percent_decode_str(&path).decode_utf8_lossy();
+        let decoded = percent_decode_str(&path).decode_utf8_lossy();
         let again = Url::parse(&format!("http://upstream{decoded}")).expect("the URL is valid");
-        let again = Target::parse(again.path(), "").expect("the path is valid");
-        assert_eq!(again.segments, split_slashes(&target.segments));
+        assert_eq!(received_segments(&again), split_slashes(&target.segments));
         is_matched = true;
     }
     is_matched
+}
+
+/// Decodes a path as an upstream does. The gateway's size limits do not apply, because encoding
+/// can lengthen a path.
+fn received_segments(url: &Url) -> Vec<String> {
+    let segments = url.path_segments().expect("an HTTP URL has a path");
+    segments.map(|segment| percent_decode_str(segment).decode_utf8_lossy().into_owned()).collect()
 }
 
 /// Prepares an HTTP call from a query, header lines, a blank line and a body. Rules must see
@@ -213,6 +218,8 @@ mod tests {
 
     use proptest::{prelude::*, sample::Index};
 
+    use crate::limits::{PATH_MAX_BYTES, SEGMENTS_MAX};
+
     fn seeds(target: &str) -> Vec<Vec<u8>> {
         let folder =
             Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/fuzz/seeds").join(target);
@@ -230,21 +237,29 @@ mod tests {
         assert_eq!(seeds("messages").iter().filter(|seed| super::message(seed)).count(), 4);
     }
 
-    proptest! {
-            #![proptest_config(ProptestConfig { cases: 200, failure_persistence: None, ..ProptestConfig::default() })]
+    #[test]
+    fn a_path_that_grows_past_the_limits_when_forwarded_keeps_its_segments() {
+        let deep = format!("files{}", "/a".repeat(SEGMENTS_MAX));
+        let long = format!("/files/{}", "é".repeat(PATH_MAX_BYTES / 4));
+        assert!(super::path(deep.as_bytes()));
+        assert!(super::path(long.as_bytes()));
+    }
 
-            #[test]
-            fn an_upstream_reads_a_mutated_request_as_the_gateway_does(
-                at: Index,
-                insertion in r#"(\.|/|%|%2[5ef]|%00|;|\\|\?|#|&|=| |"|,|"UID":1,|[{}\[\]]|\PC){1,4}"#,
-            ) {
-                for mut seed in [seeds("messages"), seeds("paths"), seeds("requests")].concat() {
-                    let at = at.index(seed.len());
-                    seed.splice(at..at, insertion.bytes());
-                    super::message(&seed);
-                    super::path(&seed);
-    super::request(&seed);
-                }
+    proptest! {
+        #![proptest_config(ProptestConfig { cases: 200, failure_persistence: None, ..ProptestConfig::default() })]
+
+        #[test]
+        fn an_upstream_reads_a_mutated_request_as_the_gateway_does(
+            at: Index,
+            insertion in r#"(\.|/|%|%2[5ef]|%00|;|\\|\?|#|&|=| |"|,|"UID":1,|[{}\[\]]|\PC){1,4}"#,
+        ) {
+            for mut seed in [seeds("messages"), seeds("paths"), seeds("requests")].concat() {
+                let at = at.index(seed.len());
+                seed.splice(at..at, insertion.bytes());
+                super::message(&seed);
+                super::path(&seed);
+                super::request(&seed);
             }
         }
+    }
 }
