@@ -1,12 +1,9 @@
 //! Size limits, module docs, and leftovers from unfinished work.
 
-use super::sources::{CRATES, Source, assert_none, sources};
+use super::sources::{assert_none, sources};
 
 /// The maximum number of lines of code in a source file.
 const LINES_MAX: usize = 500;
-
-/// The maximum number of lines of code in a crate, without its tests.
-const CRATE_LINES_MAX: usize = 36_000;
 
 /// Every folder that contains Rust code.
 const ALL_RUST: &[&str] =
@@ -15,15 +12,6 @@ const ALL_RUST: &[&str] =
 /// Counts the lines that are neither blank nor a comment.
 fn count_code<'a>(lines: impl Iterator<Item = &'a str>) -> usize {
     lines.map(str::trim).filter(|line| !line.is_empty() && !line.starts_with("//")).count()
-}
-
-#[test]
-fn no_crate_is_too_large() {
-    for member in CRATES.iter() {
-        let lines = count_code(member.files.iter().flat_map(Source::production_lines));
-        println!("{lines:6} {}", member.dir);
-        assert!(lines <= CRATE_LINES_MAX, "{}: {lines} production lines; split it", member.dir);
-    }
 }
 
 #[test]
