@@ -64,7 +64,7 @@ pub const PLAN_MAX_BYTES: usize = 12 * 1024 * 1024;
 pub const PLAN_WARNINGS_MAX: usize = 100;
 
 /// Maximum SCIM request body size. Providers send whole profiles, of which we keep little.
-pub const SCIM_BODY_MAX_BYTES: usize = authrai_http::limits::SHORT_BODY_MAX_BYTES;
+pub const SCIM_BODY_MAX_BYTES: usize = authrai_api_base::limits::SHORT_BODY_MAX_BYTES;
 /// JSON limits for a SCIM request body.
 pub const SCIM_BODY_JSON: Limits = Limits { values: 8_192, depth: 16 };
 /// Maximum attempts at a SCIM update that conflicts with concurrent updates to the same user.

@@ -1,8 +1,8 @@
 //! The HTTP API.
 //!
 //! A request passes through `layers` to a handler in `routes`, `oauth`, `scim` or `pages`. The
-//! caller's type proves authorization (`authrai_http::auth`), and `Serving` proves freshness
-//! (`authrai_http::freshness`). A handler converts a DTO from `authrai_wire` to a command, and the
+//! caller's type proves authorization (`authrai_api_base::auth`), and `Serving` proves freshness
+//! (`authrai_api_base::freshness`). A handler converts a DTO from `authrai_api_types` to a command, and the
 //! result to a DTO.
 //!
 //! Each module imports only those before it: `endpoint`, `providers`, `upstreams`, `pages`,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use authrai_http::{
+use authrai_api_base::{
     admission::rate::{AddressRates, limit_address},
     app::App,
     extract::unknown_parameters::Parameterless,

@@ -1,7 +1,7 @@
 //! `authrai explain`: describes an API error code and how to fix it.
 
+use authrai_api_base::problem::Code;
 use authrai_cli::{Exit, Failure, output::print};
-use authrai_http::problem::Code;
 use authrai_sys::spelling::nearest;
 
 /// Runs `authrai explain`.

@@ -2,8 +2,8 @@
 
 use std::{path::Path, time::Duration};
 
+use authrai_api_base::app::App;
 use authrai_cluster::{Founding, JoinTarget};
-use authrai_http::app::App;
 use authrai_node::{config::Config, requests::setup};
 use authrai_sys::secrets::{KeyFile, KeyHash};
 

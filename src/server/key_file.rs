@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use authrai_api_base::{app::App, peers::handover};
 use authrai_core::{cluster::ClusterOperation, verify::Views};
-use authrai_http::{app::App, peers::handover};
 use authrai_node::requests::Requests;
 use authrai_sys::{log_limit::log_limited, secrets::KeyFile};
 

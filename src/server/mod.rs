@@ -17,8 +17,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use authrai_cluster::{Fatal, Handle, Node, SkipEntry};
-use authrai_http::{
+use authrai_api_base::{
     admission::{
         auth_failures::AuthFailures,
         budget::Budgets,
@@ -34,6 +33,7 @@ use authrai_http::{
     metrics::metrics_router,
     peers::{failure_log::FailureLog, handover::Handover, wrong_secrets::WrongSecrets},
 };
+use authrai_cluster::{Fatal, Handle, Node, SkipEntry};
 use authrai_net::{
     dns::Resolver,
     outbound::{Fetcher, Guard, Network},
@@ -114,7 +114,7 @@ impl Server {
         variables::check(variables::AWS)?;
         variables::check(variables::CERTIFICATES)?;
 
-        authrai_http::metrics::install();
+        authrai_api_base::metrics::install();
         descriptors::raise_limit();
         permissions::restrict(&config.data_dir)?;
         install_crypto_provider();

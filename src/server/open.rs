@@ -5,9 +5,9 @@ use std::{
     time::Duration,
 };
 
+use authrai_api_base::peers::handover::{self, HandoverError};
 use authrai_cluster::{JoinTarget, Node, PeerConfig, SkipEntry, Timing, lease::Params};
 use authrai_core::verify::Views;
-use authrai_http::peers::handover::{self, HandoverError};
 use authrai_node::{
     config::{self, Config, Peers},
     machine::AuthMachine,

@@ -2,8 +2,8 @@
 
 use std::{io, net::SocketAddr, path::PathBuf};
 
+use authrai_api_base::peers::handover::HandoverError;
 use authrai_cluster::lease::InvalidParams;
-use authrai_http::peers::handover::HandoverError;
 use authrai_net::outbound::CaFileError;
 use authrai_node::actors::KeyStoreError;
 use authrai_sys::{secrets::KeyFileError, variables::InvalidVariables};

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use authrai_http::limits::MIN_INDEX_WAIT_MS;
+use authrai_api_base::limits::MIN_INDEX_WAIT_MS;
 use serde_json::{Value, json};
 
 use crate::{

@@ -12,7 +12,7 @@ use authrai::{
     api,
     server::{BootstrapMode, Server},
 };
-use authrai_http::app::{App, Parts};
+use authrai_api_base::app::{App, Parts};
 use authrai_node::{
     config::{Config, Flag, Profile, SAMPLE_PLANS, Sources},
     requests::setup::{self, DevSetup},

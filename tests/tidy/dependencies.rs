@@ -18,9 +18,9 @@ const FORBIDDEN: &[(&str, &[&str])] = &[
 const LIBRARIES: &[(&str, &[&str])] = &[
     (
         "axum",
-        &["src/api", "crates/gateway", "crates/http", "crates/net/src/server", "crates/search"],
+        &["src/api", "crates/gateway", "crates/api-base", "crates/net/src/server", "crates/search"],
     ),
-    ("utoipa", &["src/api", "crates/http", "crates/wire"]),
+    ("utoipa", &["src/api", "crates/api-base", "crates/api-types"]),
     ("ractor", &["crates/node/src/actors"]),
     ("openraft", &["cluster"]),
     ("sled", &["cluster"]),

@@ -3,6 +3,8 @@
 //! Secrets are compared by SHA-256, or by MAC in constant time, so search timing does not help to
 //! guess one. Another tenant's secret is indistinguishable from one that never existed.
 
+use authrai_api_base::{app::App, objects::Object};
+use authrai_api_types::search::{SearchKind, SearchResult};
 use authrai_core::{
     GrantRejection, Hash,
     agent::AgentStatus,
@@ -10,13 +12,11 @@ use authrai_core::{
     token::TokenFingerprint,
     verify::{self, Reason, Verdict, VerifyRequest, View},
 };
-use authrai_http::{app::App, objects::Object};
 use authrai_protocol::{
     oauth::grant_secrets::{Binding, GrantSecret, REFRESH_PREFIX},
     webhook::{SIGNING_SECRET_PREFIX, SigningSecret},
 };
 use authrai_sys::secrets::{self, KeyKind};
-use authrai_wire::search::{SearchKind, SearchResult};
 
 use super::results::CallerView;
 use crate::query::BARE_TOKEN;

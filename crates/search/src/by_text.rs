@@ -6,6 +6,8 @@
 
 use std::cmp::Reverse;
 
+use authrai_api_base::objects::Object;
+use authrai_api_types::search::{SearchKind, SearchResults};
 use authrai_core::{
     SearchTerms,
     agent::AgentStatus,
@@ -18,8 +20,6 @@ use authrai_core::{
     protected_resource::{ProtectedResource, Tool},
     token::TokenSearch,
 };
-use authrai_http::objects::Object;
-use authrai_wire::search::{SearchKind, SearchResults};
 
 use super::results::CallerView;
 use crate::limits::ID_PART_MIN_CHARS;

@@ -1,18 +1,18 @@
 //! Searches the audit log for items that the state does not hold: events, expired tokens and
 //! deleted objects.
 
+use authrai_api_base::{limits::PAGE_MAX, problem::ApiResult};
+use authrai_api_types::search::{SearchKind, SearchResult, SearchResults};
 use authrai_core::{
     collections::Span,
     event_names,
     id::{AgentId, EventId, TokenId},
     rfc3339,
 };
-use authrai_http::{limits::PAGE_MAX, problem::ApiResult};
 use authrai_node::{
     audit::{AuditError, AuditLog, Filter, Order, Page, QueryError},
     limits::{AUDIT_CHUNK_MAX_RECORDS, AUDIT_EVENT_USUAL_BYTES, AUDIT_ISSUANCE_MAX_RECORDS},
 };
-use authrai_wire::search::{SearchKind, SearchResult, SearchResults};
 use serde_json::Value;
 
 use super::results::CallerView;

@@ -12,8 +12,7 @@ mod results;
 
 use std::sync::Arc;
 
-use authrai_core::{Millis, verify::View};
-use authrai_http::{
+use authrai_api_base::{
     admission::page_renderer::PagePermit,
     app::App,
     auth::caller::AnyCaller,
@@ -23,10 +22,11 @@ use authrai_http::{
     problem::{ApiResult, Code, Problem},
     request::client::Client,
 };
-use authrai_wire::{
+use authrai_api_types::{
     audit::filter::request_id,
     search::{SearchKind, SearchResults},
 };
+use authrai_core::{Millis, verify::View};
 use axum::response::Response;
 
 use self::{by_secret::SecretMatch, history::History, results::CallerView};

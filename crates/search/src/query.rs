@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use authrai_http::{limits::PAGE_MAX, objects::ids_in};
+use authrai_api_base::{limits::PAGE_MAX, objects::ids_in};
 use authrai_protocol::{
     oauth::grant_secrets::{CODE_PREFIX, REFRESH_PREFIX},
     webhook::SIGNING_SECRET_PREFIX,

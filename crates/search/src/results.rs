@@ -2,6 +2,8 @@
 
 use std::{borrow::Cow, fmt::Display};
 
+use authrai_api_base::objects::{Object, Reader};
+use authrai_api_types::search::{SearchKind, SearchResult};
 use authrai_core::{
     Millis, Party, Permission, State,
     api_key::ApiKey,
@@ -12,8 +14,6 @@ use authrai_core::{
     token::{ANY_TARGET, EffectiveStatus, TokenRecord},
     without_secrets,
 };
-use authrai_http::objects::{Object, Reader};
-use authrai_wire::search::{SearchKind, SearchResult};
 
 /// The state as one caller sees it at one instant.
 #[derive(Clone, Copy)]

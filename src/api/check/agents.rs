@@ -3,11 +3,11 @@
 
 use std::collections::BTreeMap;
 
+use authrai_api_base::problem::{ApiResult, Problem};
+use authrai_api_types::configuration::test_case::TestAgent;
 use authrai_core::id::AgentId;
-use authrai_http::problem::{ApiResult, Problem};
 use authrai_node::actors::Sandbox;
 use authrai_sys::untrusted::quoted;
-use authrai_wire::configuration::test_case::TestAgent;
 use serde_json::{Value, json};
 
 use crate::api::routes::configuration::{matching::Index, offline::create_agent};

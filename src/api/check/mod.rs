@@ -16,13 +16,13 @@ mod step;
 
 use std::collections::BTreeMap;
 
-use authrai_core::policy::RuleRef;
-use authrai_http::{
+use authrai_api_base::{
     extract::fields,
     problem::{FieldError, Problem},
 };
+use authrai_api_types::configuration::{Configuration, test_case::TestSection};
+use authrai_core::policy::RuleRef;
 use authrai_node::actors::Sandbox;
-use authrai_wire::configuration::{Configuration, test_case::TestSection};
 use serde_json::{Value, json};
 
 use self::runner::Runner;

@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 
+use authrai_api_base::problem::{ApiResult, Problem, denial};
+use authrai_api_types::configuration::test_case::Outcome;
 use authrai_core::{
     Rejection, State,
     id::TokenId,
     policy::{Effect, EvaluationError, PolicyDecision, RuleRef},
     reply::TokenReply,
 };
-use authrai_http::problem::{ApiResult, Problem, denial};
 use authrai_node::actors::{CommandError, SandboxDecision};
 use authrai_policy::Explanation;
-use authrai_wire::configuration::test_case::Outcome;
 
 /// The kind of request that was decided.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

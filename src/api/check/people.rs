@@ -1,5 +1,6 @@
 //! Signs in the people that a test describes, and records their consent.
 
+use authrai_api_types::configuration::test_case::TestPerson;
 use authrai_core::{
     Actor, Credential, Hash, Role,
     grant::{ClientProof, Consent, GrantClient, GrantUse, Presented},
@@ -12,7 +13,6 @@ use authrai_core::{
     upstream::NewAccount,
 };
 use authrai_node::actors::{CommandError, Sandbox};
-use authrai_wire::configuration::test_case::TestPerson;
 use sha2::{Digest, Sha256};
 
 /// Creates one identity provider per role, with that role as its default. A person needs a role to

@@ -1,6 +1,6 @@
 //! The result of a check. Paths such as `tests[3]` refer to the merged configuration.
 
-use authrai_wire::configuration::{plan::PlanWarning, test_case::Outcome};
+use authrai_api_types::configuration::{plan::PlanWarning, test_case::Outcome};
 use serde::Serialize;
 
 /// The result of checking a valid configuration.

@@ -2,6 +2,15 @@
 
 use std::sync::Arc;
 
+use authrai_api_base::{
+    auth::access_token::AccessToken,
+    extract::{PathId, fields},
+    problem::{ApiResult, Problem},
+};
+use authrai_api_types::{
+    call::CallBody,
+    configuration::test_case::{Outcome, TestSource},
+};
 use authrai_core::{
     Actor, Rejection,
     call::Call,
@@ -9,16 +18,7 @@ use authrai_core::{
     limits::TTL_DEFAULT_S,
     token::{Basis, ClientAuth, GrantType, SignedRequest, TokenRequest, TokenSource},
 };
-use authrai_http::{
-    auth::access_token::AccessToken,
-    extract::{PathId, fields},
-    problem::{ApiResult, Problem},
-};
 use authrai_node::actors::{CommandError, Sandbox, SandboxDecision};
-use authrai_wire::{
-    call::CallBody,
-    configuration::test_case::{Outcome, TestSource},
-};
 use serde_json::json;
 
 use super::{

@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use authrai_core::{id::AgentId, limits::FIELD_ERRORS_MAX, policy::RuleRef};
-use authrai_http::problem::{ApiResult, FieldError, Problem};
-use authrai_node::actors::Sandbox;
-use authrai_wire::{
+use authrai_api_base::problem::{ApiResult, FieldError, Problem};
+use authrai_api_types::{
     configuration::test_case::{Outcome, Test, TestRequest},
     limits::TEST_REPEATS_MAX,
 };
+use authrai_core::{id::AgentId, limits::FIELD_ERRORS_MAX, policy::RuleRef};
+use authrai_node::actors::Sandbox;
 
 use super::{
     agents::Agents,

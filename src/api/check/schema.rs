@@ -1,7 +1,7 @@
 //! The JSON Schema of the `tests` section. No route accepts that section, so the OpenAPI document
 //! does not describe it.
 
-use authrai_wire::configuration::test_case::{TestRequest, TestSection};
+use authrai_api_types::configuration::test_case::{TestRequest, TestSection};
 use serde_json::{Map, Value, json};
 use utoipa::{PartialSchema, ToSchema};
 

@@ -4,18 +4,18 @@
 
 use std::sync::Arc;
 
-use authrai_core::{
-    Millis, Seconds, State, id::AgentId, protected_resource::ProtectedResource, token::ANY_TARGET,
-};
-use authrai_http::problem::{ApiResult, Problem};
-use authrai_node::actors::Sandbox;
-use authrai_sys::{spelling::nearest, untrusted::quoted};
-use authrai_token::{call::ToolCall, scope};
-use authrai_wire::{
+use authrai_api_base::problem::{ApiResult, Problem};
+use authrai_api_types::{
     call::needed_scope,
     configuration::test_case::{Outcome, TestPerson, TestRequest, TestSource},
     limits::TEST_TIME_DEFAULT_MS,
 };
+use authrai_core::{
+    Millis, Seconds, State, id::AgentId, protected_resource::ProtectedResource, token::ANY_TARGET,
+};
+use authrai_node::actors::Sandbox;
+use authrai_sys::{spelling::nearest, untrusted::quoted};
+use authrai_token::{call::ToolCall, scope};
 use serde_json::{Value, json};
 
 use super::agents::Agents;

@@ -1,6 +1,6 @@
 //! The properties of a single route.
 
-use authrai_http::{
+use authrai_api_base::{
     admission::purpose::{Purpose, Urgency},
     extract::body_limits::BodyLimit,
     request::client::Share,

@@ -7,7 +7,7 @@ mod declaration;
 mod routes;
 mod table;
 
-pub use authrai_http::admission::purpose::Urgency;
+pub use authrai_api_base::admission::purpose::Urgency;
 pub use declaration::{Endpoint, Forwarding, Retry};
 pub use routes::Routes;
 pub use table::Endpoints;

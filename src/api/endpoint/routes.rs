@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 
-use authrai_http::app::App;
+use authrai_api_base::app::App;
 use axum::{
     Router,
     extract::Request,

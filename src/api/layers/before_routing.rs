@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use authrai_http::{
+use authrai_api_base::{
     extract::Json,
     metrics,
     problem::{Code, Extension, Problem},

@@ -4,7 +4,7 @@
 //! The path determines the format, because a node that is starting, at capacity or cut off from the
 //! voters rejects requests before any handler runs.
 
-use authrai_http::problem::{take_problem, with_converted_problem_body, with_problem_body};
+use authrai_api_base::problem::{take_problem, with_converted_problem_body, with_problem_body};
 use axum::{
     http::{HeaderValue, Request, header},
     response::{IntoResponse, Response},
@@ -103,7 +103,7 @@ fn with_oauth_headers(mut response: Response) -> Response {
 
 #[cfg(test)]
 mod tests {
-    use authrai_http::problem::{Code, Extension};
+    use authrai_api_base::problem::{Code, Extension};
 
     use super::*;
 

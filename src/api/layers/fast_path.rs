@@ -4,7 +4,7 @@
 //! and their handler. A request that needs any other layer goes to the router, and so does
 //! everything that changes state.
 
-use authrai_http::{
+use authrai_api_base::{
     admission::purpose::Purpose,
     app::App,
     extract::body_limits::BodyLimit,

@@ -5,9 +5,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use authrai_cluster::{Handle, PeerQueryError, QueryFuture, QueryHandler};
-use authrai_core::codec;
-use authrai_http::{
+use authrai_api_base::{
     admission::{
         auth_failures::{FAILED, Proof},
         budget,
@@ -24,6 +22,8 @@ use authrai_http::{
         request_id::RequestId,
     },
 };
+use authrai_cluster::{Handle, PeerQueryError, QueryFuture, QueryHandler};
+use authrai_core::codec;
 use authrai_node::machine::AuthMachine;
 use authrai_sys::log_limit::log_limited;
 use axum::{
@@ -350,7 +350,7 @@ fn decode_response(bytes: &[u8]) -> Option<Response> {
 async fn read_your_writes(app: &App, headers: &HeaderMap) {
     let index = headers.get(&LOG_INDEX).and_then(|index| index.to_str().ok()?.parse().ok());
     if let Some(index) = index {
-        let timeout = Duration::from_millis(authrai_http::limits::MIN_INDEX_WAIT_MS);
+        let timeout = Duration::from_millis(authrai_api_base::limits::MIN_INDEX_WAIT_MS);
         // The write succeeded even if this wait fails. Clients can send AuthRAI-Min-Index.
         let _ = app.handle.wait_applied(index, timeout).await;
     }
@@ -422,7 +422,7 @@ mod tests {
     use axum::routing::post;
 
     use super::*;
-    use authrai_http::admission::rate::{AddressRates, limit_address};
+    use authrai_api_base::admission::rate::{AddressRates, limit_address};
 
     fn posted(target: &str, headers: &HeaderMap, body: &[u8]) -> Vec<u8> {
         let (method, target, headers) = ("POST".into(), target.into(), to_fields(headers));

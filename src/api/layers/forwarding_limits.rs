@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-use authrai_core::id::OrgId;
-use authrai_http::{
+use authrai_api_base::{
     auth::access_token::CallShare,
     limits,
     problem::{ApiResult, Problem},
     request::client::{Client, RateLimitKey},
 };
+use authrai_api_types::call_batch::{BatchedCall, DecideCallBatch};
+use authrai_core::id::OrgId;
 use authrai_sys::fair::{FairQueue, Full, Limiter, Permit, Slot};
-use authrai_wire::call_batch::{BatchedCall, DecideCallBatch};
 use tokio::time::timeout;
 
 /// A placeholder for a batched call that is not forwarded. The voter does not recognize the empty

@@ -10,7 +10,7 @@ mod trace;
 
 use std::{convert::Infallible, sync::Arc};
 
-use authrai_http::{
+use authrai_api_base::{
     admission::tarpit, app::App, extract::unknown_parameters::Parameterless,
     request::client::Client,
 };

@@ -12,7 +12,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use authrai_http::{
+use authrai_api_base::{
     admission::{
         auth_failures::FAILED,
         budget::{self, BodyCharge},

@@ -5,6 +5,8 @@
 
 use std::sync::Arc;
 
+use authrai_api_base::{extract::rules::check_line, problem::Problem};
+use authrai_api_types::token::check_scope;
 use authrai_core::{
     State,
     agent::{Agent, ClientSettings},
@@ -13,10 +15,8 @@ use authrai_core::{
     protected_resource::ProtectedResource,
     token::{ANY_TARGET, Exchange},
 };
-use authrai_http::{extract::rules::check_line, problem::Problem};
 use authrai_protocol::oauth::{Bounds, Form, read_scope_list, resource_key, within};
 use authrai_token::{scope::shown, target::is_same};
-use authrai_wire::token::check_scope;
 
 use super::server::Server;
 

@@ -5,19 +5,19 @@
 
 use std::sync::Arc;
 
-use authrai_core::{
-    PersonRejection, Rejection,
-    identity_provider::IdentityProvider,
-    person::{Account, AdmitPerson, Person},
-    token::AssertedPerson,
-};
-use authrai_http::{
+use authrai_api_base::{
     freshness::{
         catch_up::{catch_up, find},
         serving::serve,
     },
     problem::{ApiResult, Problem},
     request::client::Client,
+};
+use authrai_core::{
+    PersonRejection, Rejection,
+    identity_provider::IdentityProvider,
+    person::{Account, AdmitPerson, Person},
+    token::AssertedPerson,
 };
 use authrai_node::actors::CommandError;
 use authrai_protocol::oauth::{Bounds, Jws, Profile, assertion_problems, subject};

@@ -1,12 +1,12 @@
 //! Authenticates callers of introspection and revocation: API keys and agents.
 
-use authrai_core::id::AgentId;
-use authrai_http::{
+use authrai_api_base::{
     app::App,
     auth::{Caller, permissions::Requires},
     freshness::catch_up::catch_up_for_min_index,
     problem::{ApiResult, Code},
 };
+use authrai_core::id::AgentId;
 use authrai_node::actors::RequestContext;
 use authrai_protocol::oauth::Form;
 use axum::{

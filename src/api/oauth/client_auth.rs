@@ -7,15 +7,7 @@
 
 use std::sync::Arc;
 
-use authrai_core::{
-    Actor, Credential, Rejection, State,
-    agent::{Agent, AgentStatus},
-    id::{AgentId, Environment},
-    limits,
-    organization::OrganizationStatus,
-    token::{ClientAuth, SignedRequest, UseAssertion},
-};
-use authrai_http::{
+use authrai_api_base::{
     admission::{auth_failures::Proof, purpose::Purpose},
     app::{App, views::LatestView},
     auth::signatures::is_signed_by_any,
@@ -23,6 +15,14 @@ use authrai_http::{
     freshness::{catch_up::find, serving::serve},
     problem::{Code, Problem, error::organization_suspended},
     request::context::context_of,
+};
+use authrai_core::{
+    Actor, Credential, Rejection, State,
+    agent::{Agent, AgentStatus},
+    id::{AgentId, Environment},
+    limits,
+    organization::OrganizationStatus,
+    token::{ClientAuth, SignedRequest, UseAssertion},
 };
 use authrai_node::actors::{CommandError, Lane, RequestContext};
 use authrai_protocol::oauth::{Assertion, CLIENT_ASSERTION, Form, Jws};
@@ -311,7 +311,7 @@ impl Request<'_> {
             });
         }
 
-        Jws::read(text, authrai_http::limits::ASSERTION_MAX_BYTES)
+        Jws::read(text, authrai_api_base::limits::ASSERTION_MAX_BYTES)
             .ok_or_else(|| not_valid("it is not a signed JWT"))
     }
 

@@ -1,6 +1,6 @@
 //! Maps problems to OAuth errors (RFC 6749, section 5.2).
 
-use authrai_http::problem::{Code, Extension, OAuthError, Problem};
+use authrai_api_base::problem::{Code, Extension, OAuthError, Problem};
 use axum::http::{HeaderMap, header};
 
 /// The status and `error` for each problem code. Responses also include the more specific `code`.

@@ -6,17 +6,17 @@
 
 use std::sync::Arc;
 
+use authrai_api_base::{
+    auth::signatures::is_signed_by_any,
+    freshness::serving::serve,
+    limits,
+    problem::{ApiResult, Code, Problem},
+};
 use authrai_core::{
     agent::Agent,
     grant::{ClientProof, Grant},
     id::AgentId,
     token::{ClientAuth, SignedRequest},
-};
-use authrai_http::{
-    auth::signatures::is_signed_by_any,
-    freshness::serving::serve,
-    limits,
-    problem::{ApiResult, Code, Problem},
 };
 use authrai_protocol::oauth::{
     Jws,

@@ -5,14 +5,14 @@
 
 use std::sync::Arc;
 
+use authrai_api_base::{
+    app::App, freshness::serving::serve, problem::Problem, request::client::RateLimitKey,
+};
 use authrai_core::{
     State,
     agent::{Agent, AgentStatus},
     id::{AgentId, IdentityId, TrustedIssuerId},
     trust::{Identity, TrustedIssuer},
-};
-use authrai_http::{
-    app::App, freshness::serving::serve, problem::Problem, request::client::RateLimitKey,
 };
 use authrai_protocol::oauth::{Jws, matches};
 use serde_json::{Map, Value};

@@ -4,19 +4,19 @@
 //! them, and a resource's agent also sees tokens for that resource. Everything else is reported as
 //! inactive, so nothing leaks. That includes refresh tokens, which services must never accept.
 
-use authrai_core::{
-    ShortText,
-    id::AgentId,
-    token::{ANY_TARGET, DelegationChain},
-    verify::{Valid, Verdict, VerifyRequest},
-};
-use authrai_http::{
+use authrai_api_base::{
     app::App,
     auth::perm,
     extract::body::{Json, receive},
     freshness::verdicts::{Verifier, VerifyOutcome, VerifyParams},
     problem::{ApiResult, Code, Problem},
     request::client::Client,
+};
+use authrai_core::{
+    ShortText,
+    id::AgentId,
+    token::{ANY_TARGET, DelegationChain},
+    verify::{Valid, Verdict, VerifyRequest},
 };
 use authrai_token::{ContextClaims, target::normalized};
 use axum::{

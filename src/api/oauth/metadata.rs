@@ -4,12 +4,12 @@
 //! Python SDK. Anyone can read it, so it omits `protected_resources` (RFC 9728), which would reveal
 //! internal URLs.
 
-use authrai_core::token::GrantType;
-use authrai_http::{
+use authrai_api_base::{
     app::App,
     freshness::last_known::Stale,
     problem::{Code, Problem},
 };
+use authrai_core::token::GrantType;
 use authrai_token::Algorithm;
 use axum::{
     Json,

@@ -27,7 +27,7 @@ mod token;
 mod try_token;
 mod workload;
 
-use authrai_http::admission::purpose::Purpose;
+use authrai_api_base::admission::purpose::Purpose;
 use axum::{
     extract::Request,
     http::{HeaderValue, Method, StatusCode, header},

@@ -4,12 +4,12 @@
 //! registered client is treated as public, even with a secret, and gets no access without a
 //! person's consent.
 
-use authrai_core::limits::{CLIENT_ID_MAX_BYTES, REDIRECT_URIS_MAX};
-use authrai_http::{
+use authrai_api_base::{
     app::App,
     extract::{Json, body::receive},
     problem::{ApiResult, Code, Problem},
 };
+use authrai_core::limits::{CLIENT_ID_MAX_BYTES, REDIRECT_URIS_MAX};
 use authrai_protocol::oauth::clients::{AllowedClients, Registration, RegistrationError};
 use authrai_token::json;
 use axum::{

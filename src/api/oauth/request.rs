@@ -1,6 +1,6 @@
 //! An OAuth request: its form and the relevant HTTP parts.
 
-use authrai_http::{
+use authrai_api_base::{
     admission::{auth_failures::Proof, notes::Notes, purpose::Purpose},
     app::App,
     problem::{Code, Problem},

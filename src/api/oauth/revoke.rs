@@ -8,13 +8,7 @@
 
 use std::sync::Arc;
 
-use authrai_core::{
-    Rejection,
-    grant::{Grant, RevokeRefreshToken},
-    id::AgentId,
-    token::{RevokeToken, TokenFingerprint, TokenRef},
-};
-use authrai_http::{
+use authrai_api_base::{
     app::App,
     auth::perm,
     extract::{LOG_INDEX, body::receive},
@@ -25,12 +19,18 @@ use authrai_http::{
     },
     problem::ApiResult,
 };
+use authrai_api_types::token::revocation::TokenName;
+use authrai_core::{
+    Rejection,
+    grant::{Grant, RevokeRefreshToken},
+    id::AgentId,
+    token::{RevokeToken, TokenFingerprint, TokenRef},
+};
 use authrai_node::actors::{CommandError, ProposalResult, RequestContext};
 use authrai_protocol::oauth::{
     clients::REGISTERED_PREFIX,
     grant_secrets::{Binding, GrantSecret},
 };
-use authrai_wire::token::revocation::TokenName;
 use axum::{
     extract::{Request as HttpRequest, State},
     http::{HeaderValue, StatusCode},

@@ -3,11 +3,11 @@
 //! Policies normally allow or deny a token request as a whole. A person's client instead gets the
 //! allowed subset of its scopes.
 
+use authrai_api_base::{app::App, problem::ApiResult};
 use authrai_core::{
     policy::PolicyResult,
     token::{Parties, TokenRequest},
 };
-use authrai_http::{app::App, problem::ApiResult};
 
 /// Evaluates each scope of `request` as if it were the token's only scope.
 ///

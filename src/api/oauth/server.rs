@@ -1,14 +1,14 @@
 //! Resolves a request path to its tenant's authorization server.
 
-use authrai_core::{
-    State,
-    id::{Environment, Tenant},
-};
-use authrai_http::{
+use authrai_api_base::{
     app::App,
     freshness::catch_up::find,
     problem::{Problem, no_such_route},
     request::client::Client,
+};
+use authrai_core::{
+    State,
+    id::{Environment, Tenant},
 };
 use authrai_protocol::oauth::is_discoverable;
 use axum::{extract::FromRequestParts, http::request::Parts};

@@ -4,6 +4,14 @@
 //! same policies apply as for `POST /v1/tokens`. While approval is pending, the agent polls as in
 //! the device flow (RFC 8628, section 3.5).
 
+use authrai_api_base::{
+    app::App,
+    extract::{Json, LOG_INDEX, body::receive},
+    freshness::catch_up::catch_up_for_min_index,
+    problem::{ApiResult, Code, Extension, OAuthError, Problem, denial, error},
+    schema,
+};
+use authrai_api_types::token::details::shown;
 use authrai_core::{
     Credential, GrantRejection, Rejection,
     approval::{Approval, ApprovalStatus},
@@ -12,17 +20,9 @@ use authrai_core::{
     protected_resource::Exclusion,
     token::{Basis, GrantType, RequestRef, TokenRequest},
 };
-use authrai_http::{
-    app::App,
-    extract::{Json, LOG_INDEX, body::receive},
-    freshness::catch_up::catch_up_for_min_index,
-    problem::{ApiResult, Code, Extension, OAuthError, Problem, denial, error},
-    schema,
-};
 use authrai_node::actors::{CommandError, SignedToken, TokenOutcome};
 use authrai_policy::Baseline;
 use authrai_protocol::oauth::resource_key;
-use authrai_wire::token::details::shown;
 use axum::{
     extract::{Request as HttpRequest, State},
     http::HeaderValue,

@@ -5,17 +5,17 @@
 
 use std::sync::Arc;
 
+use authrai_api_base::{
+    app::App, freshness::serving::serve, limits, problem::Problem, request::client::Client, schema,
+};
+use authrai_api_types::trust::CheckedToken;
 use authrai_core::{
     agent::{Agent, AgentStatus},
     id::IdentityId,
     trust::TrustedIssuer,
 };
-use authrai_http::{
-    app::App, freshness::serving::serve, limits, problem::Problem, request::client::Client, schema,
-};
 use authrai_node::actors::CacheError;
 use authrai_protocol::oauth::{Bounds, Jws, problems, type_mismatch};
-use authrai_wire::trust::CheckedToken;
 use serde_json::Map;
 
 use super::workload::{self, is_signed, no_keys, proof, remove_wide};

@@ -5,13 +5,7 @@
 
 use std::sync::Arc;
 
-use authrai_core::{
-    Hash, State,
-    agent::Agent,
-    id::{IdentityId, Tenant},
-    trust::{IssuerKind, TrustedIssuer, WorkloadProof},
-};
-use authrai_http::{
+use authrai_api_base::{
     app::App,
     auth::signatures::is_signed_by_named,
     freshness::{
@@ -20,6 +14,12 @@ use authrai_http::{
     },
     problem::{Code, Problem},
     request::client::RateLimitKey,
+};
+use authrai_core::{
+    Hash, State,
+    agent::Agent,
+    id::{IdentityId, Tenant},
+    trust::{IssuerKind, TrustedIssuer, WorkloadProof},
 };
 use authrai_node::actors::{CacheError, CommandError, KeySource};
 use authrai_protocol::oauth::{Bounds, IssuerTenancy, Jws, is_workload_grant, problems};

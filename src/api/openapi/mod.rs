@@ -9,14 +9,14 @@ mod examples;
 mod lists;
 pub mod rule_schema;
 
-use authrai_core::{Permission, Permissions, limits};
-use authrai_http::{
+use authrai_api_base::{
     admission::budget::Shared,
     app::App,
     problem::{Code, FieldError, MEDIA_TYPE, PlanLimit, ProblemBody, TargetResponse},
     request::route::{Access, access, has_query},
     schema,
 };
+use authrai_core::{Permission, Permissions, limits};
 use axum::{Router, body::Bytes, http::header, middleware, response::Response, routing::get};
 use serde_json::{Map, Value, json};
 use utoipa::{

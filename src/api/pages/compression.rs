@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::sync::{Mutex, PoisonError};
 
-use authrai_http::problem;
+use authrai_api_base::problem;
 use axum::{
     body::{self, Bytes},
     http::{HeaderMap, HeaderValue, header},

@@ -6,7 +6,7 @@
 
 use std::borrow::Cow;
 
-use authrai_http::{admission::budget::Shared, app::App, problem};
+use authrai_api_base::{admission::budget::Shared, app::App, problem};
 use authrai_sys::secrets;
 use axum::{
     Extension, Router,

@@ -5,15 +5,15 @@
 
 use std::sync::LazyLock;
 
-use authrai_core::{
-    State,
-    id::{Environment, OrgId, Tenant},
-};
-use authrai_http::{
+use authrai_api_base::{
     app::App,
     auth::session_proof,
     extract::body::receive,
     problem::{ApiResult, Code, Problem},
+};
+use authrai_core::{
+    State,
+    id::{Environment, OrgId, Tenant},
 };
 use authrai_protocol::oauth::Form;
 use authrai_sys::untrusted::{line, shortened};

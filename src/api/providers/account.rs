@@ -1,7 +1,7 @@
 //! Maps a provider's verified token to an account and a person.
 
+use authrai_api_base::app::App;
 use authrai_core::{State, id::PersonId, identity_provider::IdentityProvider, person::Account};
-use authrai_http::app::App;
 use authrai_protocol::oauth::Profile;
 use authrai_sys::mint;
 

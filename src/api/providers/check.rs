@@ -5,6 +5,17 @@
 
 use std::time::Duration;
 
+use authrai_api_base::{
+    app::App,
+    peers::{failure_log::FailureKind, handover::PROVIDER_FAILURES},
+    problem::ApiResult,
+    request::client::Client,
+    schema,
+};
+use authrai_api_types::{
+    identity_provider::{CheckedProvider, RecentFailure, UnlinkedPerson},
+    time,
+};
 use authrai_core::{
     State,
     cluster::TrustAnchor,
@@ -13,20 +24,9 @@ use authrai_core::{
     identity_provider::IdentityProvider,
     person::PersonStatus,
 };
-use authrai_http::{
-    app::App,
-    peers::{failure_log::FailureKind, handover::PROVIDER_FAILURES},
-    problem::ApiResult,
-    request::client::Client,
-    schema,
-};
 use authrai_node::actors::{CacheError, FetchFailure};
 use authrai_protocol::oauth::{ProviderMetadata, is_entra};
 use authrai_sys::secrets;
-use authrai_wire::{
-    identity_provider::{CheckedProvider, RecentFailure, UnlinkedPerson},
-    time,
-};
 
 use super::client::{ProviderClient, RedeemError, client_rejection, quote, too_many_fetches};
 use crate::limits;

@@ -3,8 +3,9 @@
 
 use std::sync::Arc;
 
+use authrai_api_base::{app::App, problem::Problem};
+use authrai_api_types::identity_provider::redirect_uri;
 use authrai_core::{id::ProviderId, identity_provider::IdentityProvider, key_file::SecretOwner};
-use authrai_http::{app::App, problem::Problem};
 use authrai_net::{
     limits::FETCHED_QUOTE_MAX_CHARS,
     outbound::{FetchError, check_url},
@@ -12,7 +13,6 @@ use authrai_net::{
 use authrai_node::actors::FetchFailure;
 use authrai_protocol::oauth::{ClientMethod, ProviderMetadata};
 use authrai_sys::{fair::Full, secrets::Key, untrusted::shortened};
-use authrai_wire::identity_provider::redirect_uri;
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use reqwest::{Method, RequestBuilder, StatusCode, header};
 use serde_json::{Map, Value};

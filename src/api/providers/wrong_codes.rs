@@ -6,11 +6,11 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use authrai_core::id::ProviderId;
-use authrai_http::{
+use authrai_api_base::{
     problem::{Code, Problem},
     request::client::Client,
 };
+use authrai_core::id::ProviderId;
 use authrai_sys::fair::FailureCounter;
 use tokio::time::Instant;
 

@@ -1,18 +1,18 @@
 //! The route that reports budget usage.
 
-use authrai_core::{
-    Millis, State,
-    id::{AgentId, PersonId, PolicyId, ResourceId},
-};
-use authrai_http::{
+use authrai_api_base::{
     auth::{Caller, perm},
     extract::{PathId, Query},
     freshness::{catch_up::catch_up, serving::now_ms},
     objects::Reader,
     problem::{ApiResult, error::not_found},
 };
+use authrai_api_types::budget::{BudgetFilter, BudgetList};
+use authrai_core::{
+    Millis, State,
+    id::{AgentId, PersonId, PolicyId, ResourceId},
+};
 use authrai_policy::Calls;
-use authrai_wire::budget::{BudgetFilter, BudgetList};
 use axum::response::Response;
 use utoipa_axum::routes;
 

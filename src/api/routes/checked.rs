@@ -4,20 +4,20 @@
 //! that state, and the core rejects it if a policy or a resource has changed since. The node then
 //! catches up and checks again.
 
+use authrai_api_base::{
+    auth::Caller,
+    freshness::catch_up::catch_up,
+    problem::{ApiResult, Code, Problem},
+};
+use authrai_api_types::policy::{finding, warning::PolicyWarning};
 use authrai_core::{
     Action, Decide, Permission, Permissions, Rejection, State,
     change_set::Draft,
     id::{PolicyId, Tenant},
     limits::WARNINGS_MAX,
 };
-use authrai_http::{
-    auth::Caller,
-    freshness::catch_up::catch_up,
-    problem::{ApiResult, Code, Problem},
-};
 use authrai_node::actors::{CommandError, Completed, RequestContext, Writer};
 use authrai_policy::{Level, Subject};
-use authrai_wire::policy::{finding, warning::PolicyWarning};
 
 use crate::limits::CHECK_ATTEMPTS_MAX;
 

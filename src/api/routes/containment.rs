@@ -1,11 +1,6 @@
 //! Routes that undo what a leaked API key did, and the steps that they share with offboarding.
 
-use authrai_core::{
-    Leak, Millis, Party, State,
-    change_set::Contain,
-    id::{ApiKeyId, OrgId, PersonId, Tenant},
-};
-use authrai_http::{
+use authrai_api_base::{
     auth::{Caller, Operator, perm},
     extract::{Id, Json, OptionalBody, PathId, Query, Reply, WriteResult},
     freshness::{catch_up::catch_up, serving::now_ms},
@@ -13,12 +8,17 @@ use authrai_http::{
     request::client::Client,
     schema,
 };
-use authrai_node::actors::Completed;
-use authrai_wire::footprint::{
+use authrai_api_types::footprint::{
     Footprint,
     reports::{ContainActor, ContainApiKey, Containment, LeakedSince, RevokedAccess},
     suspensions::{Contained, Suspensions},
 };
+use authrai_core::{
+    Leak, Millis, Party, State,
+    change_set::Contain,
+    id::{ApiKeyId, OrgId, PersonId, Tenant},
+};
+use authrai_node::actors::Completed;
 use utoipa_axum::routes;
 
 use super::audit::name_of_deleted_key;

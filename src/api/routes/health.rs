@@ -1,8 +1,7 @@
 //! Routes outside `/v1`, for load balancers and relying parties: health, readiness and the public
 //! keys.
 
-use authrai_cluster::NotReady;
-use authrai_http::{
+use authrai_api_base::{
     app::App,
     extract::Json,
     freshness::{
@@ -12,6 +11,7 @@ use authrai_http::{
     problem::{ApiResult, Check, Code, Extension},
     schema::NO_SIGNING_KEY,
 };
+use authrai_cluster::NotReady;
 use axum::{
     extract::State,
     http::{HeaderMap, header},

@@ -3,14 +3,7 @@
 
 use std::{sync::Arc, time::Instant};
 
-use authrai_core::{
-    Permission, State,
-    collections::Span,
-    id::{AgentId, PolicyId, Tenant},
-    limits,
-    policy::{self, CheckedRules},
-};
-use authrai_http::{
+use authrai_api_base::{
     admission::budget::ChangesNothing,
     auth::{Caller, perm},
     extract::{Id, Json, List, Page, PathId, Query, Reply, WriteResult},
@@ -19,10 +12,7 @@ use authrai_http::{
     request::client::Client,
     schema,
 };
-use authrai_node::actors::{CheckError, Completed, Explained};
-use authrai_policy::{Checker, RuleError, ValidationCost};
-use authrai_sys::{clock, log_limit::log_limited, mint};
-use authrai_wire::{
+use authrai_api_types::{
     Deleted,
     policy::{
         CreatePolicy, PatchPolicy, Policy, PolicyFilter,
@@ -33,6 +23,16 @@ use authrai_wire::{
         validation_cost,
     },
 };
+use authrai_core::{
+    Permission, State,
+    collections::Span,
+    id::{AgentId, PolicyId, Tenant},
+    limits,
+    policy::{self, CheckedRules},
+};
+use authrai_node::actors::{CheckError, Completed, Explained};
+use authrai_policy::{Checker, RuleError, ValidationCost};
+use authrai_sys::{clock, log_limit::log_limited, mint};
 use axum::{
     Extension,
     http::header,

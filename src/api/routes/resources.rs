@@ -1,12 +1,6 @@
 //! Routes for protected resources: the services that accept tokens.
 
-use authrai_core::{
-    State,
-    collections::Span,
-    id::{OrgId, ResourceId},
-    protected_resource,
-};
-use authrai_http::{
+use authrai_api_base::{
     app::App,
     auth::{Anyone, Caller, perm},
     extract::{Id, Json, List, Page, PathId, Query, Reply, WriteResult, body_limits::BodyLimit},
@@ -17,12 +11,18 @@ use authrai_http::{
     problem::{ApiResult, Problem, error::not_found},
     schema,
 };
-use authrai_sys::mint;
-use authrai_wire::{
+use authrai_api_types::{
     Deleted,
     policy::warning::UpdatedResource,
     resource::{CreateResource, PatchResource, Resource, ResourceMetadata},
 };
+use authrai_core::{
+    State,
+    collections::Span,
+    id::{OrgId, ResourceId},
+    protected_resource,
+};
+use authrai_sys::mint;
 use axum::{
     extract::State as AppState,
     http::{HeaderName, header},

@@ -1,13 +1,13 @@
 //! Search routes, open to any authenticated caller.
 
-use authrai_http::{
+use authrai_api_base::{
     admission::budget::ChangesNothing,
     auth::caller::AnyCaller,
     extract::{Json, Query},
     problem::{ApiResult, Problem},
 };
+use authrai_api_types::search::{SearchBody, SearchQuery, SearchResults};
 use authrai_search::ParsedQuery;
-use authrai_wire::search::{SearchBody, SearchQuery, SearchResults};
 use axum::{
     Extension,
     response::{IntoResponse, Response},

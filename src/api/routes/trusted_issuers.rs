@@ -2,25 +2,25 @@
 
 use std::sync::Arc;
 
-use authrai_core::{
-    collections::Span,
-    id::TrustedIssuerId,
-    trust::{self, DeleteTrustedIssuer, IssuerKind},
-};
-use authrai_http::{
+use authrai_api_base::{
     auth::{Caller, perm},
     extract::{Id, Json, List, Page, PathId, Query, Reply, WriteResult},
     problem::{ApiResult, Problem},
     request::client::Client,
     schema,
 };
-use authrai_net::outbound::{PrivateHosts, check_url};
-use authrai_protocol::oauth::{SharedIssuer, is_trust_domain};
-use authrai_sys::mint;
-use authrai_wire::{
+use authrai_api_types::{
     Deleted,
     trust::{CheckToken, CheckedToken, CreateTrustedIssuer, PatchTrustedIssuer, TrustedIssuer},
 };
+use authrai_core::{
+    collections::Span,
+    id::TrustedIssuerId,
+    trust::{self, DeleteTrustedIssuer, IssuerKind},
+};
+use authrai_net::outbound::{PrivateHosts, check_url};
+use authrai_protocol::oauth::{SharedIssuer, is_trust_domain};
+use authrai_sys::mint;
 use axum::response::Response;
 use utoipa_axum::routes;
 

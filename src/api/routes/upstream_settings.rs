@@ -2,24 +2,24 @@
 
 use std::sync::Arc;
 
-use authrai_core::{
-    id::ResourceId,
-    key_file::Sealed,
-    upstream::{OAuthSettings, SetGatewaySecret, Upstream, UpstreamSettings},
-};
-use authrai_http::{
+use authrai_api_base::{
     app::App,
     auth::{Caller, perm},
     extract::{Id, Reply, WriteResult, body_limits::BodyLimit},
     problem::{ApiResult, Problem},
     schema,
 };
-use authrai_net::outbound::{PrivateHosts, check_url};
-use authrai_sys::secrets::{KeyKind, Secret};
-use authrai_wire::{
+use authrai_api_types::{
     Deleted,
     resource::upstream::{GatewaySecret, NewUpstream},
 };
+use authrai_core::{
+    id::ResourceId,
+    key_file::Sealed,
+    upstream::{OAuthSettings, SetGatewaySecret, Upstream, UpstreamSettings},
+};
+use authrai_net::outbound::{PrivateHosts, check_url};
+use authrai_sys::secrets::{KeyKind, Secret};
 use secrecy::ExposeSecret;
 use url::{Position, Url};
 use utoipa_axum::routes;

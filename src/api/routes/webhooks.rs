@@ -2,15 +2,7 @@
 
 use std::sync::Arc;
 
-use authrai_core::{
-    State,
-    collections::Span,
-    id::{DeliveryId, WebhookId},
-    limits,
-    protected_resource::ProtectedResource,
-    webhook::{DeleteWebhook, RetryDelivery, UpdateWebhook},
-};
-use authrai_http::{
+use authrai_api_base::{
     app::App,
     auth::{Caller, perm},
     extract::{Id, Ids, Json, List, OptionalBody, Page, PathId, Query, Reply, WriteResult},
@@ -19,15 +11,23 @@ use authrai_http::{
     request::client::Client,
     schema,
 };
-use authrai_node::delivery::{chat, fault};
-use authrai_sys::untrusted::quoted;
-use authrai_wire::{
+use authrai_api_types::{
     Deleted,
     policy::references::ResourceNames,
     webhook::{
         CreateWebhook, Delivery, PatchWebhook, RotateSecret, TestResult, Webhook, resolve_resources,
     },
 };
+use authrai_core::{
+    State,
+    collections::Span,
+    id::{DeliveryId, WebhookId},
+    limits,
+    protected_resource::ProtectedResource,
+    webhook::{DeleteWebhook, RetryDelivery, UpdateWebhook},
+};
+use authrai_node::delivery::{chat, fault};
+use authrai_sys::untrusted::quoted;
 use axum::response::Response;
 use utoipa_axum::routes;
 

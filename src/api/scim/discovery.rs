@@ -1,6 +1,6 @@
 //! SCIM discovery endpoints (RFC 7644, section 4).
 
-use authrai_http::problem::{ApiResult, Code};
+use authrai_api_base::problem::{ApiResult, Code};
 use authrai_protocol::scim::{self, schema};
 use serde_json::Value;
 

@@ -1,6 +1,6 @@
 //! Renders problems as SCIM errors (RFC 7644, section 3.12).
 
-use authrai_http::problem::{Code, Extension, Problem, take_problem};
+use authrai_api_base::problem::{Code, Extension, Problem, take_problem};
 use axum::{
     body::Body,
     http::{HeaderValue, header},

@@ -10,7 +10,7 @@ mod provider;
 mod users;
 mod writes;
 
-use authrai_http::{
+use authrai_api_base::{
     app::App,
     extract::Json,
     peers::failure_log::FailureKind,

@@ -6,14 +6,7 @@
 
 use std::sync::Arc;
 
-use authrai_core::{
-    Actor, Credential, Hash, State,
-    id::{OrgId, ProviderId, ScimUserId},
-    identity_provider::IdentityProvider,
-    organization::OrganizationStatus,
-    scim_user::ScimUser,
-};
-use authrai_http::{
+use authrai_api_base::{
     admission::{auth_failures::Proof, notes::Notes, purpose::Purpose},
     app::{App, views::LatestView},
     auth::credential::invalid_key,
@@ -22,6 +15,13 @@ use authrai_http::{
     freshness::serving::serve,
     problem::{ApiResult, Code, Problem},
     request::{client::Client, context::context_of},
+};
+use authrai_core::{
+    Actor, Credential, Hash, State,
+    id::{OrgId, ProviderId, ScimUserId},
+    identity_provider::IdentityProvider,
+    organization::OrganizationStatus,
+    scim_user::ScimUser,
 };
 use authrai_node::actors::RequestContext;
 use authrai_protocol::{

@@ -1,12 +1,12 @@
 //! Reads a provider's SCIM users (RFC 7644, section 3.4).
 
+use authrai_api_base::{extract::Json, problem::ApiResult, request::client::Client};
 use authrai_core::{
     State,
     collections::Span,
     id::ProviderId,
     scim_user::{ScimStatus, ScimUser},
 };
-use authrai_http::{extract::Json, problem::ApiResult, request::client::Client};
 use authrai_protocol::scim::{self, Search, User};
 use axum::{
     body::Body,

@@ -7,16 +7,16 @@
 
 use std::sync::Arc;
 
-use authrai_core::{
-    Rejection,
-    id::ScimUserId,
-    scim_user::{EndScimSubject, EndScimUser, PutScimUser, ScimKey, ScimUser},
-};
-use authrai_http::{
+use authrai_api_base::{
     extract::Json,
     freshness::catch_up::catch_up,
     problem::{ApiResult, Code, Problem},
     request::client::Client,
+};
+use authrai_core::{
+    Rejection,
+    id::ScimUserId,
+    scim_user::{EndScimSubject, EndScimUser, PutScimUser, ScimKey, ScimUser},
 };
 use authrai_node::actors::CommandError;
 use authrai_protocol::scim::{Changes, Stored, User};

@@ -1,5 +1,9 @@
 //! The upstream credentials stored with a grant, and their encryption.
 
+use authrai_api_base::{
+    app::App,
+    problem::{ApiResult, Problem, internal_error},
+};
 use authrai_core::{
     Millis,
     grant::Grant,
@@ -7,10 +11,6 @@ use authrai_core::{
     key_file::{Sealed, SecretOwner},
     protected_resource::ProtectedResource,
     upstream::{AccountTokens, AuthMethod},
-};
-use authrai_http::{
-    app::App,
-    problem::{ApiResult, Problem, internal_error},
 };
 use authrai_sys::log_limit::log_limited;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};

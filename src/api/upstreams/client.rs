@@ -3,19 +3,19 @@
 
 use std::time::Duration;
 
+use authrai_api_base::{
+    app::App, freshness::serving::now_ms, limits::UPSTREAM_TIMEOUT_S, problem::ApiResult,
+};
+use authrai_api_types::resource::upstream::redirect_uri;
 use authrai_core::{
     protected_resource::ProtectedResource,
     upstream::{AuthMethod, OAuthSettings},
-};
-use authrai_http::{
-    app::App, freshness::serving::now_ms, limits::UPSTREAM_TIMEOUT_S, problem::ApiResult,
 };
 use authrai_net::{
     limits::FETCHED_MAX_BYTES,
     outbound::{FetchError, TransportError, check_url, fault},
 };
 use authrai_protocol::oauth::ClientMethod;
-use authrai_wire::resource::upstream::redirect_uri;
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use reqwest::{Method, RequestBuilder, Response, StatusCode, header};
 use serde_json::json;

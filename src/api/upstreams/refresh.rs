@@ -6,17 +6,17 @@
 
 use std::{sync::Arc, time::Duration};
 
+use authrai_api_base::{
+    app::App,
+    limits::UPSTREAM_TIMEOUT_S,
+    problem::{ApiResult, Code, Problem, error::shutting_down, internal_error},
+};
 use authrai_core::{
     grant::Grant,
     id::GrantId,
     limits::{REFRESH_BACKOFF_MAX_S, REFRESH_CLAIM_S},
     protected_resource::ProtectedResource,
     upstream::{ClaimRefresh, DisconnectAccount, FinishRefresh, RefreshResult},
-};
-use authrai_http::{
-    app::App,
-    limits::UPSTREAM_TIMEOUT_S,
-    problem::{ApiResult, Code, Problem, error::shutting_down, internal_error},
 };
 use authrai_node::actors::{CommandError, RequestContext};
 use authrai_sys::log_limit::log_limited;

@@ -1,5 +1,6 @@
 //! `authrai check`, and the test run that precedes `plan` and `apply`.
 
+use authrai_api_base::problem::FieldError;
 use authrai_cli::{
     Exit, Failure,
     output::{self, counted},
@@ -11,7 +12,6 @@ use authrai_cli::{
     styled::{self, Look, Text},
 };
 use authrai_core::policy::rule_number;
-use authrai_http::problem::FieldError;
 use clap::{ArgMatches, Command};
 use serde_json::{Value, json};
 

@@ -2,8 +2,8 @@
 //! environment, keys from another organization, and a deleted key.
 
 use authrai::api::route_table;
+use authrai_api_base::request::route::Route;
 use authrai_core::Permission;
-use authrai_http::request::route::Route;
 use reqwest::Method;
 use serde_json::{Value, json};
 

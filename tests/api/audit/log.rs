@@ -8,10 +8,10 @@ use std::{
     time::Duration,
 };
 
+use authrai_api_base::app::Parts;
 use authrai_audit::offline::{self, Expected, VerifiedExport};
 use authrai_cluster::{Direction, JournalError};
 use authrai_core::verify::{View, Views};
-use authrai_http::app::Parts;
 use authrai_node::audit::{AuditLog, Records};
 use futures_util::{StreamExt, stream::BoxStream};
 use reqwest::Method;

@@ -1,6 +1,6 @@
 //! Batches: each call keeps its own token, limits and result, and none delays the others.
 
-use authrai_http::limits::{BATCHED_CALL_MAX_BYTES, CALL_BATCH_MAX, CALL_BATCH_MAX_BYTES};
+use authrai_api_base::limits::{BATCHED_CALL_MAX_BYTES, CALL_BATCH_MAX, CALL_BATCH_MAX_BYTES};
 use reqwest::Method;
 use serde_json::{Value, json};
 

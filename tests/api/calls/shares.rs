@@ -1,6 +1,6 @@
 //! What calls count against, and that one caller cannot use up what the others need.
 
-use authrai_http::{
+use authrai_api_base::{
     limits::{CALL_BYTES, RESPONSE_BYTES},
     request::client::Client,
 };

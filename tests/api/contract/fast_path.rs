@@ -1,7 +1,7 @@
 //! The fast path must return the same responses as the router.
 
 use authrai::api;
-use authrai_http::app::Parts;
+use authrai_api_base::app::Parts;
 use axum::{
     Router,
     body::Body,

@@ -227,7 +227,8 @@ async fn an_incomplete_request_changes_nothing() {
 fn stall(address: &str, sent: &str) -> String {
     let mut stream = TcpStream::connect(address).expect("a connection");
     stream.write_all(sent.as_bytes()).expect("sent");
-    let timeout_s = limits::HEADER_READ_TIMEOUT_S.max(authrai_http::limits::BODY_TIMEOUT_S) + 15;
+    let timeout_s =
+        limits::HEADER_READ_TIMEOUT_S.max(authrai_api_base::limits::BODY_TIMEOUT_S) + 15;
     stream.set_read_timeout(Some(Duration::from_secs(timeout_s))).expect("a timeout");
     let mut response = String::new();
     stream.read_to_string(&mut response).expect("the end of the connection");

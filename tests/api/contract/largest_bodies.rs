@@ -8,8 +8,8 @@ mod cases;
 use std::{collections::BTreeMap, path::Path};
 
 use authrai::api::endpoints;
+use authrai_api_base::limits::{CALL_BATCH_MAX, CALL_BATCH_MAX_BYTES};
 use authrai_core::limits::PATTERNS_MAX;
-use authrai_http::limits::{CALL_BATCH_MAX, CALL_BATCH_MAX_BYTES};
 use reqwest::Method;
 use serde_json::{Value, json};
 

@@ -310,7 +310,7 @@ fn check_references(document: &Value, part: &Value) {
 }
 
 fn check_limits(document: &Value) {
-    use authrai_http::limits;
+    use authrai_api_base::limits;
     let schemas = "/components/schemas";
     let parameters = document["paths"]["/v1/agents"]["get"]["parameters"].clone();
     for (found, limit) in [

@@ -1,10 +1,10 @@
 //! Search by name, id or pasted secret, limited to what the caller may read.
 
+use authrai_api_base::app::{Parts, views::PublishedViews};
 use authrai_core::{
     State,
     verify::{View, Views},
 };
-use authrai_http::app::{Parts, views::PublishedViews};
 use reqwest::Method;
 use serde_json::{Value, json};
 

@@ -2,8 +2,8 @@
 
 use std::{sync::mpsc, time::Duration};
 
+use authrai_api_base::{app::App, limits, request::client::Client};
 use authrai_core::id::{OrgId, Tenant};
-use authrai_http::{app::App, limits, request::client::Client};
 use authrai_sys::fair::check::poll;
 use serde_json::{Value, json};
 

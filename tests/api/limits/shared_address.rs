@@ -2,7 +2,7 @@
 
 use std::net::Ipv4Addr;
 
-use authrai_http::request::client::Client;
+use authrai_api_base::request::client::Client;
 use authrai_protocol::oauth::CLIENT_ASSERTION;
 
 use super::urgent::{Agent, GRANT};

@@ -201,7 +201,7 @@ async fn unfinished_bodies_use_bounded_memory() {
          Content-Length: {}\r\n\r\n",
         limits::BODY_MAX_BYTES
     );
-    let most = authrai_http::limits::REQUEST_BYTES.per_key / limits::BODY_MAX_BYTES;
+    let most = authrai_api_base::limits::REQUEST_BYTES.per_key / limits::BODY_MAX_BYTES;
     let mut held = Vec::new();
     for _ in 0..most + 4 {
         let mut stream = TcpStream::connect(node.server().address()).await.expect("a connection");

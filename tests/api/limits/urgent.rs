@@ -355,7 +355,11 @@ async fn exactly_the_urgent_commands_use_the_urgent_rate_limit() {
         // Only people from an identity provider leave a block behind.
         let has_nothing_to_do = command == "UnblockPerson" && response.status == 404;
         assert!(response.status.is_success() || has_nothing_to_do, "{command}: {}", response.text);
-        assert_eq!(rate_of(&response), authrai_http::limits::URGENT_PER_SECOND_MIN, "{command}");
+        assert_eq!(
+            rate_of(&response),
+            authrai_api_base::limits::URGENT_PER_SECOND_MIN,
+            "{command}"
+        );
     }
     node.stop().await;
 }

@@ -39,7 +39,7 @@ async fn every_route_admits_exactly_the_roles_with_its_permissions() {
             let held: Vec<_> = held.filter(|it| gives(role, environment, it)).collect();
             assert_eq!(shown, json!(held), "{role} in {environment}");
 
-            let is_for_keys = |route: &authrai_http::request::route::Route| {
+            let is_for_keys = |route: &authrai_api_base::request::route::Route| {
                 route.path != "/v1/session" && !route.access.access_token
             };
             for route in route_table().iter().filter(|it| !it.access.is_public() && is_for_keys(it))

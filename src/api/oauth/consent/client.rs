@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use authrai_api_base::app::App;
 use authrai_core::{
     State,
     agent::{Agent, AgentStatus},
@@ -12,7 +13,6 @@ use authrai_core::{
     id::{AgentId, PersonId},
     limits::{NAME_MAX_CHARS, REDIRECT_URIS_MAX},
 };
-use authrai_http::app::App;
 use authrai_protocol::oauth::clients::{
     AllowedClients, REGISTERED_PREFIX, Redirect, Registration, blocked_host, document_url,
     is_allowed,

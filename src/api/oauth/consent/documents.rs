@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use authrai_api_base::{app::App, caller_rate::count_write, problem::Problem};
 use authrai_core::{
     grant::ClientProof,
     id::{OrgId, PersonId},
     limits::ISSUER_MAX_CHARS,
 };
-use authrai_http::{app::App, caller_rate::count_write, problem::Problem};
 use authrai_net::outbound::{Fetcher, check_url};
 use authrai_node::actors::{CacheError, FetchFailure, FetchResult};
 use authrai_protocol::oauth::clients::ClientDocument;

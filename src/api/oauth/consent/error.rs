@@ -3,8 +3,8 @@
 //! These errors are never sent to the redirect URI, which would make this server an open redirector
 //! (RFC 9700, section 4.11.2).
 
+use authrai_api_base::problem::Problem;
 use authrai_core::protected_resource::{AllowedPeople, Exclusion, ProtectedResource};
-use authrai_http::problem::Problem;
 use axum::{
     http::StatusCode,
     response::{IntoResponse, Response},

@@ -5,20 +5,20 @@
 //! completing it. Each resource has its own callback path, so a code for one resource is never sent
 //! to another resource's token endpoint (RFC 9700, section 4.4.2).
 
-use authrai_core::{
-    Rejection,
-    grant::{EndGrant, Grant},
-    id::{GrantId, PersonId, ResourceId},
-    protected_resource::ProtectedResource,
-    upstream::{ClaimCallback, LinkAccount, OAuthSettings},
-};
-use authrai_http::{
+use authrai_api_base::{
     app::App,
     auth::{cookies, session::SignedIn},
     extract::Id,
     freshness::catch_up::{catch_up, find},
     problem::{ApiResult, Problem},
     request::client::Client,
+};
+use authrai_core::{
+    Rejection,
+    grant::{EndGrant, Grant},
+    id::{GrantId, PersonId, ResourceId},
+    protected_resource::ProtectedResource,
+    upstream::{ClaimCallback, LinkAccount, OAuthSettings},
 };
 use authrai_node::actors::{CommandError, RequestContext};
 use authrai_protocol::oauth::{

@@ -2,8 +2,8 @@
 //!
 //! The person has consented by now, so these pages may send the error on to the client.
 
+use authrai_api_base::problem::Problem;
 use authrai_core::limits::ACCOUNT_LINK_TTL_S;
-use authrai_http::problem::Problem;
 use authrai_sys::log_limit::log_limited;
 use axum::http::StatusCode;
 use maud::{Markup, html};

@@ -15,16 +15,16 @@ mod offer;
 mod page;
 mod parameters;
 
-use authrai_core::{
-    Hash, grant::Consent, id::GrantId, protected_resource::ProtectedResource, upstream::NewAccount,
-};
-use authrai_http::{
+use authrai_api_base::{
     app::App,
     auth::{cookies, session::SignedIn},
     caller_rate::count_write,
     freshness::catch_up::catch_up,
     problem::{ApiResult, Code, Problem, internal_error},
     request::client::Client as Waiter,
+};
+use authrai_core::{
+    Hash, grant::Consent, id::GrantId, protected_resource::ProtectedResource, upstream::NewAccount,
 };
 use authrai_node::actors::CommandError;
 use authrai_protocol::oauth::{

@@ -3,6 +3,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use authrai_api_base::{app::App, problem::Problem};
 use authrai_core::{
     State,
     grant::ClientProof,
@@ -12,7 +13,6 @@ use authrai_core::{
     protected_resource::ProtectedResource,
     token::{ClientAuth, GrantType, Parties, SignedRequest, TokenRequest, TokenSource},
 };
-use authrai_http::{app::App, problem::Problem};
 use authrai_protocol::oauth::within;
 use authrai_token::scope::covers;
 use maud::html;

@@ -5,10 +5,10 @@
 
 use std::collections::BTreeSet;
 
+use authrai_api_base::auth::session::FORM_TOKEN_FIELD;
 use authrai_core::{
     person::Person, protected_resource::ProtectedResource, upstream::UpstreamSettings,
 };
-use authrai_http::auth::session::FORM_TOKEN_FIELD;
 use authrai_protocol::oauth::Form;
 use axum::http::StatusCode;
 use maud::{Markup, html};

@@ -1,7 +1,7 @@
 //! The client credentials grant (RFC 6749, section 4.4): an agent requests a token for itself.
 
+use authrai_api_base::problem::ApiResult;
 use authrai_core::token::{GrantType, TokenRequest};
-use authrai_http::problem::ApiResult;
 
 use super::{parameters, rejections};
 use crate::api::oauth::{client_auth::AgentClient, request::Request};

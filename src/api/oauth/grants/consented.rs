@@ -7,20 +7,20 @@
 
 use std::sync::Arc;
 
-use authrai_core::{
-    GrantRejection, Rejection,
-    grant::{Grant, GrantUse, Presented, ReportReuse},
-    person::UnknownGroups,
-    policy::PolicyDecision,
-    token::{Basis, DenialReason, GrantType, RequestRef, TokenRequest, TokenSource},
-};
-use authrai_http::{
+use authrai_api_base::{
     caller_rate::{self, RatedCaller, count_write},
     freshness::{
         catch_up::{catch_up, catch_up_with_secret, wait_applied},
         serving::{now_ms, serve},
     },
     problem::{ApiResult, Problem},
+};
+use authrai_core::{
+    GrantRejection, Rejection,
+    grant::{Grant, GrantUse, Presented, ReportReuse},
+    person::UnknownGroups,
+    policy::PolicyDecision,
+    token::{Basis, DenialReason, GrantType, RequestRef, TokenRequest, TokenSource},
 };
 use authrai_node::actors::{CommandError, RequestContext};
 use authrai_policy::Baseline;

@@ -1,8 +1,8 @@
 //! The JWT bearer grant (RFC 7523, section 2.1). The assertion is either a token from the agent's
 //! platform or an identity provider's assertion about the person that the agent acts for.
 
+use authrai_api_base::{limits, problem::ApiResult};
 use authrai_core::token::{Basis, GrantType, TokenRequest, TokenSource};
-use authrai_http::{limits, problem::ApiResult};
 use authrai_protocol::oauth::{Form, ID_JAG, Jws};
 
 use super::{parameters, rejections};

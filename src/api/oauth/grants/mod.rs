@@ -7,8 +7,8 @@ mod parameters;
 mod rejections;
 mod token_exchange;
 
+use authrai_api_base::problem::{ApiResult, Code};
 use authrai_core::token::{GrantType, TokenRequest};
-use authrai_http::problem::{ApiResult, Code};
 use authrai_protocol::oauth::{Form, ID_JAG, Jws};
 
 use consented::Consented;

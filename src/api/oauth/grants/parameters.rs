@@ -2,20 +2,20 @@
 
 use std::sync::Arc;
 
+use authrai_api_base::{
+    extract::{fields::FieldErrors, rules},
+    freshness::serving::serve,
+    problem::{ApiResult, Problem},
+};
+use authrai_api_types::token::details;
 use authrai_core::{
     call::Call,
     limits,
     protected_resource::TokenFormat,
     token::{GrantType, TokenRequest, TokenSource},
 };
-use authrai_http::{
-    extract::{fields::FieldErrors, rules},
-    freshness::serving::serve,
-    problem::{ApiResult, Problem},
-};
 use authrai_protocol::oauth::{Bounds, Form};
 use authrai_sys::mint;
-use authrai_wire::token::details;
 
 use crate::api::oauth::{access::read_access, client_auth::AgentClient, request::Request};
 

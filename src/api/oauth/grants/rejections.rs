@@ -4,13 +4,13 @@
 
 use std::slice;
 
+use authrai_api_base::{
+    extract::rules::check_line,
+    problem::{ApiResult, Code, Problem},
+};
 use authrai_core::{
     limits,
     token::{ANY_TARGET, DenialReason, Rejected, RequestRef, TokenRequest, TokenSource},
-};
-use authrai_http::{
-    extract::rules::check_line,
-    problem::{ApiResult, Code, Problem},
 };
 use authrai_protocol::oauth::{Bounds, Form, read_scope_list, within};
 use authrai_token::scope;

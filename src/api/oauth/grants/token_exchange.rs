@@ -1,14 +1,14 @@
 //! Token exchange (RFC 8693, section 2.1): an agent derives a new token from one it received.
 
+use authrai_api_base::{
+    freshness::{catch_up::catch_up, serving::serve},
+    problem::ApiResult,
+};
 use authrai_core::{
     id::TokenId,
     token::{
         Basis, EffectiveStatus, Exchange, GrantType, TokenFingerprint, TokenRequest, TokenSource,
     },
-};
-use authrai_http::{
-    freshness::{catch_up::catch_up, serving::serve},
-    problem::ApiResult,
 };
 use authrai_protocol::oauth::Form;
 

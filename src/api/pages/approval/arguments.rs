@@ -3,11 +3,11 @@
 //! The agent controls every name and value, so the page shows them below the facts that the node
 //! has verified.
 
+use authrai_api_types::approval::{Approval, Argument};
 use authrai_sys::{
     units::{counted, number},
     untrusted::shortened,
 };
-use authrai_wire::approval::{Approval, Argument};
 use maud::{Markup, html};
 
 /// How many long arguments to name at the top, and where to truncate each name.

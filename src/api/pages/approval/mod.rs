@@ -19,12 +19,7 @@ mod viewed;
 
 use std::sync::Arc;
 
-use authrai_core::{
-    Action, Command, Decide, Millis, Party, Permission, Permissions, State,
-    approval::{Approval, Approve, DenyApproval},
-    id::ApprovalId,
-};
-use authrai_http::{
+use authrai_api_base::{
     app::{App, views::LatestView},
     auth::session::SignedIn,
     extract::fields::FieldErrors,
@@ -35,9 +30,14 @@ use authrai_http::{
     problem::{ApiResult, Code, Problem},
     request::client::Client,
 };
+use authrai_api_types::{approval::Viewer, description};
+use authrai_core::{
+    Action, Command, Decide, Millis, Party, Permission, Permissions, State,
+    approval::{Approval, Approve, DenyApproval},
+    id::ApprovalId,
+};
 use authrai_node::actors::{CommandError, RequestContext};
 use authrai_protocol::oauth::Form;
-use authrai_wire::{approval::Viewer, description};
 use axum::{
     extract::{Path, Request, State as Node},
     http::request::Parts,
@@ -149,7 +149,7 @@ impl<'a> ApprovalViewer<'a> {
         let progress = state.approval_progress(&approval, at);
         let has_reviewed =
             progress.iter().any(|requirement| requirement.approved_by.contains(&self.party()));
-        let shown = authrai_wire::approval::Approval::new(&viewer, &approval, &forecast);
+        let shown = authrai_api_types::approval::Approval::new(&viewer, &approval, &forecast);
         Viewed { status: approval.status_at(at), approval, shown, has_reviewed }
     }
 

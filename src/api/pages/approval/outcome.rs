@@ -1,11 +1,11 @@
 //! Describes a request's status, including any obstacle that the node foresees.
 
+use authrai_api_types::approval::name_of;
 use authrai_core::{
     State,
     approval::{Approval, ApprovalStatus},
 };
 use authrai_sys::untrusted::line;
-use authrai_wire::approval::name_of;
 use maud::{Markup, html};
 
 use super::{

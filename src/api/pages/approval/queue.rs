@@ -1,11 +1,11 @@
 //! Finds the request that a person should see next.
 
+use authrai_api_types::approval::Viewer;
 use authrai_core::{
     Party,
     approval::{Approval, ApprovalStatus},
     id::ApprovalId,
 };
-use authrai_wire::approval::Viewer;
 
 /// The other requests that a person can approve now.
 pub struct Queue {

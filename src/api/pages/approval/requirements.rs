@@ -1,12 +1,12 @@
 //! Shows why a request needs approval, who must still approve it, and which budgets it would use.
 
+use authrai_api_types::approval::{Approval, ApprovalBudget, ApprovalRule, name_of};
 use authrai_core::{
     State,
     approval::{ApprovalStatus, Progress},
     policy::Approvers,
 };
 use authrai_sys::{units::counted, untrusted::line};
-use authrai_wire::approval::{Approval, ApprovalBudget, ApprovalRule, name_of};
 use maud::{Markup, html};
 
 use crate::api::pages::layout::{name, untrusted, untrusted_whole};

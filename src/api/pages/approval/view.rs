@@ -3,6 +3,8 @@
 //! The request and the requester come first. Text that the agent wrote follows in full, and the
 //! buttons stay in view however long it is.
 
+use authrai_api_base::auth::session::FORM_TOKEN_FIELD;
+use authrai_api_types::approval::{ApprovalClient, grant_of, name_of, subject_name};
 use authrai_core::{
     Millis, State,
     approval::{Approval, ApprovalStatus},
@@ -11,10 +13,8 @@ use authrai_core::{
     protected_resource::ProtectedResource,
     token::ANY_TARGET,
 };
-use authrai_http::auth::session::FORM_TOKEN_FIELD;
 use authrai_node::call_summary::address;
 use authrai_sys::untrusted::line;
-use authrai_wire::approval::{ApprovalClient, grant_of, name_of, subject_name};
 use maud::{Markup, html};
 
 use super::{

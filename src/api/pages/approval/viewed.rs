@@ -11,7 +11,7 @@ use authrai_core::{
 pub struct Viewed {
     pub approval: Arc<Approval>,
     /// The approval as the API would return it to that person.
-    pub shown: authrai_wire::approval::Approval,
+    pub shown: authrai_api_types::approval::Approval,
     pub status: ApprovalStatus,
     /// Whether the person has already approved, and their approval still counts.
     pub has_reviewed: bool,

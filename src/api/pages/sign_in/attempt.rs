@@ -4,8 +4,8 @@
 //! browser has a small, fixed number of these cookies, so several tabs can sign in but abandoned
 //! attempts cannot bloat its requests.
 
+use authrai_api_base::{app::App, auth::cookies, problem::ApiResult};
 use authrai_core::id::ProviderId;
-use authrai_http::{app::App, auth::cookies, problem::ApiResult};
 use authrai_protocol::limits::ATTEMPT_TTL_S;
 use authrai_sys::{clock, secrets};
 use axum::http::{HeaderMap, HeaderValue};

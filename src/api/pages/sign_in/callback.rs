@@ -1,19 +1,19 @@
 //! Completes a provider sign-in, from the authorization response to a session.
 
-use authrai_core::{
-    PersonRejection, Rejection,
-    id::ProviderId,
-    identity_provider::IdentityProvider,
-    person::{Account, UnknownGroups},
-    session::SignIn,
-};
-use authrai_http::{
+use authrai_api_base::{
     app::App,
     caller_rate::count_write,
     extract::{Id, PathId},
     freshness::catch_up::{catch_up, find},
     problem::{ApiResult, error::not_found},
     request::client::{Client, RateLimitKey},
+};
+use authrai_core::{
+    PersonRejection, Rejection,
+    id::ProviderId,
+    identity_provider::IdentityProvider,
+    person::{Account, UnknownGroups},
+    session::SignIn,
 };
 use authrai_node::actors::CommandError;
 use authrai_protocol::oauth::{Form, GroupsClaim, Profile};

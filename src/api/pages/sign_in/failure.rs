@@ -1,10 +1,10 @@
 //! Pages that explain why a sign-in failed and what to do next.
 
-use authrai_core::{PersonRejection, Rejection, Role, State, id::OrgId, person::PersonStatus};
-use authrai_http::{
+use authrai_api_base::{
     app::App,
     problem::{ApiResult, Problem},
 };
+use authrai_core::{PersonRejection, Rejection, Role, State, id::OrgId, person::PersonStatus};
 use authrai_node::actors::{CacheError, CommandError, FetchFailure};
 use authrai_sys::log_limit::log_limited;
 use axum::http::StatusCode;

@@ -1,9 +1,9 @@
 //! Validates the tokens from a provider's code exchange and extracts the person's profile.
 
-use authrai_core::{identity_provider::ProviderSettings, person::UnknownGroups};
-use authrai_http::{
+use authrai_api_base::{
     auth::signatures::is_signed_by_named, freshness::serving::serve, request::client::RateLimitKey,
 };
+use authrai_core::{identity_provider::ProviderSettings, person::UnknownGroups};
 use authrai_node::actors::KeySource;
 use authrai_protocol::oauth::{
     GroupsClaim, Jws, Profile, id_token_problems, is_entra, missing_claims, subject,

@@ -3,8 +3,7 @@
 //! The secret is in the URL fragment and is posted only when a button is clicked, so link previews
 //! and access logs can neither consume nor see it.
 
-use authrai_core::{PersonRejection, Rejection, session::SignInWithLink};
-use authrai_http::{
+use authrai_api_base::{
     app::App,
     auth::cookies::check_same_origin,
     caller_rate::count_write,
@@ -12,6 +11,7 @@ use authrai_http::{
     problem::ApiResult,
     request::client::Client,
 };
+use authrai_core::{PersonRejection, Rejection, session::SignInWithLink};
 use authrai_node::actors::CommandError;
 use authrai_sys::secrets::Secret;
 use axum::{

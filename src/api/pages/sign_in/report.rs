@@ -1,7 +1,7 @@
 //! Records failed sign-ins for `authrai provider check` to report. Personal data is left out.
 
+use authrai_api_base::{app::App, peers::failure_log::FailureKind};
 use authrai_core::{PersonRejection, id::ProviderId};
-use authrai_http::{app::App, peers::failure_log::FailureKind};
 
 use super::failure::{Failure, advice};
 use crate::api::providers::client::quote;

@@ -1,12 +1,6 @@
 //! The last step of every sign-in: creating a session and setting its cookie.
 
-use authrai_core::{
-    Action, Actor, Decide, PersonRejection, Rejection,
-    id::{OrgId, PersonId, SessionId},
-    reply::SignedIn,
-    session::NewSession,
-};
-use authrai_http::{
+use authrai_api_base::{
     app::App,
     auth::{
         cookies::{self, CookieOwner},
@@ -14,6 +8,12 @@ use authrai_http::{
         session_proof,
     },
     request::context::context_of,
+};
+use authrai_core::{
+    Action, Actor, Decide, PersonRejection, Rejection,
+    id::{OrgId, PersonId, SessionId},
+    reply::SignedIn,
+    session::NewSession,
 };
 use authrai_node::actors::CommandError;
 use authrai_sys::mint;

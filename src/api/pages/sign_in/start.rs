@@ -1,15 +1,15 @@
 //! An organization's sign-in page, and the redirect to one of its providers.
 
-use authrai_core::{
-    PersonRejection, RootOrganization,
-    id::{OrgId, ProviderId},
-};
-use authrai_http::{
+use authrai_api_base::{
     app::App,
     auth::{cookies::check_same_origin, session::SignedIn},
     freshness::catch_up::find,
     problem::{ApiResult, Code, Problem},
     request::client::Client,
+};
+use authrai_core::{
+    PersonRejection, RootOrganization,
+    id::{OrgId, ProviderId},
 };
 use axum::{
     extract::{Path, Request, State},

@@ -1,22 +1,22 @@
 //! Routes for identities, which map a platform's workloads to an agent.
 
-use authrai_core::{
-    collections::Span,
-    id::{AgentId, IdentityId, TrustedIssuerId},
-    trust::{self, RemoveIdentity},
-};
-use authrai_http::{
+use authrai_api_base::{
     auth::{Caller, perm},
     extract::{Id, Ids, Json, List, Page, PathId, Query, Reply, WriteResult},
     problem::{ApiResult, Code},
     schema,
 };
-use authrai_protocol::oauth::IssuerTenancy;
-use authrai_sys::mint;
-use authrai_wire::{
+use authrai_api_types::{
     Deleted,
     trust::identity::{AddIdentity, AgentIdentity},
 };
+use authrai_core::{
+    collections::Span,
+    id::{AgentId, IdentityId, TrustedIssuerId},
+    trust::{self, RemoveIdentity},
+};
+use authrai_protocol::oauth::IssuerTenancy;
+use authrai_sys::mint;
 use axum::response::Response;
 use utoipa_axum::routes;
 

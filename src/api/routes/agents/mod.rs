@@ -4,14 +4,13 @@ pub mod identities;
 
 use std::sync::Arc;
 
-use authrai_core::{Permission, State, agent, collections::Span, id::AgentId};
-use authrai_http::{
+use authrai_api_base::{
     auth::{Caller, perm},
     extract::{Id, Json, List, Page, Query, Reply, WriteResult},
     problem::ApiResult,
     schema,
 };
-use authrai_wire::{
+use authrai_api_types::{
     agent::{
         Agent, AgentRevoked, AgentWithSecret, CreateAgent, PatchAgent, TokensRevoked,
         failures::AgentAuthFailures,
@@ -19,6 +18,7 @@ use authrai_wire::{
     },
     policy::warning::{PolicyWarning, UpdatedAgent},
 };
+use authrai_core::{Permission, State, agent, collections::Span, id::AgentId};
 use axum::response::Response;
 use utoipa_axum::routes;
 

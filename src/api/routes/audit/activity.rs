@@ -3,25 +3,25 @@
 
 use std::time::Duration;
 
-use authrai_core::{
-    collections::Span,
-    id::{EventId, PersonId},
-};
-use authrai_http::{
+use authrai_api_base::{
     auth::{Caller, perm},
     extract::{Page, Query},
     freshness::{catch_up::catch_up, serving::now_ms},
     problem::{ApiResult, Code, Problem},
     schema,
 };
-use authrai_node::audit::activity::{ActivityError, CallFilter};
-use authrai_wire::{
+use authrai_api_types::{
     activity::{
         Audience, Call, CallList,
         filter::{ActivityFilter, AuditorFilter},
     },
     limits::STATS_MAX_MS,
 };
+use authrai_core::{
+    collections::Span,
+    id::{EventId, PersonId},
+};
+use authrai_node::audit::activity::{ActivityError, CallFilter};
 use axum::{
     extract::{Path, rejection::PathRejection},
     response::Response,

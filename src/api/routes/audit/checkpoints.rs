@@ -5,15 +5,15 @@
 
 use std::time::Duration;
 
-use authrai_cluster::{QueryFuture, QueryHandler};
-use authrai_core::{Head, codec, id::Tenant};
-use authrai_http::{
+use authrai_api_base::{
     app::App,
     freshness::catch_up::catch_up,
     peers::handover::CHECKPOINT,
     problem::{Code, Problem},
     request::client::Client,
 };
+use authrai_cluster::{QueryFuture, QueryHandler};
+use authrai_core::{Head, codec, id::Tenant};
 use authrai_node::limits;
 
 /// Returns the signed note for the chain of `tenant` at `head`.

@@ -4,17 +4,17 @@
 
 use std::time::Duration;
 
-use authrai_audit::Entry;
-use authrai_core::id::OrgId;
-use authrai_http::{
+use authrai_api_base::{
     auth::{caller::still_permitted, perm},
     extract::Query,
     objects::{Reader, names::Names},
     problem::{ApiResult, Problem, ProblemBody},
 };
+use authrai_api_types::audit::{AuditMessage, ChainQuery, StreamQuery};
+use authrai_audit::Entry;
+use authrai_core::id::OrgId;
 use authrai_node::audit::AuditError;
 use authrai_sys::fair::Permit;
-use authrai_wire::audit::{AuditMessage, ChainQuery, StreamQuery};
 use axum::{
     extract::FromRequestParts,
     http::{HeaderName, request::Parts},

@@ -13,12 +13,7 @@ pub mod stats;
 
 use std::{sync::Arc, time::Duration};
 
-use authrai_core::{
-    Permission,
-    collections::Span,
-    id::{ApiKeyId, Environment, OrgId, Tenant},
-};
-use authrai_http::{
+use authrai_api_base::{
     app::{App, views::LatestView},
     auth::{Caller, Operator, caller::recheck_permitted, credential::presented, perm},
     extract::{Page, PathId, Query},
@@ -27,14 +22,19 @@ use authrai_http::{
     problem::{ApiResult, Code, Problem, ProblemBody, error},
     request::client::Client,
 };
+use authrai_api_types::audit::{
+    AuditEvent, AuditFilter, AuditOrder, AuditPage, AuditVerified, ChainQuery, ExportFormat,
+    FilterQuery, FormatQuery, OrderQuery,
+};
+use authrai_core::{
+    Permission,
+    collections::Span,
+    id::{ApiKeyId, Environment, OrgId, Tenant},
+};
 use authrai_node::audit::{AuditError, AuditLog, Export, Filter, Order, QueryError};
 use authrai_sys::{
     fair::{Full, Permit},
     log_limit::log_limited,
-};
-use authrai_wire::audit::{
-    AuditEvent, AuditFilter, AuditOrder, AuditPage, AuditVerified, ChainQuery, ExportFormat,
-    FilterQuery, FormatQuery, OrderQuery,
 };
 use axum::{
     BoxError,

@@ -2,8 +2,7 @@
 //!
 //! The formats follow C2SP (`signed-note`, `tlog-checkpoint`, `tlog-proof`) and RFC 9162.
 
-use authrai_core::Head;
-use authrai_http::{
+use authrai_api_base::{
     app::App,
     auth::Operator,
     extract::{Json, Query, Reply, WriteResult},
@@ -11,12 +10,13 @@ use authrai_http::{
     problem::{ApiResult, Problem, ProblemBody},
     request::client::Client,
 };
-use authrai_node::audit::SignError;
-use authrai_token::tlog::Receipt;
-use authrai_wire::audit::{
+use authrai_api_types::audit::{
     ChainQuery,
     proof::{ConsistencyProof, ConsistencyQuery, LogKeys, ReceiptQuery},
 };
+use authrai_core::Head;
+use authrai_node::audit::SignError;
+use authrai_token::tlog::Receipt;
 use axum::{
     extract::State,
     http::{header, request::Parts},

@@ -2,18 +2,18 @@
 
 use std::time::Duration;
 
-use authrai_core::{collections::Span, token::TokenSearch};
-use authrai_http::{
+use authrai_api_base::{
     auth::{Caller, perm},
     extract::Query,
     freshness::{catch_up::catch_up, serving::now_s},
     objects::names::Names,
     problem::{ApiResult, Code, Problem},
 };
-use authrai_wire::{
+use authrai_api_types::{
     audit::stats::{Stats, StatsParameters},
     limits::STATS_MAX_MS,
 };
+use authrai_core::{collections::Span, token::TokenSearch};
 use axum::response::Response;
 use tokio::time::timeout;
 use utoipa_axum::routes;

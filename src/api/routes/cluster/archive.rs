@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use authrai_api_base::{app::App, peers::handover::ARCHIVE_REPORT};
 use authrai_cluster::{QueryFuture, QueryHandler};
 use authrai_core::codec;
-use authrai_http::{app::App, peers::handover::ARCHIVE_REPORT};
 use authrai_node::actors::{ArchiveReport, ArchiveReports};
 
 use crate::limits::ARCHIVE_REPORT_WAIT_MS;

@@ -2,12 +2,7 @@
 
 use std::{io, sync::Arc, time::Duration};
 
-use authrai_cluster::{
-    Unavailable,
-    backup::{Backup, BackupAborted},
-};
-use authrai_core::{cluster::ClusterOperation, collections::Span};
-use authrai_http::{
+use authrai_api_base::{
     app::App,
     auth::{
         Operator,
@@ -17,10 +12,15 @@ use authrai_http::{
     problem::{ApiResult, Code, ProblemBody, error::shutting_down},
     schema,
 };
-use authrai_node::limits;
-use authrai_wire::cluster::suspension::{
+use authrai_api_types::cluster::suspension::{
     Lift, LiftSuspension, Suspended, SuspendedId, SuspensionsLifted,
 };
+use authrai_cluster::{
+    Unavailable,
+    backup::{Backup, BackupAborted},
+};
+use authrai_core::{cluster::ClusterOperation, collections::Span};
+use authrai_node::limits;
 use axum::{
     body::{Body, Bytes},
     http::{HeaderMap, header},

@@ -1,10 +1,10 @@
 //! The operator route for key file rotation.
 
-use authrai_http::{
+use authrai_api_base::{
     auth::Operator,
     extract::{Reply, WriteResult},
 };
-use authrai_wire::cluster::key_file::KeyFileRotation;
+use authrai_api_types::cluster::key_file::KeyFileRotation;
 use utoipa_axum::routes;
 
 use crate::api::endpoint::{Endpoint, Retry, Routes, Urgency};

@@ -9,6 +9,20 @@ pub mod settings;
 
 use std::time::Duration;
 
+use authrai_api_base::{
+    auth::{Operator, caller::recheck, observer::Observer},
+    extract::{Id, Json, List, Page, Query, Reply, WriteResult},
+    freshness::last_known::Stale,
+    problem::{ApiResult, Code, Problem, error::shutting_down},
+    schema,
+};
+use authrai_api_types::{
+    Deleted,
+    cluster::{
+        AdmitNode, ChangedMember, Cluster, ClusterVersion, ConfirmedClock, CreateOperatorKey,
+        OperatorKey, SigningKey, TransferLeader, archive::ClusterAudit,
+    },
+};
 use authrai_cluster::{Admission, MemberError, MemberRejection};
 use authrai_core::{
     cluster::ClusterOperation,
@@ -17,22 +31,8 @@ use authrai_core::{
     operator_key::{DeleteOperatorKey, OperatorRole},
     signing_key::RevokeSigningKey,
 };
-use authrai_http::{
-    auth::{Operator, caller::recheck, observer::Observer},
-    extract::{Id, Json, List, Page, Query, Reply, WriteResult},
-    freshness::last_known::Stale,
-    problem::{ApiResult, Code, Problem, error::shutting_down},
-    schema,
-};
 use authrai_node::actors::Completed;
 use authrai_sys::clock;
-use authrai_wire::{
-    Deleted,
-    cluster::{
-        AdmitNode, ChangedMember, Cluster, ClusterVersion, ConfirmedClock, CreateOperatorKey,
-        OperatorKey, SigningKey, TransferLeader, archive::ClusterAudit,
-    },
-};
 use axum::{extract::Path, http::HeaderMap, response::Response};
 use utoipa_axum::routes;
 

@@ -1,10 +1,7 @@
 //! Operator routes for organizations and their first API keys. Operators cannot read an
 //! organization's other data, except its audit log and what a containment reports.
 
-use authrai_core::{
-    Permission, Permissions, audit::SetRetention, collections::Span, id::OrgId, organization,
-};
-use authrai_http::{
+use authrai_api_base::{
     auth::Operator,
     extract::{Id, Json, List, Page, PathId, Query, Reply, WriteResult},
     freshness::catch_up::catch_up,
@@ -12,14 +9,17 @@ use authrai_http::{
     request::client::Client,
     schema,
 };
-use authrai_sys::mint;
-use authrai_wire::{
+use authrai_api_types::{
     Deleted,
     organization::{
         CreateOrganization, Organization, PatchOrganization,
         api_key::{ApiKey, CreateApiKey},
     },
 };
+use authrai_core::{
+    Permission, Permissions, audit::SetRetention, collections::Span, id::OrgId, organization,
+};
+use authrai_sys::mint;
 use axum::response::Response;
 use utoipa_axum::routes;
 

@@ -2,14 +2,14 @@
 //!
 //! The core rejects an unconfirmed change too, but cannot read the journal to count the events.
 
+use authrai_api_base::{
+    app::App,
+    problem::{Code, FieldError, Problem},
+};
 use authrai_core::{
     State,
     audit::{Retention, SetAuditSettings, SetRetention},
     id::OrgId,
-};
-use authrai_http::{
-    app::App,
-    problem::{Code, FieldError, Problem},
 };
 use authrai_node::audit::Expired;
 use authrai_sys::clock;

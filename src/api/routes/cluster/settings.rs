@@ -1,15 +1,15 @@
 //! Operator routes for cluster-wide settings.
 
-use authrai_core::{State, audit::SetAuditSettings, billing::SetPlans, capacity::SetCapacity};
-use authrai_http::{
+use authrai_api_base::{
     auth::Operator,
     extract::{Json, Reply, WriteResult},
     freshness::catch_up::catch_up,
     problem::{ApiResult, Problem},
     request::client::Client,
 };
+use authrai_api_types::cluster::settings::{ClusterSettings, PatchClusterSettings};
+use authrai_core::{State, audit::SetAuditSettings, billing::SetPlans, capacity::SetCapacity};
 use authrai_node::config::OfferedPlans;
-use authrai_wire::cluster::settings::{ClusterSettings, PatchClusterSettings};
 use utoipa_axum::routes;
 
 use crate::api::{

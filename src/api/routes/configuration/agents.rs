@@ -2,18 +2,18 @@
 
 use std::collections::BTreeSet;
 
+use authrai_api_base::problem::ApiResult;
+use authrai_api_types::{
+    agent::CreateAgent,
+    configuration::{ConfiguredAgent, plan::ConfiguredKind},
+};
 use authrai_core::{
     State,
     agent::{Agent, AgentStatus, ClientChanges, ClientSettings, RevokeAgent, UpdateAgent},
     change_set::Change,
     id::AgentId,
 };
-use authrai_http::problem::ApiResult;
 use authrai_node::actors::NewAgent;
-use authrai_wire::{
-    agent::CreateAgent,
-    configuration::{ConfiguredAgent, plan::ConfiguredKind},
-};
 
 use super::{
     entries::Phase,

@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use authrai_api_base::problem::{ApiResult, FieldError, Problem};
+use authrai_api_types::configuration::{Section, plan::PlanConflict};
 use authrai_core::{
     limits,
     withdrawal::{Conflict, ObjectKey, ObjectKind},
 };
-use authrai_http::problem::{ApiResult, FieldError, Problem};
 use authrai_sys::untrusted::quoted;
-use authrai_wire::configuration::{Section, plan::PlanConflict};
 
 /// A plan's conflicts, split by whether the request's `overwrite` names their objects.
 #[derive(Default)]

@@ -7,6 +7,7 @@
 
 use std::collections::BTreeSet;
 
+use authrai_api_base::problem::{ApiResult, Problem};
 use authrai_core::{
     change_set::{ApplyChanges, Change, Draft, Precondition},
     codec,
@@ -14,7 +15,6 @@ use authrai_core::{
     limits,
     withdrawal::ObjectKey,
 };
-use authrai_http::problem::{ApiResult, Problem};
 
 /// The stage of an apply in which a change is safe to make.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

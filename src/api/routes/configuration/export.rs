@@ -1,6 +1,11 @@
 //! Describes objects as the entries of a configuration. Exports and a plan's differences both use
 //! this, so they always agree.
 
+use authrai_api_base::{
+    extract::pagination::written_bytes,
+    problem::{ApiResult, Problem},
+};
+use authrai_api_types::configuration::Section;
 use authrai_core::{
     State,
     agent::Agent,
@@ -14,12 +19,7 @@ use authrai_core::{
     webhook::Webhook,
     without_secrets,
 };
-use authrai_http::{
-    extract::pagination::written_bytes,
-    problem::{ApiResult, Problem},
-};
 use authrai_token::Algorithm;
-use authrai_wire::configuration::Section;
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
@@ -82,7 +82,7 @@ pub(super) fn agent(state: &State, agent: &Agent) -> Entry {
         // A generated public key is useless without its secret.
         omitted.push("public_key");
     }
-    Entry::new(authrai_wire::agent::Agent::of(agent, state), &omitted, defaults)
+    Entry::new(authrai_api_types::agent::Agent::of(agent, state), &omitted, defaults)
 }
 
 pub(super) fn resource(
@@ -99,7 +99,7 @@ pub(super) fn resource(
         resource.scopes.iter().map(|scope| Entry::new(scope, &[], Value::Null).short()).collect();
 
     let omitted = ["agent_id", "upstream_redirect_uri", "has_gateway_secret"];
-    Entry::new(authrai_wire::resource::Resource::new(resource, ""), &omitted, defaults)
+    Entry::new(authrai_api_types::resource::Resource::new(resource, ""), &omitted, defaults)
         .with("agent", resource.agent.map(|id| agents.reference(state, id)))
         .with("scopes", scopes)
 }
@@ -107,7 +107,7 @@ pub(super) fn resource(
 pub(super) fn policy(state: &State, policy: &Policy) -> Entry {
     let defaults = json!({"priority": limits::PRIORITY_DEFAULT, "is_active": true});
     Entry::new(
-        authrai_wire::policy::Policy::new(policy, state),
+        authrai_api_types::policy::Policy::new(policy, state),
         &["revision", "warnings"],
         defaults,
     )
@@ -126,7 +126,7 @@ pub(super) fn webhook(state: &State, webhook: &Webhook) -> Entry {
         "url": url,
         "format": webhook.format.as_str(),
         "events": webhook.events,
-        "resources": authrai_wire::webhook::resource_names(state, webhook),
+        "resources": authrai_api_types::webhook::resource_names(state, webhook),
         "approver_groups": webhook.selector.approver_groups,
         "include_self_confirmations": webhook.selector.include_self_confirmations,
         "include_arguments": webhook.include_arguments,
@@ -158,7 +158,7 @@ pub(super) fn issuer(issuer: &TrustedIssuer, audience: &str) -> Entry {
         "enabled": true,
         "dedicated": false,
     });
-    Entry::new(authrai_wire::trust::TrustedIssuer::from(issuer), &["skipped_keys"], defaults)
+    Entry::new(authrai_api_types::trust::TrustedIssuer::from(issuer), &["skipped_keys"], defaults)
         .with("jwks_uri", masked_jwks_uri(issuer).or_else(|| issuer.jwks_uri.clone()))
 }
 
@@ -171,7 +171,7 @@ fn masked_jwks_uri(issuer: &TrustedIssuer) -> Option<String> {
 }
 
 pub(super) fn identity(state: &State, agents: &Index<AgentId>, identity: &Identity) -> Entry {
-    let response = authrai_wire::trust::identity::AgentIdentity::from(identity);
+    let response = authrai_api_types::trust::identity::AgentIdentity::from(identity);
     Entry::new(response, &["agent_id", "trusted_issuer_id"], Value::Null)
         .with("agent", agents.reference(state, identity.agent))
 }

@@ -3,12 +3,12 @@
 
 use std::collections::BTreeSet;
 
-use authrai_core::id::PolicyId;
-use authrai_policy::{Finding, Known, Level, Subject};
-use authrai_wire::{
+use authrai_api_types::{
     configuration::plan::PlanWarningLevel,
     policy::finding::{Reader, field_error},
 };
+use authrai_core::id::PolicyId;
+use authrai_policy::{Finding, Known, Level, Subject};
 
 use super::{leftovers, planner::Planner};
 

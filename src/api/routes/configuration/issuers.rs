@@ -2,6 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use authrai_api_base::problem::{ApiResult, Problem};
+use authrai_api_types::{
+    configuration::{ConfiguredIdentity, ConfiguredIssuer, plan::ConfiguredKind},
+    trust::CreateTrustedIssuer,
+};
 use authrai_core::{
     Permission, State,
     change_set::Change,
@@ -11,14 +16,9 @@ use authrai_core::{
         UpdateTrustedIssuer,
     },
 };
-use authrai_http::problem::{ApiResult, Problem};
 use authrai_net::outbound::PrivateHosts;
 use authrai_protocol::oauth::IssuerTenancy;
 use authrai_sys::mint;
-use authrai_wire::{
-    configuration::{ConfiguredIdentity, ConfiguredIssuer, plan::ConfiguredKind},
-    trust::CreateTrustedIssuer,
-};
 
 use super::{
     entries::Phase,

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use authrai_api_types::policy::finding::field_error;
 use authrai_core::{
     State,
     id::{PolicyId, ResourceId, Tenant},
@@ -13,7 +14,6 @@ use authrai_core::{
 };
 use authrai_policy::Subject;
 use authrai_sys::untrusted::quoted;
-use authrai_wire::policy::finding::field_error;
 
 use super::{matching::managed_agents, planner::Planner};
 

@@ -1,7 +1,6 @@
 //! Admits a plan or an apply to its metered queue, before any CPU time is spent on its body.
 
-use authrai_core::Permission;
-use authrai_http::{
+use authrai_api_base::{
     admission::planning::{PlanQueue, PlanTurn},
     auth::Caller,
     extract::{body, body_limits::BodyLimit, fields::FromFields},
@@ -9,6 +8,7 @@ use authrai_http::{
     problem::ApiResult,
     request::client::Share,
 };
+use authrai_core::Permission;
 use axum::extract::Request;
 
 /// Receives the body, waits for the tenant's turn in `queue`, and parses the body in that turn.

@@ -24,8 +24,7 @@ mod webhooks;
 
 use std::collections::BTreeSet;
 
-use authrai_core::{Rejection, change_set::ApplyChanges};
-use authrai_http::{
+use authrai_api_base::{
     admission::{budget::ChangesNothing, planning::PlanTurn},
     auth::{Caller, perm},
     extract::{Json, Query, Reply, WriteResult, body_limits::BodyLimit},
@@ -33,14 +32,15 @@ use authrai_http::{
     problem::{ApiResult, Problem},
     request::client::{Client, Share},
 };
-use authrai_node::actors::Completed;
-use authrai_wire::{
+use authrai_api_types::{
     configuration::{
         ApplyConfiguration, Configuration, ExportFilter, PlanConfiguration, Section,
         plan::{ConfigurationPlan, PlannedAction},
     },
     policy::references::ResourceNames,
 };
+use authrai_core::{Rejection, change_set::ApplyChanges};
+use authrai_node::actors::Completed;
 use axum::{
     extract::Request,
     response::{IntoResponse, Response},

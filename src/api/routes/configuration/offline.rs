@@ -6,24 +6,24 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use authrai_api_base::{
+    extract::fields,
+    problem::{ApiResult, Problem},
+};
+use authrai_api_types::{
+    agent,
+    configuration::{Configuration, plan::PlanWarning},
+    policy::references::{NamedResource, ResourceNames},
+};
 use authrai_core::{
     State,
     agent::CreateAgent,
     id::{AgentId, PolicyId, ResourceId},
     protected_resource::folded_name,
 };
-use authrai_http::{
-    extract::fields,
-    problem::{ApiResult, Problem},
-};
 use authrai_node::actors::Sandbox;
 use authrai_policy::{Known, Subject};
 use authrai_sys::{spelling::nearest, untrusted::quoted};
-use authrai_wire::{
-    agent,
-    configuration::{Configuration, plan::PlanWarning},
-    policy::references::{NamedResource, ResourceNames},
-};
 use serde_json::{Value, json};
 
 use super::{

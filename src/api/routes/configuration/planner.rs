@@ -5,6 +5,17 @@ use std::{
     fmt::Display,
 };
 
+use authrai_api_base::{
+    app::App,
+    auth::Caller,
+    freshness::serving::now_ms,
+    problem::{ApiResult, FieldError, Problem},
+    schema,
+};
+use authrai_api_types::configuration::plan::{
+    ConfigurationPlan, ConfiguredKind, FieldChange, PlanWarning, PlanWarningLevel, PlannedAction,
+    PlannedChange,
+};
 use authrai_core::{
     Millis, Permission, Permissions, State,
     agent::{CreateAgent, UpdateAgent},
@@ -13,18 +24,7 @@ use authrai_core::{
     limits,
     organization::UpdateSettings,
 };
-use authrai_http::{
-    app::App,
-    auth::Caller,
-    freshness::serving::now_ms,
-    problem::{ApiResult, FieldError, Problem},
-    schema,
-};
 use authrai_sys::untrusted::quoted;
-use authrai_wire::configuration::plan::{
-    ConfigurationPlan, ConfiguredKind, FieldChange, PlanWarning, PlanWarningLevel, PlannedAction,
-    PlannedChange,
-};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 

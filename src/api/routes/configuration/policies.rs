@@ -1,5 +1,10 @@
 //! Plans the `policies` section. All of its changes are one command.
 
+use authrai_api_base::problem::{ApiResult, FieldError, Problem};
+use authrai_api_types::{
+    configuration::{Configuration, ConfiguredPolicy, plan::ConfiguredKind},
+    policy::{CreatePolicy, drafts, references::ResourceNames},
+};
 use authrai_core::{
     State,
     change_set::Change,
@@ -10,13 +15,8 @@ use authrai_core::{
         UpdatePolicy,
     },
 };
-use authrai_http::problem::{ApiResult, FieldError, Problem};
 use authrai_node::actors::CheckError;
 use authrai_sys::mint;
-use authrai_wire::{
-    configuration::{Configuration, ConfiguredPolicy, plan::ConfiguredKind},
-    policy::{CreatePolicy, drafts, references::ResourceNames},
-};
 use serde_json::json;
 
 use super::{

@@ -2,20 +2,20 @@
 
 use std::collections::BTreeSet;
 
+use authrai_api_base::problem::{ApiResult, Problem};
+use authrai_api_types::{
+    configuration::{ConfiguredResource, plan::ConfiguredKind},
+    policy::references::{NamedResource, ResourceNames},
+    resource::CreateResource,
+};
 use authrai_core::{
     State,
     change_set::Change,
     id::{AgentId, ResourceId, Tenant},
     protected_resource::{self, DeleteResource, Identifier, UpdateResource, folded_name},
 };
-use authrai_http::problem::{ApiResult, Problem};
 use authrai_protocol::oauth::resource_key;
 use authrai_sys::{mint, untrusted::quoted};
-use authrai_wire::{
-    configuration::{ConfiguredResource, plan::ConfiguredKind},
-    policy::references::{NamedResource, ResourceNames},
-    resource::CreateResource,
-};
 
 use super::{
     entries::Phase,

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use authrai_api_types::configuration::plan::{ConfiguredKind, PlannedChange, Revocations};
 use authrai_core::{
     Millis, State,
     approval::ApprovalStatus,
@@ -10,7 +11,6 @@ use authrai_core::{
     limits,
 };
 use authrai_token::target::normalized;
-use authrai_wire::configuration::plan::{ConfiguredKind, PlannedChange, Revocations};
 
 /// Fills in `revokes` for the `changes` that turn `before` into `after`. `at` is the time of the
 /// plan.

@@ -1,6 +1,6 @@
 //! Plans all sections of a configuration.
 
-use authrai_wire::{configuration::Configuration, policy::references::ResourceNames};
+use authrai_api_types::{configuration::Configuration, policy::references::ResourceNames};
 
 use super::{
     agents, issuers,

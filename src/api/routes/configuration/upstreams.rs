@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
+use authrai_api_base::{app::App, problem::ApiResult};
+use authrai_api_types::resource::upstream::NewUpstream;
 use authrai_core::{Permissions, id::ResourceId, key_file::Sealed, upstream::Upstream};
-use authrai_http::{app::App, problem::ApiResult};
 use authrai_net::outbound::PrivateHosts;
-use authrai_wire::resource::upstream::NewUpstream;
 use secrecy::ExposeSecret;
 use sha2::{Digest, Sha256};
 

@@ -1,23 +1,23 @@
 //! Plans the `webhooks` section. Webhooks grant no access, so their order does not matter.
 
+use authrai_api_base::{
+    app::App,
+    objects::Object,
+    problem::{ApiResult, FieldError, Problem},
+};
+use authrai_api_types::{
+    configuration::{ConfiguredWebhook, plan::ConfiguredKind},
+    policy::references::ResourceNames,
+    webhook::{CreateWebhook, events_or_default, resolve_resources},
+};
 use authrai_core::{
     Permission, State,
     change_set::Change,
     id::WebhookId,
     webhook::{DeleteWebhook, UpdateWebhook, Webhook},
 };
-use authrai_http::{
-    app::App,
-    objects::Object,
-    problem::{ApiResult, FieldError, Problem},
-};
 use authrai_net::outbound::{self, PrivateHosts};
 use authrai_protocol::webhook::format_of;
-use authrai_wire::{
-    configuration::{ConfiguredWebhook, plan::ConfiguredKind},
-    policy::references::ResourceNames,
-    webhook::{CreateWebhook, events_or_default, resolve_resources},
-};
 
 use super::{
     entries::Phase,

@@ -4,14 +4,7 @@ pub mod scim_secret;
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use authrai_core::{
-    Permission,
-    collections::Span,
-    id::ProviderId,
-    identity_provider::{self as core, DeleteIdentityProvider, UpdateIdentityProvider},
-    trust::ClaimValue,
-};
-use authrai_http::{
+use authrai_api_base::{
     app::App,
     auth::{Caller, perm},
     caller_rate::count_write,
@@ -19,15 +12,22 @@ use authrai_http::{
     problem::{ApiResult, Code, Problem},
     schema,
 };
-use authrai_net::outbound::{PrivateHosts, check_url};
-use authrai_protocol::oauth::{check_provider_specificity, default_subject_claim};
-use authrai_sys::mint;
-use authrai_wire::{
+use authrai_api_types::{
     Deleted,
     identity_provider::{
         CheckedProvider, CreateIdentityProvider, IdentityProvider, PatchIdentityProvider,
     },
 };
+use authrai_core::{
+    Permission,
+    collections::Span,
+    id::ProviderId,
+    identity_provider::{self as core, DeleteIdentityProvider, UpdateIdentityProvider},
+    trust::ClaimValue,
+};
+use authrai_net::outbound::{PrivateHosts, check_url};
+use authrai_protocol::oauth::{check_provider_specificity, default_subject_claim};
+use authrai_sys::mint;
 use axum::response::Response;
 use utoipa_axum::routes;
 

@@ -1,13 +1,13 @@
 //! Routes for the secret that an identity provider uses to call its SCIM service.
 
-use authrai_core::{id::ProviderId, identity_provider::SetScimSecret};
-use authrai_http::{
+use authrai_api_base::{
     auth::{Caller, perm},
     extract::{Id, Reply, WriteResult},
     schema,
 };
+use authrai_api_types::{Deleted, identity_provider::scim_secret::ScimSecret};
+use authrai_core::{id::ProviderId, identity_provider::SetScimSecret};
 use authrai_sys::secrets::{KeyKind, Secret};
-use authrai_wire::{Deleted, identity_provider::scim_secret::ScimSecret};
 use utoipa_axum::routes;
 
 use crate::api::endpoint::{Endpoint, Retry, Routes, Urgency};

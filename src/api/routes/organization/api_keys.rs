@@ -3,18 +3,18 @@
 
 use std::sync::Arc;
 
-use authrai_core::{api_key, collections::Span, id::ApiKeyId};
-use authrai_http::{
+use authrai_api_base::{
     auth::{Caller, perm},
     extract::{Id, Json, List, OptionalBody, Page, PathId, Query, Reply, WriteResult},
     freshness::serving::now_ms,
     problem::ApiResult,
     schema,
 };
-use authrai_wire::{
+use authrai_api_types::{
     Deleted,
     organization::api_key::{ApiKey, CreateApiKey, PatchApiKey, RotateKey},
 };
+use authrai_core::{api_key, collections::Span, id::ApiKeyId};
 use axum::response::Response;
 use utoipa_axum::routes;
 

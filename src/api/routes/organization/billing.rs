@@ -1,14 +1,14 @@
 //! Routes for the organization's plan, limits and usage. Live and test keys see the same values,
 //! but only a live key can change the plan.
 
-use authrai_core::{collections::Span, id::OrgId};
-use authrai_http::{
+use authrai_api_base::{
     auth::{Caller, perm},
     extract::{Json, List, Page, PathId, Query, Reply, WriteResult},
     problem::{ApiResult, Problem},
 };
+use authrai_api_types::organization::billing::{Billing, ChangePlan, Plan};
+use authrai_core::{collections::Span, id::OrgId};
 use authrai_sys::clock;
-use authrai_wire::organization::billing::{Billing, ChangePlan, Plan};
 use axum::response::Response;
 use utoipa_axum::routes;
 

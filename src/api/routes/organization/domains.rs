@@ -2,18 +2,18 @@
 
 use std::sync::Arc;
 
-use authrai_core::{collections::Span, dns_domain, id::DomainId};
-use authrai_http::{
+use authrai_api_base::{
     auth::{Caller, perm},
     extract::{Id, Json, List, Page, PathId, Query, Reply, WriteResult},
     problem::{ApiResult, Code, Problem},
     schema,
 };
-use authrai_node::actors::LookupError;
-use authrai_wire::{
+use authrai_api_types::{
     Deleted,
     organization::domain::{CreateDomain, Domain},
 };
+use authrai_core::{collections::Span, dns_domain, id::DomainId};
+use authrai_node::actors::LookupError;
 use axum::response::Response;
 use utoipa_axum::routes;
 

@@ -1,11 +1,11 @@
 //! Routes for environment settings.
 
-use authrai_core::organization::UpdateSettings;
-use authrai_http::{
+use authrai_api_base::{
     auth::{Caller, perm},
     extract::{Json, Reply, WriteResult},
 };
-use authrai_wire::organization::settings::{PatchSettings, Settings};
+use authrai_api_types::organization::settings::{PatchSettings, Settings};
+use authrai_core::organization::UpdateSettings;
 use utoipa_axum::routes;
 
 use crate::api::endpoint::{Endpoint, Retry, Routes, Urgency};

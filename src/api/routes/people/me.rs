@@ -1,24 +1,24 @@
 //! Routes that any person can use without a permission, to view and revoke their own sessions and
 //! grants, and to see what they can connect to.
 
-use authrai_core::{
-    collections::Span,
-    grant,
-    id::{GrantId, ResourceId, SessionId},
-    session,
-};
-use authrai_http::{
+use authrai_api_base::{
     auth::{Caller, perm},
     extract::{Id, Json, List, Page, PathId, Query, WriteResult},
     freshness::serving::now_ms,
     problem::ApiResult,
     schema,
 };
-use authrai_wire::{
+use authrai_api_types::{
     Deleted,
     grant::{Grant, page},
     person::{Person, session::Session},
     resource::own::MyResource,
+};
+use authrai_core::{
+    collections::Span,
+    grant,
+    id::{GrantId, ResourceId, SessionId},
+    session,
 };
 use axum::response::Response;
 use utoipa_axum::routes;

@@ -6,13 +6,7 @@ pub mod session;
 
 use std::sync::Arc;
 
-use authrai_core::{
-    Party, Permissions,
-    collections::Span,
-    id::{OrgId, PersonId},
-    person::{self, PersonStatus},
-};
-use authrai_http::{
+use authrai_api_base::{
     auth::{Caller, perm},
     extract::{Id, Json, List, OptionalBody, Page, PathId, Query, Reply, WriteResult},
     freshness::catch_up::catch_up,
@@ -20,8 +14,7 @@ use authrai_http::{
     request::client::Client,
     schema,
 };
-use authrai_node::{actors::Completed, requests::WithSecret};
-use authrai_wire::{
+use authrai_api_types::{
     Deleted,
     footprint::{
         Footprint,
@@ -32,6 +25,13 @@ use authrai_wire::{
         CreatePerson, PatchPerson, Person, PersonFilter, PersonTokensRevoked, PersonWithLink,
     },
 };
+use authrai_core::{
+    Party, Permissions,
+    collections::Span,
+    id::{OrgId, PersonId},
+    person::{self, PersonStatus},
+};
+use authrai_node::{actors::Completed, requests::WithSecret};
 use axum::response::Response;
 use utoipa_axum::routes;
 

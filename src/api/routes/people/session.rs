@@ -7,12 +7,7 @@
 //! The latest sign-in wins: signing in with a key deletes people's cookies, and a person's cookie
 //! shadows a key's. Signing out ends both.
 
-use authrai_core::{
-    Rejection,
-    id::{Environment, OrgId, Tenant},
-    session::EndSession,
-};
-use authrai_http::{
+use authrai_api_base::{
     app::App,
     auth::{
         Anyone, caller,
@@ -27,9 +22,14 @@ use authrai_http::{
     limits,
     problem::{ApiResult, Code},
 };
+use authrai_api_types::{Deleted, person::session::Identity};
+use authrai_core::{
+    Rejection,
+    id::{Environment, OrgId, Tenant},
+    session::EndSession,
+};
 use authrai_node::actors::CommandError;
 use authrai_sys::{clock, secrets::Key};
-use authrai_wire::{Deleted, person::session::Identity};
 use axum::{
     extract::{Request, State},
     http::{HeaderMap, HeaderValue, Method, header, request::Parts},

@@ -2,6 +2,17 @@
 
 use std::sync::Arc;
 
+use authrai_api_base::{
+    auth::{Caller, perm, permissions::Requires},
+    extract::{Id, Json, List, OptionalBody, Page, PathId, Query, Reply, WriteResult},
+    freshness::serving::now_ms,
+    problem::ApiResult,
+    schema,
+};
+use authrai_api_types::{
+    approval::{Approval, ApprovalFilter, Viewer, names_of},
+    review::{ApproveApproval, DenyApproval},
+};
 use authrai_core::{
     Action, Decide, Party,
     approval::Approve,
@@ -9,18 +20,7 @@ use authrai_core::{
     id::ApprovalId,
     limits::{APPROVALS_PER_TENANT_MAX, SEARCHED_MAX_ITEMS},
 };
-use authrai_http::{
-    auth::{Caller, perm, permissions::Requires},
-    extract::{Id, Json, List, OptionalBody, Page, PathId, Query, Reply, WriteResult},
-    freshness::serving::now_ms,
-    problem::ApiResult,
-    schema,
-};
 use authrai_node::audit::Order;
-use authrai_wire::{
-    approval::{Approval, ApprovalFilter, Viewer, names_of},
-    review::{ApproveApproval, DenyApproval},
-};
 use axum::response::Response;
 use utoipa_axum::routes;
 

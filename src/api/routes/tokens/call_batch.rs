@@ -9,8 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use authrai_core::verify::View;
-use authrai_http::{
+use authrai_api_base::{
     admission::purpose::Purpose,
     app::App,
     auth::{Anyone, access_token::AccessToken},
@@ -19,12 +18,13 @@ use authrai_http::{
     limits::{BATCHED_CALL_MAX_BYTES, BODY_JSON, SHORT_BODY_JSON},
     problem::{ApiResult, Code, Problem, internal_error},
 };
-use authrai_node::actors::{CallBatch, CommandError, QueuedCall};
-use authrai_token::json;
-use authrai_wire::{
+use authrai_api_types::{
     call::CallBody,
     call_batch::{BatchDecision, BatchDecisions, BatchedCall, DecideCallBatch},
 };
+use authrai_core::verify::View;
+use authrai_node::actors::{CallBatch, CommandError, QueuedCall};
+use authrai_token::json;
 use axum::{
     extract::{Request, State},
     http::{Extensions, HeaderValue, request::Parts},
@@ -47,7 +47,7 @@ pub(crate) fn router() -> Routes {
         Endpoint::write(Urgency::Ordinary, Retry::Safe)
             .with_purpose(Purpose::Call)
             .with_forwarding(Forwarding::AsCallBatch)
-            .with_body_limit(BodyLimit::bytes(authrai_http::limits::CALL_BATCH_MAX_BYTES)),
+            .with_body_limit(BodyLimit::bytes(authrai_api_base::limits::CALL_BATCH_MAX_BYTES)),
     )
 }
 

@@ -2,15 +2,7 @@
 
 use std::sync::Arc;
 
-use authrai_core::{
-    Rejection, State,
-    approval::ApprovalStatus,
-    call::{Call, CallRequest},
-    id::ApprovalId,
-    token::{ANY_TARGET, DenialReason, Rejected, RequestRef},
-    verify::{Valid, VerifyRequest, View},
-};
-use authrai_http::{
+use authrai_api_base::{
     admission::purpose::Purpose,
     app::App,
     auth::access_token::{AccessToken, insufficient_scope, invalid_token},
@@ -25,13 +17,21 @@ use authrai_http::{
     request::client::Client,
     schema,
 };
-use authrai_node::actors::{CallOutcome, CommandError, ProposalResult};
-use authrai_sys::mint;
-use authrai_token::scope;
-use authrai_wire::{
+use authrai_api_types::{
     call::{CallBody, CallDecision, DecideCall, HeldCall, needed_scope},
     token::verdict::ValidToken,
 };
+use authrai_core::{
+    Rejection, State,
+    approval::ApprovalStatus,
+    call::{Call, CallRequest},
+    id::ApprovalId,
+    token::{ANY_TARGET, DenialReason, Rejected, RequestRef},
+    verify::{Valid, VerifyRequest, View},
+};
+use authrai_node::actors::{CallOutcome, CommandError, ProposalResult};
+use authrai_sys::mint;
+use authrai_token::scope;
 use axum::{
     extract::{self, FromRequestParts},
     http::{HeaderValue, request::Parts},

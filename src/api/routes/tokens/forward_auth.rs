@@ -7,12 +7,7 @@
 
 use std::ops::Deref;
 
-use authrai_core::{
-    id::{Environment, GrantId, OrgId, ResourceId, Tenant},
-    limits, rfc3339,
-    verify::{Reason, Valid, Verdict, VerifyRequest},
-};
-use authrai_http::{
+use authrai_api_base::{
     app::App,
     extract::{FromQuery, Parameters, Query, fields::shortened, query},
     freshness::{
@@ -22,9 +17,14 @@ use authrai_http::{
     problem::{ApiResult, Code, Extension, Problem, internal_error},
     request::client::Client,
 };
+use authrai_api_types::token::check_scope;
+use authrai_core::{
+    id::{Environment, GrantId, OrgId, ResourceId, Tenant},
+    limits, rfc3339,
+    verify::{Reason, Valid, Verdict, VerifyRequest},
+};
 use authrai_protocol::oauth::resource_key;
 use authrai_token::PersonClaims;
-use authrai_wire::token::check_scope;
 use axum::{
     extract::{Request, State},
     http::{HeaderMap, HeaderName, HeaderValue, header, request::Parts},
@@ -119,7 +119,7 @@ impl FromQuery for Conditions {
             env: parameters.one_of("env", Environment::ALL, Environment::as_str),
             org: parameters.parsed("org", "an organization ID"),
             max_staleness: parameters
-                .integer("max_staleness", 0..=authrai_http::limits::STALENESS_MAX_S),
+                .integer("max_staleness", 0..=authrai_api_base::limits::STALENESS_MAX_S),
         }
     }
 }

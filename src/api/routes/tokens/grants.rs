@@ -2,22 +2,22 @@
 
 use std::sync::Arc;
 
-use authrai_core::{
-    collections::Span,
-    grant::{self, EndGrant},
-    id::GrantId,
-    limits,
-};
-use authrai_http::{
+use authrai_api_base::{
     auth::{Caller, perm},
     extract::{Id, Json, List, Page, PathId, Query, WriteResult},
     freshness::serving::now_ms,
     problem::ApiResult,
     schema,
 };
-use authrai_wire::{
+use authrai_api_types::{
     Deleted,
     grant::{Grant, GrantFilter, page},
+};
+use authrai_core::{
+    collections::Span,
+    grant::{self, EndGrant},
+    id::GrantId,
+    limits,
 };
 use axum::response::Response;
 use utoipa_axum::routes;

@@ -10,16 +10,7 @@ pub mod verify;
 
 use std::sync::Arc;
 
-use authrai_core::{
-    Rejection,
-    approval::ApprovalStatus,
-    collections::Span,
-    grant::RevokeRefreshToken,
-    id::{ApprovalId, TokenId},
-    limits,
-    token::{DenialReason, Rejected, RequestRef, TokenRecord, TokenRef, TokenRequest},
-};
-use authrai_http::{
+use authrai_api_base::{
     app::App,
     auth::{Caller, perm},
     extract::{
@@ -33,19 +24,28 @@ use authrai_http::{
     problem::{ApiResult, Code, Problem, denial, error::with_approval_advice},
     schema,
 };
-use authrai_node::actors::{CommandError, Completed, TokenOutcome};
-use authrai_protocol::oauth::{
-    grant_secrets::{Binding, GrantSecret},
-    within,
-};
-use authrai_sys::mint;
-use authrai_wire::{
+use authrai_api_types::{
     approval::PendingApproval,
     token::{
         IssueToken, IssuedToken, Token, TokenFilter, details,
         revocation::{RevokeToken, RevokedToken, TokenName},
     },
 };
+use authrai_core::{
+    Rejection,
+    approval::ApprovalStatus,
+    collections::Span,
+    grant::RevokeRefreshToken,
+    id::{ApprovalId, TokenId},
+    limits,
+    token::{DenialReason, Rejected, RequestRef, TokenRecord, TokenRef, TokenRequest},
+};
+use authrai_node::actors::{CommandError, Completed, TokenOutcome};
+use authrai_protocol::oauth::{
+    grant_secrets::{Binding, GrantSecret},
+    within,
+};
+use authrai_sys::mint;
 use axum::{
     extract::FromRequestParts,
     http::{HeaderValue, header, request::Parts},

@@ -2,14 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use authrai_core::{
-    Millis,
-    grant::Grant,
-    protected_resource::ProtectedResource,
-    token::TokenFingerprint,
-    upstream::{ClaimRefresh, NextStep, ReleaseRequest, ReleaseUpstreamToken},
-};
-use authrai_http::{
+use authrai_api_base::{
     admission::purpose::Purpose,
     app::App,
     auth::gateway::Gateway,
@@ -19,9 +12,16 @@ use authrai_http::{
     problem::{ApiResult, Code, Problem, internal_error},
     request::client::Client,
 };
+use authrai_api_types::upstream_token::{UpstreamToken, UpstreamTokenRequest};
+use authrai_core::{
+    Millis,
+    grant::Grant,
+    protected_resource::ProtectedResource,
+    token::TokenFingerprint,
+    upstream::{ClaimRefresh, NextStep, ReleaseRequest, ReleaseUpstreamToken},
+};
 use authrai_node::actors::CommandError;
 use authrai_sys::secrets;
-use authrai_wire::upstream_token::{UpstreamToken, UpstreamTokenRequest};
 use axum::{extract::State, http::Extensions};
 use tokio::time::{sleep, timeout};
 use utoipa_axum::routes;

@@ -1,11 +1,6 @@
 //! Token verification routes. They need no key and are served from this node's memory.
 
-use authrai_core::{
-    id::Tenant,
-    token::{self, TokenFingerprint},
-    verify::Verdict,
-};
-use authrai_http::{
+use authrai_api_base::{
     admission::budget::ChangesNothing,
     app::App,
     auth::Anyone,
@@ -17,10 +12,15 @@ use authrai_http::{
     problem::{ApiResult, internal_error},
     request::context::context_of,
 };
-use authrai_wire::token::{
+use authrai_api_types::token::{
     consumption::ConsumeToken,
     verdict::{BatchVerdicts, VerdictBody},
     verification::{VerifyBatch, VerifyToken},
+};
+use authrai_core::{
+    id::Tenant,
+    token::{self, TokenFingerprint},
+    verify::Verdict,
 };
 use axum::{
     extract::State,

@@ -1,5 +1,6 @@
 //! The secret with which a gateway fetches people's upstream tokens.
 
+use authrai_api_base::problem::Code;
 use authrai_cli::{
     Failure, invocation,
     model::{self, GatewaySecret, Problem, Resource},
@@ -7,7 +8,6 @@ use authrai_cli::{
     remote::{Client, Key, Request},
 };
 use authrai_gateway::config::{Config, is_loopback};
-use authrai_http::problem::Code;
 use authrai_sys::untrusted::word;
 use reqwest::Method;
 use secrecy::ExposeSecret;

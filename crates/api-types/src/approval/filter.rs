@@ -1,0 +1,125 @@
+//! Filters for listing approvals.
+
+use authrai_api_base::extract::{FromQuery, Parameters};
+use authrai_core::{
+    Party, SearchTerms, State,
+    approval::{Approval, ApprovalStatus},
+    id::{AgentId, PersonId, Tenant},
+    limits,
+};
+use authrai_node::audit::Order;
+use authrai_token::target::normalized;
+use utoipa::IntoParams;
+
+use super::Viewer;
+use crate::{A_PERSON_ID, AN_AGENT_ID, audit::filter::one_tool, bool_name, schema, target_of};
+
+/// Filters for listing approvals.
+#[derive(Debug, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct ApprovalFilter {
+    /// Only return approvals with this status.
+    #[param(value_type = Option<schema::ApprovalStatus>, nullable = false)]
+    pub status: Option<ApprovalStatus>,
+    /// `true` returns only the pending approvals that you can approve now, and `false` only the
+    /// others.
+    #[param(nullable = false)]
+    pub decidable: Option<bool>,
+    /// Only return this agent's requests.
+    #[param(value_type = Option<schema::AgentId>, nullable = false)]
+    pub agent_id: Option<AgentId>,
+    /// Only return requests that an agent made for this person.
+    #[param(value_type = Option<schema::PersonId>, nullable = false)]
+    pub person_id: Option<PersonId>,
+    /// Only return requests for this resource: its ID, its URL, or any other `target_service`.
+    #[param(value_type = Option<schema::TargetService>, nullable = false)]
+    pub resource: Option<String>,
+    /// Only return calls to this tool.
+    #[param(value_type = Option<schema::ToolName>, nullable = false)]
+    pub tool: Option<String>,
+    /// Only return requests that match all of these words. Searches the agent's name and owner, the
+    /// tool, the scopes, and the resource's name and URL. Case-insensitive.
+    #[param(value_type = Option<schema::Name>, nullable = false)]
+    pub q: Option<String>,
+    /// `asc` for oldest first. Defaults to `desc`, newest first.
+    #[param(value_type = Option<schema::OrderName>, nullable = false)]
+    pub order: Order,
+}
+
+impl ApprovalFilter {
+    /// Returns the stored statuses that can match.
+    pub fn statuses(&self) -> Vec<ApprovalStatus> {
+        let mut statuses = self.status.map_or(ApprovalStatus::ALL.to_vec(), |status| vec![status]);
+        if self.decidable == Some(true) {
+            statuses.retain(|status| *status == ApprovalStatus::Pending);
+        }
+        statuses
+    }
+
+    /// Returns a predicate for all filters except `status`, or `None` if none of them is set. If
+    /// `limited_to` is given, the predicate matches only approvals that name that person.
+    pub fn matcher(
+        &self,
+        viewer: &Viewer<'_>,
+        tenant: Tenant,
+        limited_to: Option<Party>,
+    ) -> Option<impl Fn(&Approval) -> bool> {
+        let state = viewer.state;
+        let target = self.resource.as_deref().map(|resource| target_of(state, tenant, resource));
+        let terms = self.q.as_deref().map(SearchTerms::new);
+        let is_set = self.agent_id.is_some()
+            || self.person_id.is_some()
+            || self.decidable.is_some()
+            || target.is_some()
+            || self.tool.is_some()
+            || terms.is_some()
+            || limited_to.is_some();
+        if !is_set {
+            return None;
+        }
+
+        Some(move |approval: &Approval| {
+            let tool = approval.call.as_ref().map(|call| &call.tool);
+            limited_to.is_none_or(|person| state.is_named_in(approval, person))
+                && self.agent_id.is_none_or(|id| id == approval.agent)
+                && self.person_id.is_none_or(|id| approval.is_on_behalf_of(Party::Person(id)))
+                && target
+                    .as_ref()
+                    .is_none_or(|target| *target == normalized(&approval.target_service))
+                && self.tool.as_ref().is_none_or(|name| tool == Some(name))
+                && terms.as_ref().is_none_or(|terms| has_terms(state, approval, terms))
+                && self.decidable.is_none_or(|decidable| viewer.can_approve(approval) == decidable)
+        })
+    }
+}
+
+fn has_terms(state: &State, approval: &Approval, terms: &SearchTerms) -> bool {
+    let agent = state.agents.get(&approval.agent);
+    let resource = state.resources.at(approval.tenant, &approval.target_service);
+
+    let texts = agent
+        .into_iter()
+        .flat_map(|agent| [&agent.name, &agent.owner])
+        .chain(approval.call.as_ref().map(|call| &call.tool))
+        .chain(&approval.scope)
+        .chain(resource.map(|resource| &resource.name))
+        .chain([&approval.target_service]);
+    terms.are_in(texts)
+}
+
+impl FromQuery for ApprovalFilter {
+    fn read(parameters: &mut Parameters) -> Self {
+        Self {
+            status: parameters.one_of("status", ApprovalStatus::ALL, ApprovalStatus::as_str),
+            decidable: parameters.one_of("decidable", [true, false], bool_name),
+            agent_id: parameters.parsed("agent_id", AN_AGENT_ID),
+            person_id: parameters.parsed("person_id", A_PERSON_ID),
+            resource: parameters.text("resource", 1..=limits::TARGET_SERVICE_MAX_CHARS),
+            tool: parameters.read_with("tool", one_tool),
+            q: parameters.text("q", 1..=limits::NAME_MAX_CHARS),
+            order: parameters
+                .one_of("order", Order::ALL, Order::as_str)
+                .unwrap_or(Order::Descending),
+        }
+    }
+}

@@ -1,0 +1,277 @@
+//! DTOs for statistics.
+
+use authrai_api_base::{
+    extract::{FromQuery, Parameters},
+    limits::{STATS_INTERVAL_MAX_S, STATS_MAX_GROUPS},
+    objects::names::Names,
+    problem::{ApiResult, Problem},
+};
+use authrai_core::{
+    Millis, Seconds,
+    id::{AgentId, PolicyId},
+    limits::TARGET_SERVICE_MAX_CHARS,
+    rfc3339, without_secrets,
+};
+use authrai_node::audit::stats::{self, Dimension, Ranking, Statistics, StatsQuery};
+use serde::Serialize;
+use utoipa::{IntoParams, ToSchema};
+
+use crate::{
+    A_POLICY_ID, AN_AGENT_ID,
+    audit::{filter::one_tool, time_in_query},
+    limits::{
+        STATS_DEFAULT_GROUPS, STATS_DEFAULT_MAX_BUCKETS, STATS_MAX_BUCKETS, STATS_PERIOD_DEFAULT_S,
+    },
+    schema, time,
+};
+
+const DAY_S: Seconds = 86_400;
+/// Candidate default intervals shorter than a day.
+const ROUND_INTERVALS_S: [Seconds; 9] = [1, 10, 60, 300, 900, 1_800, 3_600, 10_800, 21_600];
+
+/// Parameters for statistics.
+#[derive(Debug, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct StatsParameters {
+    /// Count events at or after this time. Defaults to 24 hours before `to`.
+    #[param(value_type = Option<schema::Timestamp>)]
+    pub from: Option<Millis>,
+    /// Count events before this time. Defaults to now.
+    #[param(value_type = Option<schema::Timestamp>)]
+    pub to: Option<Millis>,
+    /// The length of each bucket in `series`, in seconds. The period can have at most 2,500
+    /// buckets. Defaults to a round length that gives at most 100.
+    #[param(value_type = Option<schema::IntervalSeconds>)]
+    pub interval: Option<Seconds>,
+    /// Also group the counts by this property, in `groups`.
+    #[param(value_type = Option<schema::StatsDimension>)]
+    pub group_by: Option<Dimension>,
+    /// Only count this agent's events.
+    #[param(value_type = Option<schema::AgentId>)]
+    pub agent_id: Option<AgentId>,
+    /// Only count token requests and calls for this resource, as spelled in their `target_service`.
+    #[param(value_type = Option<schema::TargetService>)]
+    pub target_service: Option<String>,
+    /// Only count requests that this policy denied, and calls that it held for approval.
+    #[param(value_type = Option<schema::PolicyId>)]
+    pub policy_id: Option<PolicyId>,
+    /// Only count calls to this tool. Case-sensitive.
+    #[param(value_type = Option<schema::ToolName>)]
+    pub tool: Option<String>,
+    /// The number of groups to return. Defaults to 20.
+    #[param(value_type = Option<schema::StatsLimit>)]
+    pub limit: Option<u64>,
+    /// The count to sort groups by, largest first. `calls` is the sum of the four call counts.
+    /// Defaults to `issued`.
+    #[param(value_type = Option<schema::StatsRanking>)]
+    pub order_by: Option<Ranking>,
+}
+
+impl FromQuery for StatsParameters {
+    fn read(parameters: &mut Parameters) -> Self {
+        Self {
+            from: parameters.read_with("from", time_in_query),
+            to: parameters.read_with("to", time_in_query),
+            interval: parameters.integer("interval", 1..=STATS_INTERVAL_MAX_S),
+            group_by: parameters.one_of("group_by", Dimension::ALL, Dimension::as_str),
+            agent_id: parameters.parsed("agent_id", AN_AGENT_ID),
+            target_service: parameters.text("target_service", 1..=TARGET_SERVICE_MAX_CHARS),
+            policy_id: parameters.parsed("policy_id", A_POLICY_ID),
+            tool: parameters.read_with("tool", one_tool),
+            limit: parameters.integer("limit", 1..=STATS_MAX_GROUPS),
+            order_by: parameters.one_of("order_by", Ranking::ALL, Ranking::as_str),
+        }
+    }
+}
+
+impl StatsParameters {
+    /// Builds the query, with defaults relative to `now_s`.
+    ///
+    /// # Errors
+    ///
+    /// A 422 if the period is empty, or has too many buckets.
+    pub fn into_query(self, now_s: Seconds) -> ApiResult<StatsQuery> {
+        let to = self.to.unwrap_or((now_s + 1) * 1_000).min(rfc3339::LAST_MS);
+        let from = self.from.unwrap_or(to.saturating_sub(STATS_PERIOD_DEFAULT_S * 1_000));
+        if from >= to {
+            let schema::Timestamp(to) = exact_time(to);
+            return Err(Problem::invalid_field("from", format!("must be before `to`, {to}")));
+        }
+
+        let period_s = (to - from).div_ceil(1_000);
+        let interval = self.interval.unwrap_or_else(|| round_interval(period_s));
+        let min = period_s.div_ceil(STATS_MAX_BUCKETS);
+        if interval < min {
+            let message = format!(
+                "gives more than {STATS_MAX_BUCKETS} buckets; choose at least {min} seconds, or a \
+                 shorter period"
+            );
+            return Err(Problem::invalid_field("interval", message));
+        }
+
+        Ok(StatsQuery {
+            from,
+            to,
+            interval_ms: interval * 1_000,
+            agent: self.agent_id,
+            target: self.target_service.as_deref().map(without_secrets),
+            policy: self.policy_id,
+            tool: self.tool,
+            group_by: self.group_by,
+            ranking: self.order_by.unwrap_or(Ranking::Issued),
+            limit: self.limit.unwrap_or(STATS_DEFAULT_GROUPS) as usize,
+        })
+    }
+}
+
+/// Returns the default interval for a period.
+fn round_interval(period_s: Seconds) -> Seconds {
+    let min = period_s.div_ceil(STATS_DEFAULT_MAX_BUCKETS);
+    ROUND_INTERVALS_S
+        .into_iter()
+        .find(|interval| *interval >= min)
+        .unwrap_or_else(|| min.next_multiple_of(DAY_S))
+}
+
+/// Counts of tokens and calls. A token request with `authorization_details` is counted as both.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct Counts {
+    /// The number of tokens issued.
+    pub issued: u64,
+    /// The number of token requests denied by a policy, by a budget, or because no rule allowed them.
+    pub denied: u64,
+    /// The number of tokens revoked individually or together with all of their agent's tokens.
+    /// Tokens invalidated through their parent, grant or person are not counted.
+    pub revoked: u64,
+    /// The number of calls admitted, with or without an approval.
+    pub calls_allowed: u64,
+    /// The number of calls denied by a rule or by their resource's list of tools. A call that a
+    /// reviewer denies is counted only in `calls_held`.
+    pub calls_denied: u64,
+    /// The number of calls rejected because they would exceed a budget.
+    pub calls_throttled: u64,
+    /// The number of calls held for approval. Repeating a pending call does not count again.
+    pub calls_held: u64,
+    /// The number of token requests and calls that were denied, throttled or held by a rule that
+    /// could not be evaluated. The other counts include them.
+    pub evaluation_errors: u64,
+}
+
+impl From<stats::Counts> for Counts {
+    fn from(counts: stats::Counts) -> Self {
+        let stats::Counts {
+            issued,
+            denied,
+            revoked,
+            calls_allowed,
+            calls_denied,
+            calls_throttled,
+            calls_held,
+            evaluation_errors,
+        } = counts;
+        Self {
+            issued,
+            denied,
+            revoked,
+            calls_allowed,
+            calls_denied,
+            calls_throttled,
+            calls_held,
+            evaluation_errors,
+        }
+    }
+}
+
+/// The counts for one interval.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct StatsBucket {
+    /// The start of the interval.
+    pub at: schema::Timestamp,
+    /// The events in the interval.
+    #[serde(flatten)]
+    pub counts: Counts,
+}
+
+/// The counts for one agent, scope, resource, policy or tool.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct StatsGroup {
+    /// The agent ID, policy ID, scope, `target_service` or tool name.
+    #[schema(examples("files.read"))]
+    pub key: String,
+    /// The events with this key.
+    #[serde(flatten)]
+    pub counts: Counts,
+    /// When the first of these events occurred.
+    pub first_at: schema::Timestamp,
+    /// When the last of these events occurred.
+    pub last_at: schema::Timestamp,
+}
+
+/// The counts for a period.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct Stats {
+    /// The start of the period.
+    pub from: schema::Timestamp,
+    /// The end of the period, exclusive. It may cut the last bucket short.
+    pub to: schema::Timestamp,
+    /// The length of a bucket, in seconds.
+    pub interval: schema::IntervalSeconds,
+    /// The counts for the whole period.
+    pub totals: Counts,
+    /// All buckets starting at `from`, oldest first, including empty ones.
+    pub series: Vec<StatsBucket>,
+    /// The top groups, largest first. Empty without `group_by`.
+    pub groups: Vec<StatsGroup>,
+    /// The total number of groups, including those beyond `limit`.
+    pub groups_total: u64,
+    /// The number of agents with a token request or a call in the counted events.
+    pub active_agents: u64,
+    /// The number of currently active tokens for `agent_id` or, without it, for the environment.
+    /// Equals the `total` of the token list, and ignores all other parameters.
+    pub live_tokens: u64,
+    /// Events before this time have been pruned and are not counted. Null if none were pruned.
+    #[schema(required)]
+    pub complete_from: Option<schema::Timestamp>,
+    /// Display names of the objects referenced in the groups.
+    pub names: Names,
+}
+
+impl Stats {
+    /// Builds the response to `query`, without names.
+    pub fn new(query: &StatsQuery, statistics: Statistics, live_tokens: u64) -> Self {
+        let mut totals = stats::Counts::default();
+        for counts in &statistics.series {
+            totals += *counts;
+        }
+
+        let series = statistics.series.into_iter().zip(0..).map(|(counts, index)| StatsBucket {
+            at: exact_time(query.from + index * query.interval_ms),
+            counts: counts.into(),
+        });
+        let groups = statistics.groups.into_iter().map(|(key, tally)| StatsGroup {
+            key,
+            counts: tally.counts.into(),
+            first_at: time(tally.first_at),
+            last_at: time(tally.last_at),
+        });
+
+        Self {
+            from: exact_time(query.from),
+            to: exact_time(query.to),
+            interval: schema::IntervalSeconds(query.interval_ms / 1_000),
+            totals: totals.into(),
+            series: series.collect(),
+            groups: groups.collect(),
+            groups_total: statistics.groups_total,
+            active_agents: statistics.active_agents,
+            live_tokens,
+            complete_from: statistics.complete_from.map(exact_time),
+            names: Names::default(),
+        }
+    }
+}
+
+/// Formats a time, with milliseconds if they are nonzero.
+fn exact_time(at: Millis) -> schema::Timestamp {
+    if at.is_multiple_of(1_000) { time(at) } else { schema::Timestamp(rfc3339::millis(at)) }
+}

@@ -1,0 +1,211 @@
+//! Chooses what to suspend in order to contain a leak.
+
+use std::collections::BTreeSet;
+
+use authrai_api_base::objects::Object;
+use authrai_core::{
+    Leak,
+    approval::ApprovalStatus,
+    change_set::{Contain, Suspension},
+    id::{AgentId, Environment, OrgId},
+    limits,
+    token::TokenRecord,
+};
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use super::Footprint;
+use crate::limits::CONTAINED_TOKENS_MAX;
+
+/// How many objects containment suspends or has suspended, in both environments.
+#[derive(Debug, Default, Serialize, ToSchema)]
+pub struct Contained {
+    /// Tokens that are revoked, not counting those derived from them.
+    pub tokens: usize,
+    /// Agents that are paused.
+    pub agents: usize,
+    /// Keys that are disabled.
+    pub api_keys: usize,
+    /// Workload identities that are removed.
+    pub identities: usize,
+    /// Trusted issuers that are disabled.
+    pub trusted_issuers: usize,
+    /// Identity providers that are disabled or lose their SCIM secret. Disabling one signs out its people.
+    pub identity_providers: usize,
+    /// Webhooks that are disabled.
+    pub webhooks: usize,
+    /// Resources that lose their gateway secret or their `upstream`. The latter revokes their grants.
+    pub resources: usize,
+    /// People who lose a session, grant or sign-in link, or are suspended again.
+    pub people: usize,
+    /// Assigned roles that are removed.
+    pub roles: usize,
+    /// Unused approvals that are canceled.
+    pub approvals: usize,
+}
+
+/// The suspensions needed to contain a leak, in the order they must be applied.
+pub struct Suspensions {
+    org: OrgId,
+    leak: Leak,
+    all: Vec<(Suspension, Environment)>,
+    /// Issuers and webhooks that are already disabled. They are suspended anyway, so that applying
+    /// a configuration cannot re-enable them.
+    already_off: Vec<(Suspension, Environment)>,
+    /// Whether any suspension in `all` disables a credential. Such a credential can still be used
+    /// until the suspension is applied.
+    pub has_credentials: bool,
+    tokens: usize,
+}
+
+impl Contained {
+    /// Adds `suspensions` to the counts.
+    pub fn and(mut self, suspensions: &Suspensions) -> Self {
+        let mut providers = BTreeSet::new();
+        let mut resources = BTreeSet::new();
+        let mut people = BTreeSet::new();
+
+        for (suspension, _) in &suspensions.all {
+            match suspension {
+                Suspension::DisableApiKey(_) => self.api_keys += 1,
+                Suspension::RemoveSignInLink(id)
+                | Suspension::EndSession((id, _))
+                | Suspension::EndGrant((id, _))
+                | Suspension::SuspendPerson(id) => self.people += usize::from(people.insert(id)),
+                Suspension::RemoveRole(_) => self.roles += 1,
+                Suspension::CancelApproval(_) => self.approvals += 1,
+                Suspension::DisableIssuer(_) => self.trusted_issuers += 1,
+                Suspension::RemoveIdentity(_) => self.identities += 1,
+                Suspension::PauseAgent(_) => self.agents += 1,
+                Suspension::DisableWebhook(_) => self.webhooks += 1,
+                Suspension::RemoveScimSecret(id) | Suspension::DisableProvider(id) => {
+                    self.identity_providers += usize::from(providers.insert(id));
+                }
+                Suspension::RemoveGatewaySecret(id) | Suspension::RemoveUpstream(id) => {
+                    self.resources += usize::from(resources.insert(id));
+                }
+                Suspension::RevokeAgentTokens(_)
+                | Suspension::RevokeToken(_)
+                | Suspension::CutOff(_)
+                | Suspension::Quarantine(_)
+                | Suspension::LiftQuarantine(_) => {}
+            }
+        }
+
+        Self { tokens: self.tokens + suspensions.tokens, ..self }
+    }
+}
+
+impl Suspensions {
+    /// Returns the suspensions that are still needed to contain the leak.
+    pub fn of(footprint: Footprint<'_>) -> Self {
+        let mut all = BTreeSet::new();
+        let mut agents = BTreeSet::new();
+        let mut already_off = Vec::new();
+        for exposure in footprint.exposures().into_iter().flatten() {
+            let environment = exposure.environment;
+            if let Some(suspension) = exposure.suspension {
+                all.insert((suspension, environment));
+            }
+
+            // The party may know this agent's own key, so all of its tokens are suspect.
+            if let Object::Agent(agent) = exposure.object
+                && matches!(exposure.suspension, None | Some(Suspension::PauseAgent(_)))
+            {
+                agents.insert((agent.id, environment));
+            }
+
+            if exposure.is_contained {
+                if let Object::TrustedIssuer(issuer) = exposure.object {
+                    already_off.push((Suspension::DisableIssuer(issuer.id), environment));
+                } else if let Object::Webhook(webhook) = exposure.object {
+                    already_off.push((Suspension::DisableWebhook(webhook.id), environment));
+                }
+            }
+        }
+        all.extend(footprint.approvals());
+
+        let has_credentials = !all.is_empty();
+        let has_too_many = footprint.tokens(&agents).nth(CONTAINED_TOKENS_MAX).is_some();
+        let mut token_count = 0;
+        for (token, environment) in footprint.tokens(&agents) {
+            let agent = token.live.agent;
+            let revoke = if has_too_many || agents.contains(&(agent, environment)) {
+                Suspension::RevokeAgentTokens(agent)
+            } else {
+                Suspension::RevokeToken(token.live.id)
+            };
+            all.insert((revoke, environment));
+            token_count += 1;
+        }
+
+        // Revoke even for exposed agents that have no live tokens, because they may still have
+        // grants.
+        for (agent, environment) in agents {
+            all.insert((Suspension::RevokeAgentTokens(agent), environment));
+        }
+
+        Self {
+            org: footprint.org,
+            leak: footprint.leak(),
+            all: all.into_iter().collect(),
+            already_off,
+            has_credentials,
+            tokens: token_count,
+        }
+    }
+
+    /// Splits the suspensions into log entries, and returns the last entry separately. There is an
+    /// entry even if nothing is left to suspend, because an earlier containment request may not
+    /// have reached every node yet.
+    pub fn commands(&self) -> (Vec<Contain>, Contain) {
+        let all = [self.all.as_slice(), self.already_off.as_slice()].concat();
+        let mut batches = all.chunks(limits::SUSPENSIONS_MAX - 1);
+
+        let last = self.command(batches.next_back().unwrap_or_default());
+        let earlier = batches.map(|batch| self.command(batch)).collect();
+        (earlier, last)
+    }
+
+    fn command(&self, batch: &[(Suspension, Environment)]) -> Contain {
+        let step = if self.has_credentials {
+            Suspension::Quarantine(self.leak)
+        } else {
+            Suspension::LiftQuarantine(self.leak)
+        };
+        Contain { org: self.org, steps: [&[(step, Environment::Live)], batch].concat() }
+    }
+}
+
+impl Footprint<'_> {
+    /// Returns the live tokens of `agents`, and those that derive from the party.
+    fn tokens(
+        &self,
+        agents: &BTreeSet<(AgentId, Environment)>,
+    ) -> impl Iterator<Item = (&TokenRecord, Environment)> {
+        self.tenants()
+            .flat_map(|tenant| {
+                let tokens = self.state.live_tokens(tenant, self.at / 1000);
+                tokens.map(move |token| (token, tenant.environment))
+            })
+            .filter(|(token, environment)| {
+                agents.contains(&(token.live.agent, *environment)) || self.reaches_token(token)
+            })
+    }
+
+    /// Returns a cancellation for each open approval with a review that derives from the party.
+    fn approvals(&self) -> Vec<(Suspension, Environment)> {
+        let mut cancellations = Vec::new();
+        for tenant in self.tenants() {
+            for status in [ApprovalStatus::Pending, ApprovalStatus::Approved] {
+                for approval in self.state.approvals.list(&(tenant, status)) {
+                    if approval.reviews.iter().any(|review| self.reaches(&review.secret_holders)) {
+                        cancellations
+                            .push((Suspension::CancelApproval(approval.id), tenant.environment));
+                    }
+                }
+            }
+        }
+        cancellations
+    }
+}
