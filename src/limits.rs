@@ -2,7 +2,7 @@
 //!
 //! Each name includes its unit.
 
-use authrai_token::json::Limits;
+use authrai_json::Limits;
 
 /// How long shutdown waits for in-flight requests when there is no known quorum, since requests
 /// that need one would never finish.

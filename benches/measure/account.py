@@ -19,9 +19,9 @@ PARTS = {
     "signatures (Ed25519)": r"curve25519|ed25519|sha512|subtle",
     "hashes (SHA-256)": r"sha2|sha256|digest",
     "policies": r"authrai_policy|authrai_node::actors::polic|cel::|regex",
-    "JSON": r"serde_json|serde_path|authrai_token::json|json_canonicalizer|ryu|itoa",
+    "JSON": r"serde_json|serde_path|authrai_json|json_canonicalizer|ryu|itoa",
     "log and store": r"authrai_cluster|authrai_codec|openraft|sled|crossbeam|bincode|crc32|fxhash",
-    "decision, events, audit chain": r"authrai_core|authrai_token|authrai_node::(machine|audit)|authrai_audit|imbl",
+    "decision, events, audit chain": r"authrai_(core|token|call|audit|node::(machine|audit))|imbl",
     "HTTP/1.1": r"hyper|httparse|http::|http_body|authrai_net::server",
     "routing, layers, handlers": r"axum|tower|matchit|authrai",
     # A name without a path is a libc function, such as `syscall` or `clock_gettime`.

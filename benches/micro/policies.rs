@@ -6,6 +6,7 @@
 
 use std::{collections::BTreeMap, hint::black_box, sync::Arc, time::Instant};
 
+use authrai_call::{ToolCall, visible::Visible};
 use authrai_core::{
     agent::{Agent, AgentStatus},
     id::{AgentId, Environment, OrgId, PolicyId, SigningKeyId, Tenant},
@@ -14,7 +15,7 @@ use authrai_core::{
     policy::{Policy, PolicyDecision},
 };
 use authrai_policy::{CallInput, CompiledPolicy, PolicyInput, PolicySet, RuleDraft, check};
-use authrai_token::{Claims, Prefix, Signer, call::ToolCall, visible::Visible};
+use authrai_token::{Claims, Prefix, Signer};
 use criterion::{Criterion, criterion_group, criterion_main};
 
 const RULES: usize = 10;

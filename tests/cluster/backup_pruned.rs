@@ -3,7 +3,7 @@
 use std::{fs, path::Path};
 
 use authrai_core::audit::tree;
-use authrai_token::tlog::{Checkpoint, Receipt, VerifierKey};
+use authrai_tlog::{Checkpoint, Receipt, VerifierKey};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use serde_json::{Value, json};
 

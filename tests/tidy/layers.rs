@@ -24,7 +24,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("cluster/src", &["base", "lease", "store", "peer", "node", "*"]),
     (CORE, &["codec limits rfc3339 short_text", "*", "snapshot verify"]),
     ("crates/node/src", &["limits", "config machine", "*", "actors", "requests"]),
-    ("crates/token/src", &["json signature", "*"]),
+    ("crates/token/src", &["signature", "*"]),
 ];
 
 /// The core has a folder per noun. `State` holds every noun's records, and every noun's commands

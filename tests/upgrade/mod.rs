@@ -8,7 +8,7 @@ mod script;
 use std::{collections::BTreeMap, fs, path::Path};
 
 use authrai_core::Permission;
-use authrai_token::tlog::Checkpoint;
+use authrai_tlog::Checkpoint;
 use reqwest::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};

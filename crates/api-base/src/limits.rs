@@ -2,8 +2,8 @@
 //!
 //! Each name includes its unit.
 
+use authrai_json::Limits;
 use authrai_sys::fair::capacities;
-use authrai_token::json::Limits;
 
 const MIB: usize = 1024 * 1024;
 

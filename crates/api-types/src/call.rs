@@ -10,6 +10,7 @@ use authrai_api_base::{
     limits::{ATTEMPT_ID_MAX_CHARS, ATTEMPT_ID_MIN_CHARS},
     problem::denial::{evaluation_error_message, throttle_message, unevaluated_throttle_message},
 };
+use authrai_call::ToolCall;
 use authrai_core::{
     Hash, Millis, State,
     approval::{Approval, ApprovalStatus},
@@ -20,7 +21,6 @@ use authrai_core::{
     reply::Throttled,
     verify::VerifyRequest,
 };
-use authrai_token::call::ToolCall;
 use serde::Serialize;
 use serde_json::value::RawValue;
 use sha2::{Digest, Sha256};

@@ -11,7 +11,6 @@ use std::{
 use authrai_client::{ErrorKind, Options, Transport};
 use authrai_net::outbound::{FetchError, TransportError, fault};
 use authrai_sys::{untrusted, variables};
-use authrai_token::json;
 use hyper_util::client::proxy::matcher::Matcher;
 use reqwest::{Certificate, Client, ClientBuilder, Response, redirect::Policy};
 use serde_json::Value;
@@ -224,7 +223,7 @@ pub async fn json_of(url: &str, response: Response) -> Result<Value, Failure> {
             return Ok(document);
         }
         Err(error) if status.is_success() => {
-            FetchError::of_body(&headers, json::why_not_json(&body, &error))
+            FetchError::of_body(&headers, authrai_json::why_not_json(&body, &error))
         }
         _ => FetchError::of_status(status, &headers),
     };

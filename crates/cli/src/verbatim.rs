@@ -3,7 +3,8 @@
 //! Parsing the call into a `Value` would sort its members and round its numbers. Instead, its text
 //! is stored in a placeholder object, which [`expanded`] replaces with the original JSON.
 
-use authrai_token::{arguments::ORDER_ID_PREFIX, verbatim::Verbatim};
+use authrai_call::arguments::ORDER_ID_PREFIX;
+use authrai_json::verbatim::Verbatim;
 use serde_json::{Value, json};
 
 /// The field that holds a call.

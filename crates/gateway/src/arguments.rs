@@ -1,7 +1,7 @@
 //! A call's arguments, in the form sent to a node for a decision.
 
+use authrai_call::arguments;
 use authrai_client::Call;
-use authrai_token::{arguments, json};
 use serde_json::{Value, value::RawValue};
 
 use crate::{limits, rejection::Rejection};
@@ -60,7 +60,7 @@ fn invalid(error: &dyn std::error::Error) -> Rejection {
 /// Parses a caller's JSON strictly. Parsing sorts object members and can round numbers, so the
 /// result must not be forwarded in place of the original text.
 pub fn parse_json(text: &str) -> Result<Value, Rejection> {
-    json::parse(text.as_bytes(), limits::BODY_JSON)
+    authrai_json::parse(text.as_bytes(), limits::BODY_JSON)
         .map_err(|why| Rejection::bad_request(format!("The body is invalid: {why}.")))
 }
 
@@ -69,7 +69,7 @@ pub fn as_text(body: &[u8]) -> Result<&str, Rejection> {
     str::from_utf8(body).map_err(|error| {
         Rejection::bad_request(format!(
             "The body is invalid: {}.",
-            json::why_not_json(body, &error)
+            authrai_json::why_not_json(body, &error)
         ))
     })
 }

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
+use authrai_call::check_tool_name;
 use authrai_client::{Call, Caller, Decision, HeldCall, with_traceparent};
 use authrai_sys::fair::{FairQueue, Permit, Slot};
-use authrai_token::{call::check_tool_name, json};
 use axum::{
     body::Body,
     http::{HeaderMap, StatusCode},
@@ -124,7 +124,7 @@ impl Exchange {
     /// Charges the caller for the memory needed to parse `bytes`.
     pub fn charge_parsing(&mut self, bytes: &[u8]) -> Result<(), Rejection> {
         self.is_long |= bytes.len() > limits::SHORT_BODY_MAX_BYTES;
-        let values = json::values_at_most(bytes).min(limits::BODY_JSON.values);
+        let values = authrai_json::values_at_most(bytes).min(limits::BODY_JSON.values);
         self.charge(values * limits::VALUE_BYTES)
     }
 

@@ -3,7 +3,8 @@
 
 use std::sync::LazyLock;
 
-use authrai_token::{call::ToolCall, verbatim::Verbatim};
+use authrai_call::ToolCall;
+use authrai_json::verbatim::Verbatim;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
 use percent_encoding::percent_decode_str;
 use serde_json::{Map, json};

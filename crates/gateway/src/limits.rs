@@ -2,7 +2,7 @@
 
 use std::{num::NonZeroU32, time::Duration};
 
-use authrai_token::json::Limits;
+use authrai_json::Limits;
 use governor::Quota;
 
 /// The default for `max_body_bytes`.

@@ -5,9 +5,9 @@ use std::{
     time::Instant,
 };
 
+use authrai_call::check_tool_name;
 use authrai_client::Caller;
 use authrai_sys::log_limit::log_limited;
-use authrai_token::call::check_tool_name;
 use axum::response::Response;
 use tracing::Span;
 

@@ -2,7 +2,7 @@
 //!
 //! Each name includes its unit.
 
-use authrai_token::json::Limits;
+use authrai_json::Limits;
 
 /// How long a closing listener keeps accepting pending connections while the OS drops new ones.
 pub const LISTENER_CLOSE_MS: u64 = 20;

@@ -4,7 +4,7 @@ use authrai_core::{
     call::Call,
     protected_resource::{PATH_SEPARATOR, Tool, argument_at},
 };
-use authrai_token::verbatim::Verbatim;
+use authrai_json::verbatim::Verbatim;
 use serde_json::Value;
 
 /// The declared defaults of the arguments that a call omits, by path. `items[].count` means that

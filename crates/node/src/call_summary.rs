@@ -9,8 +9,9 @@ use authrai_core::{
     call::Call,
     protected_resource::{PATH_SEPARATOR, ProtectedResource, TemplatePart, Tool, argument_at},
 };
+use authrai_json::verbatim::Verbatim;
 use authrai_sys::untrusted::{escaped, line, quoted, word};
-use authrai_token::{target::normalized, verbatim::Verbatim};
+use authrai_token::target::normalized;
 use serde::de::IgnoredAny;
 
 use crate::{

@@ -5,6 +5,7 @@
 
 mod schedule;
 
+use authrai_call::is_tool_char;
 use authrai_core::{
     Version,
     id::ResourceId,
@@ -13,7 +14,7 @@ use authrai_core::{
         Allow, Approvers, CheckedRules, Effect, Per, Period, RequireApproval, Rule, Throttle,
     },
 };
-use authrai_token::{call::is_tool_char, scope};
+use authrai_token::scope;
 
 use super::{
     Condition, Stage, calendar::is_unknown_zone, condition, selector_cost::selector_steps,

@@ -5,11 +5,11 @@ use std::{
     sync::{Arc, LazyLock},
 };
 
+use authrai_call::{arguments::Arguments, visible::Visible};
 use authrai_core::{
     agent::{Agent, AgentStatus},
     id::{AgentId, OrgId, Tenant},
 };
-use authrai_token::{arguments::Arguments, visible::Visible};
 use serde_json::Value;
 
 use super::{CallInput, PolicyInput, RequestOrigin};

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
+use authrai_call::visible::Visible;
 use authrai_core::{
     agent::Agent,
     person::PersonFacts,
     protected_resource::{ProtectedResource, Tool},
     token::{ClientAuth, GrantType, Parties, RequestRef},
 };
-use authrai_token::visible::Visible;
 
 /// How a token request arrived, and on whose behalf. Inapplicable strings are empty.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -2,7 +2,7 @@
 //!
 //! Each name includes its unit.
 
-use authrai_token::json::Limits;
+use authrai_json::Limits;
 
 /// Maximum parameters in a form or query string.
 pub const PARAMETERS_MAX: usize = 256;

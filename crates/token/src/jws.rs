@@ -5,16 +5,16 @@
 //! [`Jws::is_signed_by`].
 
 use authrai_codec::Sha256;
+use authrai_json::JSON_INTEGER_MAX;
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use ed25519_dalek::{Signature, VerifyingKey};
 use ring::signature::{self, RsaPublicKeyComponents, UnparsedPublicKey};
 use serde_json::{Map, Value};
 
 use super::key::{Algorithm, Point, PublicKey, RSA_BYTES, RsaKey};
-use crate::json::{self, JSON_INTEGER_MAX};
 
 /// Limits on the header and the claims of an assertion or trusted issuer token.
-const FOREIGN_PART: json::Limits = json::Limits { values: 1_024, depth: 16 };
+const FOREIGN_PART: authrai_json::Limits = authrai_json::Limits { values: 1_024, depth: 16 };
 
 /// Why a string is not a token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -67,7 +67,7 @@ impl<'a> Jws<'a> {
     }
 
     /// Parses a JWT whose header and claims are each within `limits`.
-    pub(super) fn parse(compact: &'a str, limits: json::Limits) -> Result<Self, Malformed> {
+    pub(super) fn parse(compact: &'a str, limits: authrai_json::Limits) -> Result<Self, Malformed> {
         let (signed, signature) = compact.rsplit_once('.').ok_or(Malformed::Parts)?;
         let (header, claims) = signed.split_once('.').ok_or(Malformed::Parts)?;
         if claims.contains('.') {
@@ -227,8 +227,8 @@ fn decode(part: &str, name: &'static str) -> Result<Vec<u8>, Malformed> {
     URL_SAFE_NO_PAD.decode(part).map_err(|_| Malformed::Base64(name))
 }
 
-fn parse_object(text: &[u8], limits: json::Limits) -> Option<Map<String, Value>> {
-    match json::parse(text, limits) {
+fn parse_object(text: &[u8], limits: authrai_json::Limits) -> Option<Map<String, Value>> {
+    match authrai_json::parse(text, limits) {
         Ok(Value::Object(members)) => Some(members),
         _ => None,
     }

@@ -1,17 +1,13 @@
-//! Formats shared with other programs: claims, compact JWS, signatures, JWKs, scopes and targets,
-//! plus strict JSON ([`json`]), signed requests ([`signature`]) and transparency log proofs
-//! ([`tlog`]).
+//! The token format: claims, compact JWS, JWKs, scopes and targets, and the signed requests with
+//! which an agent asks for a token ([`signature`]).
 //!
 //! Once the `rai_live_` or `rai_test_` prefix is stripped, any JWT library can read a token (RFC
 //! 7519, RFC 8037, RFC 9068), unless it is an [`OpaqueToken`]. This crate is stateless so that SDKs
 //! can reuse it.
 
-pub mod arguments;
-pub mod call;
 mod claims;
 #[cfg(any(test, feature = "testing"))]
 pub mod fixtures;
-pub mod json;
 mod jwk;
 mod jws;
 mod key;
@@ -21,9 +17,6 @@ pub mod scope;
 mod sign;
 pub mod signature;
 pub mod target;
-pub mod tlog;
-pub mod verbatim;
-pub mod visible;
 
 pub use claims::{Actor, Claims, ContextClaims, Entropy, PersonClaims, SubjectId};
 pub use jwk::{JWK_ID_MAX_BYTES, KeySet, SkippedKey, check_public, strong_ed25519};

@@ -87,7 +87,8 @@ fn signing_input(signed: &str, entropy: &Entropy) -> Vec<u8> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Jws, Signer, fixtures, json::Limits, parse, peek_id};
+    use crate::{Jws, Signer, fixtures, parse, peek_id};
+    use authrai_json::Limits;
 
     const ID: &str = "tok_01jzzzzzzzzzzzzzzzzzzzzzz2";
     const KID: &str = "sig_01jzzzzzzzzzzzzzzzzzzzzzz4";

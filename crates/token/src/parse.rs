@@ -11,13 +11,12 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::{Algorithm, Claims, Jws, Malformed, Prefix, PublicKey, TOKEN_MAX_BYTES, TYP};
-use crate::json;
 
 /// Maximum `kid` length.
 const KID_MAX_BYTES: usize = 64;
 /// JSON limits for the header and the claims. The claims nest one level deeper for each token in a
 /// delegation chain.
-const PART: json::Limits = json::Limits { values: 512, depth: 16 };
+const PART: authrai_json::Limits = authrai_json::Limits { values: 512, depth: 16 };
 
 /// The parts of a token. Untrusted until the signature is checked.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -10,12 +10,13 @@ use authrai_api_types::{
     configuration::test_case::{Outcome, TestPerson, TestRequest, TestSource},
     limits::TEST_TIME_DEFAULT_MS,
 };
+use authrai_call::ToolCall;
 use authrai_core::{
     Millis, Seconds, State, id::AgentId, protected_resource::ProtectedResource, token::ANY_TARGET,
 };
 use authrai_node::actors::Sandbox;
 use authrai_sys::{spelling::nearest, untrusted::quoted};
-use authrai_token::{call::ToolCall, scope};
+use authrai_token::scope;
 use serde_json::{Value, json};
 
 use super::agents::Agents;

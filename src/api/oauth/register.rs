@@ -11,7 +11,6 @@ use authrai_api_base::{
 };
 use authrai_core::limits::{CLIENT_ID_MAX_BYTES, REDIRECT_URIS_MAX};
 use authrai_protocol::oauth::clients::{AllowedClients, Registration, RegistrationError};
-use authrai_token::json;
 use axum::{
     extract::{Request, State},
     http::StatusCode,
@@ -77,7 +76,7 @@ fn read_metadata(body: &[u8]) -> ApiResult<Value> {
         return Err(invalid_metadata(format!("The body exceeds {REGISTRATION_MAX_BYTES} bytes.")));
     }
 
-    match json::parse(body, REGISTRATION_JSON) {
+    match authrai_json::parse(body, REGISTRATION_JSON) {
         Ok(metadata) if metadata.is_object() => Ok(metadata),
         Ok(_) => Err(invalid_metadata("The body must be a JSON object with redirect_uris.".into())),
         Err(error) => Err(invalid_metadata(format!("The body is not valid JSON: {error}."))),

@@ -7,7 +7,6 @@ use authrai_api_base::{
     request::client::{Client, RateLimitKey},
 };
 use authrai_protocol::oauth::Form;
-use authrai_token::json;
 use axum::http::{Extensions, HeaderMap, header, request::Parts};
 
 use super::{error::invalid_request, server::Server};
@@ -173,6 +172,6 @@ fn why_not_form(body: &[u8]) -> Option<&'static str> {
         [] => None,
         [b'{', ..] => Some("it is JSON"),
         [b'-', b'-', ..] => Some("it is multipart/form-data"),
-        _ => json::other_format(body),
+        _ => authrai_json::other_format(body),
     }
 }

@@ -29,7 +29,6 @@ use authrai_protocol::{
     scim::{self, Selection, User},
 };
 use authrai_sys::secrets::{KeyKind, Secret};
-use authrai_token::json;
 use axum::{
     body::Body,
     http::{header::AUTHORIZATION, request::Parts},
@@ -180,7 +179,7 @@ impl Provider {
         }
 
         let text = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes);
-        json::parse(text, SCIM_BODY_JSON).map_err(|error| {
+        authrai_json::parse(text, SCIM_BODY_JSON).map_err(|error| {
             Code::INVALID_JSON.problem(format!("The body is not valid JSON: {error}."))
         })
     }

@@ -2,7 +2,6 @@
 
 use authrai_core::{Millis, limits::GRANT_TTL_MAX_S, upstream::AuthMethod};
 use authrai_net::limits::FETCHED_JSON;
-use authrai_token::json;
 use reqwest::StatusCode;
 use serde_json::Value;
 use url::form_urlencoded;
@@ -61,7 +60,7 @@ impl UpstreamResponse {
     /// Parses JSON or, failing that, a form. Servers often declare the wrong content type.
     pub(super) fn parse(status: StatusCode, body: &[u8]) -> Self {
         let body = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body).trim_ascii();
-        let fields: Value = json::parse(body, FETCHED_JSON).unwrap_or_else(|_| {
+        let fields: Value = authrai_json::parse(body, FETCHED_JSON).unwrap_or_else(|_| {
             form_urlencoded::parse(body).into_owned().take(FETCHED_JSON.values).collect()
         });
         Self { status, fields }

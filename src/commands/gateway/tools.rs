@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, fmt::Write, path::PathBuf};
 
+use authrai_call::check_tool_name;
 use authrai_cli::{
     Exit, Failure,
     output::{self, print},
@@ -11,7 +12,7 @@ use authrai_gateway::{
     mcp::{Definition, Offer, escape_invisible, proposed_scope, scalar, title_of},
 };
 use authrai_sys::untrusted;
-use authrai_token::{call::check_tool_name, scope};
+use authrai_token::scope;
 use clap::{ArgMatches, Args, Command, FromArgMatches};
 use serde_json::Value;
 

@@ -2,7 +2,7 @@
 //! implementations in `reference_verifiers`.
 
 use authrai_core::audit::tree;
-use authrai_token::tlog::{Checkpoint, Receipt, VerifierKey};
+use authrai_tlog::{Checkpoint, Receipt, VerifierKey};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use serde_json::{Value, json};
 

@@ -1,7 +1,7 @@
 //! How queries, exports, streams and webhooks behave on a pruned audit log, and the checkpoints
 //! that webhooks receive.
 
-use authrai_token::tlog::{Checkpoint, VerifierKey};
+use authrai_tlog::{Checkpoint, VerifierKey};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use reqwest::Method;
 use serde_json::{Value, json};

@@ -10,7 +10,7 @@ use authrai_core::{
     Hash,
     audit::{Head, chain, tree},
 };
-use authrai_token::tlog::{Checkpoint, Receipt, VerifierKey};
+use authrai_tlog::{Checkpoint, Receipt, VerifierKey};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use ed25519_dalek::SigningKey;
 use proptest::{

@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path};
 
-use authrai_token::tlog::{Checkpoint, Receipt};
+use authrai_tlog::{Checkpoint, Receipt};
 use ed25519_dalek::SigningKey;
 use serde_json::Value;
 

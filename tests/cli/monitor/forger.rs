@@ -15,7 +15,7 @@ use authrai_core::{
 };
 use authrai_node::{audit::Export, machine::AuthMachine};
 use authrai_sys::secrets::KeyFile;
-use authrai_token::tlog::{Checkpoint, Receipt, VerifierKey};
+use authrai_tlog::{Checkpoint, Receipt, VerifierKey};
 use axum::{
     body::Body,
     extract::Query,

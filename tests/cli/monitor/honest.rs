@@ -5,7 +5,7 @@ use std::{fs, process::Stdio};
 
 use authrai_audit::{archive::Archive, offline::archived::ArchivedChain};
 use authrai_core::{Head, audit::tree};
-use authrai_token::tlog::Checkpoint;
+use authrai_tlog::Checkpoint;
 use serde_json::{Value, json};
 
 use super::{Tenant, UNREACHABLE};

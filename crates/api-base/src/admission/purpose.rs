@@ -5,7 +5,6 @@
 //! route therefore declares its own [`Urgency`], and a test checks that it agrees with the table.
 
 use authrai_core::limits;
-use authrai_token::json;
 use axum::{
     body::{Body, HttpBody},
     extract::Request,
@@ -162,6 +161,6 @@ async fn read_body(request: Request, is_urgent: fn(&Value) -> bool) -> (bool, Re
         }
     }
 
-    let value = json::parse(&buffer, crate::limits::SHORT_BODY_JSON);
+    let value = authrai_json::parse(&buffer, crate::limits::SHORT_BODY_JSON);
     (value.is_ok_and(|value| is_urgent(&value)), Request::from_parts(parts, Body::from(buffer)))
 }

@@ -6,9 +6,9 @@
 
 use std::time::Duration;
 
+use authrai_json::{JsonError, Limits};
 use authrai_net::outbound::fault;
 use authrai_sys::log_limit::log_limited;
-use authrai_token::json::{self, JsonError, Limits};
 use axum::{
     body::{Body, HttpBody},
     extract::{FromRequest, Request},
@@ -144,7 +144,7 @@ pub async fn read<T: FromFields>(
 
 fn is_slow_to_parse(bytes: &[u8]) -> bool {
     bytes.len() > limits::SHORT_BODY_MAX_BYTES
-        || json::values_at_most(bytes) > limits::SHORT_BODY_JSON.values
+        || authrai_json::values_at_most(bytes) > limits::SHORT_BODY_JSON.values
 }
 
 /// Parses a JSON object on the current thread.
@@ -158,9 +158,9 @@ pub fn from_slice<T: FromFields>(bytes: &[u8], json_limits: Limits) -> Result<T,
 }
 
 fn parse(bytes: &[u8], json_limits: Limits) -> Result<Value, Problem> {
-    json::parse(bytes, json_limits).map_err(|error| match error {
+    authrai_json::parse(bytes, json_limits).map_err(|error| match error {
         JsonError::Malformed(error) => {
-            let member = json::member_with_error(bytes, json_limits);
+            let member = authrai_json::member_with_error(bytes, json_limits);
             let location = member.map(|name| format!(" in {}", fields::shortened(&name)));
             Code::INVALID_JSON.problem(format!(
                 "The body is not valid JSON{}: {error}. Send one JSON object in UTF-8.",
@@ -174,7 +174,7 @@ fn parse(bytes: &[u8], json_limits: Limits) -> Result<Value, Problem> {
             let message = format!(
                 "has too many values: this route accepts at most {}, and each object counts as {}",
                 json_limits.values,
-                json::OBJECT_VALUES
+                authrai_json::OBJECT_VALUES
             );
             invalid_at(&member, message)
         }

@@ -4,8 +4,8 @@
 //! matches its schema fits the derived limits, except on unauthenticated routes, which have a lower
 //! cap.
 
+use authrai_json::{Limits, OBJECT_VALUES};
 use authrai_node::limits::{BODY_MAX_BYTES, CONFIGURATION_MAX_BYTES};
-use authrai_token::json::{Limits, OBJECT_VALUES};
 use axum::http::Extensions;
 use serde_json::Value;
 

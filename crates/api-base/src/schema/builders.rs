@@ -33,7 +33,7 @@ pub fn any_object() -> ObjectBuilder {
 }
 
 pub fn tool_name() -> ObjectBuilder {
-    matching("^[A-Za-z0-9_./-]+$", authrai_token::call::TOOL_MAX_BYTES, "refund")
+    matching("^[A-Za-z0-9_./-]+$", authrai_call::TOOL_MAX_BYTES, "refund")
 }
 
 pub fn map(key: ObjectBuilder, value: impl Into<Schema>) -> ObjectBuilder {

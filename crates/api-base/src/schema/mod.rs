@@ -18,7 +18,6 @@ use authrai_node::{
     },
     host,
 };
-use authrai_token::call;
 use serde::Serialize;
 use serde_json::{Value, json, value::RawValue};
 use utoipa::{
@@ -277,7 +276,7 @@ schemas! {
     /// significant digits, and a rule that reads a number beyond 2^53 - 1 cannot be evaluated.
     Arguments(Box<RawValue>) = any_object().examples([json!({"order": 8, "cents": 4900})]);
     /// Identifies one of several calls with equal arguments.
-    CallId = text(call::CALL_ID_MAX_BYTES, "toolu_01A09q90qw90lq917835lq9").min_length(Some(1));
+    CallId = text(authrai_call::CALL_ID_MAX_BYTES, "toolu_01A09q90qw90lq917835lq9").min_length(Some(1));
     Allowed = words(["allowed"]);
     /// What became of a call.
     ActivityDecision(Word) = words(Decision::ALL.map(Decision::as_str));

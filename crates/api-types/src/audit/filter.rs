@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 
 use authrai_api_base::objects::is_id;
+use authrai_call::check_tool_name;
 use authrai_core::limits::REQUEST_ID_MAX_BYTES;
 use authrai_sys::spelling::{nearest, nearest_in_parts};
-use authrai_token::{call::check_tool_name, scope};
+use authrai_token::scope;
 
 use crate::schema::HISTORY_PREFIXES;
 

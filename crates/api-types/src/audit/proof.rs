@@ -6,7 +6,7 @@ use authrai_api_base::{
 };
 use authrai_audit::limits::SEQ_MAX;
 use authrai_core::{Hash, audit, rfc3339};
-use authrai_token::tlog::VerifierKey;
+use authrai_tlog::VerifierKey;
 use base64::{Engine, engine::general_purpose::STANDARD};
 use serde::Serialize;
 use utoipa::{IntoParams, ToSchema};

@@ -11,6 +11,7 @@ use authrai_api_base::{
     },
     problem::{ApiResult, Problem, denial, unknown_resource},
 };
+use authrai_call::ToolCall;
 use authrai_core::{
     Millis, Role, State,
     agent::Agent,
@@ -27,7 +28,7 @@ use authrai_core::{
 use authrai_node::{actors::Explained, limits};
 use authrai_policy::{Matched, RequestSource};
 use authrai_protocol::oauth::resource_key;
-use authrai_token::{call::ToolCall, scope};
+use authrai_token::scope;
 use serde::Serialize;
 use serde_json::Value;
 use utoipa::ToSchema;

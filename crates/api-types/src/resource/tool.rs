@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use authrai_api_base::extract::{Checked, fields::object, request_body, rules};
+use authrai_call::check_tool_name;
 use authrai_core::{
     limits,
     protected_resource::{self, Signature, Unit},
 };
-use authrai_token::call::check_tool_name;
 use serde::{Serialize, Serializer};
 use serde_json::Value;
 

@@ -4,11 +4,12 @@ use authrai_api_base::{
     extract::{request_body, rules},
     limits::{ATTEMPT_ID_MAX_CHARS, ATTEMPT_ID_MIN_CHARS},
 };
+use authrai_call::ToolCall;
 use authrai_core::{
     Hash,
     id::{Environment, OrgId},
 };
-use authrai_token::{call::ToolCall, target::normalized};
+use authrai_token::target::normalized;
 use sha2::{Digest, Sha256};
 
 use super::{

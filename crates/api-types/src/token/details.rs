@@ -4,16 +4,14 @@ use authrai_api_base::{
     extract::{Checked, fields::FieldErrors},
     problem::{ApiResult, Code, Problem, denial::hidden_tool, unknown_resource},
 };
+use authrai_call::{CallError, ToolCall};
 use authrai_core::{
     State,
     call::Call,
     token::{Rejected, RequestRef, TokenRequest},
 };
+use authrai_json::Limits;
 use authrai_protocol::limits::DETAILS_JSON;
-use authrai_token::{
-    call::{CallError, ToolCall},
-    json::{self, Limits},
-};
 use serde_json::{Value, json, value::RawValue};
 
 use crate::schema;
@@ -24,7 +22,7 @@ pub const FIELD: &str = "authorization_details";
 /// Validates `authorization_details`. All routes apply the same limits, so details that were
 /// accepted when a token was issued are also accepted when it is consumed.
 pub fn read(value: Value, text: &str) -> Checked<ToolCall> {
-    if !json::fits(&value, DETAILS_JSON) {
+    if !authrai_json::fits(&value, DETAILS_JSON) {
         let Limits { values, depth } = DETAILS_JSON;
         let rule = format!("must have at most {values} JSON values and {depth} levels");
         return Err(FieldErrors(vec![(String::new(), rule)]));
@@ -41,7 +39,7 @@ pub fn read(value: Value, text: &str) -> Checked<ToolCall> {
 ///
 /// Describes the first error.
 pub fn of_parameter(text: &str) -> ApiResult<ToolCall> {
-    json::parse(text.as_bytes(), DETAILS_JSON).map_err(|error| {
+    authrai_json::parse(text.as_bytes(), DETAILS_JSON).map_err(|error| {
         Problem::invalid_field(FIELD, format!("is not acceptable as JSON: {error}"))
     })?;
     ToolCall::from_details(text).map_err(|CallError { field, message }| {
@@ -113,7 +111,7 @@ mod tests {
 
     #[test]
     fn the_field_and_the_parameter_accept_the_same_details() {
-        let own = 2 + 2 * json::OBJECT_VALUES + 1;
+        let own = 2 + 2 * authrai_json::OBJECT_VALUES + 1;
         for (items, fits) in [(DETAILS_JSON.values - own, true), (DETAILS_JSON.values, false)] {
             let details = json!([{"type": "a", "arguments": {"items": vec![0; items]}}]);
             let text = details.to_string();

@@ -9,6 +9,7 @@ pub mod verification;
 use std::{borrow::Cow, sync::Arc};
 
 use authrai_api_base::extract::{Checked, FromQuery, Parameters, request_body, rules};
+use authrai_call::ToolCall;
 use authrai_core::{
     State,
     call::Call,
@@ -20,7 +21,7 @@ use authrai_core::{
     },
 };
 use authrai_node::actors::SignedToken;
-use authrai_token::{Actor, call::ToolCall, scope};
+use authrai_token::{Actor, scope};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use utoipa::{IntoParams, ToSchema};

@@ -5,14 +5,13 @@ use authrai_api_base::{
     freshness::verdicts::VerifyParams,
     limits,
 };
+use authrai_call::ToolCall;
 use authrai_core::{
     id::{Environment, OrgId},
     verify::VerifyRequest,
 };
 use serde_json::Value;
 use utoipa::ToSchema;
-
-use authrai_token::call::ToolCall;
 
 use super::{details, scopes, target_service};
 use crate::{AN_ORGANIZATION_ID, environment, schema};

@@ -8,7 +8,7 @@ use authrai_core::{
     Hash,
     audit::{Head, chain, tree},
 };
-use authrai_token::tlog::{Checkpoint, Receipt, VerifierKey};
+use authrai_tlog::{Checkpoint, Receipt, VerifierKey};
 use serde::Deserialize;
 
 use super::ArchiveError;

@@ -1,7 +1,7 @@
 //! Tests objects in a real directory: all tampering is detected, and nothing is overwritten.
 
 use authrai_core::audit::{Head, chain, tree};
-use authrai_token::tlog::{Checkpoint, Receipt, VerifierKey};
+use authrai_tlog::{Checkpoint, Receipt, VerifierKey};
 use ed25519_dalek::SigningKey;
 
 use super::*;

@@ -11,7 +11,7 @@ use authrai_core::{
     Hash, Head,
     audit::tree::{self, Subtree},
 };
-use authrai_token::tlog::{Checkpoint, Receipt, VerifierKey};
+use authrai_tlog::{Checkpoint, Receipt, VerifierKey};
 
 use crate::archive::{Archive, ArchiveError, Checked, ObjectName};
 

@@ -3,7 +3,7 @@
 //! Memory use is logarithmic in the chain length.
 
 use authrai_core::{Hash, Head, audit::chain};
-use authrai_token::tlog::Checkpoint;
+use authrai_tlog::Checkpoint;
 
 use super::{BadRow, ExportError, RowError, VerifiedExport};
 

@@ -2,7 +2,7 @@
 
 use std::{cell::Cell, fmt, io, rc::Rc};
 
-use authrai_token::json::Strict;
+use authrai_json::Strict;
 use serde::{
     Deserializer as _,
     de::{Error as _, SeqAccess, Visitor},

@@ -7,10 +7,8 @@ use authrai_core::{
     Head,
     audit::{chain, tree},
 };
-use authrai_token::{
-    json::Strict,
-    tlog::{self, Checkpoint, Receipt, VerifierKey},
-};
+use authrai_json::Strict;
+use authrai_tlog::{Checkpoint, Receipt, VerifierKey};
 
 use super::{hash_from_hex, json::Event};
 use crate::record::Entry;
@@ -20,7 +18,7 @@ use crate::record::Entry;
 pub enum ReceiptError {
     /// The checkpoint is not signed by a trusted key.
     #[error("its checkpoint was rejected: {0}")]
-    Checkpoint(#[from] tlog::Error),
+    Checkpoint(#[from] authrai_tlog::Error),
     /// The checkpoint is for a different origin.
     #[error("it belongs to another audit log, {0}")]
     OtherOrigin(String),

@@ -3,7 +3,7 @@
 use std::io::Cursor;
 
 use authrai_core::Hash;
-use authrai_token::tlog::Checkpoint;
+use authrai_tlog::Checkpoint;
 use proptest::prelude::*;
 use serde_json::Value;
 

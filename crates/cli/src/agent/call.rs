@@ -4,7 +4,6 @@ use authrai_client::{Request, Transport};
 use authrai_core::id::Environment;
 use authrai_protocol::limits::DETAILS_JSON;
 use authrai_sys::{secrets, untrusted};
-use authrai_token::json;
 use clap::{Arg, ArgMatches, Command};
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -134,7 +133,7 @@ fn parse_arguments(given: &str) -> Result<Value, Failure> {
         None => given.into(),
     };
 
-    json::parse(&bytes, DETAILS_JSON).map_err(|why| {
+    authrai_json::parse(&bytes, DETAILS_JSON).map_err(|why| {
         Failure::new(Exit::Usage, format!("--arguments is not valid JSON: {why}"))
     })?;
     Ok(verbatim::wrap(&String::from_utf8_lossy(&bytes)))

@@ -14,7 +14,6 @@ use std::time::Duration;
 use authrai_client::{Agent, Identity, Request, Transport};
 use authrai_protocol::limits::DETAILS_JSON;
 use authrai_sys::untrusted::word;
-use authrai_token::json;
 use clap::{ArgMatches, Command};
 use serde_json::{Value, json};
 
@@ -189,7 +188,7 @@ async fn request_token(
         request = request.may_act(helper);
     }
     if let Some(details) = text(flags, "authorization-details") {
-        json::parse(details.as_bytes(), DETAILS_JSON).map_err(|why| {
+        authrai_json::parse(details.as_bytes(), DETAILS_JSON).map_err(|why| {
             Failure::new(Exit::Usage, format!("--authorization-details is not valid JSON: {why}"))
         })?;
         request = request.details_text(details);

@@ -3,7 +3,7 @@
 use std::{fs::File, path::Path, slice};
 
 use authrai_audit::Format;
-use authrai_token::tlog::Checkpoint;
+use authrai_tlog::Checkpoint;
 use base64::{Engine, engine::general_purpose::STANDARD};
 use clap::ArgMatches;
 use reqwest::Response;

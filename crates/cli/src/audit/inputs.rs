@@ -8,7 +8,7 @@ use authrai_audit::{
     offline::archived::ArchivedChainError,
 };
 use authrai_sys::untrusted;
-use authrai_token::tlog::{self, RECEIPT_MAX_BYTES, Receipt, VerifierKey};
+use authrai_tlog::{RECEIPT_MAX_BYTES, Receipt, VerifierKey};
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use url::Url;
 
@@ -35,7 +35,7 @@ impl Keys {
     }
 
     /// Parses one verifier key per line.
-    pub fn parse(text: &str) -> Result<Self, tlog::Error> {
+    pub fn parse(text: &str) -> Result<Self, authrai_tlog::Error> {
         text.trim().split('\n').map(|line| line.trim().parse()).collect::<Result<_, _>>().map(Self)
     }
 }

@@ -2,7 +2,7 @@
 //! serves them, or build them from the archive.
 
 use authrai_audit::offline::archived::{ArchivedChain, ArchivedChainError};
-use authrai_token::tlog::Checkpoint;
+use authrai_tlog::Checkpoint;
 use base64::{Engine, engine::general_purpose::STANDARD};
 use clap::{ArgMatches, Args};
 use serde_json::json;

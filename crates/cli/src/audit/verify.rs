@@ -16,7 +16,7 @@ use authrai_audit::{
 };
 use authrai_core::{Hash, Head};
 use authrai_sys::untrusted;
-use authrai_token::tlog::{Checkpoint, Receipt, VerifierKey};
+use authrai_tlog::{Checkpoint, Receipt, VerifierKey};
 use clap::Args;
 
 use super::inputs::{Keys, formats, open_archive, read_note, read_receipt, read_short, rejected};

@@ -145,7 +145,7 @@ fn restore_records_the_tree_it_extends_and_restarts_archiving() {
     let data = data_of(&events.iter().find(|it| it.chain == CHAIN).expect("an event").fact);
     assert_eq!(data["origin"], format!("{}/{}/live", "09".repeat(16), org(1)));
     assert_eq!(data["size"], before.chain_end(CHAIN));
-    let root = data["root"].as_str().and_then(authrai_token::tlog::hash_from_base64);
+    let root = data["root"].as_str().and_then(authrai_tlog::hash_from_base64);
     assert_eq!(root, Some(before.chain(CHAIN).head.root()));
     world.run(&restore).expect("accepted");
     assert_eq!((world.state.chain(CHAIN).archived, &world.state.log_keys), (2, &before.log_keys));

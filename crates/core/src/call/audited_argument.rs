@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use authrai_token::arguments::{canonical_number, folds_to};
+use authrai_call::arguments::{canonical_number, folds_to};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, value::RawValue};
 

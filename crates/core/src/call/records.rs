@@ -2,11 +2,8 @@
 
 use std::sync::Arc;
 
+use authrai_call::{CALL_ID_MAX_BYTES, ToolCall, check_tool_name, visible::Visible};
 use authrai_codec::Sha256;
-use authrai_token::{
-    call::{CALL_ID_MAX_BYTES, ToolCall, check_tool_name},
-    visible::Visible,
-};
 use serde::{Deserialize, Serialize};
 
 use super::AuditedArgument;

@@ -298,7 +298,7 @@ fn with_tool(tool: &'static str, call_id: Option<&'static str>) -> impl Fn(&mut 
     move |request| {
         let (arguments, call_id) =
             (json!({ "cents": 5, "iban": "private" }), call_id.map(Into::into));
-        let call = authrai_token::call::ToolCall::new(tool.into(), &arguments.to_string(), call_id);
+        let call = authrai_call::ToolCall::new(tool.into(), &arguments.to_string(), call_id);
         request.call = Arc::new(Call::new(call.expect("valid"), [0; 16]));
     }
 }

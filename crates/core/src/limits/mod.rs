@@ -7,9 +7,9 @@ mod policies;
 mod upstreams;
 
 // These limits are defined alongside their formats, which other programs also read.
+pub use authrai_json::JSON_INTEGER_MAX;
 pub use authrai_token::{
     JWK_ID_MAX_BYTES, RSA_BYTES, TOKEN_MAX_BYTES,
-    json::JSON_INTEGER_MAX,
     scope::SCOPE_MAX_BYTES,
     signature::{NONCE_MAX_BYTES, NONCE_MIN_BYTES, SIGNATURE_HEADER_MAX_BYTES},
 };

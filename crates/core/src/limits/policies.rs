@@ -1,6 +1,6 @@
 //! Limits on policies, and on checking and evaluating them.
 
-use authrai_token::json::JSON_INTEGER_MAX;
+use authrai_json::JSON_INTEGER_MAX;
 
 /// Maximum policies per environment.
 pub const POLICIES_PER_TENANT_MAX: usize = 1_000;

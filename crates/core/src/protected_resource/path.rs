@@ -1,7 +1,7 @@
 //! Argument paths such as `body.amount`, which are used in `units`, `summary` and
 //! `audit_arguments`.
 
-use authrai_token::verbatim::Verbatim;
+use authrai_json::verbatim::Verbatim;
 
 use super::{Signature, Type};
 use crate::limits;

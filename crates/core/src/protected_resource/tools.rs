@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use authrai_call::check_tool_name;
 use authrai_codec::Sha256;
-use authrai_token::{call::check_tool_name, scope};
+use authrai_token::scope;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 

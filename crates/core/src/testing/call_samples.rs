@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use authrai_token::call::ToolCall;
+use authrai_call::ToolCall;
 use serde_json::{Value, json};
 
 use super::{client_samples::res, people_samples::*, samples::*, world::*};

@@ -3,8 +3,8 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use authrai_call::visible::Visible;
 use authrai_codec::Sha256;
-use authrai_token::visible::Visible;
 
 use super::{
     ANY_TARGET, DelegationChain, Rejected, Request, RequestRef, TokenRecord, TokenRequest,

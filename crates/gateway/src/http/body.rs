@@ -1,6 +1,6 @@
 //! Parses and validates request bodies for each supported media type.
 
-use authrai_token::verbatim::compact;
+use authrai_json::verbatim::compact;
 use axum::http::{HeaderMap, header};
 use serde_json::{Value, json, value::RawValue};
 

@@ -5,7 +5,7 @@
 
 use std::collections::HashMap;
 
-use authrai_token::verbatim::Verbatim;
+use authrai_json::verbatim::Verbatim;
 use serde::Deserialize;
 use serde_json::{Value, json};
 

@@ -2,10 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use authrai_token::{
-    call::{check_tool_name, folded},
-    verbatim::Verbatim,
-};
+use authrai_call::{check_tool_name, folded};
+use authrai_json::verbatim::Verbatim;
 use axum::http::{HeaderMap, HeaderValue, Method, header};
 use serde::Deserialize;
 use serde_json::{Map, Value, json};

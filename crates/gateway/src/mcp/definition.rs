@@ -4,7 +4,7 @@
 
 use std::fmt;
 
-use authrai_token::verbatim::Verbatim;
+use authrai_json::verbatim::Verbatim;
 use serde::{
     Deserialize, Deserializer,
     de::{MapAccess, SeqAccess, Visitor},

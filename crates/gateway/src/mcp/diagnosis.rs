@@ -1,6 +1,6 @@
 //! Explains why a server did not list its tools: what it said, and the likely fix.
 
-use authrai_token::verbatim::Verbatim;
+use authrai_json::verbatim::Verbatim;
 use axum::http::StatusCode;
 
 /// JSON error members that are omitted from quotes, to leave room for the cause.

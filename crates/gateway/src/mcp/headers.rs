@@ -3,7 +3,7 @@
 //! Authorization is based on the body alone. The gateway rejects a request whose headers disagree
 //! with its body, and generates the headers for the upstream itself.
 
-use authrai_token::arguments::canonical_number;
+use authrai_call::arguments::canonical_number;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use serde_json::Value;

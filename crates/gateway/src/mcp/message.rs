@@ -4,7 +4,7 @@
 //! `inputResponses` carries input past the rules. Unknown `_meta` keys are dropped, since hosts add
 //! their own.
 
-use authrai_token::verbatim::compact;
+use authrai_json::verbatim::compact;
 use axum::http::StatusCode;
 use serde::Deserialize;
 use serde_json::{Map, Value, json, value::RawValue};

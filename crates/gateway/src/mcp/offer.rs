@@ -2,7 +2,7 @@
 
 use std::{path::Path, time::Duration};
 
-use authrai_token::verbatim::Verbatim;
+use authrai_json::verbatim::Verbatim;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use secrecy::SecretString;
 use serde_json::{Value, json};

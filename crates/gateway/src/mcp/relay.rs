@@ -1,6 +1,6 @@
 //! Relays the body of an MCP server's response, in envelopes that the gateway writes itself.
 
-use authrai_token::{call::folded, json};
+use authrai_call::folded;
 use axum::{
     body::{Body, Bytes},
     http::StatusCode,
@@ -233,7 +233,7 @@ impl Relay {
 pub async fn error_body(mut reply: Reply) -> Result<Bytes, Rejection> {
     let body = reply.start().await?;
     let endpoint = &reply.endpoint;
-    let parsed = json::parse(&body, limits::BODY_JSON).unwrap_or_default();
+    let parsed = authrai_json::parse(&body, limits::BODY_JSON).unwrap_or_default();
     let is_text = !Scanner::new(reply.headers()).is_stream()
         && body
             .trim_ascii()

@@ -1,6 +1,6 @@
 //! A pinned tool, compiled for validating its calls.
 
-use authrai_token::call::check_tool_name;
+use authrai_call::check_tool_name;
 
 use super::{definition::Definition, headers::Param, message::Feature, results::RESUME};
 use crate::{config::check_scope, schema::Schema};

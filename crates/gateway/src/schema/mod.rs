@@ -10,11 +10,9 @@
 
 mod place;
 
+use authrai_call::folds_to;
+use authrai_json::Limits;
 use authrai_sys::untrusted;
-use authrai_token::{
-    call::folds_to,
-    json::{self, Limits},
-};
 use jsonschema::{Draft, PatternOptions, Validator};
 use serde_json::{Map, Value};
 
@@ -100,7 +98,7 @@ impl Schema {
             return Ok(());
         }
 
-        let is_small = json::fits(value, self.explained)
+        let is_small = authrai_json::fits(value, self.explained)
             && value.to_string().len() <= limits::EXPLAINED_MAX_BYTES;
         if is_small && let Err(error) = self.validator.validate(value) {
             return Err(invalid(name, &format!("{}: {}", error.instance_path(), error.masked())));

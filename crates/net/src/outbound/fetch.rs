@@ -2,7 +2,6 @@
 
 use std::{sync::Arc, time::Duration};
 
-use authrai_token::json;
 use reqwest::{
     Method, RequestBuilder, Response, StatusCode,
     header::{self, HeaderMap},
@@ -182,7 +181,7 @@ async fn read_json(
     let body = timeout_at(deadline, read(&mut response, max_bytes))
         .await
         .map_err(|_| FetchError::Request(TransportError::Timeout))??;
-    json::parse(&body, limits::FETCHED_JSON)
+    authrai_json::parse(&body, limits::FETCHED_JSON)
         .map_err(|error| FetchError::of_body(response.headers(), error.to_string()))
 }
 

@@ -25,6 +25,7 @@ use std::{
 };
 
 use arc_swap::ArcSwap;
+use authrai_call::visible::Visible;
 use authrai_core::{
     Millis, Rejection, State,
     agent::Agent,
@@ -42,7 +43,7 @@ use authrai_sys::{
     clock,
     fair::{Limiter, Permit},
 };
-use authrai_token::{target, visible::Visible};
+use authrai_token::target;
 use imbl::OrdMap;
 use ractor::{Actor, ActorProcessingErr, ActorRef};
 use tokio::sync::oneshot;

@@ -13,7 +13,7 @@ use authrai_core::{
     key_file::SecretOwner,
 };
 use authrai_sys::secrets::{self, Key, KeyFile};
-use authrai_token::tlog::Checkpoint;
+use authrai_tlog::Checkpoint;
 use ed25519_dalek::SigningKey;
 
 /// Why a node cannot sign a checkpoint.
@@ -102,7 +102,7 @@ mod tests {
         limits::LOG_KEY_OVERLAP_S,
         testing::{samples::new_restore, world::*},
     };
-    use authrai_token::tlog::VerifierKey;
+    use authrai_tlog::VerifierKey;
 
     use super::*;
 

@@ -1,8 +1,8 @@
 //! One row of a call's layout.
 
 use authrai_core::protected_resource::Unit;
+use authrai_json::verbatim::Verbatim;
 use authrai_sys::untrusted::line;
-use authrai_token::verbatim::Verbatim;
 
 use super::text;
 use crate::limits;

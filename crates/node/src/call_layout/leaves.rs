@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, ops::Range};
 use authrai_core::protected_resource::{
     PATH_SEPARATOR, Property, Signature, TemplatePart, Tool, Type,
 };
-use authrai_token::verbatim::Verbatim;
+use authrai_json::verbatim::Verbatim;
 
 use super::{argument::Argument, text};
 use crate::limits::{ARGUMENT_LIST_SHORT_MAX, ARGUMENT_PATH_MAX_BYTES};

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use authrai_core::protected_resource::Signature;
-use authrai_token::verbatim::Verbatim;
+use authrai_json::verbatim::Verbatim;
 use serde_json::{Map, Value, json};
 
 use super::*;

@@ -5,6 +5,7 @@ mod forecast;
 
 use std::sync::{Arc, LazyLock};
 
+use authrai_call::visible::Visible;
 use authrai_core::{
     agent::Agent,
     id::{AgentId, PolicyId},
@@ -13,7 +14,6 @@ use authrai_core::{
     protected_resource::ProtectedResource,
     testing::{client_samples::res, world::World},
 };
-use authrai_token::visible::Visible;
 use serde_json::{Value, json};
 
 use super::*;

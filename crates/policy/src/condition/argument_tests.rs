@@ -5,8 +5,8 @@
 
 use std::sync::Arc;
 
+use authrai_call::visible::Visible;
 use authrai_core::{agent::Agent, limits, protected_resource::Tool};
-use authrai_token::visible::Visible;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 

@@ -5,8 +5,8 @@
 
 use std::collections::BTreeSet;
 
+use authrai_call::visible::Visible;
 use authrai_core::protected_resource::{Property, Signature, Type};
-use authrai_token::visible::Visible;
 
 use super::{
     call::scan_cost,

@@ -1,7 +1,7 @@
 //! The variables available to conditions, and their fields' shapes.
 
+use authrai_call::TOOL_MAX_BYTES;
 use authrai_core::{Role, limits};
-use authrai_token::call::TOOL_MAX_BYTES;
 use cel::common::ast::Expr;
 
 use super::shape::Shape;

@@ -3,8 +3,8 @@
 //! As in CEL, `&&`, `||`, `all` and `exists` ignore an error in one operand if another operand
 //! determines the result. All other operations fail if any operand fails.
 
+use authrai_call::visible::Visible;
 use authrai_core::limits;
-use authrai_token::visible::Visible;
 use serde_json::Value as Json;
 
 use super::{

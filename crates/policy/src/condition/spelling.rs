@@ -8,7 +8,7 @@ use std::{
     ptr,
 };
 
-use authrai_token::call::folded;
+use authrai_call::folded;
 use serde_json::{Map, Value as Json};
 
 use super::{cause::Cause, meter::Meter};

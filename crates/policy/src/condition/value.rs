@@ -5,8 +5,9 @@
 
 use std::{collections::BTreeMap, ops::Deref, rc::Rc};
 
+use authrai_call::visible::Visible;
 use authrai_core::protected_resource::Property;
-use authrai_token::{json::is_in_exact_range, visible::Visible};
+use authrai_json::is_in_exact_range;
 use chrono::{DateTime, FixedOffset, TimeDelta};
 use serde_json::{Map, Number, Value as Json};
 

@@ -16,7 +16,7 @@ use authrai_api_types::audit::{
 };
 use authrai_core::Head;
 use authrai_node::audit::SignError;
-use authrai_token::tlog::Receipt;
+use authrai_tlog::Receipt;
 use axum::{
     extract::State,
     http::{header, request::Parts},

@@ -24,7 +24,6 @@ use authrai_api_types::{
 };
 use authrai_core::verify::View;
 use authrai_node::actors::{CallBatch, CommandError, QueuedCall};
-use authrai_token::json;
 use axum::{
     extract::{Request, State},
     http::{Extensions, HeaderValue, request::Parts},
@@ -146,7 +145,9 @@ fn enqueue<'a>(
     Authenticated { token, call }: Authenticated,
 ) -> ApiResult<Enqueued<'a>> {
     let text = call.get().as_bytes();
-    if text.len() > BATCHED_CALL_MAX_BYTES || json::values_at_most(text) > SHORT_BODY_JSON.values {
+    if text.len() > BATCHED_CALL_MAX_BYTES
+        || authrai_json::values_at_most(text) > SHORT_BODY_JSON.values
+    {
         return Err(send_alone("it is too large for a batch"));
     }
 

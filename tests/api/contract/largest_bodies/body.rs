@@ -4,11 +4,11 @@
 
 use std::collections::BTreeMap;
 
+use authrai_call::TOOL_MAX_BYTES;
 use authrai_core::limits::{
     PROPERTY_NAME_MAX_BYTES, REVIEWED_ARGUMENTS_MAX_BYTES, SIGNATURE_MAX_BYTES, UNIT_DECIMALS_MAX,
     UNIT_LABEL_MAX_CHARS,
 };
-use authrai_token::call::TOOL_MAX_BYTES;
 use serde_json::{Map, Value, json};
 
 /// The fill characters for strings. Each field gets the first one its pattern permits: one that

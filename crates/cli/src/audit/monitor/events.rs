@@ -5,7 +5,7 @@ use authrai_audit::{
     offline::{self, ChainChecker, Expected, receipt},
 };
 use authrai_core::Head;
-use authrai_token::tlog::Checkpoint;
+use authrai_tlog::Checkpoint;
 use reqwest::Response;
 
 use super::{alarm::Alarm, node::Node, prover::Prover};

@@ -3,7 +3,7 @@
 
 use std::slice;
 
-use authrai_token::tlog::{self, VerifierKey};
+use authrai_tlog::VerifierKey;
 
 use super::{
     alarm::Alarm,
@@ -12,12 +12,15 @@ use super::{
 };
 
 /// Returns the first of `keys` that signed `note`, along with the checkpoint.
-pub fn signer(keys: &[VerifierKey], note: &str) -> Result<(VerifierKey, Signed), tlog::Error> {
+pub fn signer(
+    keys: &[VerifierKey],
+    note: &str,
+) -> Result<(VerifierKey, Signed), authrai_tlog::Error> {
     let signed = Signed::open(note, keys)?;
     let key = keys
         .iter()
         .find(|key| Signed::open(note, slice::from_ref(key)).is_ok())
-        .ok_or(tlog::Error::UnknownSigner)?;
+        .ok_or(authrai_tlog::Error::UnknownSigner)?;
     Ok((key.clone(), signed))
 }
 
@@ -28,12 +31,12 @@ pub fn signer(keys: &[VerifierKey], note: &str) -> Result<(VerifierKey, Signed),
 /// accepts a restore, which brings back the backup's keys.
 pub fn open(memory: &MonitorState, note: &str, accepts_restore: bool) -> Result<Signed, String> {
     let (key, signed) = signer(&memory.keys(), note).map_err(|why| match why {
-        tlog::Error::UnknownSigner => format!(
+        authrai_tlog::Error::UnknownSigner => format!(
             "it is not signed by the pinned key {}. If the operator confirms a new key out of \
              band, pass it with --key",
             memory.key.label()
         ),
-        tlog::Error::Malformed(_) | tlog::Error::BadSignature(_) => why.to_string(),
+        authrai_tlog::Error::Malformed(_) | authrai_tlog::Error::BadSignature(_) => why.to_string(),
     })?;
 
     let tree = &signed.tree;

@@ -7,7 +7,7 @@ use std::{
 };
 
 use authrai_core::Head;
-use authrai_token::tlog::{self, Checkpoint, VerifierKey};
+use authrai_tlog::{Checkpoint, VerifierKey};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
@@ -28,15 +28,15 @@ pub struct Signed {
 
 impl Signed {
     /// Verifies a note.
-    pub fn open(note: &str, keys: &[VerifierKey]) -> Result<Self, tlog::Error> {
+    pub fn open(note: &str, keys: &[VerifierKey]) -> Result<Self, authrai_tlog::Error> {
         Ok(Self { tree: Checkpoint::open(note, keys)?, note: note.to_owned() })
     }
 }
 
 impl TryFrom<String> for Signed {
-    type Error = tlog::Error;
+    type Error = authrai_tlog::Error;
 
-    fn try_from(note: String) -> Result<Self, tlog::Error> {
+    fn try_from(note: String) -> Result<Self, authrai_tlog::Error> {
         Ok(Self { tree: Checkpoint::unverified(&note)?, note })
     }
 }

@@ -4,7 +4,7 @@
 
 use authrai_audit::{archive::Archive, offline::archived::ArchivedChain};
 use authrai_core::{Hash, audit::tree::proves_consistency};
-use authrai_token::tlog::{Checkpoint, hash_from_base64};
+use authrai_tlog::{Checkpoint, hash_from_base64};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use serde::Deserialize;
 use serde_json::json;

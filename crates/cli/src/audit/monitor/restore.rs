@@ -1,7 +1,7 @@
 //! Compares a new origin's log with everything the monitor has seen of the old one.
 
 use authrai_audit::offline::receipt;
-use authrai_token::tlog::{Checkpoint, hash_from_base64};
+use authrai_tlog::{Checkpoint, hash_from_base64};
 
 use super::{
     alarm::Alarm,

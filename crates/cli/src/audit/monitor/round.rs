@@ -9,7 +9,7 @@ use std::{
 use authrai_audit::offline::receipt;
 use authrai_core::{Head, Millis, audit::Retention};
 use authrai_sys::clock;
-use authrai_token::tlog::{Checkpoint, VerifierKey};
+use authrai_tlog::{Checkpoint, VerifierKey};
 use futures_util::future::join_all;
 
 use super::{

@@ -1,7 +1,7 @@
 //! Flag value types, and how they are parsed into JSON.
 
+use authrai_json::verbatim::Verbatim;
 use authrai_sys::{clock, spelling::nearest_in_parts, untrusted::word};
-use authrai_token::verbatim::Verbatim;
 use clap::ArgMatches;
 use serde_json::{Map, Value, json};
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use authrai_token::json::is_in_exact_range;
+use authrai_json::is_in_exact_range;
 use serde_json::Value;
 
 use crate::limits;

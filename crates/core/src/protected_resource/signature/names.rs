@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use authrai_token::call::shown_name;
+use authrai_call::shown_name;
 use serde_json::{Map, Value};
 
 use super::{ObjectType, Signature, Type};

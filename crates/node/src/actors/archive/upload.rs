@@ -16,7 +16,7 @@ use authrai_core::{
     audit::{self, BeginUpload, ChainState, FinishUpload},
     id::Tenant,
 };
-use authrai_token::tlog::{Receipt, VerifierKey};
+use authrai_tlog::{Receipt, VerifierKey};
 use tokio::task::spawn_blocking;
 
 use crate::{

@@ -6,6 +6,7 @@
 
 use std::sync::{Arc, PoisonError};
 
+use authrai_call::visible::Visible;
 use authrai_core::{
     Millis, State,
     approval::{Approval, ApprovalStatus, Requirement},
@@ -18,7 +19,6 @@ use authrai_core::{
     verify::View,
 };
 use authrai_policy::calendar;
-use authrai_token::visible::Visible;
 
 use super::{LatestPolicies, Policies, ResolvedRequest, scheduling::attempt};
 use crate::limits::LISTED_FORECAST_STEPS_MAX;

@@ -10,11 +10,11 @@ use authrai_core::{
     token::ANY_TARGET,
     webhook::{APPROVAL_REQUESTED, APPROVAL_REVIEWED, Webhook},
 };
+use authrai_json::verbatim::Verbatim;
 use authrai_sys::{
     units::{counted, minute},
     untrusted::{line, quoted, shortened, word},
 };
-use authrai_token::verbatim::Verbatim;
 use serde_json::{Map, Value};
 
 use crate::{

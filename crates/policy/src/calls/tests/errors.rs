@@ -1,6 +1,6 @@
 //! Tests for which decisions rest on an evaluation error, and for the limits of an attempt.
 
-use authrai_token::call::ToolCall;
+use authrai_call::ToolCall;
 
 use super::*;
 

@@ -5,8 +5,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use authrai_json::Strict;
 use authrai_sys::untrusted;
-use authrai_token::json::Strict;
 use clap::ArgMatches;
 use serde::de::DeserializeOwned;
 use serde_json::Value;

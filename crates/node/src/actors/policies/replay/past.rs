@@ -4,6 +4,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use authrai_audit::Entry;
+use authrai_call::visible::Visible;
 use authrai_core::{
     Millis, State,
     agent::{Agent, check_active},
@@ -19,7 +20,6 @@ use authrai_core::{
 };
 use authrai_policy::RequestOrigin;
 use authrai_protocol::oauth::within;
-use authrai_token::visible::Visible;
 use serde::Deserialize;
 use serde_json::Value;
 

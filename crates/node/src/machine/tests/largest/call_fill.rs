@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use authrai_call::{CALL_ID_MAX_BYTES, TOOL_MAX_BYTES};
 use authrai_core::{
     call::*,
     limits,
     protected_resource::{Signature, Tool},
 };
-use authrai_token::call::{CALL_ID_MAX_BYTES, TOOL_MAX_BYTES};
 
 use serde_json::json;
 

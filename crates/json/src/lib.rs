@@ -5,6 +5,8 @@
 //! more than 600 bytes of memory. The parser therefore counts values and nesting depth as it goes,
 //! and stops as soon as either exceeds its limit.
 
+pub mod verbatim;
+
 use std::{cell::Cell, fmt};
 
 use serde::{

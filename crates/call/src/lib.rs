@@ -1,14 +1,17 @@
 //! Tool calls: a tool name and a JSON object of arguments.
 
+pub mod arguments;
+pub mod visible;
+
 use std::sync::Arc;
 
 use authrai_codec::Sha256;
+use authrai_json::verbatim::Verbatim;
 use serde_json::json;
 
 pub use crate::arguments::{ARGUMENTS_DEPTH_MAX, CallError, folded, folds_to, shown_name};
 use crate::{
     arguments::{Arguments, ORDER_ID_PREFIX, member},
-    verbatim::Verbatim,
     visible::Visible,
 };
 
@@ -51,7 +54,7 @@ pub fn is_tool_char(c: char) -> bool {
 
 impl ToolCall {
     /// Validates and digests a call. `arguments` is JSON that has passed
-    /// [`json::parse`](crate::json::parse).
+    /// [`authrai_json::parse`].
     ///
     /// # Errors
     ///

@@ -30,7 +30,7 @@ impl<'a> Verbatim<'a> {
     /// Parses JSON. Returns `None` if it is malformed.
     ///
     /// Neither limits the number of values nor rejects duplicate names, so untrusted input must
-    /// pass [`json::parse`](crate::json::parse) first.
+    /// pass [`crate::parse`] first.
     pub fn parse(json: &'a str) -> Option<Self> {
         let valid: &RawValue = serde_json::from_str(json).ok()?;
         Self::read(&mut Tokens(valid.get()).peekable(), 0)

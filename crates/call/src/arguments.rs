@@ -7,10 +7,9 @@
 use std::{borrow::Cow, collections::BTreeSet, fmt};
 
 use authrai_codec::Sha256;
+use authrai_json::{JSON_INTEGER_MAX, verbatim::Verbatim};
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use unicase::UniCase;
-
-use crate::{json::JSON_INTEGER_MAX, verbatim::Verbatim};
 
 /// Maximum nesting depth of the arguments, counting the object itself.
 pub const ARGUMENTS_DEPTH_MAX: usize = 24;
@@ -52,7 +51,7 @@ impl CallError {
 pub struct Arguments<'a>(Verbatim<'a>);
 
 impl<'a> Arguments<'a> {
-    /// Validates JSON that has passed [`json::parse`](crate::json::parse).
+    /// Validates JSON that has passed [`authrai_json::parse`].
     ///
     /// # Errors
     ///

@@ -3,12 +3,12 @@
 use std::{fmt, str::FromStr};
 
 use authrai_codec::Sha256;
+use authrai_token::strong_ed25519;
 use base64::{Engine, engine::general_purpose::STANDARD};
 use ed25519_dalek::{Signature, Signer, SigningKey, VerifyingKey};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 use super::{Error, Error::Malformed, NOTE_MAX_BYTES, NOTE_MAX_SIGNATURES};
-use crate::strong_ed25519;
 
 /// The Ed25519 signature type byte.
 const ED25519: u8 = 0x01;
