@@ -14,7 +14,7 @@ use authrai_cli::{
 };
 use authrai_cluster::{ClusterId, certificate_names, is_voter_certificate, parse_cluster_id};
 use authrai_node::config::Config;
-use authrai_sys::secrets::{KeyFile, KeyHash, KeyKind, Secret};
+use authrai_secrets::{KeyFile, KeyHash, KeyKind, Secret};
 use clap::Args;
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, KeyUsagePurpose};
 use zeroize::Zeroizing;

@@ -3,7 +3,7 @@
 use authrai_cli::{Exit, Failure};
 use authrai_cluster::Fatal;
 use authrai_node::actors::{CommandError, KeyStoreError};
-use authrai_sys::secrets::KeyFileError;
+use authrai_secrets::KeyFileError;
 
 use crate::server::StartError;
 

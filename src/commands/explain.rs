@@ -2,7 +2,7 @@
 
 use authrai_api_base::problem::Code;
 use authrai_cli::{Exit, Failure, output::print};
-use authrai_sys::spelling::nearest;
+use authrai_text::spelling::nearest;
 
 /// Runs `authrai explain`.
 ///

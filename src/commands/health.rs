@@ -9,7 +9,7 @@ use authrai_cli::{
     output::print,
     pasted, times,
 };
-use authrai_sys::untrusted::word;
+use authrai_text::untrusted::word;
 use clap::Args;
 
 use super::cluster::operator::Target;

@@ -21,10 +21,8 @@ use authrai_node::{
     machine::AuthMachine,
     requests::new_operator_key,
 };
-use authrai_sys::{
-    clock, mint,
-    secrets::{KeyFile, KeyHash, KeyKind, Secret},
-};
+use authrai_secrets::{KeyFile, KeyHash, KeyKind, Secret};
+use authrai_sys::{clock, mint};
 
 use super::{SIGNING_KEYS, StartError, open::storage, permissions};
 

@@ -5,7 +5,7 @@ use std::{path::Path, time::Duration};
 use authrai_api_base::app::App;
 use authrai_cluster::{Founding, JoinTarget};
 use authrai_node::{config::Config, requests::setup};
-use authrai_sys::secrets::{KeyFile, KeyHash};
+use authrai_secrets::{KeyFile, KeyHash};
 
 use super::StartError;
 

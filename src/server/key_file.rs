@@ -5,7 +5,8 @@ use std::sync::Arc;
 use authrai_api_base::{app::App, peers::handover};
 use authrai_core::{cluster::ClusterOperation, verify::Views};
 use authrai_node::requests::Requests;
-use authrai_sys::{log_limit::log_limited, secrets::KeyFile};
+use authrai_secrets::KeyFile;
+use authrai_sys::log_limit::log_limited;
 
 /// Lets the replicated state choose a voter's active key. Learners take no part in rotations.
 pub(super) fn attach(file: KeyFile, is_voter: bool, views: Views) -> Arc<KeyFile> {

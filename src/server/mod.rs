@@ -34,6 +34,7 @@ use authrai_api_base::{
     peers::{failure_log::FailureLog, handover::Handover, wrong_secrets::WrongSecrets},
 };
 use authrai_cluster::{Fatal, Handle, Node, SkipEntry};
+use authrai_core::verify::Views;
 use authrai_net::{
     dns::Resolver,
     outbound::{Fetcher, Guard, Network},
@@ -55,11 +56,8 @@ use authrai_node::{
     machine::AuthMachine,
     requests::Requests,
 };
-use authrai_sys::{
-    descriptors,
-    secrets::{KeyFile, KeyHash},
-    variables,
-};
+use authrai_secrets::{KeyFile, KeyHash};
+use authrai_sys::{descriptors, variables};
 use futures_util::future::join_all;
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
@@ -67,7 +65,6 @@ use tracing::{info, warn};
 use self::open::Opened;
 pub use self::open::{BootstrapMode, SIGNING_KEYS};
 pub use self::start_error::StartError;
-use authrai_core::verify::Views;
 
 use crate::{
     api::{self, Api},

@@ -12,7 +12,7 @@ use authrai_node::{
     config::{self, Config, Peers},
     machine::AuthMachine,
 };
-use authrai_sys::secrets::{KeyFile, KeyFileError, KeyHash};
+use authrai_secrets::{KeyFile, KeyFileError, KeyHash};
 use tracing::warn;
 
 use super::{

@@ -6,7 +6,8 @@ use authrai_api_base::peers::handover::HandoverError;
 use authrai_cluster::lease::InvalidParams;
 use authrai_net::outbound::CaFileError;
 use authrai_node::actors::KeyStoreError;
-use authrai_sys::{secrets::KeyFileError, variables::InvalidVariables};
+use authrai_secrets::KeyFileError;
+use authrai_sys::variables::InvalidVariables;
 
 /// Why a node cannot start. Each message states the cause and the fix.
 #[derive(Debug, thiserror::Error)]

@@ -343,7 +343,7 @@ async fn the_memory_for_a_backup_does_not_depend_on_its_size() {
     let api = node.api();
     let agent = format!("/v1/agents/{}", api.agent("a").await);
     // About 10 KB of nearly incompressible data per event.
-    let noise = || STANDARD.encode(*authrai_sys::secrets::random::<375>());
+    let noise = || STANDARD.encode(*authrai_secrets::random::<375>());
     stream::iter(0..4_500)
         .for_each_concurrent(32, |_| {
             let metadata = (0..20).map(|key| (format!("k{key}"), noise().into()));

@@ -5,7 +5,7 @@ use std::{fs, path::Path};
 use authrai_core::{Actor, id::OrgId, key_file::ActivateKeyVersion};
 use authrai_node::actors::RequestContext;
 use authrai_protocol::oauth::grant_secrets::{Binding, GrantSecret};
-use authrai_sys::secrets::KeyFile;
+use authrai_secrets::KeyFile;
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use futures_util::future::join_all;
 use reqwest::Method;

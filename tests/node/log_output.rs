@@ -2,7 +2,7 @@
 
 use std::{fs::File, os::fd::OwnedFd, process::Stdio};
 
-use authrai_sys::secrets::{KeyKind, Secret};
+use authrai_secrets::{KeyKind, Secret};
 use rustix::{
     fs::{OFlags, fcntl_getfl, fcntl_setfl},
     process::Signal,

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use authrai::api::route_table;
-use authrai_sys::secrets::{KeyKind, Secret};
+use authrai_secrets::{KeyKind, Secret};
 use reqwest::Method;
 use serde_json::{Value, json};
 

@@ -17,7 +17,7 @@ use authrai_node::{
     config::{Config, Flag, Profile, SAMPLE_PLANS, Sources},
     requests::setup::{self, DevSetup},
 };
-use authrai_sys::secrets::{KeyKind, Secret};
+use authrai_secrets::{KeyKind, Secret};
 use reqwest::{Client, Method, RequestBuilder, StatusCode, header::HeaderMap};
 use serde_json::{Value, json};
 use tempfile::TempDir;

@@ -5,7 +5,8 @@ use std::{
     sync::{Arc, Mutex, MutexGuard},
 };
 
-use authrai_sys::{clock, secrets::random};
+use authrai_secrets::random;
+use authrai_sys::clock;
 use axum::{
     Form, Json, Router,
     extract::State,

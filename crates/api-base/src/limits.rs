@@ -3,7 +3,7 @@
 //! Each name includes its unit.
 
 use authrai_json::Limits;
-use authrai_sys::fair::capacities;
+use authrai_scheduling::capacities;
 
 const MIB: usize = 1024 * 1024;
 

@@ -4,7 +4,7 @@
 
 use std::{fmt, ops::Add};
 
-use authrai_sys::{
+use authrai_text::{
     units::{self, counted},
     untrusted,
 };

@@ -2,7 +2,7 @@
 
 use std::io::{self, IsTerminal, Write};
 
-use authrai_sys::untrusted;
+use authrai_text::untrusted;
 use clap::{ArgMatches, Args};
 
 use super::{Exit, Failure};

@@ -10,7 +10,8 @@ use std::{
 
 use authrai_client::{ErrorKind, Options, Transport};
 use authrai_net::outbound::{FetchError, TransportError, fault};
-use authrai_sys::{untrusted, variables};
+use authrai_sys::variables;
+use authrai_text::untrusted;
 use hyper_util::client::proxy::matcher::Matcher;
 use reqwest::{Certificate, Client, ClientBuilder, Response, redirect::Policy};
 use serde_json::Value;

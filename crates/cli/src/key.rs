@@ -2,7 +2,7 @@
 
 use std::io::{self, IsTerminal};
 
-use authrai_sys::secrets::{KeyKind, Secret};
+use authrai_secrets::{KeyKind, Secret};
 use clap::{Subcommand, ValueEnum};
 
 use super::{Failure, output};

@@ -11,8 +11,8 @@ use std::{
     time::Duration,
 };
 
-pub use authrai_sys::units::counted;
-use authrai_sys::untrusted;
+pub use authrai_text::units::counted;
+use authrai_text::untrusted;
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use indicatif::ProgressBarIter;
 use tempfile::NamedTempFile;

@@ -5,7 +5,7 @@
 
 use std::{fmt, iter, ops::Add};
 
-use authrai_sys::untrusted;
+use authrai_text::untrusted;
 use console::{Style, Term, measure_text_width};
 
 use super::{Failure, output};

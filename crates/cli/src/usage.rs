@@ -3,7 +3,7 @@
 //! clap quotes the offending argument verbatim. That argument may be a pasted secret, or a name
 //! that contains terminal escapes, so it is sanitized first.
 
-use authrai_sys::untrusted;
+use authrai_text::untrusted;
 use clap::{
     Command, Error,
     error::{ContextKind, ContextValue, ErrorKind},

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use authrai_call::check_tool_name;
 use authrai_client::{Call, Caller, Decision, HeldCall, with_traceparent};
-use authrai_sys::fair::{FairQueue, Permit, Slot};
+use authrai_scheduling::{FairQueue, Permit, Slot};
 use axum::{
     body::Body,
     http::{HeaderMap, StatusCode},

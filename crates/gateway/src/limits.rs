@@ -33,7 +33,7 @@ pub const IDENTIFIER_MAX_BYTES: usize = 256;
 /// How much of a caller's input an error message quotes.
 pub const QUOTE_MAX_CHARS: usize = 200;
 
-authrai_sys::fair::capacities! {
+authrai_scheduling::capacities! {
     /// Bytes of request bodies that have not been forwarded yet, keyed by caller.
     BODY_BYTES { total: 256 << 20, per_key: 32 << 20 }
     /// Requests in flight, including open streams, keyed by caller. The default for

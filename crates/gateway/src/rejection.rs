@@ -1,6 +1,6 @@
 //! The gateway's own error responses. docs/gateway.md lists their codes.
 
-use authrai_sys::untrusted;
+use authrai_text::untrusted;
 use axum::{
     body::Body,
     http::{HeaderName, HeaderValue, StatusCode, header},

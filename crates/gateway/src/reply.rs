@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use authrai_sys::fair::Permit;
+use authrai_scheduling::Permit;
 use axum::{
     body::{Body, Bytes},
     http::{HeaderMap, HeaderValue, StatusCode},

@@ -3,7 +3,7 @@
 use std::{num::NonZeroU32, sync::Arc};
 
 use authrai_client::Caller;
-use authrai_sys::fair::{FairQueue, Limiter, Permit};
+use authrai_scheduling::{FairQueue, Limiter, Permit};
 use axum::http::{StatusCode, header};
 use governor::{DefaultKeyedRateLimiter, Quota, RateLimiter};
 use tokio_util::sync::CancellationToken;

@@ -68,7 +68,7 @@ pub const REQUESTS_PER_CONNECTION: usize = 4;
 /// [`REQUESTS_PER_CONNECTION`]. Excess requests get a 503. The effective limit is never below the
 /// per-address connection limit.
 pub const REQUESTS_IN_FLIGHT_PER_ADDRESS_MAX: usize = 4_096;
-authrai_sys::fair::capacities! {
+authrai_scheduling::capacities! {
     /// Unread 503 responses to excess requests, keyed by address. At the limit, excess requests get
     /// no response.
     UNREAD_REJECTIONS { total: 1_024, per_key: 1_024 }

@@ -10,7 +10,7 @@ use authrai_core::{
     protected_resource::{PATH_SEPARATOR, ProtectedResource, TemplatePart, Tool, argument_at},
 };
 use authrai_json::verbatim::Verbatim;
-use authrai_sys::untrusted::{escaped, line, quoted, word};
+use authrai_text::untrusted::{escaped, line, quoted, word};
 use authrai_token::target::normalized;
 use serde::de::IgnoredAny;
 

@@ -3,7 +3,7 @@
 //! Each name includes its unit.
 
 use authrai_core::limits::WEBHOOK_RECORD_ATTEMPTS_MAX;
-use authrai_sys::fair::capacities;
+use authrai_scheduling::capacities;
 
 // Resources that a node shares between organizations, keyed by organization. Exceeding the total
 // returns a 503, and exceeding an organization's share returns a 429, unless the entry says that

@@ -16,7 +16,7 @@ use authrai_protocol::{
     oauth::grant_secrets::{Binding, GrantSecret, REFRESH_PREFIX},
     webhook::{SIGNING_SECRET_PREFIX, SigningSecret},
 };
-use authrai_sys::secrets::{self, KeyKind};
+use authrai_secrets::KeyKind;
 
 use super::results::CallerView;
 use crate::query::BARE_TOKEN;
@@ -39,7 +39,7 @@ pub enum SecretMatch {
 
 /// Returns the owner of `secret`. `view` must hold the same state as `caller`.
 pub fn find(app: &App, view: &View, caller: CallerView<'_>, secret: &str) -> SecretMatch {
-    let owner = match secrets::parse(secret) {
+    let owner = match authrai_secrets::parse(secret) {
         Ok((kind, _)) => find_key(caller, kind, &authrai_token::hash(secret)),
         Err(_) if secret.starts_with(REFRESH_PREFIX) => find_refresh_token(app, caller, secret),
         Err(_) if secret.starts_with(SIGNING_SECRET_PREFIX) => find_webhook(app, caller, secret),

@@ -7,7 +7,7 @@ use authrai_protocol::{
     oauth::grant_secrets::{CODE_PREFIX, REFRESH_PREFIX},
     webhook::SIGNING_SECRET_PREFIX,
 };
-use authrai_sys::secrets::KeyKind;
+use authrai_secrets::KeyKind;
 use authrai_token::Prefix;
 
 use crate::limits::SECRET_MIN_CHARS;

@@ -1,15 +1,10 @@
-//! Process-level building blocks: platform differences, the clock, secrets, safe display of
-//! untrusted text, and fair scheduling.
+//! What a process gets from its operating system: the clock, randomness, file descriptors,
+//! environment variables, the log, and whatever differs between platforms.
 
 pub mod clock;
 pub mod descriptors;
-pub mod fair;
 pub mod limits;
 pub mod log_limit;
 pub mod mint;
 pub mod platform;
-pub mod secrets;
-pub mod spelling;
-pub mod units;
-pub mod untrusted;
 pub mod variables;

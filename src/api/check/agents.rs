@@ -7,7 +7,7 @@ use authrai_api_base::problem::{ApiResult, Problem};
 use authrai_api_types::configuration::test_case::TestAgent;
 use authrai_core::id::AgentId;
 use authrai_node::actors::Sandbox;
-use authrai_sys::untrusted::quoted;
+use authrai_text::untrusted::quoted;
 use serde_json::{Value, json};
 
 use crate::api::routes::configuration::{matching::Index, offline::create_agent};

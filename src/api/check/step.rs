@@ -15,7 +15,7 @@ use authrai_core::{
     Millis, Seconds, State, id::AgentId, protected_resource::ProtectedResource, token::ANY_TARGET,
 };
 use authrai_node::actors::Sandbox;
-use authrai_sys::{spelling::nearest, untrusted::quoted};
+use authrai_text::{spelling::nearest, untrusted::quoted};
 use authrai_token::scope;
 use serde_json::{Value, json};
 

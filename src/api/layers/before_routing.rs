@@ -12,7 +12,7 @@ use authrai_api_base::{
 };
 use authrai_net::limits;
 use authrai_net::server::Unserved;
-use authrai_sys::fair::Full;
+use authrai_scheduling::Full;
 use axum::{
     extract::Request,
     http::Method,

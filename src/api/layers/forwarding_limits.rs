@@ -10,7 +10,7 @@ use authrai_api_base::{
 };
 use authrai_api_types::call_batch::{BatchedCall, DecideCallBatch};
 use authrai_core::id::OrgId;
-use authrai_sys::fair::{FairQueue, Full, Limiter, Permit, Slot};
+use authrai_scheduling::{FairQueue, Full, Limiter, Permit, Slot};
 use tokio::time::timeout;
 
 /// A placeholder for a batched call that is not forwarded. The voter does not recognize the empty

@@ -26,7 +26,7 @@ use authrai_core::{
 };
 use authrai_node::actors::{CommandError, Lane, RequestContext};
 use authrai_protocol::oauth::{Assertion, CLIENT_ASSERTION, Form, Jws};
-use authrai_sys::secrets::{self, KeyKind};
+use authrai_secrets::KeyKind;
 use axum::http::{HeaderMap, HeaderValue, header};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use ed25519_dalek::SigningKey;
@@ -434,7 +434,7 @@ fn unknown_agent() -> Problem {
 /// Returns whether `text` is the private half of a key that the agent supplied, so the error can
 /// say what to send instead. Only public keys are compared, so timing leaks nothing.
 fn is_private_half(text: &str, agent: &Agent) -> bool {
-    let Ok((KeyKind::AgentLive | KeyKind::AgentTest, seed)) = secrets::parse(text) else {
+    let Ok((KeyKind::AgentLive | KeyKind::AgentTest, seed)) = authrai_secrets::parse(text) else {
         return false;
     };
     let public_key = SigningKey::from_bytes(&seed).verifying_key().to_bytes();

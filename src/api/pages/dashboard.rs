@@ -7,7 +7,6 @@
 use std::borrow::Cow;
 
 use authrai_api_base::{admission::budget::Shared, app::App, problem};
-use authrai_sys::secrets;
 use axum::{
     Extension, Router,
     http::{HeaderMap, HeaderName, Uri, header},
@@ -100,7 +99,7 @@ fn index(page: Option<Content>) -> Response {
         return Html(MISSING).into_response();
     };
 
-    let nonce = hex::encode(*secrets::random::<16>());
+    let nonce = hex::encode(*authrai_secrets::random::<16>());
     let page = String::from_utf8_lossy(&page).replace(NONCE, &nonce);
 
     let policy = format!(

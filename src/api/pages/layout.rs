@@ -16,7 +16,7 @@ use authrai_core::{
     id::{Environment, OrgId, Tenant},
 };
 use authrai_protocol::oauth::Form;
-use authrai_sys::untrusted::{line, shortened};
+use authrai_text::untrusted::{line, shortened};
 use axum::{
     body::Body,
     http::{StatusCode, header, request::Parts},

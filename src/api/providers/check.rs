@@ -26,7 +26,6 @@ use authrai_core::{
 };
 use authrai_node::actors::{CacheError, FetchFailure};
 use authrai_protocol::oauth::{ProviderMetadata, is_entra};
-use authrai_sys::secrets;
 
 use super::client::{ProviderClient, RedeemError, client_rejection, quote, too_many_fetches};
 use crate::limits;
@@ -171,7 +170,7 @@ fn lacks(list: Option<&[String]>, item: &str) -> bool {
 /// Tests the client credentials by redeeming a dummy code. Most providers authenticate the client
 /// before they check the code, so the error shows whether the secret is wrong.
 async fn check_client(client: &ProviderClient<'_>, report: &mut CheckedProvider) -> ApiResult<()> {
-    let dummy = hex::encode(*secrets::random::<32>());
+    let dummy = hex::encode(*authrai_secrets::random::<32>());
     if let Err(why) = client.authorization_url("", "", &dummy) {
         report.problem(sentence(&why.detail), REACH);
     }

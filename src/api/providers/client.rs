@@ -12,7 +12,9 @@ use authrai_net::{
 };
 use authrai_node::actors::FetchFailure;
 use authrai_protocol::oauth::{ClientMethod, ProviderMetadata};
-use authrai_sys::{fair::Full, secrets::Key, untrusted::shortened};
+use authrai_scheduling::Full;
+use authrai_secrets::Key;
+use authrai_text::untrusted::shortened;
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use reqwest::{Method, RequestBuilder, StatusCode, header};
 use serde_json::{Map, Value};

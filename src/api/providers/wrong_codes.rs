@@ -11,7 +11,7 @@ use authrai_api_base::{
     request::client::Client,
 };
 use authrai_core::id::ProviderId;
-use authrai_sys::fair::FailureCounter;
+use authrai_scheduling::FailureCounter;
 use tokio::time::Instant;
 
 use crate::limits::{WRONG_CODES_PER_ADDRESS_PER_SECOND, WRONG_CODES_PER_PROVIDER_PER_SECOND};

@@ -19,7 +19,7 @@ use authrai_core::{
     upstream::{OAuthSettings, SetGatewaySecret, Upstream, UpstreamSettings},
 };
 use authrai_net::outbound::{PrivateHosts, check_url};
-use authrai_sys::secrets::{KeyKind, Secret};
+use authrai_secrets::{KeyKind, Secret};
 use secrecy::ExposeSecret;
 use url::{Position, Url};
 use utoipa_axum::routes;

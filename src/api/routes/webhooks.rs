@@ -27,7 +27,7 @@ use authrai_core::{
     webhook::{DeleteWebhook, RetryDelivery, UpdateWebhook},
 };
 use authrai_node::delivery::{chat, fault};
-use authrai_sys::untrusted::quoted;
+use authrai_text::untrusted::quoted;
 use axum::response::Response;
 use utoipa_axum::routes;
 

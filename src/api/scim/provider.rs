@@ -28,7 +28,7 @@ use authrai_protocol::{
     limits::PARAMETERS_MAX,
     scim::{self, Selection, User},
 };
-use authrai_sys::secrets::{KeyKind, Secret};
+use authrai_secrets::{KeyKind, Secret};
 use axum::{
     body::Body,
     http::{header::AUTHORIZATION, request::Parts},

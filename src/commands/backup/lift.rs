@@ -7,7 +7,7 @@ use authrai_cli::{
     remote::{Client, Request, among, prefix_of},
 };
 use authrai_core::cluster::CredentialKind;
-use authrai_sys::untrusted::word;
+use authrai_text::untrusted::word;
 use clap::Args;
 use serde_json::{Value, json};
 

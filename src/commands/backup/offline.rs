@@ -13,7 +13,7 @@ use authrai_cluster::{
 };
 use authrai_core::{State, rfc3339};
 use authrai_node::{audit::Gap, config::Config, machine::AuthMachine};
-use authrai_sys::secrets::Secret;
+use authrai_secrets::Secret;
 
 use super::lift::effects;
 use crate::{

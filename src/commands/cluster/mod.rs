@@ -17,7 +17,7 @@ use authrai_cli::{
 use authrai_cluster::JoinTarget;
 use authrai_core::id::OperatorKeyId;
 use authrai_node::{config::Config, requests::setup};
-use authrai_sys::secrets::Secret;
+use authrai_secrets::Secret;
 use clap::Subcommand;
 
 use super::{

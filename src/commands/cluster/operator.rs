@@ -12,7 +12,7 @@ use authrai_cli::{
     remote::{Access, Client, Contexts, Request},
 };
 use authrai_node::config::Profile;
-use authrai_sys::untrusted::word;
+use authrai_text::untrusted::word;
 use clap::{Args, Subcommand};
 use reqwest::Method;
 use serde_json::json;

@@ -19,7 +19,7 @@ use authrai_core::{
     operator_key::{OperatorKey, OperatorRole},
 };
 use authrai_node::requests::setup;
-use authrai_sys::secrets::Secret;
+use authrai_secrets::Secret;
 
 use crate::commands::exit;
 use crate::{

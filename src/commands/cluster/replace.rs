@@ -9,7 +9,7 @@ use authrai_cli::{
     output::{note, print},
     remote::{Client, Request},
 };
-use authrai_sys::untrusted::word;
+use authrai_text::untrusted::word;
 use clap::Args;
 use serde_json::json;
 use tokio::time::{Instant, sleep};

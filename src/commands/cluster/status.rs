@@ -8,7 +8,7 @@ use authrai_cli::{
     output::counted,
     remote::or_dash,
 };
-use authrai_sys::untrusted::word;
+use authrai_text::untrusted::word;
 
 /// Returns a table of the members, followed by anything that needs the operator's attention.
 pub fn render(cluster: &Cluster) -> String {

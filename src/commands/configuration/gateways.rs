@@ -10,7 +10,7 @@ use authrai_cli::{
     },
 };
 use authrai_gateway::{config::Config, mcp::Pins};
-use authrai_sys::untrusted::{self, quoted};
+use authrai_text::untrusted::{self, quoted};
 use authrai_token::target;
 use serde_json::Value;
 

@@ -7,7 +7,7 @@ use authrai_gateway::{
     mcp::{Pins, scalar},
     url_keys::keys_in_path,
 };
-use authrai_sys::untrusted;
+use authrai_text::untrusted;
 use serde_json::Value;
 use url::Url;
 

@@ -4,7 +4,7 @@ use std::path::{Component, Path, PathBuf};
 
 use authrai_cli::{Exit, Failure};
 use authrai_gateway::config::{Config, Setting, UpstreamConfig};
-use authrai_sys::untrusted;
+use authrai_text::untrusted;
 
 use super::{
     config_text::neighbors,

@@ -25,7 +25,7 @@ pub mod tools;
 mod update;
 
 use authrai_cli::{Failure, remote::with_connection};
-use authrai_sys::fair::half_the_cpus;
+use authrai_scheduling::half_the_cpus;
 use clap::{ArgMatches, Subcommand};
 
 use self::listing::until_interrupted;

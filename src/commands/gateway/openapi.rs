@@ -9,7 +9,7 @@ use authrai_gateway::{
     http::Operations,
     openapi::{Document, Selection, import},
 };
-use authrai_sys::untrusted;
+use authrai_text::untrusted;
 use clap::Args;
 
 /// The flags that import operations.

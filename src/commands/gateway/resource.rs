@@ -16,7 +16,7 @@ use authrai_gateway::{
     config::{Config, ProtocolName, UpstreamConfig},
     declared_tools,
 };
-use authrai_sys::untrusted;
+use authrai_text::untrusted;
 use serde_json::{Value, json};
 
 /// Checks that the key of `session` belongs to the gateway's tenant.

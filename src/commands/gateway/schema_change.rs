@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use authrai_core::protected_resource::{ObjectType, Property, Signature, Type};
-use authrai_sys::untrusted::quoted;
+use authrai_text::untrusted::quoted;
 use serde_json::Value;
 
 /// Compares a tool's old and new JSON Schema, and describes the first change that needs another

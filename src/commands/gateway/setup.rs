@@ -16,7 +16,7 @@ use authrai_gateway::{
     http::Operations,
     mcp::Pins,
 };
-use authrai_sys::untrusted::word;
+use authrai_text::untrusted::word;
 use authrai_token::target;
 use clap::{ArgMatches, Args};
 use serde_json::{Value, json};

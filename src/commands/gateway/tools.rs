@@ -11,7 +11,7 @@ use authrai_gateway::{
     config::{Setting, UpstreamConfig},
     mcp::{Definition, Offer, escape_invisible, proposed_scope, scalar, title_of},
 };
-use authrai_sys::untrusted;
+use authrai_text::untrusted;
 use authrai_token::scope;
 use clap::{ArgMatches, Args, Command, FromArgMatches};
 use serde_json::Value;

@@ -16,7 +16,7 @@ use authrai_node::{
         sign_in_url,
     },
 };
-use authrai_sys::secrets::{self, KeyKind, Secret};
+use authrai_secrets::{KeyKind, Secret};
 use clap::Args;
 use secrecy::{ExposeSecret, SecretString};
 
@@ -184,7 +184,7 @@ fn setup_failure(error: CommandError) -> Failure {
 }
 
 fn fixed_key(text: &SecretString) -> Result<Secret, Failure> {
-    let reason = match secrets::parse(text.expose_secret()) {
+    let reason = match authrai_secrets::parse(text.expose_secret()) {
         Ok((KeyKind::ApiLive, bytes)) => return Ok(Secret::from_bytes(KeyKind::ApiLive, &bytes)),
         Ok(_) => "it is a different kind of key".to_owned(),
         Err(error) => error.to_string(),

@@ -5,10 +5,8 @@ use std::path::Path;
 
 use authrai_cli::{Exit, Failure, output::replace};
 use authrai_core::State;
-use authrai_sys::{
-    clock,
-    secrets::{KeyKind, Secret},
-};
+use authrai_secrets::{KeyKind, Secret};
+use authrai_sys::clock;
 use zeroize::Zeroizing;
 
 /// The API key and the operator key, one per line.

@@ -4,7 +4,7 @@ use std::{sync::mpsc, time::Duration};
 
 use authrai_api_base::{app::App, limits, request::client::Client};
 use authrai_core::id::{OrgId, Tenant};
-use authrai_sys::fair::check::poll;
+use authrai_scheduling::check::poll;
 use serde_json::{Value, json};
 
 use crate::testkit::{

@@ -54,7 +54,7 @@ fn holder(at: &Caller, response: &Value) -> Caller {
 
 /// Returns a new public key set, and a JWT with `claims` signed by its key.
 fn signed(claims: &Value) -> (Value, String) {
-    let key = SigningKey::from_bytes(&authrai_sys::secrets::random());
+    let key = SigningKey::from_bytes(&authrai_secrets::random());
     let x = URL_SAFE_NO_PAD.encode(key.verifying_key());
     let now = authrai_sys::clock::now_ms() / 1000;
     let claims = with(claims, &json!({"iat": now, "exp": now + 120, "jti": x}));

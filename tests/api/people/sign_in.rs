@@ -128,7 +128,7 @@ async fn a_response_works_once_in_its_own_browser_and_at_its_own_provider() {
             "from another site",
         );
     }
-    let invented = authrai_sys::secrets::Secret::mint(authrai_sys::secrets::KeyKind::SignInLink);
+    let invented = authrai_secrets::Secret::mint(authrai_secrets::KeyKind::SignInLink);
     let wrong_link = victim.post_form("/sign-in/link", &[("secret", invented.expose())]).await;
     assert!(wrong_link.status.is_client_error() && wrong_link.text.contains("can be used once"));
     assert_eq!(node.server().app().handle.last_log_index(), index);

@@ -27,7 +27,7 @@ struct Client {
 }
 
 fn new_key() -> SigningKey {
-    SigningKey::from_bytes(&authrai_sys::secrets::random())
+    SigningKey::from_bytes(&authrai_secrets::random())
 }
 
 impl Client {

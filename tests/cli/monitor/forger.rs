@@ -14,7 +14,7 @@ use authrai_core::{
     id::{Environment, Tenant},
 };
 use authrai_node::{audit::Export, machine::AuthMachine};
-use authrai_sys::secrets::KeyFile;
+use authrai_secrets::KeyFile;
 use authrai_tlog::{Checkpoint, Receipt, VerifierKey};
 use axum::{
     body::Body,

@@ -14,7 +14,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use arc_swap::ArcSwap;
 use authrai_protocol::oauth::Form;
-use authrai_sys::fair::FailureCounter;
+use authrai_scheduling::FailureCounter;
 use axum::http::{HeaderMap, HeaderName, header};
 use tokio::time::Instant;
 

@@ -10,7 +10,7 @@ use std::{
 };
 
 use authrai_core::id::OrgId;
-use authrai_sys::fair::{Full, Limiter, Permit};
+use authrai_scheduling::{Full, Limiter, Permit};
 use axum::{
     body::{Body, Bytes, HttpBody},
     http::{HeaderValue, Method, header},

@@ -6,7 +6,7 @@
 
 use std::{io, time::Duration};
 
-use authrai_sys::fair::{FairQueue, Full, Limiter, MeteredSlot, Slot, Threads, half_the_cpus};
+use authrai_scheduling::{FairQueue, Full, Limiter, MeteredSlot, Slot, Threads, half_the_cpus};
 use tokio::time::{sleep, timeout};
 
 use crate::{
@@ -139,7 +139,7 @@ mod tests {
     use std::time::Instant;
 
     use authrai_core::id::OrgId;
-    use authrai_sys::fair::{PAUSE_FACTOR, thread_cpu_time};
+    use authrai_scheduling::{PAUSE_FACTOR, thread_cpu_time};
 
     use super::*;
 

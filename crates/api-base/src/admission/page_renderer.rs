@@ -6,10 +6,8 @@
 use std::sync::Arc;
 
 use authrai_core::id::OrgId;
-use authrai_sys::{
-    fair::{FairQueue, Full, Limiter, Permit, Slot},
-    log_limit::log_limited,
-};
+use authrai_scheduling::{FairQueue, Full, Limiter, Permit, Slot};
+use authrai_sys::log_limit::log_limited;
 use axum::{
     Extension,
     body::Body,

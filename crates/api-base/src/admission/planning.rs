@@ -12,7 +12,7 @@ use std::{
 };
 
 use authrai_core::id::{OrgId, Tenant};
-use authrai_sys::fair::{FairQueue, Full, Limiter, PAUSE_FACTOR, Slot, Threads, thread_cpu_time};
+use authrai_scheduling::{FairQueue, Full, Limiter, PAUSE_FACTOR, Slot, Threads, thread_cpu_time};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::{

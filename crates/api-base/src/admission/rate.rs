@@ -9,7 +9,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use arc_swap::ArcSwap;
 use authrai_core::id::Tenant;
-use authrai_sys::fair::RateLimiter;
+use authrai_scheduling::RateLimiter;
 use axum::{
     extract::{Request, State},
     http::{HeaderMap, HeaderName, HeaderValue},

@@ -4,7 +4,7 @@
 //! unauthenticated clients can send such tokens. Checks share threads with log replication and
 //! leases, so concurrency is limited, clients are served round-robin, and each check yields.
 
-use authrai_sys::fair::{FairQueue, Full, Limiter, Permit, half_the_cpus};
+use authrai_scheduling::{FairQueue, Full, Limiter, Permit, half_the_cpus};
 
 use crate::{limits, problem::Problem, request::client::RateLimitKey};
 

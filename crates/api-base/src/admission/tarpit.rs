@@ -5,7 +5,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use authrai_sys::fair::Limiter;
+use authrai_scheduling::Limiter;
 use axum::http::StatusCode;
 
 use super::rate::AddressRates;
@@ -55,7 +55,7 @@ impl Tarpit {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use authrai_sys::fair::check::poll;
+    use authrai_scheduling::check::poll;
 
     #[tokio::test]
     async fn only_floods_are_delayed_on_at_most_a_quarter_of_connections() {

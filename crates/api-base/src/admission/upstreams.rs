@@ -7,7 +7,7 @@ use authrai_core::{
     protected_resource::ProtectedResource,
 };
 use authrai_net::outbound::{Client, Guard, Network};
-use authrai_sys::fair::{FairQueue, Limiter, Permit, RateLimiter, Slot};
+use authrai_scheduling::{FairQueue, Limiter, Permit, RateLimiter, Slot};
 use tokio::time::timeout;
 use tokio_util::task::TaskTracker;
 

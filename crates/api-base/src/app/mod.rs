@@ -15,7 +15,7 @@ use authrai_node::{
     requests::Requests,
 };
 use authrai_protocol::oauth::clients::ClientDocument;
-use authrai_sys::secrets::KeyFile;
+use authrai_secrets::KeyFile;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 

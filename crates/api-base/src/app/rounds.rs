@@ -10,7 +10,7 @@ use std::{
 };
 
 use authrai_cluster::Unavailable;
-use authrai_sys::fair::{Capacity, Full, Limiter, Permit};
+use authrai_scheduling::{Capacity, Full, Limiter, Permit};
 use futures_util::{
     FutureExt,
     future::{BoxFuture, Shared},

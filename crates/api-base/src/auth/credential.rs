@@ -10,7 +10,7 @@ use authrai_core::{
     Hash,
     id::{Environment, OrgId, Tenant},
 };
-use authrai_sys::secrets::{self, KeyKind};
+use authrai_secrets::KeyKind;
 use axum::http::{HeaderMap, HeaderName, header};
 use sha2::{Digest, Sha256};
 
@@ -92,7 +92,7 @@ impl<'a> Credential<'a> {
         }
 
         // The checksum detects a truncated or mistyped key without a lookup.
-        let (kind, _) = secrets::parse(text)
+        let (kind, _) = authrai_secrets::parse(text)
             .map_err(|why| invalid_key(format!("This is not a complete key: {why}.")))?;
         let other = match kind {
             KeyKind::ApiLive | KeyKind::ApiTest => return Ok(Self::new(Claim::ApiKey, text)),

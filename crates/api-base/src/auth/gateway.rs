@@ -3,7 +3,7 @@
 
 use authrai_core::{Hash, Rejection, State, id::Tenant};
 use authrai_node::actors::{CommandError, Lane, RequestContext};
-use authrai_sys::secrets::{KeyKind, Secret};
+use authrai_secrets::{KeyKind, Secret};
 use axum::{
     extract::FromRequestParts,
     http::{HeaderMap, request::Parts},

@@ -9,7 +9,7 @@ use authrai_core::{
 };
 use authrai_node::actors::RequestContext;
 use authrai_protocol::oauth::Form;
-use authrai_sys::secrets::{self, KeyKind, Secret};
+use authrai_secrets::{KeyKind, Secret};
 use axum::http::request::Parts;
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use zeroize::Zeroizing;
@@ -40,14 +40,14 @@ const SESSION_SECRET: &str = "secret of a session";
 /// Returns the cookie value for a new session in `org`, bound to `proof`. Half of the secret is a
 /// MAC, so a node can tell an ended session from a forged one.
 pub fn mint_cookie(app: &App, org: OrgId, proof: Option<&str>) -> Zeroizing<String> {
-    let secret = secret_from(app, org, &*secrets::random::<16>());
+    let secret = secret_from(app, org, &*authrai_secrets::random::<16>());
     Zeroizing::new([secret.expose(), &session_proof::suffix(proof)].concat())
 }
 
 /// Returns whether this cookie's secret came from [`mint_cookie`].
 pub fn was_minted(app: &App, org: OrgId, cookie: &str) -> bool {
     let (text, _) = session_proof::split(cookie);
-    let Ok((_, bytes)) = secrets::parse(text) else { return false };
+    let Ok((_, bytes)) = authrai_secrets::parse(text) else { return false };
 
     // Compare hashes rather than the secrets, so that timing reveals nothing about the MAC.
     let expected = secret_from(app, org, &bytes[..16]);

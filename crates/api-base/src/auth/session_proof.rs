@@ -10,7 +10,6 @@
 //! have to be carried in the sign-in attempt's cookie, which a server on another port can
 //! overwrite.
 
-use authrai_sys::secrets;
 use axum::http::HeaderMap;
 use sha2::{Digest, Sha256};
 
@@ -35,7 +34,7 @@ pub fn is_needed(app: &App, headers: &HeaderMap) -> bool {
 
 /// Generates a proof for a new session, or returns `None` if the session does not need one.
 pub fn mint(app: &App, headers: &HeaderMap) -> Option<String> {
-    is_needed(app, headers).then(|| hex::encode(*secrets::random::<16>()))
+    is_needed(app, headers).then(|| hex::encode(*authrai_secrets::random::<16>()))
 }
 
 /// Returns the suffix that binds a cookie to `proof`, or an empty string if there is no proof.

@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 
 use authrai_core::limits;
-use authrai_sys::spelling::nearest;
+use authrai_text::spelling::nearest;
 use serde_json::{Value, value::RawValue};
 
 use crate::problem::FieldError;

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use authrai_core::{Hash, limits};
 use authrai_json::is_in_exact_range;
 use authrai_node::actors::IdempotentRequest;
-use authrai_sys::secrets::ReplayKey;
+use authrai_secrets::ReplayKey;
 use axum::http::{HeaderMap, HeaderName, Method, request::Parts};
 use serde_json::Value;
 use sha2::{Digest, Sha256};

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use authrai_cluster::Unavailable;
 use authrai_core::id::OrgId;
-use authrai_sys::fair::Full;
+use authrai_scheduling::Full;
 use axum::http::{HeaderMap, HeaderName};
 
 use super::serving::{serve, unavailable};

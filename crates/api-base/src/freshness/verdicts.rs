@@ -16,7 +16,7 @@ use authrai_core::{
     State,
     verify::{Reason, Verdict, VerifyRequest, View, decide, decide_hit, decide_settled},
 };
-use authrai_sys::fair::Permit;
+use authrai_scheduling::Permit;
 
 use super::{catch_up::catch_up, serving::unavailable};
 use crate::{

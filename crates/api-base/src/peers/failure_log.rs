@@ -10,7 +10,8 @@ use std::{
 
 use authrai_cluster::{QueryFuture, QueryHandler};
 use authrai_core::{Millis, codec, id::ProviderId};
-use authrai_sys::{clock, untrusted::shortened};
+use authrai_sys::clock;
+use authrai_text::untrusted::shortened;
 use serde::{Deserialize, Serialize};
 
 use crate::limits::{

@@ -9,10 +9,8 @@ use std::{path::Path, pin::Pin, sync::Arc, time::Duration};
 
 use authrai_cluster::{Fatal, Handle, Machine, Node, PeerQueryError, QueryFuture, QueryHandler};
 use authrai_node::actors::key_file::distribution::{FETCH_KEY, KEY_FILE};
-use authrai_sys::{
-    log_limit::log_limited,
-    secrets::{KeyFile, KeyFileError},
-};
+use authrai_secrets::{KeyFile, KeyFileError};
+use authrai_sys::log_limit::log_limited;
 use tokio::time::{Instant, sleep};
 use zeroize::Zeroizing;
 

@@ -6,7 +6,8 @@ use authrai_node::{
 };
 use authrai_policy::RuleError;
 use authrai_protocol::scim::ScimError;
-use authrai_sys::{log_limit::log_limited, secrets::ActiveKeyMissing};
+use authrai_secrets::ActiveKeyMissing;
+use authrai_sys::log_limit::log_limited;
 
 use super::{Code, Extension, FieldError, Problem, error};
 

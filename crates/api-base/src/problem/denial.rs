@@ -12,7 +12,7 @@ use authrai_core::{
     token::{Parties, Rejected, RequestRef, TokenRequest},
 };
 use authrai_policy::{Baseline, calendar::local_time};
-use authrai_sys::units::relative;
+use authrai_text::units::relative;
 
 use super::{
     Code, Extension, Problem,

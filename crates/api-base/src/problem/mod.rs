@@ -13,7 +13,8 @@ pub mod unknown_resource;
 use std::borrow::Cow;
 
 use authrai_core::policy::path_in_words;
-use authrai_sys::fair::Full;
+use authrai_core::{id::PolicyId, limits};
+use authrai_scheduling::Full;
 use axum::{
     body::Body,
     http::{HeaderValue, StatusCode, header},
@@ -24,8 +25,6 @@ use serde_json::json;
 use utoipa::ToSchema;
 
 pub use code::Code;
-
-use authrai_core::{id::PolicyId, limits};
 
 use crate::schema;
 

@@ -21,7 +21,7 @@ use authrai_node::{
     call_summary::string_argument,
     limits::PAGE_MAX_BYTES,
 };
-use authrai_sys::untrusted::{line, word};
+use authrai_text::untrusted::{line, word};
 use serde::Serialize;
 use serde_json::Value;
 use utoipa::ToSchema;

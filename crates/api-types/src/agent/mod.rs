@@ -15,7 +15,7 @@ use authrai_core::{
 };
 use authrai_node::actors::NewAgent;
 use authrai_protocol::oauth::clients::{document_url, redirect_url};
-use authrai_sys::secrets::Secret;
+use authrai_secrets::Secret;
 use authrai_token::NamedKey;
 use serde::Serialize;
 use serde_json::Value;

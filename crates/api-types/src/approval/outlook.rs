@@ -4,7 +4,7 @@ use authrai_core::{
     Millis, agent::check_active, approval::Approval, policy::BudgetCharge, protected_resource::Unit,
 };
 use authrai_node::actors::Forecast;
-use authrai_sys::{units, untrusted::line};
+use authrai_text::{units, untrusted::line};
 use serde::Serialize;
 use utoipa::ToSchema;
 

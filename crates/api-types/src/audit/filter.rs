@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use authrai_api_base::objects::is_id;
 use authrai_call::check_tool_name;
 use authrai_core::limits::REQUEST_ID_MAX_BYTES;
-use authrai_sys::spelling::{nearest, nearest_in_parts};
+use authrai_text::spelling::{nearest, nearest_in_parts};
 use authrai_token::scope;
 
 use crate::schema::HISTORY_PREFIXES;
@@ -42,7 +42,7 @@ fn unknown_event_error(pattern: &str) -> String {
         .map(|noun| format!("{noun}.*"))
         .collect();
     let shown =
-        authrai_sys::untrusted::shortened(pattern, authrai_core::limits::EVENT_NAME_MAX_BYTES);
+        authrai_text::untrusted::shortened(pattern, authrai_core::limits::EVENT_NAME_MAX_BYTES);
 
     let suggestions = suggest(pattern, &wildcards);
     if suggestions.is_empty() {

@@ -19,7 +19,7 @@ use authrai_node::{
     machine::AuthMachine,
     requests::WithSecret,
 };
-use authrai_sys::secrets::KeyKind;
+use authrai_secrets::KeyKind;
 use serde::Serialize;
 use utoipa::ToSchema;
 

@@ -157,7 +157,7 @@ mod tests {
 
     use super::*;
     use authrai_api_base::extract::fields;
-    use authrai_sys::secrets::{KeyKind, Secret};
+    use authrai_secrets::{KeyKind, Secret};
 
     #[test]
     fn a_new_key_has_the_permissions_of_its_creator_by_default() {

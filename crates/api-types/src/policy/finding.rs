@@ -7,7 +7,7 @@ use authrai_core::{
     policy::{path_in_words, rule_number},
 };
 use authrai_policy::{Finding, Subject};
-use authrai_sys::untrusted::quoted;
+use authrai_text::untrusted::quoted;
 
 /// The caller that findings are formatted for.
 pub struct Reader<'a> {

@@ -7,7 +7,7 @@ use authrai_core::{
     id::{ResourceId, Tenant},
     protected_resource::folded_name,
 };
-use authrai_sys::{spelling::nearest, untrusted::quoted};
+use authrai_text::{spelling::nearest, untrusted::quoted};
 use authrai_token::target::normalized;
 
 /// Maximum names listed in an error.

@@ -3,7 +3,7 @@
 use authrai_client::{Request, Transport};
 use authrai_core::id::Environment;
 use authrai_protocol::limits::DETAILS_JSON;
-use authrai_sys::{secrets, untrusted};
+use authrai_text::untrusted;
 use clap::{Arg, ArgMatches, Command};
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -109,7 +109,7 @@ fn build_body(flags: &ArgMatches) -> Result<Value, Failure> {
         "tool": text(flags, "tool"),
         "arguments": parse_arguments(text(flags, "arguments").unwrap_or_default())?,
         "required_scope": scope(flags).split_whitespace().collect::<Vec<_>>(),
-        "attempt_id": hex::encode(*secrets::random::<16>()),
+        "attempt_id": hex::encode(*authrai_secrets::random::<16>()),
     });
 
     for (field, flag) in [

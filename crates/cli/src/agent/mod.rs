@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use authrai_client::{Agent, Identity, Request, Transport};
 use authrai_protocol::limits::DETAILS_JSON;
-use authrai_sys::untrusted::word;
+use authrai_text::untrusted::word;
 use clap::{ArgMatches, Command};
 use serde_json::{Value, json};
 

@@ -7,7 +7,7 @@ use authrai_audit::{
     archive::{Archive, ArchiveError},
     offline::archived::ArchivedChainError,
 };
-use authrai_sys::untrusted;
+use authrai_text::untrusted;
 use authrai_tlog::{RECEIPT_MAX_BYTES, Receipt, VerifierKey};
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use url::Url;

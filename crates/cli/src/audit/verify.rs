@@ -15,7 +15,7 @@ use authrai_audit::{
     },
 };
 use authrai_core::{Hash, Head};
-use authrai_sys::untrusted;
+use authrai_text::untrusted;
 use authrai_tlog::{Checkpoint, Receipt, VerifierKey};
 use clap::Args;
 

@@ -1,6 +1,6 @@
 //! Parses a request's path and query, rejecting whatever an upstream could resolve differently.
 
-use authrai_sys::untrusted;
+use authrai_text::untrusted;
 
 use super::pairs::{self, Pair, decode};
 use crate::{

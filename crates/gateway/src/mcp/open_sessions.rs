@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use authrai_sys::fair::{Limiter, Permit};
+use authrai_scheduling::{Limiter, Permit};
 use axum::http::{HeaderValue, StatusCode, header};
 use tokio::time::Instant;
 

@@ -3,7 +3,7 @@
 
 use std::{collections::BTreeMap, fmt::Write, path::Path};
 
-use authrai_sys::untrusted;
+use authrai_text::untrusted;
 use serde::Deserialize;
 use serde_json::{Value, json};
 

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, fmt::Write};
 
 use authrai_call::{TOOL_MAX_BYTES, is_tool_char};
-use authrai_sys::{spelling, untrusted};
+use authrai_text::{spelling, untrusted};
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
 

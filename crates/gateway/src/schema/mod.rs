@@ -12,7 +12,7 @@ mod place;
 
 use authrai_call::folds_to;
 use authrai_json::Limits;
-use authrai_sys::untrusted;
+use authrai_text::untrusted;
 use jsonschema::{Draft, PatternOptions, Validator};
 use serde_json::{Map, Value};
 

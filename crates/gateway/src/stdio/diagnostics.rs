@@ -5,7 +5,8 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
-use authrai_sys::{log_limit::log_limited, untrusted};
+use authrai_sys::log_limit::log_limited;
+use authrai_text::untrusted;
 use governor::DefaultDirectRateLimiter;
 use tokio::process::ChildStderr;
 

@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use authrai_sys::fair::Full;
+use authrai_scheduling::Full;
 use axum::{
     body::{Body, HttpBody},
     extract::ConnectInfo,

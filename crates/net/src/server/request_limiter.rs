@@ -7,7 +7,7 @@
 
 use std::net::IpAddr;
 
-use authrai_sys::fair::{Capacity, Full, Limiter, Permit};
+use authrai_scheduling::{Capacity, Full, Limiter, Permit};
 
 use super::connection_state::Quota;
 use crate::limits;

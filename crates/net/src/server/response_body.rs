@@ -10,7 +10,7 @@ use std::{
     task::{Context, Poll, ready},
 };
 
-use authrai_sys::fair::Full;
+use authrai_scheduling::Full;
 use axum::body::{Body, Bytes, HttpBody};
 use hyper::body::{Frame, SizeHint};
 

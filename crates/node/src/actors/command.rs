@@ -4,11 +4,9 @@ use std::net::IpAddr;
 
 use authrai_cluster::ProposeError;
 use authrai_core::{Actor, Credential, Hash, Rejection, id::OrgId};
-use authrai_sys::{
-    fair::Full,
-    mint,
-    secrets::{ActiveKeyMissing, ReplayKey},
-};
+use authrai_scheduling::Full;
+use authrai_secrets::{ActiveKeyMissing, ReplayKey};
+use authrai_sys::mint;
 
 /// Identifies the request behind a command.
 #[derive(Debug, Clone)]

@@ -11,10 +11,8 @@ use std::{
 };
 
 use authrai_core::id::OrgId;
-use authrai_sys::{
-    fair::{Full, Limiter},
-    log_limit::log_limited,
-};
+use authrai_scheduling::{Full, Limiter};
+use authrai_sys::log_limit::log_limited;
 use tokio::time::Instant;
 
 use super::discovery::FetchFailure;

@@ -19,7 +19,7 @@ use std::{
 };
 
 use authrai_core::id::SigningKeyId;
-use authrai_sys::secrets::{Key, KeyFile, key_version_of};
+use authrai_secrets::{Key, KeyFile, key_version_of};
 use zeroize::Zeroizing;
 
 /// The extension of checksum files.

@@ -13,7 +13,7 @@ use authrai_core::{
     id::SigningKeyId,
     signing_key::{RegisterSigningKey, RetireSigningKey, SigningKey},
 };
-use authrai_sys::{clock, mint, secrets};
+use authrai_sys::{clock, mint};
 use ractor::{Actor, ActorProcessingErr, ActorRef};
 use tokio::sync::oneshot;
 use tracing::{info, warn};
@@ -210,7 +210,7 @@ impl KeysActor {
     /// Generates, stores and registers a key, switches to it, and then retires the previous ones.
     async fn rotate(&self, context: RequestContext) -> ProposalResult<Arc<SigningKey>> {
         let id = SigningKeyId::from_ulid(mint::ulid());
-        let seed = secrets::random();
+        let seed = authrai_secrets::random();
         let sealed_by = self.node.key_file.active()?;
         self.node
             .key_store

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use authrai_cluster::Handle;
 use authrai_core::{Action, Decide, verify::Views};
 use authrai_net::dns::Resolver;
-use authrai_sys::secrets::KeyFile;
+use authrai_secrets::KeyFile;
 
 use super::{KeyStore, ProposalResult, Proposals, RequestContext};
 use crate::{

@@ -39,10 +39,8 @@ use authrai_policy::{
     Baseline, CallInput, CompiledPolicy, Explanation, PolicyInput, PolicySet, RequestOrigin,
     RuleError, calendar,
 };
-use authrai_sys::{
-    clock,
-    fair::{Limiter, Permit},
-};
+use authrai_scheduling::{Limiter, Permit};
+use authrai_sys::clock;
 use authrai_token::target;
 use imbl::OrdMap;
 use ractor::{Actor, ActorProcessingErr, ActorRef};

@@ -18,10 +18,8 @@ use authrai_core::{
     reply::{Deleted, Outcome, Reply},
     verify::Views,
 };
-use authrai_sys::{
-    clock,
-    fair::{FairQueue, Limiter, Permit},
-};
+use authrai_scheduling::{FairQueue, Limiter, Permit};
+use authrai_sys::clock;
 use tokio::time::timeout;
 use zeroize::Zeroizing;
 

@@ -4,7 +4,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use authrai_sys::fair::{Capacity, Threads};
+use authrai_scheduling::{Capacity, Threads};
 use ractor::{Actor, ActorProcessingErr, ActorRef};
 
 use super::NodeContext;

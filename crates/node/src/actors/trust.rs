@@ -8,7 +8,7 @@ use std::sync::Arc;
 use authrai_core::{id::OrgId, identity_provider::IdentityProvider, trust::TrustedIssuer};
 use authrai_net::outbound::{Fetcher, PrivateHosts};
 use authrai_protocol::oauth::ProviderMetadata;
-use authrai_sys::fair::{Full, Limiter, Permit};
+use authrai_scheduling::{Full, Limiter, Permit};
 use authrai_token::{KeySet, NamedKey, SkippedKey};
 use url::form_urlencoded::byte_serialize;
 

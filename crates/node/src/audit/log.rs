@@ -16,7 +16,7 @@ use authrai_core::{
     verify::{View, Views},
     without_secrets,
 };
-use authrai_sys::fair::{FairQueue, Full, Limiter, Permit};
+use authrai_scheduling::{FairQueue, Full, Limiter, Permit};
 
 use super::{
     check::{ChainCheck, Verdict},

@@ -12,7 +12,7 @@ use authrai_core::{
     id::Tenant,
     key_file::SecretOwner,
 };
-use authrai_sys::secrets::{self, Key, KeyFile};
+use authrai_secrets::{Key, KeyFile};
 use authrai_tlog::Checkpoint;
 use ed25519_dalek::SigningKey;
 
@@ -74,7 +74,7 @@ impl Signer {
     /// Generates a key and returns the command that registers it as the successor to the latest key
     /// in `state`.
     pub fn new_key(&self, state: &State, sealed_by: &Key) -> RegisterLogKey {
-        let seed = secrets::random();
+        let seed = authrai_secrets::random();
         let public_key = SigningKey::from_bytes(&seed).verifying_key().to_bytes();
         RegisterLogKey {
             cluster: self.cluster,

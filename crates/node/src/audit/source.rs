@@ -16,7 +16,7 @@ use authrai_core::{
     protected_resource::ProtectedResources,
     token::Denials,
 };
-use authrai_sys::fair::Full;
+use authrai_scheduling::Full;
 
 use super::gap::Gap;
 use crate::limits::{AUDIT_CHUNK_MAX_BYTES, AUDIT_CHUNK_MAX_RECORDS, AUDIT_SCAN_RECORD_BYTES};

@@ -2,7 +2,7 @@
 
 use authrai_core::protected_resource::Unit;
 use authrai_json::verbatim::Verbatim;
-use authrai_sys::untrusted::line;
+use authrai_text::untrusted::line;
 
 use super::text;
 use crate::limits;

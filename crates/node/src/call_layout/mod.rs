@@ -13,7 +13,7 @@ mod tests;
 mod text;
 
 use authrai_core::{State, approval::Approval, call::Call, protected_resource::Tool};
-use authrai_sys::untrusted::line;
+use authrai_text::untrusted::line;
 
 use self::leaves::{Flattened, Leaf, Nested, Tier, count_values};
 use crate::{

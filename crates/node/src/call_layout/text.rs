@@ -4,7 +4,7 @@
 use std::fmt::Write;
 
 use authrai_json::verbatim::Verbatim;
-use authrai_sys::untrusted::is_hidden;
+use authrai_text::untrusted::is_hidden;
 
 use crate::{call_summary::string_argument, limits::ARGUMENT_LINE_MAX_CHARS};
 

@@ -8,7 +8,7 @@ use std::{
 };
 
 use authrai_cluster::ListedNode;
-use authrai_sys::spelling::nearest;
+use authrai_text::spelling::nearest;
 use serde::Deserialize;
 use toml::{
     Spanned,

@@ -20,10 +20,8 @@ use authrai_core::{
 };
 use authrai_net::outbound::{Client, Guard, Network, PrivateHosts, check_url};
 use authrai_protocol::webhook::{SigningSecret, open_url, signature};
-use authrai_sys::{
-    descriptors,
-    secrets::{KeyFile, OpenError},
-};
+use authrai_secrets::{KeyFile, OpenError};
+use authrai_sys::descriptors;
 use reqwest::{Method, Response, StatusCode, header};
 use tokio::time::Instant;
 use url::Position;

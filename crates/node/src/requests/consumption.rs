@@ -8,7 +8,7 @@ use authrai_core::{
     id::{Environment, OrgId, Tenant, TokenId},
     token::ConsumeToken,
 };
-use authrai_sys::fair::{FairQueue, Limiter};
+use authrai_scheduling::{FairQueue, Limiter};
 
 use super::Requests;
 use crate::{

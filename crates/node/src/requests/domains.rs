@@ -7,7 +7,7 @@ use authrai_core::{
     dns_domain::{CreateDomain, DnsDomain},
     id::DomainId,
 };
-use authrai_sys::{mint, secrets};
+use authrai_sys::mint;
 
 use super::Requests;
 use crate::{
@@ -27,7 +27,8 @@ impl Requests {
         name: String,
     ) -> ProposalResult<Arc<DnsDomain>> {
         let id = DomainId::from_ulid(mint::ulid());
-        self.propose(context, CreateDomain { id, name, challenge: *secrets::random() }).await
+        self.propose(context, CreateDomain { id, name, challenge: *authrai_secrets::random() })
+            .await
     }
 
     /// Looks up a domain's TXT record and records the result. Retries if another lookup finished in

@@ -8,10 +8,8 @@ use authrai_core::{
     id::{ApiKeyId, Environment, OperatorKeyId, OrgId},
     operator_key::{CreateOperatorKey, OperatorKey, OperatorRole},
 };
-use authrai_sys::{
-    mint,
-    secrets::{KeyHash, KeyKind, Secret},
-};
+use authrai_secrets::{KeyHash, KeyKind, Secret};
+use authrai_sys::mint;
 
 use super::{Requests, WithSecret};
 use crate::actors::{CommandError, ProposalResult, RequestContext};

@@ -20,7 +20,9 @@ use authrai_core::{
     verify::Views,
 };
 use authrai_protocol::webhook::SigningSecret;
-use authrai_sys::{fair::Limiter, mint, secrets::Secret};
+use authrai_scheduling::Limiter;
+use authrai_secrets::Secret;
+use authrai_sys::mint;
 
 use crate::{
     actors::{

@@ -5,10 +5,8 @@ use authrai_core::{
     id::{OrgId, PersonId},
     person::{CreatePerson, CreateSignInLink, Person},
 };
-use authrai_sys::{
-    mint,
-    secrets::{KeyKind, Secret},
-};
+use authrai_secrets::{KeyKind, Secret};
+use authrai_sys::mint;
 
 use super::{Requests, WithSecret};
 use crate::actors::{ProposalResult, RequestContext};

@@ -15,10 +15,8 @@ use authrai_core::{
     organization::CreateOrganization,
     person::PersonStatus,
 };
-use authrai_sys::{
-    mint,
-    secrets::{KeyHash, KeyKind, Secret},
-};
+use authrai_secrets::{KeyHash, KeyKind, Secret};
+use authrai_sys::mint;
 
 use crate::{
     actors::{CommandError, ProposalResult, RequestContext},

@@ -11,7 +11,7 @@ use authrai_core::{
     grant::{GrantUse, Presented},
     id::GrantId,
 };
-use authrai_sys::secrets::{self, Key, KeyFile};
+use authrai_secrets::{Key, KeyFile};
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use sha2::{Digest, Sha256};
 use zeroize::Zeroizing;
@@ -57,7 +57,7 @@ pub struct GrantSecret {
 impl GrantSecret {
     /// Generates a new grant's authorization code.
     pub fn code(key: &Key, grant: GrantId, binding: Binding<'_>) -> Self {
-        let random = secrets::random();
+        let random = authrai_secrets::random();
         Self { grant, generation: 0, key_version: 0, random, mac: [0; 32] }.signed(key, binding)
     }
 
@@ -65,7 +65,7 @@ impl GrantSecret {
     /// with the code, which passes through browsers and their history.
     #[must_use]
     pub fn refresh_token(&self, key: &Key, issuer: &str, generation: u64) -> Self {
-        let random = if self.is_code() { secrets::random() } else { self.random.clone() };
+        let random = if self.is_code() { authrai_secrets::random() } else { self.random.clone() };
         Self { generation, random, ..*self }.signed(key, Binding::to_issuer(issuer))
     }
 

@@ -12,7 +12,7 @@ use authrai_core::{
     key_file::SecretOwner,
     webhook::{SealedSecret, Webhook},
 };
-use authrai_sys::secrets::{self, Key, KeyFile, OpenError};
+use authrai_secrets::{Key, KeyFile, OpenError};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha256;
@@ -33,7 +33,7 @@ impl SigningSecret {
     ///
     /// Panics if the operating system's random number generator fails.
     pub fn mint() -> Self {
-        Self(secrets::random())
+        Self(authrai_secrets::random())
     }
 
     /// Parses the output of [`SigningSecret::text`].

@@ -17,7 +17,7 @@ use authrai_protocol::oauth::clients::{
     AllowedClients, REGISTERED_PREFIX, Redirect, Registration, blocked_host, document_url,
     is_allowed,
 };
-use authrai_sys::{mint, secrets};
+use authrai_sys::mint;
 use ed25519_dalek::SigningKey;
 use maud::html;
 use serde_json::json;
@@ -239,7 +239,9 @@ impl Lookup<'_> {
         let new = NewHost {
             metadata_url: metadata_url.map(str::to_owned),
             name: name.chars().take(NAME_MAX_CHARS).collect(),
-            public_key: SigningKey::from_bytes(&secrets::random()).verifying_key().to_bytes(),
+            public_key: SigningKey::from_bytes(&authrai_secrets::random())
+                .verifying_key()
+                .to_bytes(),
         };
         let NewHost { metadata_url, name, public_key } = new.clone();
         let id = AgentId::from_ulid(mint::ulid());

@@ -25,7 +25,6 @@ use authrai_protocol::oauth::{
     Form,
     grant_secrets::{Binding, GrantSecret},
 };
-use authrai_sys::secrets;
 use axum::{
     extract::State,
     http::request::Parts,
@@ -111,7 +110,7 @@ pub fn new_state(grant: GrantId) -> String {
 }
 
 fn random_string() -> String {
-    URL_SAFE_NO_PAD.encode(secrets::random::<32>().as_slice())
+    URL_SAFE_NO_PAD.encode(authrai_secrets::random::<32>().as_slice())
 }
 
 fn claim_of(query: &Form, resource: ResourceId) -> Option<ClaimCallback> {

@@ -4,7 +4,7 @@
 //! has verified.
 
 use authrai_api_types::approval::{Approval, Argument};
-use authrai_sys::{
+use authrai_text::{
     units::{counted, number},
     untrusted::shortened,
 };

@@ -7,7 +7,7 @@ use authrai_core::{
     Millis, State,
     approval::{Approval, ApprovalStatus},
 };
-use authrai_sys::units::counted;
+use authrai_text::units::counted;
 
 use crate::limits::DECISIONS_SEARCHED_MAX;
 

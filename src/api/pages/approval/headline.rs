@@ -2,7 +2,7 @@
 
 use authrai_core::{State, approval::Approval, limits};
 use authrai_node::call_summary::{SummaryPart, SummaryPartKind, summary};
-use authrai_sys::{
+use authrai_text::{
     units::counted,
     untrusted::{line, shortened},
 };

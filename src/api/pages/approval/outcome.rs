@@ -5,7 +5,7 @@ use authrai_core::{
     State,
     approval::{Approval, ApprovalStatus},
 };
-use authrai_sys::untrusted::line;
+use authrai_text::untrusted::line;
 use maud::{Markup, html};
 
 use super::{

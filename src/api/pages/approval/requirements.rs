@@ -6,7 +6,7 @@ use authrai_core::{
     approval::{ApprovalStatus, Progress},
     policy::Approvers,
 };
-use authrai_sys::{units::counted, untrusted::line};
+use authrai_text::{units::counted, untrusted::line};
 use maud::{Markup, html};
 
 use crate::api::pages::layout::{name, untrusted, untrusted_whole};

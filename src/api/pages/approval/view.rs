@@ -14,7 +14,7 @@ use authrai_core::{
     token::ANY_TARGET,
 };
 use authrai_node::call_summary::address;
-use authrai_sys::untrusted::line;
+use authrai_text::untrusted::line;
 use maud::{Markup, html};
 
 use super::{

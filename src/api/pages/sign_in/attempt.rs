@@ -7,7 +7,7 @@
 use authrai_api_base::{app::App, auth::cookies, problem::ApiResult};
 use authrai_core::id::ProviderId;
 use authrai_protocol::limits::ATTEMPT_TTL_S;
-use authrai_sys::{clock, secrets};
+use authrai_sys::clock;
 use axum::http::{HeaderMap, HeaderValue};
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use sha2::{Digest, Sha256};
@@ -40,7 +40,13 @@ impl Attempt {
             .min_by_key(|&slot| Self::read(app, headers, slot).map(|attempt| attempt.started_at_ms))
             .unwrap_or_default();
 
-        Self { slot, provider, seed: secrets::random(), started_at_ms: clock::now_ms(), return_to }
+        Self {
+            slot,
+            provider,
+            seed: authrai_secrets::random(),
+            started_at_ms: clock::now_ms(),
+            return_to,
+        }
     }
 
     /// Returns this browser's sign-in at `provider` with the given `state`, if any.

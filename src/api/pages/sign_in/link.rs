@@ -13,7 +13,7 @@ use authrai_api_base::{
 };
 use authrai_core::{PersonRejection, Rejection, session::SignInWithLink};
 use authrai_node::actors::CommandError;
-use authrai_sys::secrets::Secret;
+use authrai_secrets::Secret;
 use axum::{
     extract::{Request, State},
     http::request::Parts,

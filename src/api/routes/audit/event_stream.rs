@@ -14,7 +14,7 @@ use authrai_api_types::audit::{AuditMessage, ChainQuery, StreamQuery};
 use authrai_audit::Entry;
 use authrai_core::id::OrgId;
 use authrai_node::audit::AuditError;
-use authrai_sys::fair::Permit;
+use authrai_scheduling::Permit;
 use axum::{
     extract::FromRequestParts,
     http::{HeaderName, request::Parts},

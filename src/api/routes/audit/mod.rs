@@ -32,10 +32,8 @@ use authrai_core::{
     id::{ApiKeyId, Environment, OrgId, Tenant},
 };
 use authrai_node::audit::{AuditError, AuditLog, Export, Filter, Order, QueryError};
-use authrai_sys::{
-    fair::{Full, Permit},
-    log_limit::log_limited,
-};
+use authrai_scheduling::{Full, Permit};
+use authrai_sys::log_limit::log_limited;
 use axum::{
     BoxError,
     body::{Body, Bytes},

@@ -8,7 +8,7 @@ use authrai_core::{
     limits,
     withdrawal::{Conflict, ObjectKey, ObjectKind},
 };
-use authrai_sys::untrusted::quoted;
+use authrai_text::untrusted::quoted;
 
 /// A plan's conflicts, split by whether the request's `overwrite` names their objects.
 #[derive(Default)]

@@ -13,7 +13,7 @@ use authrai_core::{
     protected_resource::ProtectedResource,
 };
 use authrai_policy::Subject;
-use authrai_sys::untrusted::quoted;
+use authrai_text::untrusted::quoted;
 
 use super::{matching::managed_agents, planner::Planner};
 

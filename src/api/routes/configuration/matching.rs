@@ -10,7 +10,7 @@ use authrai_core::{
     agent::Agent,
     id::{AgentId, Tenant},
 };
-use authrai_sys::{spelling::nearest, untrusted::quoted};
+use authrai_text::{spelling::nearest, untrusted::quoted};
 
 /// Maximum IDs listed in an error.
 const CANDIDATES_MAX: usize = 5;

@@ -23,7 +23,7 @@ use authrai_core::{
 };
 use authrai_node::actors::Sandbox;
 use authrai_policy::{Known, Subject};
-use authrai_sys::{spelling::nearest, untrusted::quoted};
+use authrai_text::{spelling::nearest, untrusted::quoted};
 use serde_json::{Value, json};
 
 use super::{

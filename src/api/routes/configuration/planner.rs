@@ -24,7 +24,7 @@ use authrai_core::{
     limits,
     organization::UpdateSettings,
 };
-use authrai_sys::untrusted::quoted;
+use authrai_text::untrusted::quoted;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 

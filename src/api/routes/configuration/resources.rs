@@ -15,7 +15,8 @@ use authrai_core::{
     protected_resource::{self, DeleteResource, Identifier, UpdateResource, folded_name},
 };
 use authrai_protocol::oauth::resource_key;
-use authrai_sys::{mint, untrusted::quoted};
+use authrai_sys::mint;
+use authrai_text::untrusted::quoted;
 
 use super::{
     entries::Phase,

@@ -7,7 +7,7 @@ use authrai_api_base::{
 };
 use authrai_api_types::{Deleted, identity_provider::scim_secret::ScimSecret};
 use authrai_core::{id::ProviderId, identity_provider::SetScimSecret};
-use authrai_sys::secrets::{KeyKind, Secret};
+use authrai_secrets::{KeyKind, Secret};
 use utoipa_axum::routes;
 
 use crate::api::endpoint::{Endpoint, Retry, Routes, Urgency};

@@ -29,7 +29,8 @@ use authrai_core::{
     session::EndSession,
 };
 use authrai_node::actors::CommandError;
-use authrai_sys::{clock, secrets::Key};
+use authrai_secrets::Key;
+use authrai_sys::clock;
 use axum::{
     extract::{Request, State},
     http::{HeaderMap, HeaderValue, Method, header, request::Parts},
@@ -270,7 +271,7 @@ fn check_tenant(app: &App, headers: &HeaderMap) -> ApiResult<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use authrai_sys::secrets::KeyFile;
+    use authrai_secrets::KeyFile;
 
     #[test]
     fn sealed_session_opens_only_in_its_cluster_and_until_expiry() {

@@ -21,7 +21,6 @@ use authrai_core::{
     upstream::{ClaimRefresh, NextStep, ReleaseRequest, ReleaseUpstreamToken},
 };
 use authrai_node::actors::CommandError;
-use authrai_sys::secrets;
 use axum::{extract::State, http::Extensions};
 use tokio::time::{sleep, timeout};
 use utoipa_axum::routes;
@@ -178,7 +177,7 @@ impl Exchange<'_> {
                 request: self.request.clone(),
                 generation: status.generation,
                 rejected_generation: self.rejected_generation,
-                claim: *secrets::random::<16>(),
+                claim: *authrai_secrets::random::<16>(),
             },
         }
     }

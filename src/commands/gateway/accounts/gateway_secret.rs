@@ -8,7 +8,7 @@ use authrai_cli::{
     remote::{Client, Key, Request},
 };
 use authrai_gateway::config::{Config, is_loopback};
-use authrai_sys::untrusted::word;
+use authrai_text::untrusted::word;
 use reqwest::Method;
 use secrecy::ExposeSecret;
 use serde_json::json;

@@ -8,7 +8,7 @@ use authrai_gateway::{
     http_client,
 };
 use authrai_net::outbound::{PrivateHosts, check_url, fault};
-use authrai_sys::untrusted;
+use authrai_text::untrusted;
 use reqwest::{
     Method, RequestBuilder, StatusCode,
     header::{ACCEPT, USER_AGENT},

@@ -6,7 +6,6 @@ use std::{collections::BTreeMap, time::Duration};
 use authrai_cli::{Failure, output};
 use authrai_gateway::url_keys::is_key;
 use authrai_protocol::oauth::Form;
-use authrai_sys::secrets;
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use reqwest::{Method, StatusCode, header::CONTENT_TYPE};
 use secrecy::{ExposeSecret, SecretString};
@@ -274,7 +273,7 @@ pub fn secret_in(source: &str, variable: &str) -> Result<SecretString, Failure> 
 }
 
 fn random() -> String {
-    URL_SAFE_NO_PAD.encode(secrets::random::<32>().as_slice())
+    URL_SAFE_NO_PAD.encode(authrai_secrets::random::<32>().as_slice())
 }
 
 fn form_encode(text: &str) -> String {

@@ -16,7 +16,7 @@ use authrai_cli::{
     remote::configuration::Source,
 };
 use authrai_gateway::config::Config;
-use authrai_sys::untrusted;
+use authrai_text::untrusted;
 use clap::{ArgMatches, Args};
 use futures_util::{StreamExt, stream};
 use serde_json::json;

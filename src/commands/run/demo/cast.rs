@@ -4,7 +4,6 @@
 use std::{cell::RefCell, collections::BTreeMap, time::Duration};
 
 use authrai_cli::{Exit, Failure, http};
-use authrai_sys::secrets;
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use reqwest::{
     Client, Method, RequestBuilder, Response, StatusCode,
@@ -61,7 +60,7 @@ impl Cast {
         let body = call.body.clone().map(|fields| {
             let mut body = Value::from(fields);
             if path == "/v1/calls" {
-                body["attempt_id"] = hex::encode(*secrets::random::<16>()).into();
+                body["attempt_id"] = hex::encode(*authrai_secrets::random::<16>()).into();
                 body["required_scope"] = json!([]);
                 body["organization_id"] = "${dana.organization_id}".into();
                 body["environment"] = "live".into();
@@ -136,7 +135,7 @@ impl Cast {
 
     /// Consents to everything a client requests, redeems the code, and returns the tokens.
     async fn connect(&self, person: &str, mut client: Form) -> Result<Value, Failure> {
-        let verifier = hex::encode(*secrets::random::<32>());
+        let verifier = hex::encode(*authrai_secrets::random::<32>());
         let challenge = URL_SAFE_NO_PAD.encode(Sha256::digest(&verifier));
         let query = Serializer::new(String::new())
             .extend_pairs(client.iter().filter(|(name, _)| *name != "client_secret"))

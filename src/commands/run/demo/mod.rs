@@ -17,7 +17,7 @@ use authrai_node::{
     config::Config,
     requests::{Requests, setup},
 };
-use authrai_sys::secrets::{KeyKind, Secret};
+use authrai_secrets::{KeyKind, Secret};
 use serde_json::json;
 
 use self::{

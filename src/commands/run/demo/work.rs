@@ -10,7 +10,7 @@ use authrai_cli::{
     model::{self, Billing},
 };
 use authrai_core::rfc3339;
-use authrai_sys::{clock::now_ms, secrets};
+use authrai_sys::clock::now_ms;
 use futures_util::{StreamExt, stream};
 use serde_json::Value;
 
@@ -191,7 +191,7 @@ fn new_number() -> u16 {
 }
 
 fn random() -> u16 {
-    u16::from_be_bytes(*secrets::random())
+    u16::from_be_bytes(*authrai_secrets::random())
 }
 
 #[cfg(test)]

@@ -3,7 +3,8 @@
 use std::cell::RefCell;
 
 use authrai_protocol::oauth::CLIENT_ASSERTION;
-use authrai_sys::{clock, secrets::random};
+use authrai_secrets::random;
+use authrai_sys::clock;
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use ed25519_dalek::{Signer, SigningKey};
 use serde_json::{Value, json};

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use authrai_core::id::OrgId;
-use authrai_sys::fair::Capacity;
+use authrai_scheduling::Capacity;
 use axum::response::IntoResponse;
 use http_body_util::BodyExt;
 

@@ -22,7 +22,7 @@ use std::{
 
 use authrai_audit::period;
 use authrai_core::audit::Retention;
-use authrai_sys::untrusted;
+use authrai_text::untrusted;
 use clap::{ArgMatches, Args, value_parser};
 use tokio::time::{Instant, sleep};
 

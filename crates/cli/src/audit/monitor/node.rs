@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use authrai_sys::untrusted;
+use authrai_text::untrusted;
 use authrai_tlog::{NOTE_MAX_BYTES, RECEIPT_MAX_BYTES, Receipt, VerifierKey};
 use clap::ArgMatches;
 use reqwest::{Response, StatusCode};

@@ -1,6 +1,6 @@
 //! Resolves a command's nodes and key from flags, the environment and stored contexts.
 
-use authrai_sys::secrets::KeyKind;
+use authrai_secrets::KeyKind;
 use clap::{ArgMatches, parser::ValueSource};
 use secrecy::SecretString;
 

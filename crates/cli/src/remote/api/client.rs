@@ -1,7 +1,7 @@
 //! The CLI's HTTP client, which calls one cluster's API with one key.
 
 use authrai_client::Transport;
-use authrai_sys::untrusted::word;
+use authrai_text::untrusted::word;
 use clap::ArgMatches;
 use reqwest::{Method, Response, StatusCode};
 use secrecy::ExposeSecret;

@@ -3,7 +3,7 @@
 //! An ID is used as is, without a request. A name must be unambiguous, and must match exactly for
 //! writes: this module never guesses what to revoke.
 
-use authrai_sys::{
+use authrai_text::{
     spelling::nearest,
     untrusted::{quoted, word},
 };

@@ -7,7 +7,7 @@ use authrai_core::{
     policy::path_in_words,
     wording::{OUTSIDE_ALLOWED_SCOPE, UNKNOWN_FIELD},
 };
-use authrai_sys::untrusted;
+use authrai_text::untrusted;
 
 use super::{access, document, operations::OPERATIONS};
 use crate::model::{FieldError, Problem, Reason};

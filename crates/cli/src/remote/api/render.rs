@@ -1,7 +1,7 @@
 //! Machine-readable output for API responses: JSON, YAML, or IDs only.
 
 use authrai_json::{JSON_INTEGER_MAX, verbatim::Verbatim};
-use authrai_sys::untrusted;
+use authrai_text::untrusted;
 use clap::ArgMatches;
 use serde::{Serialize, Serializer};
 use serde_json::Value;

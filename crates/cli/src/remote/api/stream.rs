@@ -1,6 +1,6 @@
 //! Reads a node's audit stream, one event at a time.
 
-use authrai_sys::untrusted::word;
+use authrai_text::untrusted::word;
 use reqwest::Response;
 use serde::Deserialize;
 use serde_json::Value;

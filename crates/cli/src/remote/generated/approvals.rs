@@ -1,6 +1,6 @@
 //! Lets a reviewer refer to a pending request by its agent.
 
-use authrai_sys::untrusted::{line, word};
+use authrai_text::untrusted::{line, word};
 use clap::ArgMatches;
 use serde_json::json;
 

@@ -8,7 +8,7 @@ use std::{
     collections::{BTreeMap, HashSet},
 };
 
-use authrai_sys::untrusted::{shortened, word};
+use authrai_text::untrusted::{shortened, word};
 use clap::{ArgMatches, Command};
 use futures_util::{StreamExt, stream};
 use serde::Serialize;

@@ -1,7 +1,9 @@
 //! Runs a single-operation command: builds the request, sends it, and prints the response.
 
 use authrai_core::{id::TokenId, policy::path_in_words, rfc3339};
-use authrai_sys::{clock, secrets::KeyKind, untrusted};
+use authrai_secrets::KeyKind;
+use authrai_sys::clock;
+use authrai_text::untrusted;
 use clap::{ArgMatches, Command};
 use serde_json::{Value, json};
 

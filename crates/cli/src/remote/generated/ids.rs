@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use authrai_sys::untrusted::{shortened, word};
+use authrai_text::untrusted::{shortened, word};
 use clap::Command;
 use clap_complete::engine::{ArgValueCandidates, CompletionCandidate};
 use serde_json::Value;

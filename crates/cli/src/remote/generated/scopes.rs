@@ -3,7 +3,7 @@
 //! An agent without an `allowed_scope` list may request any scope. Creating or removing the list
 //! would affect scopes that the user did not name, so these flags never do either.
 
-use authrai_sys::{spelling::nearest, untrusted::word};
+use authrai_text::{spelling::nearest, untrusted::word};
 use authrai_token::scope::{self, covers};
 use clap::{Arg, ArgAction, ArgMatches};
 use serde_json::{Value, json};

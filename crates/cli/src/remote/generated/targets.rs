@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use authrai_core::token::ANY_TARGET;
-use authrai_sys::{
+use authrai_text::{
     spelling::nearest,
     untrusted::{quoted, word},
 };

@@ -1,7 +1,8 @@
 //! Flag value types, and how they are parsed into JSON.
 
 use authrai_json::verbatim::Verbatim;
-use authrai_sys::{clock, spelling::nearest_in_parts, untrusted::word};
+use authrai_sys::clock;
+use authrai_text::{spelling::nearest_in_parts, untrusted::word};
 use clap::ArgMatches;
 use serde_json::{Map, Value, json};
 

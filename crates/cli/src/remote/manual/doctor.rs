@@ -3,10 +3,8 @@
 use std::fmt::Display;
 
 use authrai_core::rfc3339;
-use authrai_sys::{
-    clock::now_ms,
-    untrusted::{self, word},
-};
+use authrai_sys::clock::now_ms;
+use authrai_text::untrusted::{self, word};
 use clap::{ArgMatches, Command};
 
 use super::session;

@@ -4,7 +4,8 @@ use std::io::{self, IsTerminal};
 
 use authrai_core::id::{Environment, Tenant};
 use authrai_protocol::webhook::{Message, SigningSecret, signature};
-use authrai_sys::{clock, untrusted};
+use authrai_sys::clock;
+use authrai_text::untrusted;
 use clap::{ArgAction, ArgMatches, Command, value_parser};
 use serde_json::Value;
 

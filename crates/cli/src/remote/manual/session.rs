@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use authrai_sys::untrusted::word;
+use authrai_text::untrusted::word;
 use clap::{ArgMatches, Command};
 use serde_json::json;
 

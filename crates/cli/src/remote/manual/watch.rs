@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use authrai_sys::untrusted::{self, word};
+use authrai_text::untrusted::{self, word};
 use authrai_token::target::normalized;
 use clap::{ArgMatches, Command};
 use rustix::termios::{QueueSelector, tcflush};

@@ -1,7 +1,7 @@
 //! Output of `authrai budget list`: what has been spent of each budget.
 
 use authrai_core::protected_resource::Unit;
-use authrai_sys::untrusted::word;
+use authrai_text::untrusted::word;
 
 use super::{
     table::{Column, Fit, table},

@@ -1,6 +1,6 @@
 //! Output of `authrai call list` and `authrai call get`: who called what, and the outcome.
 
-use authrai_sys::untrusted::word;
+use authrai_text::untrusted::word;
 use serde::Deserialize;
 use serde_json::Value;
 

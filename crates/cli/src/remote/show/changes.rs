@@ -1,6 +1,6 @@
 //! The changes in a configuration plan, as a diff.
 
-use authrai_sys::untrusted::word;
+use authrai_text::untrusted::word;
 use serde_json::Value;
 
 use super::{flow::value, sentence, tool_changes, units::number, value::Reader};

@@ -1,7 +1,7 @@
 //! Success messages: what changed, what was revoked along with it, and any new secret.
 
 use authrai_core::limits::DERIVED_COUNTED_MAX;
-use authrai_sys::untrusted::word;
+use authrai_text::untrusted::word;
 use serde_json::Value;
 
 use super::{headline, units, value::Reader};

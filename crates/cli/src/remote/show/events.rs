@@ -1,6 +1,6 @@
 //! Audit events as sentences, in a table or one at a time.
 
-use authrai_sys::untrusted::word;
+use authrai_text::untrusted::word;
 use serde_json::Value;
 
 use super::{

@@ -1,6 +1,6 @@
 //! JSON values on one line, in YAML's flow style.
 
-use authrai_sys::untrusted;
+use authrai_text::untrusted;
 use serde_json::Value;
 
 use crate::{

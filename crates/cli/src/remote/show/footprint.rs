@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use authrai_sys::untrusted::word;
+use authrai_text::untrusted::word;
 
 use super::units::number;
 use crate::{

@@ -1,6 +1,6 @@
 //! The headline of a call that needs approval, such as "Refund 4900 cents of order 8 at Payments".
 
-use authrai_sys::untrusted;
+use authrai_text::untrusted;
 use serde_json::Value;
 
 use crate::{

@@ -25,8 +25,8 @@ pub mod table;
 mod tool_changes;
 pub mod value;
 
-pub use authrai_sys::units;
-use authrai_sys::untrusted::word;
+pub use authrai_text::units;
+use authrai_text::untrusted::word;
 use serde_json::Value;
 
 use self::value::Reader;

@@ -1,6 +1,6 @@
 //! Renders an API object field by field, most important first.
 
-use authrai_sys::untrusted;
+use authrai_text::untrusted;
 use serde_json::{Map, Value};
 
 use super::{

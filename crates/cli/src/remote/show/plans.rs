@@ -1,6 +1,6 @@
 //! An organization's usage and limits, and its plan if the cluster has plans.
 
-use authrai_sys::untrusted::word;
+use authrai_text::untrusted::word;
 
 use super::{
     table::{Column, Fit, table},

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use authrai_core::{policy::rule_number, rfc3339};
-use authrai_sys::untrusted::{self, word};
+use authrai_text::untrusted::{self, word};
 use clap::{Arg, ArgMatches};
 use serde_json::json;
 

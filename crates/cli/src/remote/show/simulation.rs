@@ -1,7 +1,7 @@
 //! Renders the result of a policy simulation.
 
 use authrai_core::policy::rule_number;
-use authrai_sys::untrusted::word;
+use authrai_text::untrusted::word;
 use serde_json::Value;
 
 use super::{

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use authrai_sys::untrusted;
+use authrai_text::untrusted;
 use serde_json::Value;
 
 use super::flow::value;

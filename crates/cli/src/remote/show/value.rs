@@ -4,7 +4,8 @@
 
 use authrai_core::policy::rule_number;
 use authrai_core::rfc3339;
-use authrai_sys::{clock, units, untrusted};
+use authrai_sys::clock;
+use authrai_text::{units, untrusted};
 use indicatif::HumanBytes;
 use serde_json::Value;
 

@@ -17,7 +17,7 @@ use std::{
 };
 
 use authrai_core::id::OrgId;
-use authrai_sys::fair::{Full, Limiter, Permit};
+use authrai_scheduling::{Full, Limiter, Permit};
 use tokio::time::sleep;
 
 use super::cpu_share::worker_threads;
@@ -120,7 +120,7 @@ impl Admission {
 
 #[cfg(test)]
 mod tests {
-    use authrai_sys::fair::Capacity;
+    use authrai_scheduling::Capacity;
 
     use super::*;
 

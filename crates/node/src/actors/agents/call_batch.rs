@@ -11,7 +11,7 @@ use authrai_core::{
     call::CallRequest, id::OrgId, policy::PolicyResult, protected_resource::UnlistedName,
     token::Request,
 };
-use authrai_sys::fair::Permit;
+use authrai_scheduling::Permit;
 use tokio::sync::oneshot;
 
 use super::{

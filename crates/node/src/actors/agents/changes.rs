@@ -10,10 +10,8 @@ use authrai_core::{
     agent::{Agent, ClientSettings, CreateAgent, RotateAgentKey},
     id::{AgentId, Environment, Tenant},
 };
-use authrai_sys::{
-    mint,
-    secrets::{self, KeyKind, Secret},
-};
+use authrai_secrets::{KeyKind, Secret};
+use authrai_sys::mint;
 use ed25519_dalek::SigningKey;
 use tracing::Span;
 use zeroize::Zeroizing;
@@ -165,7 +163,7 @@ fn key_pair(environment: Environment) -> ([u8; 32], Secret) {
         Environment::Live => KeyKind::AgentLive,
         Environment::Test => KeyKind::AgentTest,
     };
-    let seed = secrets::random();
+    let seed = authrai_secrets::random();
     let public_key = SigningKey::from_bytes(&seed).verifying_key().to_bytes();
     (public_key, Secret::from_bytes(kind, &seed))
 }

@@ -12,7 +12,7 @@ use std::{
 };
 
 use authrai_core::id::OrgId;
-use authrai_sys::fair::RoundRobin;
+use authrai_scheduling::RoundRobin;
 use ractor::{Actor, ActorProcessingErr, ActorRef};
 use tokio::sync::oneshot;
 use tracing::{Instrument, Span};

@@ -8,7 +8,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use authrai_core::{Millis, State, id::Tenant};
-use authrai_sys::fair::RoundRobin;
+use authrai_scheduling::RoundRobin;
 use metrics::counter;
 use tokio::{
     task::{JoinError, JoinSet},

@@ -7,7 +7,7 @@
 use std::{sync::Arc, time::Duration};
 
 use authrai_cluster::{QueryFuture, QueryHandler};
-use authrai_sys::secrets::{KeyFile, KeyFileError};
+use authrai_secrets::{KeyFile, KeyFileError};
 use zeroize::Zeroizing;
 
 use crate::{actors::NodeContext, limits};

@@ -5,10 +5,8 @@ use authrai_core::{
     key_file::{KeyVersions, ResealSecrets, Resealed, StoredSecret},
     limits::{PROPOSED_MAX_BYTES, RESEAL_BATCH_MAX},
 };
-use authrai_sys::{
-    clock,
-    secrets::{Key, KeyFile, key_version_of},
-};
+use authrai_secrets::{Key, KeyFile, key_version_of};
+use authrai_sys::clock;
 
 use super::distribution::with_file;
 use crate::{

@@ -3,7 +3,7 @@
 use std::io;
 
 use authrai_core::id::OrgId;
-use authrai_sys::fair::{FairQueue, Threads, half_the_cpus};
+use authrai_scheduling::{FairQueue, Threads, half_the_cpus};
 
 use crate::{actors::CommandError, limits};
 

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use authrai_core::{limits::CALL_RUN_STEPS_MAX, policy::PolicyResult};
 use authrai_policy::{Explanation, PolicySet};
-use authrai_sys::fair::MeteredSlot;
+use authrai_scheduling::MeteredSlot;
 
 use super::{
     CacheEntry, ExplanationResult, Policies, ResolvedRequest, cost_of, get_or_compile, lanes::Lane,

@@ -7,7 +7,7 @@
 //! else's backlog.
 
 use authrai_core::id::Tenant;
-use authrai_sys::fair::{Capacity, FairQueue, Slot};
+use authrai_scheduling::{Capacity, FairQueue, Slot};
 
 const ONE_PER_KEY: Capacity = Capacity::new(usize::MAX, 1);
 
@@ -46,7 +46,7 @@ impl WriteTurns {
 mod tests {
     use std::pin::pin;
 
-    use authrai_sys::fair::check::poll;
+    use authrai_scheduling::check::poll;
 
     use super::*;
 

@@ -13,7 +13,7 @@ use authrai_core::{
     },
 };
 use authrai_protocol::webhook::Message;
-use authrai_sys::{clock, log_limit::log_limited, secrets};
+use authrai_sys::{clock, log_limit::log_limited};
 use metrics::{counter, histogram};
 
 use super::{context::DeliveryContext, queue::PlannedAttempt};
@@ -104,7 +104,7 @@ pub(super) async fn make(
     histogram!(ATTEMPT_SECONDS_METRIC).record(f64::from(response.latency_ms) / 1000.0);
 
     // Use the same jitter for all of the message's events, so that they are retried together.
-    let jitter = *secrets::random();
+    let jitter = *authrai_secrets::random();
     let now = clock::now_ms();
     let mut attempts = Vec::with_capacity(planned.len());
     for (&PlannedAttempt { seq, number }, (event, event_name)) in planned.iter().zip(events) {

@@ -7,10 +7,8 @@ use authrai_core::{
     id::OrgId,
     webhook::{Outbox, Webhook},
 };
-use authrai_sys::{
-    descriptors,
-    fair::{Capacity, FairQueue, Slot},
-};
+use authrai_scheduling::{Capacity, FairQueue, Slot};
+use authrai_sys::descriptors;
 use tokio::{sync::watch, time::timeout};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use tracing::warn;

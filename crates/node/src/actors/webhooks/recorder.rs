@@ -11,7 +11,7 @@ use authrai_core::{
     limits,
     webhook::{DeliveryAttempt, EndpointProgress, RecordDeliveries},
 };
-use authrai_sys::fair::Slot;
+use authrai_scheduling::Slot;
 use tokio::{
     sync::mpsc,
     time::{Instant, sleep, timeout_at},

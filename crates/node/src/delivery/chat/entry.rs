@@ -11,7 +11,7 @@ use authrai_core::{
     webhook::{APPROVAL_REQUESTED, APPROVAL_REVIEWED, Webhook},
 };
 use authrai_json::verbatim::Verbatim;
-use authrai_sys::{
+use authrai_text::{
     units::{counted, minute},
     untrusted::{line, quoted, shortened, word},
 };

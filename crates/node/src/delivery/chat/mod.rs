@@ -14,7 +14,7 @@ use authrai_core::{
     id::Environment,
     webhook::{APPROVAL_REQUESTED, Webhook, WebhookFormat},
 };
-use authrai_sys::units::counted;
+use authrai_text::units::counted;
 
 pub use entry::Entry;
 pub use rejection::explain_rejection;

@@ -4,7 +4,7 @@
 //! nothing new about the server behind a URL.
 
 use authrai_core::webhook::WebhookFormat;
-use authrai_sys::untrusted::{quoted, shortened};
+use authrai_text::untrusted::{quoted, shortened};
 use serde_json::Value;
 
 /// Maximum characters of a chat's error that are shown.

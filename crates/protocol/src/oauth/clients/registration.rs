@@ -5,7 +5,7 @@
 //! The MAC also covers the issuer, so an id is valid at only one authorization server.
 
 use authrai_core::limits::{CLIENT_ID_MAX_BYTES, NAME_MAX_CHARS, REDIRECT_URIS_MAX};
-use authrai_sys::secrets::KeyFile;
+use authrai_secrets::KeyFile;
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD as BASE64};
 use serde_json::Value;
 

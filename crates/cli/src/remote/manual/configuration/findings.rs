@@ -1,7 +1,7 @@
 //! Errors, warnings and notes about a configuration, each with its file and line.
 
 use authrai_core::{policy::path_in_words, wording::UNKNOWN_FIELD};
-use authrai_sys::untrusted;
+use authrai_text::untrusted;
 use clap::ArgMatches;
 use serde_json::Value;
 

@@ -1,6 +1,6 @@
 //! A node's plan for a configuration, and the request that applies it.
 
-use authrai_sys::untrusted;
+use authrai_text::untrusted;
 use serde_json::{Value, json};
 
 use super::{files::Files, findings};

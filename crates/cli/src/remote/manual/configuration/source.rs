@@ -6,7 +6,7 @@ use std::{
 };
 
 use authrai_json::Strict;
-use authrai_sys::untrusted;
+use authrai_text::untrusted;
 use clap::ArgMatches;
 use serde::de::DeserializeOwned;
 use serde_json::Value;

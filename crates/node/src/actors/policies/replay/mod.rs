@@ -30,7 +30,7 @@ use authrai_core::{
     policy::{ApplyPolicies, RuleRef},
     verify::View,
 };
-use authrai_sys::fair::Full;
+use authrai_scheduling::Full;
 
 use super::{Policies, ResolvedRequest, cost_of, drafts::cost_of_rules};
 use crate::{

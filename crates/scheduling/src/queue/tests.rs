@@ -5,7 +5,7 @@ use std::{future::Future, pin::Pin};
 use proptest::prelude::*;
 
 use super::*;
-use crate::fair::check::poll;
+use crate::check::poll;
 
 type Waiting<'a> = (u32, Pin<Box<dyn Future<Output = Slot<u32>> + 'a>>);
 

@@ -45,12 +45,12 @@ macro_rules! __capacities {
     ($($(#[$doc:meta])+ $name:ident { total: $total:expr, per_key: $per_key:expr })+) => {
         $(
             $(#[$doc])+
-            pub const $name: $crate::fair::Capacity = $crate::fair::Capacity::new($total, $per_key);
+            pub const $name: $crate::Capacity = $crate::Capacity::new($total, $per_key);
         )+
 
         #[test]
         fn no_key_can_starve_another() {
-            $($crate::fair::check::assert_fair(stringify!($name), $name);)+
+            $($crate::check::assert_fair(stringify!($name), $name);)+
         }
     };
 }

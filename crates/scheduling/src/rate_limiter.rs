@@ -7,6 +7,7 @@ use std::{
     sync::atomic::{AtomicU64, Ordering},
 };
 
+use authrai_sys::clock;
 use governor::{
     Quota,
     clock::{Clock, DefaultClock},
@@ -14,7 +15,8 @@ use governor::{
     state::keyed::DashMapStateStore,
 };
 
-use crate::{clock, limits::RATES_SWEEP_EVERY_MS};
+/// How often idle keys are evicted from a rate limiter's table.
+const RATES_SWEEP_EVERY_MS: u64 = 1_000;
 
 /// Limits each key to the same rate.
 pub struct RateLimiter<K: Hash + Eq + Clone> {

@@ -41,7 +41,7 @@ impl fmt::Display for KeyHash {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::secrets::KeyKind;
+    use crate::KeyKind;
 
     #[test]
     fn a_hash_reads_back_and_the_key_itself_is_rejected() {

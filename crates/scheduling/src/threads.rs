@@ -5,13 +5,13 @@
 
 use std::{io, sync::Arc};
 
+use authrai_sys::platform;
 use tokio::{
     runtime::{Builder, Handle, Runtime},
     task::JoinError,
 };
 
 use super::{capacity::Capacity, queue::FairQueue};
-use crate::platform;
 
 /// The threads' `nice` value. When all CPUs are busy, each still gets about a tenth of a normal
 /// thread's time.
