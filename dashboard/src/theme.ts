@@ -1,4 +1,4 @@
-// Component colors, sizes and defaults. `src/api/pages/style.css` gives server-rendered pages the same look.
+// Component colors, sizes and defaults. `crates/api/src/pages/style.css` gives server-rendered pages the same look.
 
 import { type CSSVariablesResolver, createTheme } from "@mantine/core";
 

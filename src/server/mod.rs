@@ -17,6 +17,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use authrai_api::Api;
 use authrai_api_base::{
     admission::{
         auth_failures::AuthFailures,
@@ -66,10 +67,7 @@ use self::open::Opened;
 pub use self::open::{BootstrapMode, SIGNING_KEYS};
 pub use self::start_error::StartError;
 
-use crate::{
-    api::{self, Api},
-    limits,
-};
+use crate::limits;
 
 /// A running node.
 pub struct Server {
@@ -147,12 +145,13 @@ impl Server {
 
     /// Sets up the API, and `/metrics` on the same or a separate address.
     fn route(&mut self, config: &Config, listener: Listener) -> Result<(), StartError> {
-        let api = api::of(&self.app);
+        let api = authrai_api::of(&self.app);
         if self.app.voter {
-            let requests = api::ForwardedRequests::new(api.router(), self.app.stopping.clone());
+            let requests =
+                authrai_api::ForwardedRequests::new(api.router(), self.app.stopping.clone());
             let keys = Arc::new(key_file::for_peers(&self.app));
-            let checkpoints = Arc::new(api::CheckpointRequests(self.app.clone()));
-            let archive = Arc::new(api::ArchiveQueries(self.app.archive.clone()));
+            let checkpoints = Arc::new(authrai_api::CheckpointRequests(self.app.clone()));
+            let archive = Arc::new(authrai_api::ArchiveQueries(self.app.archive.clone()));
             self.app.handle.set_query_handler(Arc::new(Handover {
                 requests,
                 checkpoints,
@@ -177,7 +176,7 @@ impl Server {
                     limiter,
                     tls: None,
                     proxies: TrustedProxies::default(),
-                    reject: api::reject,
+                    reject: authrai_api::reject,
                 };
                 let (metrics_listener, _) = listen(address, "metrics.listen", transport)?;
                 // Separate limits, so that a busy API does not block the metrics.
@@ -390,7 +389,7 @@ fn transport(config: &Config) -> Result<Transport, StartError> {
         ),
         tls: Tls::start(&TlsFiles { certificate_file, key_file, client_ca_file })?,
         proxies: TrustedProxies::new(server.trusted_proxies.0.clone(), server.forwarded_header),
-        reject: api::reject,
+        reject: authrai_api::reject,
     })
 }
 
@@ -427,7 +426,7 @@ async fn requests_cannot_succeed(handle: &Handle<AuthMachine>) {
     let other_voters_stop = async {
         match handle.members().await.iter().filter(|member| member.voter).count() {
             0 | 1 => pending().await,
-            _ => api::other_voters_stop(handle).await,
+            _ => authrai_api::other_voters_stop(handle).await,
         }
     };
 
@@ -443,7 +442,7 @@ async fn without_quorum(handle: &Handle<AuthMachine>) {
     let mut last_quorum = Instant::now();
 
     while last_quorum.elapsed() < wait_max {
-        tokio::time::sleep(Duration::from_millis(limits::STOP_POLL_MS)).await;
+        tokio::time::sleep(Duration::from_millis(authrai_api::limits::STOP_POLL_MS)).await;
         if handle.may_serve() && handle.status().leader.is_some() {
             last_quorum = Instant::now();
         }

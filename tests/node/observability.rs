@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use authrai::api::route_table;
+use authrai_api::route_table;
 use authrai_secrets::{KeyKind, Secret};
 use reqwest::Method;
 use serde_json::{Value, json};

@@ -8,10 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use authrai::{
-    api,
-    server::{BootstrapMode, Server},
-};
+use authrai::server::{BootstrapMode, Server};
 use authrai_api_base::app::{App, Parts};
 use authrai_node::{
     config::{Config, Flag, Profile, SAMPLE_PLANS, Sources},
@@ -402,7 +399,7 @@ pub async fn open(folder: &Path, settings: &[(&str, &str)]) -> (Server, Config) 
 /// Builds a router on another thread. Building is slow enough that a node on this thread could lose
 /// its lease.
 pub async fn router_of(app: App) -> axum::Router {
-    tokio::task::spawn_blocking(move || api::of(&app).router()).await.expect("a router")
+    tokio::task::spawn_blocking(move || authrai_api::of(&app).router()).await.expect("a router")
 }
 
 /// Serves the API of `node` with substitute `parts`.

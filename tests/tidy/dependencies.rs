@@ -16,11 +16,8 @@ const FORBIDDEN: &[(&str, &[&str])] = &[
 
 /// Libraries that only some folders may use.
 const LIBRARIES: &[(&str, &[&str])] = &[
-    (
-        "axum",
-        &["src/api", "crates/gateway", "crates/api-base", "crates/net/src/server", "crates/search"],
-    ),
-    ("utoipa", &["src/api", "crates/api-base", "crates/api-types"]),
+    ("axum", &["crates/api/", "crates/gateway", "crates/api-base", "crates/net/src/server"]),
+    ("utoipa", &["crates/api/", "crates/api-base", "crates/api-types"]),
     ("ractor", &["crates/node/src/actors"]),
     ("openraft", &["cluster"]),
     ("sled", &["cluster"]),

@@ -9,11 +9,12 @@ use super::sources::{CRATES, assert_none, production_files};
 /// The layers of a folder, lowest first. Each lists its modules, and `*` stands for all others. A
 /// module may import only from its own layer and lower ones.
 const LAYERS: &[(&str, &[&str])] = &[
-    ("src", &["limits", "api", "server", "commands"]),
+    ("src", &["limits", "server", "commands"]),
     (
-        "src/api",
+        "crates/api/src",
         &[
-            "endpoint providers",
+            "limits",
+            "endpoint providers search",
             "upstreams",
             "pages",
             "oauth scim routes",

@@ -1,4 +1,4 @@
-// The AuthRAI logo. `src/api/pages/layout.rs` has a copy for server-rendered pages.
+// The AuthRAI logo. `crates/api/src/pages/layout.rs` has a copy for server-rendered pages.
 
 import { ThemeIcon } from "@mantine/core";
 

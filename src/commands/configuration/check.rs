@@ -1,5 +1,6 @@
 //! `authrai check`, and the test run that precedes `plan` and `apply`.
 
+use authrai_api::check::{self, NamedRule, Report, TestResult};
 use authrai_api_base::problem::FieldError;
 use authrai_cli::{
     Exit, Failure,
@@ -16,7 +17,6 @@ use clap::{ArgMatches, Command};
 use serde_json::{Value, json};
 
 use super::input::Input;
-use crate::api::check::{self, NamedRule, Report, TestResult};
 
 /// `authrai check`
 pub fn command() -> Command {

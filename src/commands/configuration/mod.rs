@@ -27,7 +27,7 @@ pub async fn apply(flags: &ArgMatches) -> Result<(), Failure> {
 
 /// Runs `authrai schema`.
 pub fn schema() -> Result<(), Failure> {
-    let (tests, definitions) = crate::api::check::schemas();
+    let (tests, definitions) = authrai_api::check::schemas();
     configuration::schema(tests, definitions)
 }
 

@@ -1,7 +1,7 @@
 //! Invalid keys, key revocation, and which keys a key may create. `matrix.rs` tests which
 //! routes accept which keys.
 
-use authrai::api::route_table;
+use authrai_api::route_table;
 use authrai_node::limits;
 use reqwest::Method;
 use serde_json::json;

@@ -1,7 +1,7 @@
 //! Tenant isolation: calls every route in the OpenAPI document with keys from the other
 //! environment, keys from another organization, and a deleted key.
 
-use authrai::api::route_table;
+use authrai_api::route_table;
 use authrai_api_base::request::route::Route;
 use authrai_core::Permission;
 use reqwest::Method;

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, sync::LazyLock};
 
-use authrai::api::route_table;
+use authrai_api::route_table;
 use authrai_api_base::request::route::{Access, Route};
 use authrai_secrets::{KeyKind, Secret};
 use reqwest::{Method, StatusCode};

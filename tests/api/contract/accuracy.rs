@@ -1,6 +1,6 @@
 //! A response never claims that something was done, checked or counted when it was not.
 
-use authrai::api::route_table;
+use authrai_api::route_table;
 use reqwest::Method;
 use serde_json::json;
 

@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use authrai::api::{Endpoint, Endpoints, Forwarding, endpoints};
+use authrai_api::{Endpoint, Endpoints, Forwarding, endpoints};
 use authrai_api_base::{
     admission::purpose::{Purpose, Urgency},
     extract::body_limits::BodyLimit,

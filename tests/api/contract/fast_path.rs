@@ -1,6 +1,5 @@
 //! The fast path must return the same responses as the router.
 
-use authrai::api;
 use authrai_api_base::app::Parts;
 use axum::{
     Router,
@@ -69,7 +68,7 @@ impl BothPaths {
 async fn only_verifications_take_the_fast_path() {
     let node = TestNode::start().await;
     let app = node.server().app().clone();
-    let api = tokio::task::spawn_blocking(move || api::of(&app)).await.expect("an API");
+    let api = tokio::task::spawn_blocking(move || authrai_api::of(&app)).await.expect("an API");
     let api = api.map_router(|_| Router::new().fallback(StatusCode::IM_A_TEAPOT));
     for (path, is_fast) in [
         ("/v1/tokens/verify", true),

@@ -183,7 +183,7 @@ async fn descriptions_and_intents_can_have_several_lines_but_no_other_control_ch
 async fn an_unknown_query_parameter_is_a_422_on_every_method() {
     let node = TestNode::start().await;
     let person = Person::new(&node.api, "Sam", &["member"]).await.browser.caller("live");
-    let routes = authrai::api::route_table();
+    let routes = authrai_api::route_table();
     for route in routes.iter().filter(|route| route.path.starts_with("/v1/")) {
         let caller = if route.access.operator { &node.operator } else { &node.api };
         let caller = if route.path.starts_with("/v1/me") { &person } else { caller };

@@ -7,7 +7,7 @@ mod cases;
 
 use std::{collections::BTreeMap, path::Path};
 
-use authrai::api::endpoints;
+use authrai_api::endpoints;
 use authrai_api_base::limits::{CALL_BATCH_MAX, CALL_BATCH_MAX_BYTES};
 use authrai_core::limits::PATTERNS_MAX;
 use reqwest::Method;

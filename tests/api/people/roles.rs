@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use authrai::api::route_table;
+use authrai_api::route_table;
 use authrai_core::Permission;
 use reqwest::Method;
 use serde_json::json;

@@ -1,0 +1,33 @@
+//! The HTTP API.
+//!
+//! A request passes through `layers` to a handler in `routes`, `oauth`, `scim` or `pages`. The
+//! caller's type proves authorization (`authrai_api_base::auth`), and `Serving` proves freshness
+//! (`authrai_api_base::freshness`). A handler converts a DTO from `authrai_api_types` to a command, and the
+//! result to a DTO.
+//!
+//! Each module imports only those before it: `limits`, `endpoint`, `providers`, `search`,
+//! `upstreams`, `pages`, `oauth`, `scim`, `routes`, `openapi`, `layers`, `router`. [`check`] runs
+//! the routes' code without a node.
+
+pub mod check;
+mod endpoint;
+mod layers;
+pub mod limits;
+mod oauth;
+mod openapi;
+mod pages;
+mod providers;
+mod router;
+mod routes;
+mod scim;
+mod search;
+mod upstreams;
+
+pub use endpoint::{Endpoint, Endpoints, Forwarding, Retry};
+pub use layers::{
+    Api,
+    before_routing::reject,
+    forwarding::{ForwardedRequests, other_voters_stop},
+};
+pub use router::{document, endpoints, of, route_table};
+pub use routes::{audit::checkpoints::CheckpointRequests, cluster::archive::ArchiveQueries};

@@ -1,0 +1,322 @@
+//! Routes that decide tool calls. The caller's access token is their only credential.
+
+use std::sync::Arc;
+
+use authrai_api_base::{
+    admission::purpose::Purpose,
+    app::App,
+    auth::access_token::{AccessToken, insufficient_scope, invalid_token},
+    extract::{Id, Json, LOG_INDEX, PathId, body_limits::BodyLimit},
+    freshness::{catch_up::catch_up, serving::now_ms},
+    problem::{
+        ApiResult, Code, Problem,
+        denial::{call_message, hidden_tool, not_allowed},
+        error::reviewer_message,
+        unknown_resource,
+    },
+    request::client::Client,
+    schema,
+};
+use authrai_api_types::{
+    call::{CallBody, CallDecision, DecideCall, HeldCall, needed_scope},
+    token::verdict::ValidToken,
+};
+use authrai_core::{
+    Rejection, State,
+    approval::ApprovalStatus,
+    call::{Call, CallRequest},
+    id::ApprovalId,
+    token::{ANY_TARGET, DenialReason, Rejected, RequestRef},
+    verify::{Valid, VerifyRequest, View},
+};
+use authrai_node::actors::{CallOutcome, CommandError, ProposalResult};
+use authrai_sys::mint;
+use authrai_token::scope;
+use axum::{
+    extract::{self, FromRequestParts},
+    http::{HeaderValue, request::Parts},
+    response::{IntoResponse, Response},
+};
+use utoipa_axum::routes;
+
+use crate::endpoint::{Endpoint, Forwarding, Retry, Routes, Urgency};
+
+pub(crate) fn router() -> Routes {
+    Routes::new()
+        .route(
+            routes!(decide),
+            Endpoint::write(Urgency::Ordinary, Retry::Safe)
+                .with_purpose(Purpose::Call)
+                .with_forwarding(Forwarding::AsCall)
+                .with_body_limit(BodyLimit::bytes(authrai_node::limits::CALL_BODY_MAX_BYTES))
+                .with_extra_errors(&[402]),
+        )
+        .route(routes!(get), Endpoint::READ.with_purpose(Purpose::Call))
+}
+
+/// An authenticated caller that has passed this node's capacity check. Because this is an
+/// extractor, an overloaded node rejects calls before reading their bodies.
+struct Admitted(AccessToken);
+
+impl FromRequestParts<App> for Admitted {
+    type Rejection = Problem;
+
+    async fn from_request_parts(parts: &mut Parts, app: &App) -> ApiResult<Self> {
+        let token = AccessToken::from_request_parts(parts, app).await?;
+        app.requests.agents().check_room(token.tenant.org).await?;
+        Ok(Self(token))
+    }
+}
+
+/// Decide a call
+///
+/// Decides whether a tool may run. Send this just before you run it, with the caller's access token
+/// in `Authorization: Bearer`, and run the tool only if the `decision` is `allowed`. The call rules
+/// of the token's environment apply, and the call is charged to their budgets. Once a revocation
+/// has been acknowledged, no further call is admitted.
+///
+/// A `pending` call has not run. Send it again once it is approved: one approval admits one call.
+///
+/// After a 503 or a lost response, the call may or may not have been admitted. Retry with the same
+/// `attempt_id` within a minute, which charges nothing.
+///
+/// Fails with 401 `invalid_token` if the token is not valid for the resource, is single-use, or is
+/// for `any`; with 403 `insufficient_scope` if it lacks a scope; and with 409 `attempt_id_reused`
+/// if the `attempt_id` belongs to another call. The resource must be registered, or the request fails
+/// with 422 `unknown_resource`.
+#[utoipa::path(
+    post, path = "/v1/calls", tag = "Calls", operation_id = "decideCall",
+    request_body = DecideCall,
+    responses((status = 200, description = "The decision.", body = CallDecision)),
+    security(("access_token" = [])),
+)]
+async fn decide(
+    extract::State(app): extract::State<App>,
+    Admitted(token): Admitted,
+    Json(body): Json<CallBody>,
+) -> ApiResult<Response> {
+    let view = token.view(&app);
+    let context = token.context();
+    let caller = token.caller();
+    let call = CheckedCall::new(&view, token, body)?;
+
+    let outcome = app.requests.agents().decide_call(context, caller, call.request()).await;
+    let index = outcome.as_ref().ok().map(|completed| completed.index);
+    let decision = call.decision(&app, outcome).await?;
+
+    let mut response = Json(decision).into_response();
+    if let Some(index) = index {
+        response.headers_mut().insert(LOG_INDEX.clone(), HeaderValue::from(index));
+    }
+    Ok(response)
+}
+
+/// A call whose token meets its conditions.
+pub(super) struct CheckedCall<'a> {
+    token: AccessToken,
+    state: &'a State,
+    valid: Valid<'a>,
+    request: Arc<CallRequest>,
+}
+
+impl<'a> CheckedCall<'a> {
+    /// Checks a call in a `view` that was loaded after `token` was verified.
+    pub(super) fn new(view: &'a View, token: AccessToken, body: CallBody) -> ApiResult<Self> {
+        let valid = AccessToken::check(view, &body.conditions(&token.text))?;
+        let request = Arc::new(request_for(&view.state, &valid, body)?);
+        Ok(Self { token, state: &view.state, valid, request })
+    }
+
+    pub(super) fn request(&self) -> Arc<CallRequest> {
+        Arc::clone(&self.request)
+    }
+
+    /// Converts the call's outcome in the log to a decision.
+    pub(super) async fn decision(
+        &self,
+        app: &App,
+        outcome: ProposalResult<CallOutcome>,
+    ) -> ApiResult<CallDecision<'_>> {
+        let Self { token, state, valid, request } = self;
+        let completed = match outcome {
+            Ok(completed) => completed,
+            Err(CommandError::Rejected(why)) => {
+                return Box::pin(handle_rejection(app, token, request, why)).await;
+            }
+            Err(error) => return Err(error.into()),
+        };
+
+        Ok(match completed.value {
+            CallOutcome::Granted(admission) => {
+                CallDecision::allowed(admission.seq, ValidToken::new(valid, state, None))
+            }
+            CallOutcome::Pending(approval) => CallDecision::pending(&approval),
+            CallOutcome::Denied(rule) => {
+                CallDecision::denied(call_message(&token.view(app).state, rule), rule)
+            }
+            CallOutcome::Unevaluated(error) => CallDecision::unevaluated(&error),
+            CallOutcome::Throttled(by, error) => {
+                CallDecision::throttled(&token.view(app).state, &by, error.as_deref())
+            }
+            CallOutcome::Unlisted(name) => CallDecision::denied(name.to_string(), None),
+            CallOutcome::NotAllowed(part) => {
+                let hidden =
+                    hidden_tool(&token.view(app).state, token.tenant, RequestRef::Call(request));
+                CallDecision::denied(hidden.unwrap_or_else(|| not_allowed(part)), None)
+            }
+        })
+    }
+}
+
+/// Builds the request for a call that the holder of `token` makes.
+pub(crate) fn request_for(
+    state: &State,
+    token: &Valid<'_>,
+    body: CallBody,
+) -> ApiResult<CallRequest> {
+    let target = &*token.access.target_service;
+    if target == ANY_TARGET {
+        return Err(invalid_token("it is for any resource, but a call needs a token for this one"));
+    }
+    unknown_resource::check(state, token.agent.tenant, target)?;
+
+    let resource =
+        state.resources.at(token.agent.tenant, target).filter(|resource| resource.tools.is_some());
+    let tool = resource.and_then(|resource| resource.callable_tool(&body.call.tool));
+    let is_unlisted = resource.is_some() && tool.is_none();
+    let scope = if is_unlisted && body.required_scope.is_empty() {
+        // The core denies a tool that is hidden or not listed.
+        Vec::new()
+    } else {
+        needed_scope(body.required_scope, tool.map(|tool| &tool.scope))
+            .map_err(|rule| Problem::invalid_field("required_scope", rule))?
+    };
+
+    let is_covered = scope.iter().all(|needed| {
+        token.access.scope.iter().any(|granted| scope::covers(granted, needed))
+            || token.on_approval.contains(needed)
+    });
+    if !is_covered {
+        return Err(insufficient_scope(&scope));
+    }
+
+    Ok(CallRequest {
+        bearer: token.token_id,
+        agent: token.agent.id,
+        target_service: target.to_owned(),
+        scope,
+        call: Arc::new(Call::new(body.call, mint::salt())),
+        approval: body.approval,
+        attempt: body.attempt,
+    })
+}
+
+/// Turns the core's rejection into a decision if it concerns the call's approval, and records the
+/// denial.
+async fn handle_rejection<'a>(
+    app: &App,
+    token: &AccessToken,
+    request: &CallRequest,
+    why: Rejection,
+) -> ApiResult<CallDecision<'a>> {
+    let is_reviewers_denial = matches!(why, Rejection::ApprovalDenied(_));
+    let message = match why {
+        Rejection::ApprovalWrongStatus(ApprovalStatus::Pending)
+            if let Some(id) = request.approval =>
+        {
+            return find(app, token, id, |approval, _| Some(CallDecision::pending(approval))).await;
+        }
+        Rejection::CallerUnknown(())
+        | Rejection::OrganizationSuspended(())
+        | Rejection::AgentNotActive(_)
+        | Rejection::AgentSuspended(()) => {
+            return Err(invalid_token("it was revoked or has expired"));
+        }
+        other => approval_denial(&other).ok_or(other)?,
+    };
+
+    // Record the approval's ID with the denial, so that the activity list can show the reviewer's
+    // reason.
+    let mut request = request.clone();
+    if is_reviewers_denial && request.approval.is_none() {
+        request.approval = token.view(app).state.denied_approval_of(token.tenant, &request);
+    }
+
+    let reason = DenialReason::NotAllowed(Rejected::Approval);
+    let agents = app.requests.agents();
+    agents.record_rejection(token.context(), RequestRef::Call(&request), reason).await;
+    Ok(CallDecision::denied(message, None))
+}
+
+/// Returns the message for the caller if the rejection concerns the call's approval.
+pub(super) fn approval_denial(why: &Rejection) -> Option<String> {
+    Some(match why {
+        Rejection::ApprovalDenied(reason) => reviewer_message(reason.as_deref()),
+        Rejection::ApprovalWrongStatus(ApprovalStatus::Consumed) => {
+            "The approval for this call was already used.".to_owned()
+        }
+        Rejection::ApprovalWrongStatus(ApprovalStatus::Expired) => {
+            "The approval for this call has expired.".to_owned()
+        }
+        Rejection::ApprovalWrongStatus(_) | Rejection::ApprovalStale(()) => {
+            "The approval for this call is void, because the rules, the agent, the tool or \
+             someone's access has changed."
+                .to_owned()
+        }
+        Rejection::ApprovalMismatch(()) | Rejection::NotFound(ApprovalId::KIND) => {
+            "There is no approval with this ID for this call and caller.".to_owned()
+        }
+        Rejection::Forbidden(_) => {
+            "The caller cannot use this approval, because it is linked to a reviewer.".to_owned()
+        }
+        _ => return None,
+    })
+}
+
+/// Get a held call
+///
+/// Returns a call that was held for approval, with the approval's status. Requires an access token
+/// that could use the approval: one of the same caller, for the same resource. Fails with 404
+/// `not_found` otherwise.
+#[utoipa::path(
+    get, path = "/v1/calls/{approval_id}", tag = "Calls", operation_id = "getHeldCall",
+    params(("approval_id" = schema::ApprovalId, Path, description = "The approval's ID.")),
+    responses((status = 200, description = "The call.", body = HeldCall)),
+    security(("access_token" = [])),
+)]
+async fn get(
+    extract::State(app): extract::State<App>,
+    token: AccessToken,
+    Id(id): Id<ApprovalId>,
+) -> ApiResult<Json<HeldCall>> {
+    find(&app, &token, id, |approval, state| HeldCall::new(approval, now_ms(&app, state)))
+        .await
+        .map(Json)
+}
+
+/// Renders an approval that `token` could use. If the approval is not found, catches up and looks
+/// again, because it may be newer than this node's view.
+async fn find<T>(
+    app: &App,
+    token: &AccessToken,
+    id: ApprovalId,
+    render: impl Fn(&Arc<authrai_core::approval::Approval>, &State) -> Option<T>,
+) -> ApiResult<T> {
+    let look_up = || {
+        let view = token.view(app);
+        let conditions =
+            VerifyRequest { is_for_any_target: true, ..VerifyRequest::of(&token.text) };
+        let valid = AccessToken::check(&view, &conditions)?;
+        let approval = view.state.approval_for(valid.token_id, id);
+        ApiResult::Ok(approval.and_then(|approval| render(approval, &view.state)))
+    };
+
+    if let Some(rendered) = look_up()? {
+        return Ok(rendered);
+    }
+
+    catch_up(app, Client::Calls(token.tenant.org)).await?;
+    look_up()?.ok_or_else(|| {
+        Code::NOT_FOUND.problem("This token's caller has no held call with this ID.")
+    })
+}

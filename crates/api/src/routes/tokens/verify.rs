@@ -1,0 +1,154 @@
+//! Token verification routes. They need no key and are served from this node's memory.
+
+use authrai_api_base::{
+    admission::budget::ChangesNothing,
+    app::App,
+    auth::Anyone,
+    extract::{Json, body::json_response},
+    freshness::{
+        serving::unavailable,
+        verdicts::{Verifier, VerifyOutcome},
+    },
+    problem::{ApiResult, internal_error},
+    request::context::context_of,
+};
+use authrai_api_types::token::{
+    consumption::ConsumeToken,
+    verdict::{BatchVerdicts, VerdictBody},
+    verification::{VerifyBatch, VerifyToken},
+};
+use authrai_core::{
+    id::Tenant,
+    token::{self, TokenFingerprint},
+    verify::Verdict,
+};
+use axum::{
+    extract::State,
+    http::Extensions,
+    response::{IntoResponse, Response},
+};
+use utoipa_axum::routes;
+
+use crate::endpoint::{Endpoint, Retry, Routes, Urgency};
+
+pub(crate) fn router() -> Routes {
+    Routes::new()
+        .route(routes!(verify), Endpoint::READ)
+        .route(routes!(verify_batch), Endpoint::READ)
+        .route(routes!(consume), Endpoint::write(Urgency::Ordinary, Retry::Safe))
+}
+
+/// A batch yields after this many verdicts, because tokens with many scopes are slow to check.
+const VERDICTS_BEFORE_YIELD: usize = 8;
+
+/// Verify a token
+///
+/// Checks whether a token is valid and meets the given conditions. Resources call this endpoint for
+/// each token that they receive; it needs no API key. An invalid token is not an error: the
+/// response is a 200 with `"valid": false` and a `reason`.
+///
+/// Fails with 503 `verification_unavailable` if the node cannot confirm that it has the latest
+/// revocations. Retry or use another node, and until then treat the token as invalid. If you prefer
+/// a possibly stale result to none, send `max_staleness`.
+#[utoipa::path(
+    post, path = "/v1/tokens/verify", tag = "Tokens", operation_id = "verifyToken",
+    responses((status = 200, description = "The verification result.", body = VerdictBody)),
+    security(()),
+)]
+pub(crate) async fn verify(
+    Anyone(client): Anyone,
+    State(app): State<App>,
+    Json(request): Json<VerifyToken>,
+) -> ApiResult<Response> {
+    Verifier::new(&app, client)
+        .verify(request.to_verify_params(), respond)
+        .await
+        .map(ChangesNothing::mark)
+}
+
+fn respond(outcome: VerifyOutcome<'_>) -> Response {
+    Json(VerdictBody::from(outcome)).into_response()
+}
+
+/// Verify several tokens
+///
+/// Verifies up to 100 tokens in one request. Returns one result per token, in the same order. Fails
+/// in the same cases as verifying a single token.
+#[utoipa::path(
+    post, path = "/v1/tokens/verify/batch", tag = "Tokens", operation_id = "verifyTokenBatch",
+    responses((status = 200, description = "The results, in order.", body = BatchVerdicts)),
+    security(()),
+)]
+pub(crate) async fn verify_batch(
+    Anyone(client): Anyone,
+    State(app): State<App>,
+    Json(batch): Json<VerifyBatch>,
+) -> ApiResult<Response> {
+    let mut verifier = Verifier::new(&app, client);
+    let mut text = Vec::from(br#"{"results":"#);
+    for (index, request) in batch.into_requests().iter().enumerate() {
+        if index % VERDICTS_BEFORE_YIELD == VERDICTS_BEFORE_YIELD - 1 {
+            tokio::task::yield_now().await;
+        }
+
+        // A batch is never empty, so the opening bracket is always written.
+        text.push(if index == 0 { b'[' } else { b',' });
+        verifier
+            .verify(request.to_verify_params(), |outcome| {
+                serde_json::to_writer(&mut text, &VerdictBody::from(outcome))
+            })
+            .await?
+            .map_err(|_| internal_error())?;
+    }
+
+    text.extend_from_slice(b"]}");
+    Ok(ChangesNothing::mark(json_response(text)))
+}
+
+/// Consume a single-use token
+///
+/// Verifies a single-use token and consumes it. Across the cluster, it is valid for at most one
+/// `attempt_id`; every other attempt gets the reason `consumed`. A token that fails a condition is
+/// not consumed. Requires no API key.
+///
+/// After a 503 or a lost response, the token may or may not have been consumed. Do not act yet.
+/// Retry with the same `attempt_id`: the token is valid again for that attempt, unless it has been
+/// revoked or has expired.
+#[utoipa::path(
+    post, path = "/v1/tokens/consume", tag = "Tokens", operation_id = "consumeToken",
+    responses((status = 200, description = "The result of the attempt.", body = VerdictBody)),
+    security(()),
+)]
+async fn consume(
+    Anyone(client): Anyone,
+    State(app): State<App>,
+    extensions: Extensions,
+    Json(body): Json<ConsumeToken>,
+) -> ApiResult<Response> {
+    let (request, attempt) = body.into_attempt();
+    let mut params = request.to_verify_params();
+    params.request.attempt = Some(attempt);
+    let tenant = match Verifier::new(&app, client).verify(params, respond_if_settled).await? {
+        Ok(response) => return Ok(response),
+        Err(tenant) => tenant,
+    };
+
+    let command = token::ConsumeToken { token: TokenFingerprint::of(&request.token), attempt };
+    let context = context_of(app.requests.node_context().actor, tenant.org, &extensions);
+    app.requests.consume(tenant, context, command).await?;
+
+    // Verify again to learn the outcome. The token can still be valid and unconsumed if the log
+    // rejected it for a reason that no longer applies, such as a paused agent. The client then gets
+    // a 503 and can retry.
+    let response = Verifier::new(&app, client).verify(params, respond_if_settled).await?;
+    response.map_err(|_| unavailable(&app))
+}
+
+/// Returns the response if the verdict is final. If the token is valid but unconsumed, returns its
+/// tenant instead, because this attempt must first consume the token through the log.
+fn respond_if_settled(outcome: VerifyOutcome<'_>) -> Result<Response, Tenant> {
+    match &outcome.verdict {
+        Verdict::Valid(valid) if valid.is_unconsumed => Err(valid.agent.tenant),
+        Verdict::Valid(_) | Verdict::Invalid(_) | Verdict::Unseen => Ok(respond(outcome)),
+    }
+}

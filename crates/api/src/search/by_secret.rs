@@ -1,0 +1,153 @@
+//! Finds the object that a pasted secret belongs to.
+//!
+//! Secrets are compared by SHA-256, or by MAC in constant time, so search timing does not help to
+//! guess one. Another tenant's secret is indistinguishable from one that never existed.
+
+use authrai_api_base::{app::App, objects::Object};
+use authrai_api_types::search::{SearchKind, SearchResult};
+use authrai_core::{
+    GrantRejection, Hash,
+    agent::AgentStatus,
+    limits::SEARCHED_MAX_ITEMS,
+    token::TokenFingerprint,
+    verify::{self, Reason, Verdict, VerifyRequest, View},
+};
+use authrai_protocol::{
+    oauth::grant_secrets::{Binding, GrantSecret, REFRESH_PREFIX},
+    webhook::{SIGNING_SECRET_PREFIX, SigningSecret},
+};
+use authrai_secrets::KeyKind;
+
+use super::query::BARE_TOKEN;
+use super::results::CallerView;
+
+/// The status of a secret that has been rotated.
+const REPLACED: &str = "replaced";
+
+/// The result of looking up a secret in the state.
+pub enum SecretMatch {
+    /// The secret belongs to this object.
+    Found(SearchResult),
+    /// The object is no longer in the state, but the secret contains this ID, which may be in the
+    /// audit log.
+    Gone(String),
+    /// No object that the caller can read has this secret.
+    Unknown,
+    /// Like `Unknown`, but there were too many agents to scan them all.
+    Uncertain,
+}
+
+/// Returns the owner of `secret`. `view` must hold the same state as `caller`.
+pub fn find(app: &App, view: &View, caller: CallerView<'_>, secret: &str) -> SecretMatch {
+    let owner = match authrai_secrets::parse(secret) {
+        Ok((kind, _)) => find_key(caller, kind, &authrai_token::hash(secret)),
+        Err(_) if secret.starts_with(REFRESH_PREFIX) => find_refresh_token(app, caller, secret),
+        Err(_) if secret.starts_with(SIGNING_SECRET_PREFIX) => find_webhook(app, caller, secret),
+        Err(_) if secret.starts_with(BARE_TOKEN) => {
+            // Try the JWT with and without the prefix. The token endpoint issues tokens without
+            // one, and a prefixed token may have lost its prefix in a log.
+            let prefix = caller.reader.tenant.environment.prefix().as_str();
+            find_token(app, view, caller, secret)
+                .or_else(|| find_token(app, view, caller, &format!("{prefix}{secret}")))
+        }
+        Err(_) => find_token(app, view, caller, secret),
+    };
+
+    owner.unwrap_or(SecretMatch::Unknown)
+}
+
+fn find_key(caller: CallerView<'_>, kind: KeyKind, hash: &Hash) -> Option<SecretMatch> {
+    let CallerView { state, reader, at } = caller;
+    let result = match kind {
+        KeyKind::ApiLive | KeyKind::ApiTest => {
+            let key = state.api_keys.by_secret(hash)?;
+            let result = caller.object(Object::ApiKey(key))?;
+            if key.has_secret(hash, at) { result } else { mark_replaced(result) }
+        }
+        KeyKind::AgentLive | KeyKind::AgentTest => return find_agent(caller, hash),
+        KeyKind::Scim => {
+            let mut providers = state.identity_providers.list(&reader.tenant.org);
+            let provider = providers.find(|provider| provider.scim_secret_hash == Some(*hash))?;
+            caller.object(Object::IdentityProvider(provider))?
+        }
+        KeyKind::Gateway => caller.object(Object::Resource(state.resources.by_secret(hash)?))?,
+        KeyKind::Operator | KeyKind::Session | KeyKind::SignInLink => return None,
+    };
+
+    Some(SecretMatch::Found(result))
+}
+
+fn find_agent(caller: CallerView<'_>, hash: &Hash) -> Option<SecretMatch> {
+    // Check the permission first. Otherwise `Uncertain` would tell a caller who cannot list agents
+    // that there are more of them than the scan limit.
+    if !caller.can_list(SearchKind::Agent) {
+        return None;
+    }
+
+    let agents = &caller.state.agents;
+    let lists = AgentStatus::ALL.map(|status| (caller.reader.tenant, status));
+    let owner = lists
+        .iter()
+        .flat_map(|list| agents.list(list).rev().take(SEARCHED_MAX_ITEMS))
+        .find(|agent| agent.secret_hash == Some(*hash));
+    if let Some(agent) = owner {
+        return caller.object(Object::Agent(agent)).map(SecretMatch::Found);
+    }
+
+    let is_truncated = lists.iter().any(|list| agents.count(list) > SEARCHED_MAX_ITEMS);
+    is_truncated.then_some(SecretMatch::Uncertain)
+}
+
+fn find_webhook(app: &App, caller: CallerView<'_>, text: &str) -> Option<SecretMatch> {
+    let tenant = caller.reader.tenant;
+    let hash = authrai_token::hash(text);
+
+    let webhook = caller.state.webhooks.list(&tenant).find(|webhook| {
+        webhook
+            .secrets_at(caller.at)
+            .filter_map(|sealed| {
+                SigningSecret::open(&app.key_file, tenant, webhook.id, sealed).ok()
+            })
+            .any(|secret| authrai_token::hash(&secret.text()) == hash)
+    })?;
+    caller.object(Object::Webhook(webhook)).map(SecretMatch::Found)
+}
+
+fn find_refresh_token(app: &App, caller: CallerView<'_>, text: &str) -> Option<SecretMatch> {
+    let issuer = app.issuer_of(caller.state, caller.reader.tenant);
+    let token = GrantSecret::parse(text)?;
+    if !token.has_valid_mac(&app.key_file, Binding::to_issuer(&issuer)) {
+        return None;
+    }
+
+    let used = token.exchanged_for(&token);
+    let Some(grant) = caller.state.grants.get(&token.grant) else {
+        return Some(SecretMatch::Gone(token.grant.to_string()));
+    };
+    let result = caller.grant(grant)?;
+    if !grant.has_issued(&used) {
+        return None;
+    }
+
+    let is_old = grant.used(&used, caller.at, token.key_version) == Err(GrantRejection::Reused);
+    Some(SecretMatch::Found(if is_old { mark_replaced(result) } else { result }))
+}
+
+fn find_token(app: &App, view: &View, caller: CallerView<'_>, text: &str) -> Option<SecretMatch> {
+    let TokenFingerprint { id, hash } = TokenFingerprint::of(text);
+    if let Some(record) = caller.token_record(id) {
+        let result = caller.token(record)?;
+        return (record.hash == hash).then_some(SecretMatch::Found(result));
+    }
+
+    // A signing key is removed after its last token expires. A very old token's signature can
+    // therefore no longer be checked, and the token is matched only by its ID.
+    match verify::decide(view, &app.issuer, caller.at, &VerifyRequest::of(text)) {
+        Verdict::Invalid(Reason::Malformed | Reason::BadSignature) => None,
+        _ => Some(SecretMatch::Gone(id.to_string())),
+    }
+}
+
+fn mark_replaced(result: SearchResult) -> SearchResult {
+    SearchResult { status: Some(REPLACED), ..result }
+}
