@@ -6,9 +6,6 @@
 /// that need one would never finish.
 pub const STOP_WITHOUT_QUORUM_MS: u64 = 1_000;
 
-/// Maximum buffered log lines. Further lines are dropped.
-pub const LOG_LINES_WAITING_MAX: usize = 8_192;
-
 /// Maximum concurrent backups per node. Excess requests get a 429.
 pub const BACKUPS_MAX: usize = 2;
 

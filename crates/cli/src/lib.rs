@@ -16,6 +16,7 @@ pub mod output;
 pub mod pasted;
 pub mod progress;
 pub mod remote;
+pub mod signals;
 pub mod styled;
 pub mod times;
 pub mod usage;

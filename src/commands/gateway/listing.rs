@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use authrai_cli::signals::StopSignals;
 use authrai_cli::{Exit, Failure, output};
 use authrai_gateway::{
     config::Config,
@@ -21,7 +22,6 @@ use super::{
     draft::{Draft, read_if_present},
     update::Update,
 };
-use crate::commands::run::node::StopSignals;
 
 /// How many servers to contact at once.
 pub const CONCURRENCY: usize = 4;

@@ -5,9 +5,10 @@ use std::{
     net::SocketAddr,
 };
 
+use authrai_cli::signals::StopSignals;
 use authrai_cli::{Exit, Failure, output};
 use authrai_gateway::{Gateway, config::Config};
-use authrai_node::config::LogFormat;
+use authrai_logging::Format;
 use authrai_sys::{descriptors, log_limit};
 use clap::{Args, builder::PossibleValuesParser};
 use tokio::signal::unix::{SignalKind, signal};
@@ -17,7 +18,6 @@ use super::{
     config_text::{ConfigFlag, invalid},
     next_steps,
 };
-use crate::commands::run::{logging, node::StopSignals};
 
 /// `authrai gateway run`
 #[derive(Debug, Args)]
@@ -46,8 +46,8 @@ pub async fn run(run: Run) -> Result<(), Failure> {
         .map_err(|error| Failure::new(Exit::Internal, format!("cannot catch SIGHUP: {error}")))?;
 
     let config = Config::load(&run.file.config).map_err(invalid)?;
-    let format = if run.log_format == "json" { LogFormat::Json } else { LogFormat::Text };
-    let _log = logging::start_as(None, format, run.log_level)?;
+    let format = if run.log_format == "json" { Format::Json } else { Format::Text };
+    let _log = authrai_logging::start(None, format, run.log_level)?;
     descriptors::raise_limit();
 
     let mut gateway =

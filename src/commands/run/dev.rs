@@ -6,6 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use authrai_cli::signals::StopSignals;
 use authrai_cli::{Exit, Failure, invocation, output::show};
 use authrai_core::{Rejection, id::OrgId};
 use authrai_node::{
@@ -23,8 +24,7 @@ use secrecy::{ExposeSecret, SecretString};
 use super::{
     demo::{COMPANY, Demo},
     dev_keys::{self, DevKeys},
-    logging,
-    node::{self, StopSignals},
+    logging, node,
 };
 use crate::{
     commands::{Overrides, certs, exit, overrides::require_linux},

@@ -1,145 +1,35 @@
-//! Logging to standard error, so that standard output carries only results.
-//!
-//! JSON lines include the node, its current term, and the current request. Text lines are for
-//! people and include only the request.
-//!
-//! Logging never blocks or stops a node: a separate thread writes the lines, and drops them if
-//! writing fails or its queue is full. A panic is logged as one line and does not abort the
-//! process. In a handler it becomes a 500, in an actor a restart, and in the replicated state
-//! machine a fatal error that shuts the node down gracefully.
+//! A node's logging.
 
-use std::io::{self, IsTerminal};
-use std::panic;
-use std::sync::atomic::{AtomicU64, Ordering};
-
-use authrai_cli::{Failure, output::within_timeout};
-use authrai_cluster::{Handle, Machine};
-use authrai_node::config::{Config, LogFormat};
-use authrai_sys::log_limit::{self, log_limited};
-use json_subscriber::JsonLayer;
-use opentelemetry_sdk::trace::SdkTracerProvider;
-use tracing::{Level, Subscriber};
-use tracing_appender::non_blocking::{NonBlocking, NonBlockingBuilder, WorkerGuard};
-use tracing_subscriber::fmt::time::SystemTime;
-use tracing_subscriber::layer::SubscriberExt;
-use tracing_subscriber::registry::LookupSpan;
-use tracing_subscriber::util::SubscriberInitExt;
-use tracing_subscriber::{EnvFilter, Layer, fmt};
-
-use super::{paced_writer::PacedWriter, traces};
-use crate::limits::LOG_LINES_WAITING_MAX;
-
-/// This node's current Raft term, for log lines. 0 until known.
-static TERM: AtomicU64 = AtomicU64::new(0);
-
-/// Flushes buffered lines and traces on drop, unless stderr or the collector blocks for too long.
-pub struct LogGuard(Option<(WorkerGuard, Option<SdkTracerProvider>)>);
-
-impl Drop for LogGuard {
-    fn drop(&mut self) {
-        let Some((lines, provider)) = self.0.take() else { return };
-        log_limit::flush();
-        // The collector may be down; the exporter has already logged that.
-        within_timeout(move || provider.map(|provider| provider.shutdown()));
-        // The worker reports errors on stdout, which may block too.
-        within_timeout(move || drop(lines));
-    }
-}
+use authrai_cli::Failure;
+use authrai_cluster::Handle;
+use authrai_logging::{Format, LogGuard};
+use authrai_node::{
+    config::{Config, LogFormat},
+    machine::AuthMachine,
+};
 
 /// Starts a node's logging as configured. Call this once, before anything is logged.
 ///
 /// # Errors
 /// If the trace export variables are invalid.
 pub fn start(config: &Config) -> Result<LogGuard, Failure> {
-    let guard = start_as(Some(config.node_id), config.log.format, config.log.level)?;
+    let format = match config.log.format {
+        LogFormat::Text => Format::Text,
+        LogFormat::Json => Format::Json,
+    };
+    let guard = authrai_logging::start(Some(config.node_id), format, config.log.level)?;
+
     for warning in crate::commands::config::warnings(config) {
         tracing::warn!("{warning}");
     }
     Ok(guard)
 }
 
-/// Starts logging. `node` is the node's ID, or `None` for a gateway.
-///
-/// # Errors
-/// As [`start`].
-pub fn start_as(node: Option<u64>, format: LogFormat, level: Level) -> Result<LogGuard, Failure> {
-    let provider = traces::provider(node)?;
-
-    let queue = NonBlockingBuilder::default()
-        .lossy(true)
-        .buffered_lines_limit(LOG_LINES_WAITING_MAX)
-        .thread_name("log");
-    let (lines, guard) = match node {
-        Some(_) => queue.finish(io::stderr()),
-        None => queue.finish(PacedWriter::new()),
-    };
-
-    let lines = match format {
-        LogFormat::Text => fmt::layer()
-            .with_ansi(io::stderr().is_terminal())
-            .log_internal_errors(false)
-            .with_writer(lines)
-            .boxed(),
-        LogFormat::Json => json(node, lines).boxed(),
-    };
-    let lines = lines.with_filter(EnvFilter::new(directives(level)));
-
-    let subscriber = tracing_subscriber::registry().with(lines);
-    // Branch here instead of adding an `Option` layer, which would cause the filter to be
-    // re-evaluated for every disabled log line.
-    match &provider {
-        Some(provider) => subscriber.with(traces::layer(provider)).init(),
-        None => subscriber.init(),
-    }
-
-    panic::set_hook(Box::new(|info| {
-        let place = info.location().map(ToString::to_string).unwrap_or_default();
-        let message = info.payload_as_str().unwrap_or("no message");
-        log_limited!(error, &place, "panic: please report this as a bug", %place, %message);
-    }));
-
-    Ok(LogGuard(Some((guard, provider))))
-}
-
-/// Returns the layer that writes one JSON object per line, with the event's and request's fields
-/// flattened into it.
-fn json<S>(node: Option<u64>, lines: NonBlocking) -> JsonLayer<S, NonBlocking>
-where
-    S: Subscriber + for<'span> LookupSpan<'span>,
-{
-    let mut layer = JsonLayer::new(lines);
-    layer
-        .with_timer("timestamp", SystemTime)
-        .with_level("level")
-        .with_target("target")
-        .with_flattened_event()
-        .with_top_level_flattened_span_list()
-        .with_opentelemetry_ids(true);
-
-    if let Some(node) = node {
-        layer.add_static_field("node_id", node.into());
-        layer.add_dynamic_field("term", |_, _| Some(TERM.load(Ordering::Relaxed)));
-    }
-    layer
-}
-
 /// Keeps the logged term up to date while the node runs.
-pub async fn follow_term<M: Machine>(handle: Handle<M>) {
+pub async fn follow_term(handle: Handle<AuthMachine>) {
     let mut term = 0;
     loop {
         term = handle.term_after(term).await;
-        TERM.store(term, Ordering::Relaxed);
-    }
-}
-
-/// Returns the filter for a level. The Raft library logs every step at `info` and warns about
-/// routine elections, which is useful only for debugging it.
-const fn directives(level: Level) -> &'static str {
-    match level {
-        Level::ERROR => "error",
-        Level::WARN => "warn,openraft=error",
-        Level::INFO => "info,openraft=error,ractor=warn",
-        Level::DEBUG => "debug,openraft=info,hyper_util=info,h2=info",
-        Level::TRACE => "trace",
+        authrai_logging::set_term(term);
     }
 }

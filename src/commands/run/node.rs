@@ -3,53 +3,16 @@
 
 use std::time::Duration;
 
-use authrai_cli::{Exit, Failure};
+use authrai_cli::{Exit, Failure, signals::StopSignals};
 use authrai_cluster::SkipEntry;
 use authrai_node::config::Config;
 use authrai_sys::log_limit;
-use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use super::logging;
 use crate::commands::exit;
 use crate::server::{BootstrapMode, SIGNING_KEYS, Server};
 
 const LEASE_POLL_INTERVAL: Duration = Duration::from_millis(100);
-
-/// Signals that stop a node. Create this before starting the node, so that no signal is missed.
-pub struct StopSignals {
-    terminate: Signal,
-    interrupt: Signal,
-    /// Sent when a file, such as the log, hits the file size limit. Caught so that the write fails
-    /// instead of killing the process.
-    _file_size: Signal,
-}
-
-impl StopSignals {
-    /// Catches SIGTERM, SIGINT and SIGXFSZ.
-    ///
-    /// # Errors
-    /// If a handler cannot be installed.
-    pub fn catch() -> Result<Self, Failure> {
-        Ok(Self {
-            terminate: catch(SignalKind::terminate())?,
-            interrupt: catch(SignalKind::interrupt())?,
-            _file_size: catch(SignalKind::from_raw(libc::SIGXFSZ))?,
-        })
-    }
-
-    /// Resolves on the next SIGTERM or SIGINT.
-    pub async fn next(&mut self) {
-        tokio::select! {
-            _ = self.terminate.recv() => {}
-            _ = self.interrupt.recv() => {}
-        }
-    }
-}
-
-fn catch(kind: SignalKind) -> Result<Signal, Failure> {
-    signal(kind)
-        .map_err(|error| Failure::new(Exit::Internal, format!("cannot catch signals: {error}")))
-}
 
 /// Starts a node. A signal that arrives during startup normally takes effect once startup
 /// completes. If the node may be waiting for an operator to admit it, the signal aborts startup

@@ -2,15 +2,13 @@
 
 use std::path::{Path, PathBuf};
 
+use authrai_cli::signals::StopSignals;
 use authrai_cli::{Exit, Failure, invocation};
 use authrai_cluster::{SkipEntry, backup::is_node_file};
 use authrai_node::config::{Config, Profile};
 use clap::Args;
 
-use super::{
-    dev_keys, logging,
-    node::{self, StopSignals},
-};
+use super::{dev_keys, logging, node};
 use crate::{
     commands::{Overrides, exit, overrides::require_linux},
     server::{BootstrapMode, SIGNING_KEYS, founding},
