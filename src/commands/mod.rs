@@ -9,7 +9,6 @@ mod config;
 mod configuration;
 mod exit;
 mod explain;
-mod gateway;
 mod health;
 mod help;
 mod overrides;
@@ -87,7 +86,7 @@ over. Every start prints the API key and the operator key.")]
     Cluster(cluster::Command),
     /// Protect MCP servers and HTTP APIs that you cannot change
     #[command(subcommand)]
-    Gateway(gateway::Command),
+    Gateway(authrai_gateway_cli::Command),
     /// Back up and restore a cluster
     #[command(subcommand)]
     Backup(backup::Command),
@@ -150,7 +149,7 @@ fn dispatch(matches: &ArgMatches) -> Result<(), Failure> {
             block_on(agent::call::run(flags))
         }
         Some(("resource", group)) if let Some(("tools", flags)) = group.subcommand() => {
-            block_on(gateway::tools::run(flags))
+            block_on(authrai_gateway_cli::tools::run(flags))
         }
         Some(("check", flags)) => configuration::check::run(flags),
         Some(("schema", _)) => configuration::schema(),
@@ -177,9 +176,10 @@ fn dispatch_derived(matches: &ArgMatches) -> Result<(), Failure> {
             stopped_export::run(data_dir, &out, format, flags)
         }
         Command::Audit(command) => block_on(audit::run(command, matches)),
-        Command::Gateway(command) => {
-            block_on_threads(gateway::worker_threads(), gateway::run(command, matches))
-        }
+        Command::Gateway(command) => block_on_threads(
+            authrai_gateway_cli::worker_threads(),
+            authrai_gateway_cli::run(command, matches),
+        ),
         Command::Backup(command) => backup::run(command),
         Command::Config(command) => config::run(command),
         Command::Health(args) => block_on(health::run(args)),
@@ -209,12 +209,13 @@ fn command_with(only: Option<&str>) -> clap::Command {
         .subcommand(agent::delegate_command())
         .subcommand(configuration::check::command())
         .mut_subcommand("token", agent::with_flags)
-        .mut_subcommand("gateway", gateway::with_flags)
+        .mut_subcommand("gateway", authrai_gateway_cli::with_flags)
         .mut_subcommand("audit", |group| audit::with_flags(stopped_export::with_flag(group)));
 
     if program.find_subcommand("resource").is_some() {
-        program =
-            program.mut_subcommand("resource", |group| group.subcommand(gateway::tools::command()));
+        program = program.mut_subcommand("resource", |group| {
+            group.subcommand(authrai_gateway_cli::tools::command())
+        });
     }
     if program.find_subcommand("call").is_some() {
         program = program.mut_subcommand("call", |group| group.subcommand(agent::call::command()));
@@ -351,7 +352,7 @@ openapi
             if arg.get_id() == "key" { arg.value_parser(clap::value_parser!(String)) } else { arg }
         };
         let mut parser = command()
-            .mut_subcommand("gateway", gateway::with_flags)
+            .mut_subcommand("gateway", authrai_gateway_cli::with_flags)
             .mut_subcommand("audit", |audit| audit.mut_subcommands(|it| it.mut_args(any_key)));
         for (path, command) in tree(&program, "authrai".into()) {
             let help = command.get_after_help().map(ToString::to_string).unwrap_or_default();

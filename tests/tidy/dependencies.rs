@@ -11,6 +11,7 @@ const FORBIDDEN: &[(&str, &[&str])] = &[
     ("authrai-core", &["axum", "openraft", "tokio"]),
     ("authrai-cli", &["openraft", "ractor", "sled"]),
     ("authrai-gateway", &["authrai-cluster", "authrai-core"]),
+    ("authrai-gateway-cli", &["openraft", "ractor", "sled"]),
     ("authrai-net", &["authrai-core", "openraft", "ractor", "sled"]),
 ];
 
@@ -21,7 +22,7 @@ const LIBRARIES: &[(&str, &[&str])] = &[
     ("ractor", &["crates/node/src/actors"]),
     ("openraft", &["cluster"]),
     ("sled", &["cluster"]),
-    ("clap", &["crates/cli", "src/commands", "src/main.rs"]),
+    ("clap", &["crates/cli", "crates/gateway-cli", "src/commands", "src/main.rs"]),
     ("authrai_client", &["crates/cli", "crates/gateway", "src/commands"]),
     ("object_store", &["crates/audit"]),
     ("hickory_resolver", &["crates/net/src/dns"]),

@@ -23,3 +23,6 @@ pub mod usage;
 mod verbatim;
 
 pub use exit::{Exit, Failure};
+
+/// The name of the organization that `authrai dev` creates, unless it runs the demo.
+pub const DEV_ORGANIZATION: &str = "development";

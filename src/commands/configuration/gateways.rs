@@ -10,11 +10,10 @@ use authrai_cli::{
     },
 };
 use authrai_gateway::{config::Config, mcp::Pins};
+use authrai_gateway_cli::resource::Upstream;
 use authrai_text::untrusted::{self, quoted};
 use authrai_token::target;
 use serde_json::Value;
-
-use crate::commands::gateway::resource::Upstream;
 
 /// What a file under `--file` holds.
 pub enum FileKind {

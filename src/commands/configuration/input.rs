@@ -8,11 +8,11 @@ use authrai_cli::{
     },
 };
 use authrai_gateway::config::Config;
+use authrai_gateway_cli::resource;
 use clap::ArgMatches;
 use serde_json::Value;
 
 use super::gateways::{self, FileKind};
-use crate::commands::gateway::resource;
 
 /// Everything that `--file` names.
 pub struct Input {

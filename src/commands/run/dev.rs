@@ -31,9 +31,6 @@ use crate::{
     server::{BootstrapMode, Server},
 };
 
-/// The name of the organization, unless it is the demo's.
-pub const ORGANIZATION: &str = "development";
-
 /// `authrai dev`
 #[derive(Debug, Args)]
 pub struct Dev {
@@ -108,7 +105,7 @@ pub async fn run(dev: Dev) -> Result<(), Failure> {
     let key_name = if fixed.is_some() { "fixed" } else { "development" };
     let keys = DevKeys { api_key: fixed.or(saved.api_key), ..saved };
     let options = DevSetup {
-        organization: if is_demo { COMPANY } else { ORGANIZATION },
+        organization: if is_demo { COMPANY } else { authrai_cli::DEV_ORGANIZATION },
         api_key: keys.api_key.as_ref().map(|key| (key_name, key)),
         operator_key: keys.operator_key.as_ref(),
         seed: config.seed(),

@@ -10,7 +10,7 @@ use authrai_gateway::config::check_name;
 use jsonc_parser::{ParseOptions, parse_to_serde_value};
 use serde_json::{Value, json};
 
-use crate::commands::gateway::entry::absolute;
+use crate::entry::absolute;
 
 /// JSON pointers to the server list in a host's file. Claude and Cursor use the first, and VS
 /// Code's various file types use the rest.

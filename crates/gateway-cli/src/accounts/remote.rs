@@ -16,7 +16,7 @@ use reqwest::{
 use serde_json::Value;
 use url::Url;
 
-use crate::commands::gateway::config_text::invalid;
+use crate::config_text::invalid;
 
 const TIMEOUT: Duration = Duration::from_secs(20);
 const BODY_MAX_BYTES: usize = 256 * 1024;

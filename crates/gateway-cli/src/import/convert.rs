@@ -14,7 +14,7 @@ use super::{
     host_file::Server,
     variables::{Expanded, Variables, parse_env_file},
 };
-use crate::commands::gateway::{
+use crate::{
     command_line::CommandLine,
     entry::{Entry, with_home},
     header_flags::RESERVED,

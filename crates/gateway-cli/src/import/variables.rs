@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use authrai_cli::remote::items;
 
 use super::host_file::Server;
-use crate::commands::gateway::secrets::is_secret_name;
+use crate::secrets::is_secret_name;
 
 /// A value whose placeholders have been expanded.
 #[derive(Clone, Default)]

@@ -28,7 +28,6 @@ use super::{
     entry::Entry,
     resource::{self, Upstream},
 };
-use crate::commands::run::dev;
 
 #[derive(Debug, Args)]
 pub struct SetupFlags {
@@ -147,7 +146,7 @@ impl<'a> Setup<'a> {
             .all(|url| Url::parse(url).is_ok_and(|url| is_loopback(&url)));
 
         is_local
-            && self.session.organization_name.as_deref() == Some(dev::ORGANIZATION)
+            && self.session.organization_name.as_deref() == Some(authrai_cli::DEV_ORGANIZATION)
             && config.upstreams[name].protocol == ProtocolName::Mcp
     }
 

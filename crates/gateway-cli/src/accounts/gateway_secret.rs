@@ -1,6 +1,5 @@
 //! The secret with which a gateway fetches people's upstream tokens.
 
-use authrai_api_base::problem::Code;
 use authrai_cli::{
     Failure, invocation,
     model::{self, GatewaySecret, Problem, Resource},
@@ -15,7 +14,7 @@ use serde_json::json;
 use url::Url;
 
 use super::remote::failed;
-use crate::commands::gateway::{config_text::apply_command, draft::Writes, setup::Setup};
+use crate::{config_text::apply_command, draft::Writes, setup::Setup};
 
 /// Creates a new upstream's gateway secret, and says what remains to be done.
 pub async fn finish(setup: &Setup<'_>, config: &Config, name: &str) -> Result<(), Failure> {
@@ -83,9 +82,9 @@ pub async fn check_gateway_secret(config: &Config, name: &str) -> Result<(), Fai
     let Err((problem, failure)) = response else { return Ok(()) };
 
     let Ok(problem) = model::parse::<Problem>(&problem) else { return Err(failure) };
-    if problem.code == Code::ACCOUNT_DISCONNECTED.name {
+    if problem.code == "account_disconnected" {
         Ok(())
-    } else if problem.code == Code::UPSTREAM_MISMATCH.name {
+    } else if problem.code == "upstream_mismatch" {
         Err(failed(format!(
             "its resource has another upstream URL. Run `{}`, and check that the secret is this \
              upstream's",
