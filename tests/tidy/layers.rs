@@ -14,7 +14,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         "crates/api/src",
         &[
             "limits",
-            "endpoint providers search",
+            "endpoint footprint providers search",
             "upstreams",
             "pages",
             "oauth scim routes",

@@ -2,11 +2,6 @@
 //!
 //! Each name includes its unit.
 
-/// Maximum objects of each kind listed when a person leaves or a key leaks.
-pub const SEEN_SECRETS_MAX: usize = 100;
-/// Maximum number of tokens that containment revokes individually. If there are more, it revokes
-/// all tokens of each affected agent instead.
-pub const CONTAINED_TOKENS_MAX: usize = 10_000;
 /// Maximum agents in a configuration.
 pub const CONFIGURED_AGENTS_MAX: usize = 20_000;
 

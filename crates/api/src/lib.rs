@@ -5,12 +5,13 @@
 //! (`authrai_api_base::freshness`). A handler converts a DTO from `authrai_api_types` to a command, and the
 //! result to a DTO.
 //!
-//! Each module imports only those before it: `limits`, `endpoint`, `providers`, `search`,
-//! `upstreams`, `pages`, `oauth`, `scim`, `routes`, `openapi`, `layers`, `router`. [`check`] runs
-//! the routes' code without a node.
+//! Each module imports only those before it: `limits`, `endpoint`, `footprint`, `providers`,
+//! `search`, `upstreams`, `pages`, `oauth`, `scim`, `routes`, `openapi`, `layers`, `router`.
+//! [`check`] runs the routes' code without a node.
 
 pub mod check;
 mod endpoint;
+mod footprint;
 mod layers;
 pub mod limits;
 mod oauth;

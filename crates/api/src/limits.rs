@@ -126,3 +126,9 @@ pub const ID_PART_MIN_CHARS: usize = 6;
 pub const SECRET_MIN_CHARS: usize = 32;
 /// After reading this many audit records, a search stops looking up ids.
 pub const SEARCH_LOG_MAX_RECORDS: u64 = 80_000;
+
+/// Maximum objects of each kind listed when a person leaves or a key leaks.
+pub const SEEN_SECRETS_MAX: usize = 100;
+/// Maximum number of tokens that containment revokes individually. If there are more, it revokes
+/// all tokens of each affected agent instead.
+pub const CONTAINED_TOKENS_MAX: usize = 10_000;

@@ -9,9 +9,7 @@ use authrai_api_base::{
     schema,
 };
 use authrai_api_types::footprint::{
-    Footprint,
-    reports::{ContainActor, ContainApiKey, Containment, LeakedSince, RevokedAccess},
-    suspensions::{Contained, Suspensions},
+    ContainActor, ContainApiKey, Contained, Containment, LeakedSince,
 };
 use authrai_core::{
     Leak, Millis, Party, State,
@@ -23,6 +21,7 @@ use utoipa_axum::routes;
 
 use super::audit::name_of_deleted_key;
 use crate::endpoint::{Endpoint, Retry, Routes, Urgency};
+use crate::footprint::{Footprint, Suspensions};
 
 /// How far a client's clock may be ahead.
 const CLOCK_SKEW_MS: Millis = 60_000;
@@ -55,9 +54,9 @@ async fn preview(
     let report = scope.inspect(&caller, move |footprint| Containment {
         id: schema::KeyOrPersonId(id.to_string()),
         name,
-        revokes: RevokedAccess::of(footprint),
+        revokes: footprint.revoked_access(),
         secrets_seen: footprint.secrets_seen(),
-        contains: Contained::default().and(&Suspensions::of(footprint)),
+        contains: Suspensions::of(footprint).add_to(Contained::default()),
     });
     report.await.map(Json)
 }
@@ -242,7 +241,7 @@ impl Scope {
         let report = self.inspect(caller, move |after| Containment {
             id: schema::KeyOrPersonId(after.party.to_string()),
             name,
-            revokes: RevokedAccess::of(Footprint { state: &before.state, ..after }),
+            revokes: Footprint { state: &before.state, ..after }.revoked_access(),
             secrets_seen: after.secrets_seen(),
             contains,
         });
@@ -272,7 +271,7 @@ impl Scope {
         let mut contained = Contained::default();
         loop {
             let suspensions = self.inspect(caller, Suspensions::of).await?;
-            contained = contained.and(&suspensions);
+            contained = suspensions.add_to(contained);
 
             let (parts, last) = suspensions.commands();
             for part in parts {

@@ -16,11 +16,7 @@ use authrai_api_base::{
 };
 use authrai_api_types::{
     Deleted,
-    footprint::{
-        Footprint,
-        reports::{OffboardPerson, Offboarding, RevokedAccess, UpdatedPerson},
-        suspensions::{Contained, Suspensions},
-    },
+    footprint::{Contained, OffboardPerson, Offboarding, UpdatedPerson},
     person::{
         CreatePerson, PatchPerson, Person, PersonFilter, PersonTokensRevoked, PersonWithLink,
     },
@@ -36,6 +32,7 @@ use axum::response::Response;
 use utoipa_axum::routes;
 
 use super::containment::Scope;
+use crate::footprint::{Footprint, Suspensions};
 use crate::{
     endpoint::{Endpoint, Retry, Routes, Urgency},
     limits::PEOPLE_SEARCHED_MAX,
@@ -179,9 +176,9 @@ async fn preview_offboarding(
     let person = find_even_if_erased(&caller, id).await?;
     let report = scope_of(caller.org(), id).inspect(&caller, move |footprint| Offboarding {
         person: Person::new(footprint.state, &person),
-        revokes: RevokedAccess::of(footprint),
+        revokes: footprint.revoked_access(),
         secrets_seen: footprint.secrets_seen(),
-        contains: Contained::default().and(&Suspensions::of(footprint)),
+        contains: Suspensions::of(footprint).add_to(Contained::default()),
     });
     report.await.map(Json)
 }
@@ -224,7 +221,7 @@ async fn offboard(
     let Completed { index, value: contains, replayed } = completed;
     let report = scope.inspect(&caller, move |after| Offboarding {
         person: Person::new(after.state, &person),
-        revokes: RevokedAccess::of(Footprint { state: &before.state, ..after }),
+        revokes: Footprint { state: &before.state, ..after }.revoked_access(),
         secrets_seen: after.secrets_seen(),
         contains,
     });

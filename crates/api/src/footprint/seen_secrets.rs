@@ -1,9 +1,10 @@
 //! Finds the other credentials that a person or an API key's holder may know, and the remedy for
 //! each of them.
 
-use std::{borrow::Cow, sync::Arc};
+use std::sync::Arc;
 
 use authrai_api_base::objects::Object;
+use authrai_api_types::footprint::{AffectedObject, SeenSecret, SeenSecrets};
 use authrai_core::{
     Sponsor,
     agent::AgentStatus,
@@ -12,65 +13,9 @@ use authrai_core::{
     id::{Environment, Tenant},
     person::{Person, PersonStatus},
 };
-use serde::Serialize;
-use utoipa::ToSchema;
 
 use super::Footprint;
-use crate::{limits::SEEN_SECRETS_MAX, schema};
-
-/// What to rotate or review when a person leaves or a key leaks. "The actor" is that person or key,
-/// or anyone using a credential or role derived from them.
-#[derive(Debug, Serialize, ToSchema)]
-pub struct SeenSecrets {
-    /// Keys that keep working on their own, such as adopted ones.
-    pub api_keys: Vec<SeenSecret>,
-    /// Agents whose secret key, public key, `jwks` or workload identity was set by the actor.
-    pub agents: Vec<SeenSecret>,
-    /// Trusted issuers that the actor added, set keys for, or broadened.
-    pub trusted_issuers: Vec<SeenSecret>,
-    /// Identity providers whose issuer, keys, sign-in rules, client secret or SCIM secret was set
-    /// by the actor.
-    pub identity_providers: Vec<SeenSecret>,
-    /// Webhooks whose URL or signing secret was set by the actor.
-    pub webhooks: Vec<SeenSecret>,
-    /// Resources whose `upstream` or gateway secret was set by the actor.
-    pub resources: Vec<SeenSecret>,
-    /// People whose sign-in link the actor has seen, or who have a session or grant from that link.
-    pub sessions: Vec<SeenSecret>,
-    /// People that the actor assigned a role to, reactivated, or may have unblocked.
-    pub people: Vec<SeenSecret>,
-    /// Whether any list was truncated to 100 items. Rotate those, then request the list again.
-    pub has_more: bool,
-}
-
-/// An object whose credential someone else may hold. It is listed once per remedy.
-#[derive(Debug, Serialize, ToSchema)]
-pub struct SeenSecret {
-    #[serde(flatten)]
-    pub object: AffectedObject,
-    /// How to fix it.
-    pub remedy: &'static str,
-    /// Whether the object is already paused or disabled. Apply the remedy before you turn it on again.
-    pub contained: bool,
-}
-
-/// An object that a person's departure or a leaked key affects.
-#[derive(Debug, Serialize, ToSchema)]
-pub struct AffectedObject {
-    /// The object's ID.
-    pub id: String,
-    /// Its name.
-    pub name: String,
-    /// The object's environment, or `live` if it belongs to both.
-    pub environment: schema::Environment,
-}
-
-impl AffectedObject {
-    pub(super) fn new(object: Object<'_>, environment: Environment) -> Self {
-        let name = object.label().map_or_else(|| object.id(), Cow::into_owned);
-        Self { id: object.id(), name, environment: schema::Environment(environment.as_str()) }
-    }
-}
+use crate::limits::SEEN_SECRETS_MAX;
 
 /// Collects up to [`SEEN_SECRETS_MAX`] items, and sets `has_more` if any are left over.
 pub(super) fn capped<T>(mut items: impl Iterator<Item = T>, has_more: &mut bool) -> Vec<T> {

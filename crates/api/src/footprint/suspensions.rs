@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use authrai_api_base::objects::Object;
+use authrai_api_types::footprint::Contained;
 use authrai_core::{
     Leak,
     approval::ApprovalStatus,
@@ -11,38 +12,9 @@ use authrai_core::{
     limits,
     token::TokenRecord,
 };
-use serde::Serialize;
-use utoipa::ToSchema;
 
 use super::Footprint;
 use crate::limits::CONTAINED_TOKENS_MAX;
-
-/// How many objects containment suspends or has suspended, in both environments.
-#[derive(Debug, Default, Serialize, ToSchema)]
-pub struct Contained {
-    /// Tokens that are revoked, not counting those derived from them.
-    pub tokens: usize,
-    /// Agents that are paused.
-    pub agents: usize,
-    /// Keys that are disabled.
-    pub api_keys: usize,
-    /// Workload identities that are removed.
-    pub identities: usize,
-    /// Trusted issuers that are disabled.
-    pub trusted_issuers: usize,
-    /// Identity providers that are disabled or lose their SCIM secret. Disabling one signs out its people.
-    pub identity_providers: usize,
-    /// Webhooks that are disabled.
-    pub webhooks: usize,
-    /// Resources that lose their gateway secret or their `upstream`. The latter revokes their grants.
-    pub resources: usize,
-    /// People who lose a session, grant or sign-in link, or are suspended again.
-    pub people: usize,
-    /// Assigned roles that are removed.
-    pub roles: usize,
-    /// Unused approvals that are canceled.
-    pub approvals: usize,
-}
 
 /// The suspensions needed to contain a leak, in the order they must be applied.
 pub struct Suspensions {
@@ -56,44 +28,6 @@ pub struct Suspensions {
     /// until the suspension is applied.
     pub has_credentials: bool,
     tokens: usize,
-}
-
-impl Contained {
-    /// Adds `suspensions` to the counts.
-    pub fn and(mut self, suspensions: &Suspensions) -> Self {
-        let mut providers = BTreeSet::new();
-        let mut resources = BTreeSet::new();
-        let mut people = BTreeSet::new();
-
-        for (suspension, _) in &suspensions.all {
-            match suspension {
-                Suspension::DisableApiKey(_) => self.api_keys += 1,
-                Suspension::RemoveSignInLink(id)
-                | Suspension::EndSession((id, _))
-                | Suspension::EndGrant((id, _))
-                | Suspension::SuspendPerson(id) => self.people += usize::from(people.insert(id)),
-                Suspension::RemoveRole(_) => self.roles += 1,
-                Suspension::CancelApproval(_) => self.approvals += 1,
-                Suspension::DisableIssuer(_) => self.trusted_issuers += 1,
-                Suspension::RemoveIdentity(_) => self.identities += 1,
-                Suspension::PauseAgent(_) => self.agents += 1,
-                Suspension::DisableWebhook(_) => self.webhooks += 1,
-                Suspension::RemoveScimSecret(id) | Suspension::DisableProvider(id) => {
-                    self.identity_providers += usize::from(providers.insert(id));
-                }
-                Suspension::RemoveGatewaySecret(id) | Suspension::RemoveUpstream(id) => {
-                    self.resources += usize::from(resources.insert(id));
-                }
-                Suspension::RevokeAgentTokens(_)
-                | Suspension::RevokeToken(_)
-                | Suspension::CutOff(_)
-                | Suspension::Quarantine(_)
-                | Suspension::LiftQuarantine(_) => {}
-            }
-        }
-
-        Self { tokens: self.tokens + suspensions.tokens, ..self }
-    }
 }
 
 impl Suspensions {
@@ -153,6 +87,42 @@ impl Suspensions {
             has_credentials,
             tokens: token_count,
         }
+    }
+
+    /// Returns `counts` with these suspensions added.
+    pub fn add_to(&self, mut counts: Contained) -> Contained {
+        let mut providers = BTreeSet::new();
+        let mut resources = BTreeSet::new();
+        let mut people = BTreeSet::new();
+
+        for (suspension, _) in &self.all {
+            match suspension {
+                Suspension::DisableApiKey(_) => counts.api_keys += 1,
+                Suspension::RemoveSignInLink(id)
+                | Suspension::EndSession((id, _))
+                | Suspension::EndGrant((id, _))
+                | Suspension::SuspendPerson(id) => counts.people += usize::from(people.insert(id)),
+                Suspension::RemoveRole(_) => counts.roles += 1,
+                Suspension::CancelApproval(_) => counts.approvals += 1,
+                Suspension::DisableIssuer(_) => counts.trusted_issuers += 1,
+                Suspension::RemoveIdentity(_) => counts.identities += 1,
+                Suspension::PauseAgent(_) => counts.agents += 1,
+                Suspension::DisableWebhook(_) => counts.webhooks += 1,
+                Suspension::RemoveScimSecret(id) | Suspension::DisableProvider(id) => {
+                    counts.identity_providers += usize::from(providers.insert(id));
+                }
+                Suspension::RemoveGatewaySecret(id) | Suspension::RemoveUpstream(id) => {
+                    counts.resources += usize::from(resources.insert(id));
+                }
+                Suspension::RevokeAgentTokens(_)
+                | Suspension::RevokeToken(_)
+                | Suspension::CutOff(_)
+                | Suspension::Quarantine(_)
+                | Suspension::LiftQuarantine(_) => {}
+            }
+        }
+
+        Contained { tokens: counts.tokens + self.tokens, ..counts }
     }
 
     /// Splits the suspensions into log entries, and returns the last entry separately. There is an

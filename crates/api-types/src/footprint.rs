@@ -1,26 +1,15 @@
 //! The previews and results of updating or offboarding a person, and of containing a leaked key.
 
-use std::sync::Arc;
+use std::borrow::Cow;
 
 use authrai_api_base::{
     extract::{FromQuery, Parameters, request_body, rules},
     objects::Object,
 };
-use authrai_core::{
-    Millis, Party, Sponsor,
-    grant::Grant,
-    id::{Environment, PersonId},
-    person,
-    session::Session,
-};
+use authrai_core::{Millis, Party, id::Environment};
 use serde::Serialize;
 use utoipa::{IntoParams, ToSchema};
 
-use super::{
-    Footprint,
-    seen_secrets::{AffectedObject, SeenSecrets, capped},
-    suspensions::Contained,
-};
 use crate::{audit::time_in_query, person::Person, schema, timestamp};
 
 request_body! {
@@ -124,62 +113,84 @@ pub struct RevokedAccess {
     pub has_more: bool,
 }
 
-impl RevokedAccess {
-    /// Describes the access that depends on the party.
-    pub fn of(footprint: Footprint<'_>) -> Self {
-        let keys = footprint
-            .usable_keys()
-            .filter(|key| footprint.sponsors(key))
-            .map(|key| AffectedObject::new(Object::ApiKey(key), key.tenant.environment));
-        let people = footprint
-            .other_people()
-            .filter(|person| footprint.signs_out(person))
-            .map(|person| AffectedObject::new(Object::Person(person), Environment::Live));
-        let person = match footprint.party {
-            Party::Person(id) => Some(id),
-            Party::ApiKey(_) => None,
-        };
-
-        let mut has_more = false;
-        Self {
-            sessions: person.map_or(0, |id| footprint.live_sessions(id).count()),
-            grants: person.map_or(0, |id| footprint.live_grants(id).count()),
-            api_keys: capped(keys, &mut has_more),
-            signs_out: capped(people, &mut has_more),
-            has_more,
-        }
-    }
+/// How many objects containment suspends or has suspended, in both environments.
+#[derive(Debug, Default, Serialize, ToSchema)]
+pub struct Contained {
+    /// Tokens that are revoked, not counting those derived from them.
+    pub tokens: usize,
+    /// Agents that are paused.
+    pub agents: usize,
+    /// Keys that are disabled.
+    pub api_keys: usize,
+    /// Workload identities that are removed.
+    pub identities: usize,
+    /// Trusted issuers that are disabled.
+    pub trusted_issuers: usize,
+    /// Identity providers that are disabled or lose their SCIM secret. Disabling one signs out its people.
+    pub identity_providers: usize,
+    /// Webhooks that are disabled.
+    pub webhooks: usize,
+    /// Resources that lose their gateway secret or their `upstream`. The latter revokes their grants.
+    pub resources: usize,
+    /// People who lose a session, grant or sign-in link, or are suspended again.
+    pub people: usize,
+    /// Assigned roles that are removed.
+    pub roles: usize,
+    /// Unused approvals that are canceled.
+    pub approvals: usize,
 }
 
-impl<'a> Footprint<'a> {
-    /// Returns whether revoking the party would end a local person's link, session or grant.
-    fn signs_out(self, person: &person::Person) -> bool {
-        if person.link.is_some() {
-            return false;
-        }
+/// What to rotate or review when a person leaves or a key leaks. "The actor" is that person or key,
+/// or anyone using a credential or role derived from them.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct SeenSecrets {
+    /// Keys that keep working on their own, such as adopted ones.
+    pub api_keys: Vec<SeenSecret>,
+    /// Agents whose secret key, public key, `jwks` or workload identity was set by the actor.
+    pub agents: Vec<SeenSecret>,
+    /// Trusted issuers that the actor added, set keys for, or broadened.
+    pub trusted_issuers: Vec<SeenSecret>,
+    /// Identity providers whose issuer, keys, sign-in rules, client secret or SCIM secret was set
+    /// by the actor.
+    pub identity_providers: Vec<SeenSecret>,
+    /// Webhooks whose URL or signing secret was set by the actor.
+    pub webhooks: Vec<SeenSecret>,
+    /// Resources whose `upstream` or gateway secret was set by the actor.
+    pub resources: Vec<SeenSecret>,
+    /// People whose sign-in link the actor has seen, or who have a session or grant from that link.
+    pub sessions: Vec<SeenSecret>,
+    /// People that the actor assigned a role to, reactivated, or may have unblocked.
+    pub people: Vec<SeenSecret>,
+    /// Whether any list was truncated to 100 items. Rotate those, then request the list again.
+    pub has_more: bool,
+}
 
-        person
-            .sign_in_link
-            .as_ref()
-            .is_some_and(|link| self.at < link.expires_at && self.would_end(&link.sponsors))
-            || self.live_sessions(person.id).any(|session| self.would_end(&session.sponsors))
-            || self.live_grants(person.id).any(|grant| self.would_end(&grant.sponsors))
-    }
+/// An object whose credential someone else may hold. It is listed once per remedy.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct SeenSecret {
+    #[serde(flatten)]
+    pub object: AffectedObject,
+    /// How to fix it.
+    pub remedy: &'static str,
+    /// Whether the object is already paused or disabled. Apply the remedy before you turn it on again.
+    pub contained: bool,
+}
 
-    /// Returns whether revoking the party would invalidate a working credential with these
-    /// sponsors.
-    fn would_end(self, sponsors: &[Sponsor]) -> bool {
-        self.backs_any(sponsors) && self.state.sponsors_hold(sponsors)
-    }
+/// An object that a person's departure or a leaked key affects.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct AffectedObject {
+    /// The object's ID.
+    pub id: String,
+    /// Its name.
+    pub name: String,
+    /// The object's environment, or `live` if it belongs to both.
+    pub environment: schema::Environment,
+}
 
-    fn live_sessions(self, person: PersonId) -> impl Iterator<Item = &'a Arc<Session>> {
-        self.state
-            .sessions
-            .list(&person)
-            .filter(move |session| self.state.person_of(session, self.at).is_some())
-    }
-
-    fn live_grants(self, person: PersonId) -> impl Iterator<Item = &'a Arc<Grant>> {
-        self.state.grants.of_person(person).filter(move |grant| self.state.is_live(grant, self.at))
+impl AffectedObject {
+    /// Describes `object` by its ID and name.
+    pub fn new(object: Object<'_>, environment: Environment) -> Self {
+        let name = object.label().map_or_else(|| object.id(), Cow::into_owned);
+        Self { id: object.id(), name, environment: schema::Environment(environment.as_str()) }
     }
 }
