@@ -14,7 +14,14 @@ from support.harness import ROOT
 REPOSITORY = "https://git.example/Acme/authrai"
 VERSION = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
 WORKFLOWS = {file.name: yaml.safe_load(file.read_text()) for file in ROOT.glob(".github/workflows/*.yml")}
-SCRIPTS = ["scripts/*", "tests/*.sh", "tests/*/run", "examples/run", "benches/measure/*.py", ".github/workflows/*"]
+SCRIPTS = [
+    "scripts/*",
+    "tests/tools/*.sh",
+    "tests/release/*/run",
+    "examples/run",
+    "benches/measure/*.py",
+    ".github/workflows/*",
+]
 NOTICE = re.compile(r"not\s+(published|released)\s+yet|nothing\s+is\s+published", re.IGNORECASE)
 
 

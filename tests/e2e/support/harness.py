@@ -15,7 +15,7 @@ import requests
 
 ROOT = Path(__file__).parents[3]
 PROGRAMS = ROOT / "tests/e2e/programs"
-SCRIPTS = ROOT / "tests/interop/js"
+SCRIPTS = ROOT / "tests/tools/interop/js"
 TIMEOUT_S = 30
 RESERVED_PORTS = []
 
@@ -94,7 +94,7 @@ class Node:
 def run_shell(node, script, folder, **env):
     """Runs a page's commands in Bash, with `authrai` on the PATH and the node's API key.
 
-    A command whose line ends with `# exits with 1` must do so, as in tests/docs/pages/commands.rs.
+    A command whose line ends with `# exits with 1` must do so, as in tests/integration/docs/pages/commands.rs.
     """
     script = re.sub(r"# exits with (\d+)$", r"&& code=0 || code=$?; test $code = \1", script, flags=re.MULTILINE)
     path = f"{os.path.dirname(os.environ['AUTHRAI_BIN'])}:{os.environ['PATH']}"

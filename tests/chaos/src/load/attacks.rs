@@ -1,5 +1,5 @@
 //! The hostile tenant's expensive and malformed requests, shared with
-//! `tests/api/limits/hostile.rs`.
+//! `tests/integration/api/limits/hostile.rs`.
 
 use serde_json::{Map, Value, json};
 

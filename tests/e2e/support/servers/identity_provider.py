@@ -1,4 +1,4 @@
-"""An OpenID Provider that people sign in through: oidc-provider, from tests/interop/js."""
+"""An OpenID Provider that people sign in through: oidc-provider, from tests/tools/interop/js."""
 
 import os
 import shutil
@@ -27,7 +27,7 @@ def allow_redirect(issuer, provider):
 
 
 def log_in(page, url, login):
-    """Signs in at the provider, with a name that tests/interop/js/oidc-provider.mjs explains."""
+    """Signs in at the provider, with a name that tests/tools/interop/js/oidc-provider.mjs explains."""
     page.context.clear_cookies(domain="localhost")
     page.goto(url)
     press(page, "Continue with")

@@ -55,7 +55,7 @@ class TokenHistory:
 
 
 class LibraryUpstream(TokenHistory):
-    """A server from tests/interop/js, at the origin `url`."""
+    """A server from tests/tools/interop/js, at the origin `url`."""
 
     def __init__(self, url):
         self.url = url

@@ -1,4 +1,4 @@
-"""Reads a page's fenced blocks. `tests/docs/pages/commands.rs` describes the conventions."""
+"""Reads a page's fenced blocks. `tests/integration/docs/pages/commands.rs` describes the conventions."""
 
 import re
 import shlex
@@ -69,7 +69,7 @@ def save_command(fence):
 
     body = f"<<'END_OF_FILE'\n{fence.text}END_OF_FILE\n"
     if fence.language == "diff":
-        return f"{shlex.quote(str(ROOT))}/tests/docs/edit {fence.title} {body}"
+        return f"{shlex.quote(str(ROOT))}/tests/integration/docs/edit {fence.title} {body}"
 
     folder = shlex.quote(str(PurePosixPath(fence.title).parent))
     return f"mkdir -p {folder}\ncat > {shlex.quote(fence.title)} {body}"
