@@ -18,6 +18,7 @@ mod capacity;
 #[cfg(any(test, feature = "testing"))]
 pub mod check;
 mod failure_counter;
+mod job;
 mod limiter;
 mod metered;
 mod queue;
@@ -28,6 +29,7 @@ mod usage;
 
 pub use capacity::{Capacity, capacities, half_the_cpus};
 pub use failure_counter::FailureCounter;
+pub use job::{Job, Output};
 pub use limiter::{Limiter, Permit};
 pub use metered::{MeteredSlot, PAUSE_FACTOR, thread_cpu_time};
 pub use queue::{FairQueue, Slot};

@@ -11,7 +11,11 @@ use tokio::{
     task::JoinError,
 };
 
-use super::{capacity::Capacity, queue::FairQueue};
+use super::{
+    capacity::Capacity,
+    job::{Job, Output},
+    queue::FairQueue,
+};
 
 /// The threads' `nice` value. When all CPUs are busy, each still gets about a tenth of a normal
 /// thread's time.
@@ -48,12 +52,17 @@ impl<K: Ord + Clone + Send + 'static> Threads<K> {
         cost: u64,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, JoinError> {
+        self.run_job(key, cost, Job::new(work)).await.map(Output::take)
+    }
+
+    /// Like [`Threads::run`], for a caller that has already erased its work's type.
+    ///
+    /// # Errors
+    ///
+    /// Fails if `job` panics.
+    pub async fn run_job(&self, key: K, cost: u64, job: Job) -> Result<Output, JoinError> {
         let slot = self.queue.take(key, cost).await;
-        let task = self.pool.threads.spawn_blocking(move || {
-            let _slot = slot;
-            work()
-        });
-        task.await
+        job.holding(slot).spawn_on(&self.pool.threads).await
     }
 }
 

@@ -2,6 +2,7 @@
 //! simulation's.
 
 use std::future::Future;
+use std::marker::PhantomData;
 use std::panic::resume_unwind;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
@@ -9,6 +10,8 @@ use std::task::{Context, Poll, Wake, Waker};
 use std::thread::{self, Thread};
 use std::time::Duration;
 
+use authrai_scheduling::{Job, Output};
+use futures_util::FutureExt;
 use openraft::{AsyncRuntime, OptionalSend, TokioRuntime};
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
@@ -68,9 +71,13 @@ impl Tasks {
         F: Future + Send + 'static,
         F::Output: Send + 'static,
     {
+        Task::new(self.spawn_erased(Box::pin(future.map(Output::new))))
+    }
+
+    fn spawn_erased(&self, future: Pending<'static, Output>) -> AnyTask {
         match self {
-            Tasks::Current => Task::Tokio(tokio::spawn(future)),
-            Tasks::Dedicated(runtime) => Task::Tokio(runtime.handle.spawn(future)),
+            Tasks::Current => AnyTask::Tokio(tokio::spawn(future)),
+            Tasks::Dedicated(runtime) => AnyTask::Tokio(runtime.handle.spawn(future)),
             Tasks::Custom(scheduler) => {
                 self.spawn_on_scheduler(future, |task| scheduler.spawn(task))
             }
@@ -88,9 +95,10 @@ impl Tasks {
             Tasks::Dedicated(_) | Tasks::Current | Tasks::Custom(_) => return future.await,
         };
 
-        let task = AbortOnDropHandle::new(runtime.handle.spawn(future.in_current_span()));
+        let future: Pending<'static, Output> = Box::pin(future.map(Output::new).in_current_span());
+        let task = AbortOnDropHandle::new(runtime.handle.spawn(future));
         // `self` keeps the runtime alive, so the task can only fail by panicking.
-        task.await.unwrap_or_else(|error| resume_unwind(error.into_panic()))
+        task.await.unwrap_or_else(|error| resume_unwind(error.into_panic())).take()
     }
 
     /// Runs `work`, which may block.
@@ -98,10 +106,14 @@ impl Tasks {
         &self,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Task<T> {
+        Task::new(self.spawn_job(Job::new(work)))
+    }
+
+    fn spawn_job(&self, job: Job) -> AnyTask {
         match self {
-            Tasks::Current => Task::Tokio(tokio::task::spawn_blocking(work)),
-            Tasks::Dedicated(runtime) => Task::Tokio(runtime.handle.spawn_blocking(work)),
-            Tasks::Custom(_) => self.spawn(async move { work() }),
+            Tasks::Current => AnyTask::Tokio(job.spawn()),
+            Tasks::Dedicated(runtime) => AnyTask::Tokio(job.spawn_on(&runtime.handle)),
+            Tasks::Custom(_) => self.spawn_erased(Box::pin(async move { job.run() })),
         }
     }
 
@@ -122,7 +134,9 @@ impl Tasks {
                 Worker::Thread(thread::spawn(move || block_on(work)))
             }
             Tasks::Custom(scheduler) => {
-                Worker::Task(self.spawn_on_scheduler(work, |task| scheduler.spawn_worker(task)))
+                let work = Box::pin(work.map(Output::new));
+                let task = self.spawn_on_scheduler(work, |task| scheduler.spawn_worker(task));
+                Worker::Task(Task::new(task))
             }
         }
     }
@@ -153,29 +167,31 @@ impl Tasks {
         CURRENT.scope(self.clone(), future).await
     }
 
-    fn spawn_on_scheduler<F>(
+    fn spawn_on_scheduler(
         &self,
-        future: F,
+        future: Pending<'static, Output>,
         spawn: impl FnOnce(Boxed) -> Abort,
-    ) -> Task<F::Output>
-    where
-        F: Future + Send + 'static,
-        F::Output: Send + 'static,
-    {
+    ) -> AnyTask {
         let (done, value) = oneshot::channel();
         let task = async move {
             // It is fine if the receiver was dropped.
             let _ = done.send(future.await);
         };
         let abort = spawn(Box::pin(CURRENT.scope(self.clone(), task)));
-        Task::Scheduled { value, abort }
+        AnyTask::Scheduled { value, abort }
     }
 }
 
 /// A handle to a spawned task. Dropping it detaches the task.
-pub(crate) enum Task<T> {
-    Tokio(tokio::task::JoinHandle<T>),
-    Scheduled { value: oneshot::Receiver<T>, abort: Abort },
+pub(crate) struct Task<T> {
+    task: AnyTask,
+    output: PhantomData<fn() -> T>,
+}
+
+/// A task whose type is erased, so that the runtime's code for it is compiled only once.
+enum AnyTask {
+    Tokio(tokio::task::JoinHandle<Output>),
+    Scheduled { value: oneshot::Receiver<Output>, abort: Abort },
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -187,24 +203,29 @@ pub(crate) enum TaskError {
 }
 
 impl<T> Task<T> {
+    fn new(task: AnyTask) -> Self {
+        Self { task, output: PhantomData }
+    }
+
     pub(crate) fn abort(&self) {
-        match self {
-            Task::Tokio(task) => task.abort(),
-            Task::Scheduled { abort, .. } => abort(),
+        match &self.task {
+            AnyTask::Tokio(task) => task.abort(),
+            AnyTask::Scheduled { abort, .. } => abort(),
         }
     }
 }
 
-impl<T> Future for Task<T> {
+impl<T: 'static> Future for Task<T> {
     type Output = Result<T, TaskError>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        match &mut *self {
-            Task::Tokio(task) => Pin::new(task).poll(cx).map_err(TaskError::Tokio),
-            Task::Scheduled { value, .. } => {
+        let output = match &mut self.task {
+            AnyTask::Tokio(task) => Pin::new(task).poll(cx).map_err(TaskError::Tokio),
+            AnyTask::Scheduled { value, .. } => {
                 Pin::new(value).poll(cx).map_err(|_| TaskError::Aborted)
             }
-        }
+        };
+        output.map_ok(Output::take)
     }
 }
 

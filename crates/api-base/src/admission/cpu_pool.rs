@@ -6,7 +6,9 @@
 
 use std::{io, time::Duration};
 
-use authrai_scheduling::{FairQueue, Full, Limiter, MeteredSlot, Slot, Threads, half_the_cpus};
+use authrai_scheduling::{
+    FairQueue, Full, Job, Limiter, MeteredSlot, Output, Slot, Threads, half_the_cpus,
+};
 use tokio::time::{sleep, timeout};
 
 use crate::{
@@ -58,8 +60,12 @@ impl CpuPool {
         limit_key: RateLimitKey,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Problem> {
+        self.run_metered_job(limit_key, Job::new(work)).await.map(Output::take)
+    }
+
+    async fn run_metered_job(&self, limit_key: RateLimitKey, job: Job) -> Result<Output, Problem> {
         let turn = MeteredSlot::new(self.turn(limit_key).await?);
-        self.run_unmetered(limit_key, move || turn.run(work)).await
+        self.run_job(limit_key, job.around(move |job| turn.run(|| job.run()))).await
     }
 
     /// Runs `work` without taking a slot, for a request that is already rate-limited.
@@ -72,8 +78,12 @@ impl CpuPool {
         limit_key: RateLimitKey,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Problem> {
+        self.run_job(limit_key, Job::new(work)).await.map(Output::take)
+    }
+
+    async fn run_job(&self, limit_key: RateLimitKey, job: Job) -> Result<Output, Problem> {
         let threads = if limit_key.is_urgent { &self.urgent_threads } else { &self.threads };
-        threads.run(limit_key, 1, work).await.map_err(|_| internal_error())
+        threads.run_job(limit_key, 1, job).await.map_err(|_| internal_error())
     }
 
     /// Runs `work` on the urgent threads. Use this for work that could hold up a revocation. The
@@ -84,17 +94,20 @@ impl CpuPool {
     /// If `work` panics.
     pub async fn run_urgent<T: Send + 'static>(
         &self,
-        caller @ (client, _): CallerKey,
+        caller: CallerKey,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Problem> {
+        self.run_urgent_job(caller, Job::new(work)).await.map(Output::take)
+    }
+
+    async fn run_urgent_job(
+        &self,
+        caller @ (client, _): CallerKey,
+        job: Job,
+    ) -> Result<Output, Problem> {
         let slot = self.callers.take(caller, 1).await;
-        self.urgent_threads
-            .run(client.into(), 1, move || {
-                let _slot = slot;
-                work()
-            })
-            .await
-            .map_err(|_| internal_error())
+        let running = self.urgent_threads.run_job(client.into(), 1, job.holding(slot));
+        running.await.map_err(|_| internal_error())
     }
 
     /// Waits for the slot of `limit_key` and holds it for `pause`, to account for work that the

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use authrai_core::id::OrgId;
-use authrai_scheduling::{FairQueue, Full, Limiter, Permit, Slot};
+use authrai_scheduling::{FairQueue, Full, Job, Limiter, Output, Permit, Slot};
 use authrai_sys::log_limit::log_limited;
 use axum::{
     Extension,
@@ -15,7 +15,6 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use serde::Serialize;
-use tokio::task::spawn_blocking;
 
 use super::budget::{Reserved, too_much_unread};
 use crate::{
@@ -72,7 +71,11 @@ impl PageRenderer {
         org: OrgId,
         make: impl FnOnce() -> T + Send + 'static,
     ) -> ApiResult<Response> {
-        self.permit(org).await?.render(move || Ok(make())).await
+        self.respond(org, Box::new(move || to_json(&make()))).await
+    }
+
+    async fn respond(&self, org: OrgId, render: Render) -> ApiResult<Response> {
+        self.permit(org).await?.respond(render).await
     }
 
     /// Waits for a permit for `org`, then runs `work`, which prepares a page.
@@ -85,8 +88,11 @@ impl PageRenderer {
         org: OrgId,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> ApiResult<T> {
-        let permit = self.permit(org).await?;
-        let (output, _) = permit.run(move || Ok(work())).await?;
+        self.run_job(org, Job::new(work)).await.map(Output::take)
+    }
+
+    async fn run_job(&self, org: OrgId, job: Job) -> ApiResult<Output> {
+        let (output, _) = self.permit(org).await?.run(job).await?;
         Ok(output)
     }
 }
@@ -101,41 +107,46 @@ impl PagePermit {
         self,
         make: impl FnOnce() -> ApiResult<T> + Send + 'static,
     ) -> ApiResult<Response> {
-        let rendering = self.run(move || {
-            serde_json::to_vec(&make()?).map_err(|error| {
-                log_limited!(
-                    error, &error,
-                    "cannot serialize a page to JSON: this is a bug in AuthRAI",
-                    %error
-                );
-                internal_error()
-            })
-        });
-        let (json, charge) = rendering.await?;
+        self.respond(Box::new(move || to_json(&make()?))).await
+    }
+
+    async fn respond(self, render: Render) -> ApiResult<Response> {
+        let (json, charge) = self.run(Job::new(render)).await?;
+        let json = json.take::<ApiResult<Vec<u8>>>()?;
 
         let headers = [(header::CONTENT_TYPE, "application/json")];
         Ok((Extension(Reserved(Arc::new(charge))), headers, Body::from(json)).into_response())
     }
 
-    /// Runs `work` on a blocking thread. Returns its result and the page's memory reservation.
-    async fn run<T: Send + 'static>(
-        self,
-        work: impl FnOnce() -> ApiResult<T> + Send + 'static,
-    ) -> ApiResult<(T, Permit<Client>)> {
+    /// Runs `job` on a blocking thread. Returns its output and the page's memory reservation.
+    async fn run(self, job: Job) -> ApiResult<(Output, Permit<Client>)> {
         let Self { charge, slot, permit } = self;
-        // Hold the thread slot and the queue permit until the work ends, even if the client
-        // disconnects.
-        let task = spawn_blocking(move || {
-            let _held = (slot, permit);
-            Ok((work()?, charge))
-        });
+        // Hold the reservation, the thread slot and the queue permit until the job ends, even if
+        // the client disconnects.
+        let task = Job::new(move || (job.run(), charge)).holding((slot, permit)).spawn();
 
         match task.await {
-            Ok(result) => result,
+            Ok(output) => Ok(output.take()),
             Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
             Err(_) => Err(shutting_down()),
         }
     }
+}
+
+/// Builds a page and serializes it. It is boxed for the same reason as a [`Job`].
+type Render = Box<dyn FnOnce() -> ApiResult<Vec<u8>> + Send>;
+
+fn to_json(page: &impl Serialize) -> ApiResult<Vec<u8>> {
+    serde_json::to_vec(page).map_err(|error| unserializable(&error))
+}
+
+fn unserializable(error: &serde_json::Error) -> Problem {
+    log_limited!(
+        error, error,
+        "cannot serialize a page to JSON: this is a bug in AuthRAI",
+        %error
+    );
+    internal_error()
 }
 
 fn too_many(full: Full) -> Problem {

@@ -12,7 +12,9 @@ use std::{
 };
 
 use authrai_core::id::{OrgId, Tenant};
-use authrai_scheduling::{FairQueue, Full, Limiter, PAUSE_FACTOR, Slot, Threads, thread_cpu_time};
+use authrai_scheduling::{
+    FairQueue, Full, Job, Limiter, Output, PAUSE_FACTOR, Slot, Threads, thread_cpu_time,
+};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::{
@@ -106,18 +108,22 @@ impl PlanTurn {
         &self,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> ApiResult<T> {
-        let turn = self.clone();
-        let job = self.queue.threads.run(self.tenant.org, 1, move || {
-            // Run the whole job on the parser's thread. Otherwise, parsing conditions would spawn
-            // threads whose CPU time is not metered.
-            authrai_policy::on_parser_stack(|| turn.meter(work))
-        });
-        job.await.ok().flatten().ok_or_else(internal_error)
+        self.run_job(Job::new(work)).await.map(Output::take)
     }
 
-    fn meter<T>(&self, work: impl FnOnce() -> T) -> T {
+    async fn run_job(&self, job: Job) -> ApiResult<Output> {
+        let turn = self.clone();
+        let running = self.queue.threads.run(self.tenant.org, 1, move || {
+            // Run the whole job on the parser's thread. Otherwise, parsing conditions would spawn
+            // threads whose CPU time is not metered.
+            authrai_policy::on_parser_stack(|| turn.meter(job))
+        });
+        running.await.ok().flatten().ok_or_else(internal_error)
+    }
+
+    fn meter(&self, job: Job) -> Output {
         let before = thread_cpu_time();
-        let result = work();
+        let result = job.run();
 
         self.queue.charge(self.tenant, thread_cpu_time().saturating_sub(before));
         result

@@ -16,7 +16,7 @@ use authrai_core::{
     verify::{View, Views},
     without_secrets,
 };
-use authrai_scheduling::{FairQueue, Full, Limiter, Permit};
+use authrai_scheduling::{FairQueue, Full, Job, Limiter, Output, Permit};
 
 use super::{
     check::{ChainCheck, Verdict},
@@ -284,14 +284,14 @@ impl AuditLog {
         cost: u64,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, AuditError> {
-        let slot = self.readers.take(tenant.org, cost).await;
-        let task = tokio::task::spawn_blocking(move || {
-            let _slot = slot;
-            work()
-        });
+        self.run_job(tenant, cost, Job::new(work)).await.map(Output::take)
+    }
 
-        match task.await {
-            Ok(result) => Ok(result),
+    async fn run_job(&self, tenant: Tenant, cost: u64, job: Job) -> Result<Output, AuditError> {
+        let slot = self.readers.take(tenant.org, cost).await;
+
+        match job.holding(slot).spawn().await {
+            Ok(output) => Ok(output),
             Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
             Err(_) => Err(AuditError::Closed),
         }
