@@ -187,7 +187,7 @@ fn dispatch_derived(matches: &ArgMatches) -> Result<(), Failure> {
         Command::Explain { code } => explain::run(code.as_deref()),
         Command::Completions { shell } => completions::completions(shell),
         Command::Man { out } => completions::man(command(), out.as_deref()),
-        Command::Openapi => print(&format!("{:#}\n", authrai_api::document())),
+        Command::Openapi => print(authrai_api::DOCUMENT),
     }
 }
 

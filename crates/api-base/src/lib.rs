@@ -4,6 +4,18 @@
 //! Each module imports only those before it: `schema`, `problem`, `objects`, `request`, `peers`,
 //! `admission`, `app`, `caller_rate`, `metrics`, `freshness`, `extract`, `auth`.
 
+#![cfg_attr(
+    not(feature = "openapi"),
+    allow(
+        dead_code,
+        unused_imports,
+        reason = "some serve only the document; CI also lints with the feature"
+    )
+)]
+
+#[cfg(not(feature = "openapi"))]
+extern crate authrai_openapi_markers as utoipa;
+
 pub mod admission;
 pub mod app;
 pub mod auth;

@@ -4,6 +4,18 @@
 //! never leaks to the other by accident. Requests are validated with [`rules`].
 //! A secret appears only in the response to the request that created it.
 
+#![cfg_attr(
+    not(feature = "openapi"),
+    allow(
+        dead_code,
+        unused_imports,
+        reason = "some serve only the document; CI also lints with the feature"
+    )
+)]
+
+#[cfg(not(feature = "openapi"))]
+extern crate authrai_openapi_markers as utoipa;
+
 pub mod activity;
 pub mod agent;
 pub mod approval;

@@ -1,4 +1,4 @@
-//! Assembles the routes, their layers and the OpenAPI document.
+//! Assembles the routes and their layers.
 
 use std::sync::Arc;
 
@@ -12,44 +12,50 @@ use authrai_api_base::{
 use axum::middleware;
 
 use super::{
+    document,
     endpoint::{Endpoints, Routes},
     layers::Api,
-    oauth, openapi, pages, routes, scim,
+    oauth, pages, routes, scim,
 };
 
 /// Builds the API.
 pub fn of(app: &App) -> Api {
-    let (routes, description, mut endpoints) = routes(app.address_rates.as_ref()).into_parts();
-    let document = openapi::complete(description, &endpoints);
+    let mut document = document::parse();
+    let explorer = document::router(&mut document, &app.public_url);
+    document::remove_oauth(&mut document);
+
+    let (routes, mut endpoints) = routes(app.address_rates.as_ref()).into_parts();
     endpoints.fit_body_limits(&document);
     let table = route::all(&document);
     metrics::register(&table);
 
     let router = routes
-        .merge(openapi::router(document, &app.public_url))
+        .merge(explorer)
         .merge(pages::dashboard::router())
         .fallback(|| async { problem::no_such_route() });
     Api::new(app, router, Parameterless::of(table), endpoints)
 }
 
-/// Returns the OpenAPI document without `servers`, which differs per cluster.
-pub fn document() -> serde_json::Value {
-    openapi::with_oauth(v1_document())
-}
-
-/// Returns every route in the OpenAPI document.
+/// Returns every route in the OpenAPI document, except the OAuth endpoints.
 pub fn route_table() -> Vec<Route> {
-    route::all(&v1_document())
+    let mut document = document::parse();
+    document::remove_oauth(&mut document);
+    route::all(&document)
 }
 
 /// Returns what each route declares about itself.
 pub fn endpoints() -> Endpoints {
-    let (_, _, endpoints) = routes(None).into_parts();
+    let (_, endpoints) = routes(None).into_parts();
     endpoints
 }
 
-fn v1_document() -> serde_json::Value {
-    let (_, description, endpoints) = routes(None).into_parts();
+/// Derives the OpenAPI document from the routes.
+#[cfg(feature = "openapi")]
+pub fn generate_document() -> serde_json::Value {
+    use super::openapi;
+
+    let routes = Routes::with_openapi(openapi::shared_components()).merge(routes(None));
+    let (description, endpoints) = routes.into_description();
     openapi::complete(description, &endpoints)
 }
 
@@ -64,7 +70,7 @@ fn routes(address_rates: Option<&Arc<AddressRates>>) -> Routes {
         None => verifying,
     };
 
-    Routes::with_openapi(openapi::shared_components())
+    Routes::new()
         .merge(routes::agents::router())
         .merge(routes::tokens::router())
         .merge(verify)

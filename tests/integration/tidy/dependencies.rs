@@ -17,7 +17,16 @@ const FORBIDDEN: &[(&str, &[&str])] = &[
 
 /// Libraries that only some folders may use.
 const LIBRARIES: &[(&str, &[&str])] = &[
-    ("axum", &["crates/api/", "crates/gateway", "crates/api-base", "crates/net/src/server"]),
+    (
+        "axum",
+        &[
+            "crates/api/",
+            "crates/gateway",
+            "crates/api-base",
+            "crates/net/src/server",
+            "crates/openapi-markers",
+        ],
+    ),
     ("utoipa", &["crates/api/", "crates/api-base", "crates/api-types"]),
     ("ractor", &["crates/node/src/actors"]),
     ("openraft", &["cluster"]),

@@ -17,7 +17,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "endpoint footprint providers search",
             "upstreams",
             "pages",
-            "oauth scim routes",
+            "document oauth scim routes",
             "check openapi layers",
             "router",
         ],

@@ -6,17 +6,20 @@ macro_rules! schemas {
         #[derive(Debug, Serialize)]
         pub struct $name($(pub $value)?);
 
+        #[cfg(feature = "openapi")]
         impl PartialSchema for $name {
             fn schema() -> RefOr<Schema> {
                 RefOr::T($build.into())
             }
         }
 
+        #[cfg(feature = "openapi")]
         impl ToSchema for $name {}
     )+
 
     /// Returns all schemas by name. Some appear only in parameters, where utoipa does not find
     /// them.
+    #[cfg(feature = "openapi")]
     pub fn all() -> impl Iterator<Item = (String, RefOr<Schema>)> {
         [$( (stringify!($name).to_owned(), $name::schema()) ),+].into_iter()
     }

@@ -3,8 +3,10 @@
 //! Each schema is a type. Some of these types wrap a response field's value. The others are only
 //! markers, which DTOs refer to with `value_type`.
 
-pub mod builders;
+#[cfg(feature = "openapi")]
+mod builders;
 mod declare;
+#[cfg(feature = "openapi")]
 mod formats;
 
 use authrai_audit::Format;
@@ -20,6 +22,7 @@ use authrai_node::{
 };
 use serde::Serialize;
 use serde_json::{Value, json, value::RawValue};
+#[cfg(feature = "openapi")]
 use utoipa::{
     PartialSchema, ToSchema,
     openapi::{
@@ -28,12 +31,13 @@ use utoipa::{
     },
 };
 
+use self::declare::schemas;
+#[cfg(feature = "openapi")]
 use self::{
     builders::{
         LINES, TEXT, any_object, id, integer, limited, list, map, matching, not_blank, object, set,
         string, text, tool_name, url, words,
     },
-    declare::schemas,
     formats::{
         DOMAIN, EXACT_SCOPE, PUBLIC_KEY, SCOPE, claims, client_urls, jwk_set, metadata, patterns,
         scopes,
@@ -86,6 +90,7 @@ pub const fn webhook_status(is_enabled: bool) -> &'static str {
 /// A string enum value.
 type Word = &'static str;
 
+#[cfg(feature = "openapi")]
 fn role_mapping() -> ObjectBuilder {
     object()
         .property("group", GroupName::schema())
@@ -95,6 +100,7 @@ fn role_mapping() -> ObjectBuilder {
         .additional_properties(Some(AdditionalProperties::FreeForm(false)))
 }
 
+#[cfg(feature = "openapi")]
 fn unit() -> ObjectBuilder {
     let chars_max = limits::UNIT_LABEL_MAX_CHARS + "/1".len() + limits::UNIT_DECIMALS_MAX;
     matching("^[^/0-9 ][^/]*(/10*)?$", chars_max, "EUR/100")

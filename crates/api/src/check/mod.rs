@@ -11,7 +11,6 @@ mod people;
 mod report;
 mod requests;
 mod runner;
-mod schema;
 mod step;
 
 use std::collections::BTreeMap;
@@ -23,13 +22,10 @@ use authrai_api_base::{
 use authrai_api_types::configuration::{Configuration, test_case::TestSection};
 use authrai_core::policy::RuleRef;
 use authrai_node::actors::Sandbox;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
+pub use self::report::{NamedRule, Report, TestResult};
 use self::runner::Runner;
-pub use self::{
-    report::{NamedRule, Report, TestResult},
-    schema::schemas,
-};
 use crate::routes::configuration::offline::{self, Applied};
 
 /// Checks `configuration`, which has the form that `POST /v1/configuration/plan` takes, and runs the
@@ -101,4 +97,15 @@ fn errors_of(problem: Problem) -> Vec<FieldError> {
 
 fn error_at(field: &str, message: &str) -> Vec<FieldError> {
     vec![FieldError { field: field.to_owned(), message: message.to_owned() }]
+}
+
+/// The schema of the `tests` section, which `scripts/openapi` generates.
+const TEST_SCHEMA: &str = include_str!("test-schema.json");
+
+/// Returns the `tests` section's OpenAPI schema, and the schemas that it references, keyed by name.
+/// No route accepts that section, so the OpenAPI document does not describe it.
+pub fn schemas() -> (Value, Map<String, Value>) {
+    let mut file: Value = TEST_SCHEMA.parse().expect("the file is JSON");
+    let referenced = file["schemas"].as_object().cloned().unwrap_or_default();
+    (file["tests"].take(), referenced)
 }

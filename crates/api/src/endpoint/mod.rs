@@ -8,6 +8,10 @@ mod routes;
 mod table;
 
 pub use authrai_api_base::admission::purpose::Urgency;
+#[cfg(not(feature = "openapi"))]
+pub use authrai_openapi_markers::routes;
 pub use declaration::{Endpoint, Forwarding, Retry};
 pub use routes::Routes;
 pub use table::Endpoints;
+#[cfg(feature = "openapi")]
+pub use utoipa_axum::routes;

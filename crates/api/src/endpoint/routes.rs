@@ -1,5 +1,8 @@
 //! A router that requires an [`Endpoint`] for every handler.
 
+#[cfg(feature = "openapi")]
+mod described;
+
 use std::convert::Infallible;
 
 use authrai_api_base::app::App;
@@ -12,16 +15,19 @@ use axum::{
     routing::{self, MethodRouter, Route},
 };
 use tower::{Layer, Service};
-use utoipa::openapi::{OpenApi, PathItem};
-use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouter};
 
 use super::{declaration::Endpoint, table::Endpoints};
 
-/// Handlers, together with their declarations and their OpenAPI description.
+#[cfg(not(feature = "openapi"))]
+type Handlers = Router<App>;
+#[cfg(feature = "openapi")]
+type Handlers = utoipa_axum::router::OpenApiRouter<App>;
+
+/// Handlers, together with their declarations.
 #[derive(Default)]
 #[must_use]
 pub struct Routes {
-    router: OpenApiRouter<App>,
+    router: Handlers,
     endpoints: Endpoints,
 }
 
@@ -30,21 +36,15 @@ impl Routes {
         Self::default()
     }
 
-    /// Returns an empty router that adds its routes to `description`.
-    pub fn with_openapi(description: OpenApi) -> Self {
-        Self { router: OpenApiRouter::with_openapi(description), ..Self::default() }
-    }
-
-    /// Adds a handler at the method and path in its `#[utoipa::path]` attribute.
-    pub fn route(mut self, handler: UtoipaMethodRouter<App>, endpoint: Endpoint) -> Self {
-        let (_, description, _) = &handler;
-        for (path, item) in &description.paths {
-            for method in methods(item) {
-                self.endpoints.insert(Some(method), path, endpoint);
-            }
-        }
-
-        Self { router: self.router.routes(handler), ..self }
+    /// Adds the handler in a `routes!`, at the method and path in its `#[utoipa::path]` attribute.
+    #[cfg(not(feature = "openapi"))]
+    pub fn route<T: 'static>(
+        self,
+        ((method, path), handler): ((Method, &str), impl Handler<T, App>),
+        endpoint: Endpoint,
+    ) -> Self {
+        let filter = method.clone().try_into().expect("axum can route every standard method");
+        self.add(Some(method), path, routing::on(filter, handler), endpoint)
     }
 
     /// Adds a GET handler that utoipa does not describe.
@@ -54,7 +54,7 @@ impl Routes {
         handler: impl Handler<T, App>,
         endpoint: Endpoint,
     ) -> Self {
-        self.undescribed(Some(Method::GET), path, routing::get(handler), endpoint)
+        self.add(Some(Method::GET), path, routing::get(handler), endpoint)
     }
 
     /// Adds a POST handler that utoipa does not describe.
@@ -64,7 +64,7 @@ impl Routes {
         handler: impl Handler<T, App>,
         endpoint: Endpoint,
     ) -> Self {
-        self.undescribed(Some(Method::POST), path, routing::post(handler), endpoint)
+        self.add(Some(Method::POST), path, routing::post(handler), endpoint)
     }
 
     /// Adds a handler for all remaining methods of `path`.
@@ -74,7 +74,7 @@ impl Routes {
         handler: impl Handler<T, App>,
         endpoint: Endpoint,
     ) -> Self {
-        self.undescribed(None, path, routing::any(handler), endpoint)
+        self.add(None, path, routing::any(handler), endpoint)
     }
 
     pub fn merge(mut self, other: Self) -> Self {
@@ -96,12 +96,15 @@ impl Routes {
         Self { router: self.router.layer(layer), ..self }
     }
 
-    pub fn into_parts(self) -> (Router<App>, OpenApi, Endpoints) {
-        let (router, description) = self.router.split_for_parts();
-        (router, description, self.endpoints)
+    #[cfg_attr(
+        not(feature = "openapi"),
+        expect(clippy::useless_conversion, reason = "`Handlers` is already a `Router`")
+    )]
+    pub fn into_parts(self) -> (Router<App>, Endpoints) {
+        (self.router.into(), self.endpoints)
     }
 
-    fn undescribed(
+    fn add(
         mut self,
         method: Option<Method>,
         path: &str,
@@ -111,16 +114,4 @@ impl Routes {
         self.endpoints.insert(method, path, endpoint);
         Self { router: self.router.route(path, handler), ..self }
     }
-}
-
-/// Returns the methods for which `item` has an operation.
-fn methods(item: &PathItem) -> impl Iterator<Item = Method> {
-    let operations = [
-        (Method::GET, &item.get),
-        (Method::POST, &item.post),
-        (Method::PUT, &item.put),
-        (Method::PATCH, &item.patch),
-        (Method::DELETE, &item.delete),
-    ];
-    operations.into_iter().filter(|(_, operation)| operation.is_some()).map(|(method, _)| method)
 }

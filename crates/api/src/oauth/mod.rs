@@ -11,7 +11,6 @@ mod asserted;
 mod caller;
 mod client_auth;
 mod consent;
-mod description;
 mod error;
 mod grant_client;
 mod grants;
@@ -41,7 +40,6 @@ use crate::endpoint::{Endpoint, Forwarding, Retry, Routes, Urgency};
 
 pub(super) use access::is_of_another;
 pub(super) use client_auth::bearer_of_basic;
-pub(super) use description::describe;
 pub(super) use error::{challenge_for, oauth_for};
 pub(super) use inspect::introspect;
 pub(super) use metadata::without_server_error;

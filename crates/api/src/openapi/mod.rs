@@ -1,4 +1,4 @@
-//! The OpenAPI 3.1 document, and the route table with permissions.
+//! Generates the OpenAPI 3.1 document, for `scripts/openapi`.
 //!
 //! utoipa collects each route's fields, success responses and permissions. This module adds the
 //! shared errors and headers.
@@ -7,17 +7,16 @@ mod configuration;
 mod events;
 mod examples;
 mod lists;
-pub mod rule_schema;
+mod oauth;
+mod rule_schema;
+pub mod test_section;
 
 use authrai_api_base::{
-    admission::budget::Shared,
-    app::App,
     problem::{Code, FieldError, MEDIA_TYPE, PlanLimit, ProblemBody, TargetResponse},
     request::route::{Access, access, has_query},
     schema,
 };
 use authrai_core::{Permission, Permissions, limits};
-use axum::{Router, body::Bytes, http::header, middleware, response::Response, routing::get};
 use serde_json::{Map, Value, json};
 use utoipa::{
     OpenApi,
@@ -26,13 +25,8 @@ use utoipa::{
         security::{ApiKey, ApiKeyValue, Http, HttpAuthScheme, SecurityScheme},
     },
 };
-use utoipa_swagger_ui::{Config, SwaggerUi};
 
-use super::{
-    endpoint::{Endpoint, Endpoints, Retry},
-    oauth,
-    pages::compression,
-};
+use super::endpoint::{Endpoint, Endpoints, Retry};
 
 const INTRODUCTION: &str = "\
 Manage agents, issue and verify tokens, and decide tool calls. All endpoints use JSON for request and response bodies, \
@@ -125,39 +119,8 @@ pub fn shared_components() -> utoipa::openapi::OpenApi {
     description
 }
 
-/// Returns the router for `/openapi.json` and Swagger UI at `/docs`. `document` comes from
-/// [`complete`].
-pub fn router(document: Value, public_url: &str) -> Router<App> {
-    let mut document = with_oauth(document);
-    // Swagger UI sends requests to the first server, and browsers block cross-origin ones.
-    document["servers"] = json!([
-        {"url": "/", "description": "The node that serves this page."},
-        {"url": public_url, "description": "The public URL of the API."},
-    ]);
-    let document = Bytes::from(document.to_string());
-    let swagger: Router<App> = SwaggerUi::new("/docs")
-        .config(Config::from("/openapi.json").persist_authorization(false))
-        .into();
-    Router::new()
-        .route(
-            "/openapi.json",
-            get(move || async move { ([(header::CONTENT_TYPE, "application/json")], document) }),
-        )
-        .merge(swagger.layer(middleware::map_response(compression::negotiate)))
-        // These bytes are embedded in the binary or rendered at startup.
-        .layer(middleware::map_response(|mut response: Response| async {
-            response.extensions_mut().insert(Shared);
-            response
-        }))
-}
-
-/// Adds the OAuth endpoints to a [`complete`] document.
-pub fn with_oauth(mut document: Value) -> Value {
-    oauth::describe(&mut document);
-    document
-}
-
-/// Returns the document for the `/v1` API, including the shared components.
+/// Returns the whole document, given the routes' description. It has no `servers`, which differ per
+/// cluster.
 pub fn complete(description: utoipa::openapi::OpenApi, endpoints: &Endpoints) -> Value {
     let mut document = serde_json::to_value(description).unwrap_or_default();
     lists::refer_to_items(&mut document);
@@ -181,6 +144,8 @@ pub fn complete(description: utoipa::openapi::OpenApi, endpoints: &Endpoints) ->
             }
         }
     }
+
+    oauth::describe(&mut document);
     document
 }
 

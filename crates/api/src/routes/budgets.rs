@@ -14,9 +14,8 @@ use authrai_core::{
 };
 use authrai_policy::Calls;
 use axum::response::Response;
-use utoipa_axum::routes;
 
-use crate::endpoint::{Endpoint, Routes};
+use crate::endpoint::{Endpoint, Routes, routes};
 
 pub(crate) fn router() -> Routes {
     Routes::new().route(routes!(list), Endpoint::READ)

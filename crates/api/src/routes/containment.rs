@@ -17,10 +17,9 @@ use authrai_core::{
     id::{ApiKeyId, OrgId, PersonId, Tenant},
 };
 use authrai_node::actors::Completed;
-use utoipa_axum::routes;
 
 use super::audit::name_of_deleted_key;
-use crate::endpoint::{Endpoint, Retry, Routes, Urgency};
+use crate::endpoint::{Endpoint, Retry, Routes, Urgency, routes};
 use crate::footprint::{Footprint, Suspensions};
 
 /// How far a client's clock may be ahead.

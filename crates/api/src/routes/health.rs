@@ -21,10 +21,9 @@ use axum::{
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use serde::Serialize;
 use utoipa::ToSchema;
-use utoipa_axum::routes;
 
 use crate::{
-    endpoint::{Endpoint, Routes},
+    endpoint::{Endpoint, Routes, routes},
     oauth,
 };
 

@@ -38,10 +38,9 @@ use axum::{
     http::header,
     response::{IntoResponse, Response},
 };
-use utoipa_axum::routes;
 
 use super::checked::CheckedWrite;
-use crate::endpoint::{Endpoint, Retry, Routes, Urgency};
+use crate::endpoint::{Endpoint, Retry, Routes, Urgency, routes};
 
 pub(crate) fn router() -> Routes {
     Routes::new()

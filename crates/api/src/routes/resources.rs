@@ -29,11 +29,10 @@ use axum::{
     middleware::from_fn,
     response::Response,
 };
-use utoipa_axum::routes;
 
 use super::{checked::CheckedWrite, upstream_settings};
 use crate::{
-    endpoint::{Endpoint, Retry, Routes, Urgency},
+    endpoint::{Endpoint, Retry, Routes, Urgency, routes},
     oauth::{allow_browsers, is_of_another},
 };
 

@@ -13,9 +13,8 @@ use axum::{
     Extension,
     response::{IntoResponse, Response},
 };
-use utoipa_axum::routes;
 
-use crate::endpoint::{Endpoint, Retry, Routes};
+use crate::endpoint::{Endpoint, Retry, Routes, routes};
 
 pub(crate) fn router() -> Routes {
     Routes::new()

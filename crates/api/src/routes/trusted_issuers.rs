@@ -22,10 +22,9 @@ use authrai_net::outbound::{PrivateHosts, check_url};
 use authrai_protocol::oauth::{SharedIssuer, is_trust_domain};
 use authrai_sys::mint;
 use axum::response::Response;
-use utoipa_axum::routes;
 
 use crate::{
-    endpoint::{Endpoint, Retry, Routes, Urgency},
+    endpoint::{Endpoint, Retry, Routes, Urgency, routes},
     oauth::try_token,
 };
 

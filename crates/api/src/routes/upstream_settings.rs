@@ -22,9 +22,8 @@ use authrai_net::outbound::{PrivateHosts, check_url};
 use authrai_secrets::{KeyKind, Secret};
 use secrecy::ExposeSecret;
 use url::{Position, Url};
-use utoipa_axum::routes;
 
-use crate::endpoint::{Endpoint, Retry, Routes, Urgency};
+use crate::endpoint::{Endpoint, Retry, Routes, Urgency, routes};
 
 pub(super) fn router() -> Routes {
     Routes::new()

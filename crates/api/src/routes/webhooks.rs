@@ -29,9 +29,8 @@ use authrai_core::{
 use authrai_node::delivery::{chat, fault};
 use authrai_text::untrusted::quoted;
 use axum::response::Response;
-use utoipa_axum::routes;
 
-use crate::endpoint::{Endpoint, Retry, Routes, Urgency};
+use crate::endpoint::{Endpoint, Retry, Routes, Urgency, routes};
 
 pub(crate) fn router() -> Routes {
     Routes::new()

@@ -229,10 +229,3 @@ async fn the_openapi_document_lists_the_public_url() {
     assert_eq!(urls, ["/", "https://auth.example.com"]);
     node.stop().await;
 }
-
-#[test]
-fn the_dashboard_client_is_generated_from_the_current_document() {
-    let current = format!("{:#}\n", authrai_api::document());
-    let is_current = current == include_str!("../../../../docs/reference/openapi.json");
-    assert!(is_current, "run: authrai openapi > docs/reference/openapi.json");
-}

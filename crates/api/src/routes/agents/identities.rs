@@ -18,9 +18,8 @@ use authrai_core::{
 use authrai_protocol::oauth::IssuerTenancy;
 use authrai_sys::mint;
 use axum::response::Response;
-use utoipa_axum::routes;
 
-use crate::endpoint::{Endpoint, Retry, Routes, Urgency};
+use crate::endpoint::{Endpoint, Retry, Routes, Urgency, routes};
 
 pub(crate) fn router() -> Routes {
     Routes::new()

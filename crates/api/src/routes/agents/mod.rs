@@ -20,10 +20,9 @@ use authrai_api_types::{
 };
 use authrai_core::{Permission, State, agent, collections::Span, id::AgentId};
 use axum::response::Response;
-use utoipa_axum::routes;
 
 use super::checked::CheckedWrite;
-use crate::endpoint::{Endpoint, Retry, Routes, Urgency};
+use crate::endpoint::{Endpoint, Retry, Routes, Urgency, routes};
 
 pub(crate) fn router() -> Routes {
     Routes::new()

@@ -27,10 +27,9 @@ use axum::{
     response::Response,
 };
 use tokio::time::timeout;
-use utoipa_axum::routes;
 
 use crate::{
-    endpoint::{Endpoint, Routes},
+    endpoint::{Endpoint, Routes, routes},
     limits::AUDIT_RETRY_AFTER_S,
 };
 

@@ -25,10 +25,9 @@ use axum::{
 };
 use futures_util::stream;
 use tokio::time::Instant;
-use utoipa_axum::routes;
 
 use crate::{
-    endpoint::{Endpoint, Forwarding, Routes},
+    endpoint::{Endpoint, Forwarding, Routes, routes},
     limits,
     routes::audit::{Auditor, too_many},
 };

@@ -44,10 +44,9 @@ use axum::{
 use base64::{Engine, engine::general_purpose::STANDARD};
 use futures_util::{Stream, stream};
 use serde_json::Value;
-use utoipa_axum::routes;
 
 use crate::{
-    endpoint::{Endpoint, Routes},
+    endpoint::{Endpoint, Routes, routes},
     limits,
 };
 

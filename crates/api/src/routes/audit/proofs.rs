@@ -22,10 +22,9 @@ use axum::{
     http::{header, request::Parts},
     response::IntoResponse,
 };
-use utoipa_axum::routes;
 
 use crate::{
-    endpoint::{Endpoint, Retry, Routes, Urgency},
+    endpoint::{Endpoint, Retry, Routes, Urgency, routes},
     routes::audit::{Auditor, checkpoints},
 };
 

@@ -16,10 +16,9 @@ use authrai_api_types::{
 use authrai_core::{collections::Span, token::TokenSearch};
 use axum::response::Response;
 use tokio::time::timeout;
-use utoipa_axum::routes;
 
 use crate::{
-    endpoint::{Endpoint, Routes},
+    endpoint::{Endpoint, Routes, routes},
     limits::AUDIT_RETRY_AFTER_S,
 };
 

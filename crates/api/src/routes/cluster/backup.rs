@@ -28,9 +28,8 @@ use axum::{
 };
 use futures_util::{Stream, stream};
 use tokio::sync::OwnedSemaphorePermit;
-use utoipa_axum::routes;
 
-use crate::endpoint::{Endpoint, Retry, Routes, Urgency};
+use crate::endpoint::{Endpoint, Retry, Routes, Urgency, routes};
 
 pub(crate) fn router() -> Routes {
     Routes::new()

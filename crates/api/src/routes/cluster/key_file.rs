@@ -5,9 +5,8 @@ use authrai_api_base::{
     extract::{Reply, WriteResult},
 };
 use authrai_api_types::cluster::key_file::KeyFileRotation;
-use utoipa_axum::routes;
 
-use crate::endpoint::{Endpoint, Retry, Routes, Urgency};
+use crate::endpoint::{Endpoint, Retry, Routes, Urgency, routes};
 
 pub(crate) fn router() -> Routes {
     Routes::new().route(routes!(rotate), Endpoint::write(Urgency::Urgent, Retry::Never))

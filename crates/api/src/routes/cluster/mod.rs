@@ -34,10 +34,9 @@ use authrai_core::{
 use authrai_node::actors::Completed;
 use authrai_sys::clock;
 use axum::{extract::Path, http::HeaderMap, response::Response};
-use utoipa_axum::routes;
 
 use crate::{
-    endpoint::{Endpoint, Forwarding, Retry, Routes, Urgency},
+    endpoint::{Endpoint, Forwarding, Retry, Routes, Urgency, routes},
     limits,
 };
 

@@ -21,10 +21,9 @@ use authrai_core::{
 };
 use authrai_sys::mint;
 use axum::response::Response;
-use utoipa_axum::routes;
 
 use crate::{
-    endpoint::{Endpoint, Retry, Routes, Urgency},
+    endpoint::{Endpoint, Retry, Routes, Urgency, routes},
     routes::cluster::retention::check_organization,
 };
 

@@ -10,10 +10,9 @@ use authrai_api_base::{
 use authrai_api_types::cluster::settings::{ClusterSettings, PatchClusterSettings};
 use authrai_core::{State, audit::SetAuditSettings, billing::SetPlans, capacity::SetCapacity};
 use authrai_node::config::OfferedPlans;
-use utoipa_axum::routes;
 
 use crate::{
-    endpoint::{Endpoint, Retry, Routes, Urgency},
+    endpoint::{Endpoint, Retry, Routes, Urgency, routes},
     routes::cluster::retention,
 };
 

@@ -45,13 +45,12 @@ use axum::{
     extract::Request,
     response::{IntoResponse, Response},
 };
-use utoipa_axum::routes;
 
 use self::{
     planner::{Planned, Planner},
     resources::Matched,
 };
-use crate::endpoint::{Endpoint, Retry, Routes, Urgency};
+use crate::endpoint::{Endpoint, Retry, Routes, Urgency, routes};
 
 pub(crate) fn router() -> Routes {
     Routes::new()

@@ -29,10 +29,9 @@ use authrai_net::outbound::{PrivateHosts, check_url};
 use authrai_protocol::oauth::{check_provider_specificity, default_subject_claim};
 use authrai_sys::mint;
 use axum::response::Response;
-use utoipa_axum::routes;
 
 use crate::{
-    endpoint::{Endpoint, Retry, Routes, Urgency},
+    endpoint::{Endpoint, Retry, Routes, Urgency, routes},
     providers::{self, client::seal_secret},
 };
 

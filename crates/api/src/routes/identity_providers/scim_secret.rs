@@ -8,9 +8,8 @@ use authrai_api_base::{
 use authrai_api_types::{Deleted, identity_provider::scim_secret::ScimSecret};
 use authrai_core::{id::ProviderId, identity_provider::SetScimSecret};
 use authrai_secrets::{KeyKind, Secret};
-use utoipa_axum::routes;
 
-use crate::endpoint::{Endpoint, Retry, Routes, Urgency};
+use crate::endpoint::{Endpoint, Retry, Routes, Urgency, routes};
 
 pub(crate) fn router() -> Routes {
     Routes::new()

@@ -16,9 +16,8 @@ use authrai_api_types::{
 };
 use authrai_core::{api_key, collections::Span, id::ApiKeyId};
 use axum::response::Response;
-use utoipa_axum::routes;
 
-use crate::endpoint::{Endpoint, Retry, Routes, Urgency};
+use crate::endpoint::{Endpoint, Retry, Routes, Urgency, routes};
 
 pub(crate) fn router() -> Routes {
     Routes::new()

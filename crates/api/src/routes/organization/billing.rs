@@ -10,9 +10,8 @@ use authrai_api_types::organization::billing::{Billing, ChangePlan, Plan};
 use authrai_core::{collections::Span, id::OrgId};
 use authrai_sys::clock;
 use axum::response::Response;
-use utoipa_axum::routes;
 
-use crate::endpoint::{Endpoint, Retry, Routes, Urgency};
+use crate::endpoint::{Endpoint, Retry, Routes, Urgency, routes};
 
 pub(crate) fn router() -> Routes {
     Routes::new()

@@ -15,9 +15,8 @@ use authrai_api_types::{
 use authrai_core::{collections::Span, dns_domain, id::DomainId};
 use authrai_node::actors::LookupError;
 use axum::response::Response;
-use utoipa_axum::routes;
 
-use crate::endpoint::{Endpoint, Retry, Routes, Urgency};
+use crate::endpoint::{Endpoint, Retry, Routes, Urgency, routes};
 
 pub(crate) fn router() -> Routes {
     Routes::new()

@@ -6,9 +6,8 @@ use authrai_api_base::{
 };
 use authrai_api_types::organization::settings::{PatchSettings, Settings};
 use authrai_core::organization::UpdateSettings;
-use utoipa_axum::routes;
 
-use crate::endpoint::{Endpoint, Retry, Routes, Urgency};
+use crate::endpoint::{Endpoint, Retry, Routes, Urgency, routes};
 
 pub(crate) fn router() -> Routes {
     Routes::new()

@@ -29,12 +29,11 @@ use authrai_core::{
 };
 use authrai_node::{actors::Completed, requests::WithSecret};
 use axum::response::Response;
-use utoipa_axum::routes;
 
 use super::containment::Scope;
 use crate::footprint::{Footprint, Suspensions};
 use crate::{
-    endpoint::{Endpoint, Retry, Routes, Urgency},
+    endpoint::{Endpoint, Retry, Routes, Urgency, routes},
     limits::PEOPLE_SEARCHED_MAX,
 };
 

@@ -36,10 +36,9 @@ use axum::{
     http::{HeaderMap, HeaderValue, Method, header, request::Parts},
 };
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
-use utoipa_axum::routes;
 use zeroize::Zeroizing;
 
-use crate::endpoint::{Endpoint, Retry, Routes, Urgency};
+use crate::endpoint::{Endpoint, Retry, Routes, Urgency, routes};
 
 const PATH: &str = "/v1/session";
 /// Binds the ciphertext to its purpose.

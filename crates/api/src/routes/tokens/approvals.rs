@@ -22,9 +22,8 @@ use authrai_core::{
 };
 use authrai_node::audit::Order;
 use axum::response::Response;
-use utoipa_axum::routes;
 
-use crate::endpoint::{Endpoint, Retry, Routes, Urgency};
+use crate::endpoint::{Endpoint, Retry, Routes, Urgency, routes};
 
 // A search must be able to cover all of a tenant's approvals. If it stopped early, it would return
 // the ID of the last approval that it examined, which the caller may not be allowed to see.

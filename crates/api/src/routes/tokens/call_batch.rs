@@ -30,10 +30,9 @@ use axum::{
     response::Response,
 };
 use serde_json::value::RawValue;
-use utoipa_axum::routes;
 
 use super::calls::{CheckedCall, approval_denial};
-use crate::endpoint::{Endpoint, Forwarding, Retry, Routes, Urgency};
+use crate::endpoint::{Endpoint, Forwarding, Retry, Routes, Urgency, routes};
 
 /// How long a batch runs before it lets other requests use the thread.
 const TIME_SLICE: Duration = Duration::from_micros(500);

@@ -37,9 +37,8 @@ use axum::{
     http::{HeaderValue, request::Parts},
     response::{IntoResponse, Response},
 };
-use utoipa_axum::routes;
 
-use crate::endpoint::{Endpoint, Forwarding, Retry, Routes, Urgency};
+use crate::endpoint::{Endpoint, Forwarding, Retry, Routes, Urgency, routes};
 
 pub(crate) fn router() -> Routes {
     Routes::new()

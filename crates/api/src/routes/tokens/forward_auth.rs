@@ -33,9 +33,8 @@ use axum::{
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use url::Url;
 use utoipa::IntoParams;
-use utoipa_axum::routes;
 
-use crate::endpoint::{Endpoint, Routes};
+use crate::endpoint::{Endpoint, Routes, routes};
 
 /// The route's path.
 pub(crate) const PATH: &str = "/v1/forward-auth";

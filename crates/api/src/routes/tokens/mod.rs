@@ -51,10 +51,9 @@ use axum::{
     http::{HeaderValue, header, request::Parts},
     response::{IntoResponse, Response},
 };
-use utoipa_axum::routes;
 
 use crate::{
-    endpoint::{Endpoint, Retry, Routes, Urgency},
+    endpoint::{Endpoint, Retry, Routes, Urgency, routes},
     limits::APPROVAL_INTERVAL_S,
 };
 

@@ -23,10 +23,9 @@ use authrai_core::{
 use authrai_node::actors::CommandError;
 use axum::{extract::State, http::Extensions};
 use tokio::time::{sleep, timeout};
-use utoipa_axum::routes;
 
 use crate::{
-    endpoint::{Endpoint, Forwarding, Retry, Routes, Urgency},
+    endpoint::{Endpoint, Forwarding, Retry, Routes, Urgency, routes},
     limits::{REFRESH_POLL_MS, REFRESH_WAIT_MAX_S},
     upstreams::{
         account::{self, Credentials},

@@ -27,9 +27,8 @@ use axum::{
     http::Extensions,
     response::{IntoResponse, Response},
 };
-use utoipa_axum::routes;
 
-use crate::endpoint::{Endpoint, Retry, Routes, Urgency};
+use crate::endpoint::{Endpoint, Retry, Routes, Urgency, routes};
 
 pub(crate) fn router() -> Routes {
     Routes::new()

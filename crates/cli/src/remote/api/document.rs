@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use serde_json::Value;
 
-/// The embedded OpenAPI document. A test checks that it matches the server's.
+/// The embedded OpenAPI document, which nodes serve too.
 pub static DOCUMENT: LazyLock<Value> = LazyLock::new(|| {
     include_str!("../../../../../docs/reference/openapi.json").parse().expect("the file is JSON")
 });

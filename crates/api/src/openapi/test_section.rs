@@ -5,8 +5,8 @@ use authrai_api_types::configuration::test_case::{TestRequest, TestSection};
 use serde_json::{Map, Value, json};
 use utoipa::{PartialSchema, ToSchema};
 
-/// Returns the section's OpenAPI schema, and the schemas that it references, keyed by name.
-pub fn schemas() -> (Value, Map<String, Value>) {
+/// Returns the section's OpenAPI schema as `tests`, and the schemas that it references as `schemas`.
+pub fn generate() -> Value {
     let mut referenced = Vec::new();
     TestSection::schemas(&mut referenced);
     TestRequest::schemas(&mut referenced);
@@ -23,5 +23,6 @@ pub fn schemas() -> (Value, Map<String, Value>) {
         }
     }
 
-    (json!(TestSection::schema())["properties"]["tests"].take(), named)
+    let section = json!(TestSection::schema());
+    json!({"tests": section["properties"]["tests"], "schemas": named})
 }
