@@ -63,7 +63,12 @@ impl CpuPool {
         self.run_metered_job(limit_key, Job::new(work)).await.map(Output::take)
     }
 
-    async fn run_metered_job(&self, limit_key: RateLimitKey, job: Job) -> Result<Output, Problem> {
+    /// [`CpuPool::run`] for a job.
+    pub(crate) async fn run_metered_job(
+        &self,
+        limit_key: RateLimitKey,
+        job: Job,
+    ) -> Result<Output, Problem> {
         let turn = MeteredSlot::new(self.turn(limit_key).await?);
         self.run_job(limit_key, job.around(move |job| turn.run(|| job.run()))).await
     }
@@ -81,7 +86,12 @@ impl CpuPool {
         self.run_job(limit_key, Job::new(work)).await.map(Output::take)
     }
 
-    async fn run_job(&self, limit_key: RateLimitKey, job: Job) -> Result<Output, Problem> {
+    /// [`CpuPool::run_unmetered`] for a job.
+    pub(crate) async fn run_job(
+        &self,
+        limit_key: RateLimitKey,
+        job: Job,
+    ) -> Result<Output, Problem> {
         let threads = if limit_key.is_urgent { &self.urgent_threads } else { &self.threads };
         threads.run_job(limit_key, 1, job).await.map_err(|_| internal_error())
     }

@@ -7,7 +7,6 @@ use std::sync::Arc;
 
 use authrai_core::id::OrgId;
 use authrai_scheduling::{FairQueue, Full, Job, Limiter, Output, Permit, Slot};
-use authrai_sys::log_limit::log_limited;
 use axum::{
     Extension,
     body::Body,
@@ -19,7 +18,7 @@ use serde::Serialize;
 use super::budget::{Reserved, too_much_unread};
 use crate::{
     limits,
-    problem::{ApiResult, Problem, error::shutting_down, internal_error},
+    problem::{ApiResult, Problem, error::shutting_down, unserializable},
     request::client::Client,
 };
 
@@ -138,15 +137,6 @@ type Render = Box<dyn FnOnce() -> ApiResult<Vec<u8>> + Send>;
 
 fn to_json(page: &impl Serialize) -> ApiResult<Vec<u8>> {
     serde_json::to_vec(page).map_err(|error| unserializable(&error))
-}
-
-fn unserializable(error: &serde_json::Error) -> Problem {
-    log_limited!(
-        error, error,
-        "cannot serialize a page to JSON: this is a bug in AuthRAI",
-        %error
-    );
-    internal_error()
 }
 
 fn too_many(full: Full) -> Problem {

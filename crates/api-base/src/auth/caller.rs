@@ -64,7 +64,8 @@ pub struct BackupOperator(pub Operator);
 /// A caller with any valid credential. The route filters its response by the caller's permissions.
 pub type AnyCaller = Caller<(), ()>;
 
-impl<P, K> Caller<P, K> {
+// Not generic over the permissions, so that it is not compiled again for each of them.
+impl<K> Caller<(), K> {
     /// Admits a caller with the `needed` permissions, waits for the requested log index, and reads
     /// the `Idempotency-Key`. `check` rejects principals that the route does not accept.
     async fn new(
@@ -72,7 +73,7 @@ impl<P, K> Caller<P, K> {
         parts: &Parts,
         credential: Credential<'_>,
         needed: Permissions,
-        check: impl Fn(&Principal) -> ApiResult<K>,
+        check: fn(&Principal) -> ApiResult<K>,
     ) -> ApiResult<Self> {
         let mut principal = Principal::authenticate(app, &credential)?;
         principal.count(app, needed, &parts.extensions)?;
@@ -100,6 +101,14 @@ impl<P, K> Caller<P, K> {
         })
     }
 
+    /// Records that `check` has required the permissions `P`.
+    fn permitted<P>(self) -> Caller<P, K> {
+        let Self { app, principal, scope, context, idempotency, permission: _ } = self;
+        Caller { app, principal, scope, context, idempotency, permission: PhantomData }
+    }
+}
+
+impl<P, K> Caller<P, K> {
     /// Returns the caller's organization, or [`OrgId::SYSTEM`] for an operator key.
     pub fn org(&self) -> OrgId {
         self.context.org
@@ -328,8 +337,9 @@ impl<P: Requires> FromRequestParts<App> for Caller<P> {
 
     async fn from_request_parts(parts: &mut Parts, app: &App) -> ApiResult<Self> {
         let credential = credential_of(app, parts)?;
-        Self::new(app, parts, credential, P::permissions().collect(), require_permissions::<P>)
-            .await
+        let needed = P::permissions().collect();
+        let caller = Caller::new(app, parts, credential, needed, require_permissions::<P>).await?;
+        Ok(caller.permitted())
     }
 }
 

@@ -8,13 +8,14 @@ use std::time::Duration;
 
 use authrai_json::{JsonError, Limits};
 use authrai_net::outbound::fault;
-use authrai_sys::log_limit::log_limited;
+use authrai_scheduling::{Job, Output};
 use axum::{
     body::{Body, HttpBody},
     extract::{FromRequest, Request},
     http::{Extensions, HeaderMap, HeaderValue, header, request::Parts},
     response::{IntoResponse, Response},
 };
+use futures_util::future::BoxFuture;
 use http_body_util::BodyExt;
 use serde::Serialize;
 use serde_json::Value;
@@ -27,7 +28,7 @@ use super::{
 use crate::{
     admission::{budget::BodyCharge, cpu_pool::CpuPool, notes::Notes},
     limits,
-    problem::{Code, Problem, internal_error},
+    problem::{Code, Problem, unserializable},
     request::{body_timeout::in_time, client::Client},
 };
 
@@ -39,12 +40,7 @@ impl<T: Serialize> IntoResponse for Json<T> {
     fn into_response(self) -> Response {
         let mut text = Vec::with_capacity(RESPONSE_CAPACITY_BYTES);
         if let Err(error) = serde_json::to_writer(&mut text, &self.0) {
-            log_limited!(
-                error, &error,
-                "cannot serialize a response to JSON: this is a bug in AuthRAI",
-                %error
-            );
-            return internal_error().into_response();
+            return unserializable(&error).into_response();
         }
         json_response(text)
     }
@@ -109,6 +105,16 @@ impl LargeBody {
     fn is_rate_counted(&self, extensions: &Extensions) -> bool {
         self.client.is_node() || Notes::of(extensions).rate.get().is_some()
     }
+
+    /// Runs `job` on the pool, and meters it unless a rate limit already covers the request.
+    fn run(&self, extensions: &Extensions, job: Job) -> BoxFuture<'_, Result<Output, Problem>> {
+        let limit_key = self.client.into();
+        if self.is_rate_counted(extensions) {
+            Box::pin(self.work.run_job(limit_key, job))
+        } else {
+            Box::pin(self.work.run_metered_job(limit_key, job))
+        }
+    }
 }
 
 /// Parses a JSON object within the route's limits, and records its digest if the request has an
@@ -135,10 +141,7 @@ pub async fn read<T: FromFields>(
 
     match large {
         None => work(),
-        Some(large) if large.is_rate_counted(&parts.extensions) => {
-            Box::pin(large.work.run_unmetered(large.client.into(), work)).await?
-        }
-        Some(large) => Box::pin(large.work.run(large.client.into(), work)).await?,
+        Some(large) => large.run(&parts.extensions, Job::new(work)).await?.take(),
     }
 }
 

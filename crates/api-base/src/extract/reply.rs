@@ -124,10 +124,14 @@ impl<T> Reply<T> {
 impl<T: Serialize> IntoResponse for Reply<T> {
     fn into_response(self) -> Response {
         let Completed { index, value, replayed } = self.completed;
-        let index = [(LOG_INDEX.clone(), HeaderValue::from(index))];
-        let replayed = replayed.then(|| [(IDEMPOTENT_REPLAYED.clone(), "true")]);
-        (self.status, index, replayed, Json(value)).into_response()
+        with_write_headers(self.status, index, replayed, Json(value).into_response())
     }
+}
+
+fn with_write_headers(status: StatusCode, index: u64, replayed: bool, body: Response) -> Response {
+    let index = [(LOG_INDEX.clone(), HeaderValue::from(index))];
+    let replayed = replayed.then(|| [(IDEMPOTENT_REPLAYED.clone(), "true")]);
+    (status, index, replayed, body).into_response()
 }
 
 /// The result of a write handler.

@@ -15,6 +15,7 @@ use std::borrow::Cow;
 use authrai_core::policy::path_in_words;
 use authrai_core::{id::PolicyId, limits};
 use authrai_scheduling::Full;
+use authrai_sys::log_limit::log_limited;
 use axum::{
     body::Body,
     http::{HeaderValue, StatusCode, header},
@@ -378,6 +379,16 @@ impl IntoResponse for Problem {
         response.extensions_mut().insert(self);
         response
     }
+}
+
+/// Logs that a response could not be serialized, and returns the error to send instead.
+pub(crate) fn unserializable(error: &serde_json::Error) -> Problem {
+    log_limited!(
+        error, error,
+        "cannot serialize a response to JSON: this is a bug in AuthRAI",
+        %error
+    );
+    internal_error()
 }
 
 /// Returns the 500 for a bug in AuthRAI.
