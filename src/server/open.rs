@@ -6,11 +6,14 @@ use std::{
 };
 
 use authrai_api_base::peers::handover::{self, HandoverError};
-use authrai_cluster::{JoinTarget, Node, PeerConfig, SkipEntry, Timing, lease::Params};
+use authrai_cluster::{
+    JoinTarget, Node, PeerConfig, SkipEntry, Timing, WaitingNode, lease::Params,
+};
 use authrai_core::verify::Views;
 use authrai_node::{
     config::{self, Config, Peers},
     machine::AuthMachine,
+    replica,
 };
 use authrai_secrets::{KeyFile, KeyFileError, KeyHash};
 use tracing::warn;
@@ -84,14 +87,12 @@ pub(super) async fn open(
     let node = match mode {
         BootstrapMode::Allowed | BootstrapMode::Forbidden => {
             let may_bootstrap = mode == BootstrapMode::Allowed;
-            Box::pin(Node::start(storage, machine, may_bootstrap)).await?
+            replica::start(storage, machine, may_bootstrap).await?
         }
         BootstrapMode::Joining(targets) => {
             let is_listed = config.listed_self().is_some();
-            Box::pin(Node::join(storage, machine, targets, |node| {
-                admission::announce(node, is_listed);
-            }))
-            .await?
+            let announce = move |node: &WaitingNode| admission::announce(node, is_listed);
+            replica::join(storage, machine, targets, Box::new(announce)).await?
         }
     };
 

@@ -12,4 +12,5 @@ pub mod host;
 pub mod limits;
 pub mod machine;
 pub mod objects;
+pub mod replica;
 pub mod requests;

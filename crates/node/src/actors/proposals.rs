@@ -20,6 +20,7 @@ use authrai_core::{
 };
 use authrai_scheduling::{FairQueue, Limiter, Permit};
 use authrai_sys::clock;
+use futures_util::future::BoxFuture;
 use tokio::time::timeout;
 use zeroize::Zeroizing;
 
@@ -115,7 +116,7 @@ impl Proposals {
         context: RequestContext,
         command: C,
     ) -> ProposalResult<C::Reply> {
-        let completed = self.run(context, command.into(), None).await?;
+        let completed = into_typed_reply(self.run(context, command.into(), None).await?)?;
         Ok(completed.map(|(reply, _)| reply))
     }
 
@@ -158,18 +159,20 @@ impl Proposals {
         secret: &str,
     ) -> ProposalResult<(C::Reply, ReplySecret)> {
         let secret = Some(Zeroizing::new(secret.to_owned()));
-        let completed = self.run(context, command.into(), secret).await?;
+        let completed = into_typed_reply(self.run(context, command.into(), secret).await?)?;
         Ok(completed.map(|(reply, secret)| (reply, secret.unwrap_or_default())))
     }
 
-    async fn run<R: Reply>(
+    /// Admits and commits a command. The future is boxed to keep it out of every caller's future,
+    /// and so that no other crate compiles the cluster's write path.
+    fn run(
         &self,
         context: RequestContext,
         action: Action,
         secret: Option<ReplySecret>,
-    ) -> ProposalResult<(R, Option<ReplySecret>)> {
-        // Boxed to keep this large future out of every caller's future.
-        into_typed_reply(Box::pin(self.commit(self.admit(context, action, secret)?)).await?)
+    ) -> BoxFuture<'_, UntypedResult> {
+        let admitted = self.admit(context, action, secret);
+        Box::pin(async move { self.commit(admitted?).await })
     }
 
     /// Admits a command, unless its organization and lane already have too many in flight.

@@ -5,6 +5,7 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+use futures_util::future::BoxFuture;
 use ractor::{Actor, ActorCell, ActorId, ActorProcessingErr, ActorRef, SpawnErr, SupervisionEvent};
 use tokio::{task::JoinHandle, time::timeout};
 use tracing::{error, warn};
@@ -61,7 +62,12 @@ impl Supervisor {
     /// # Errors
     ///
     /// Fails if an actor cannot be started.
-    pub async fn start(node: NodeContext) -> Result<Self, SpawnErr> {
+    pub fn start(node: NodeContext) -> BoxFuture<'static, Result<Self, SpawnErr>> {
+        // Boxed, so that the actors are compiled in this crate instead of in the caller's.
+        Box::pin(Self::spawn(node))
+    }
+
+    async fn spawn(node: NodeContext) -> Result<Self, SpawnErr> {
         let policies = Policies::new(node.views.clone())
             .map_err(|error| SpawnErr::StartupFailed(error.into()))?;
         let node = Arc::new(node);
