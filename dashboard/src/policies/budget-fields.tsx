@@ -10,9 +10,8 @@ import { dailyPeriod } from "./call-templates";
 import { AmountField } from "./conditions/amount-field";
 import { readCost } from "./conditions/read";
 import { costCode, costSubjects, labelOf, subjectAt } from "./conditions/subjects";
-import type { Fields } from "./effects";
 import { LazyExpressionField } from "./lazy-code";
-import { Pairs, SecondsField } from "./fields";
+import { type Fields, Pairs, SecondsField } from "./fields";
 import { findingProps } from "./findings";
 import type { Rule } from "./rules";
 

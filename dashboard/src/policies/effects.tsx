@@ -5,18 +5,9 @@ import type { ReactNode } from "react";
 import { EVERY, PAGE_MAX, useGet } from "../api/hooks";
 import { useCan } from "../api/session";
 import { BudgetFields } from "./budget-fields";
-import type { Coverage } from "./conditions/subjects";
-import { Pairs, SecondsField, StringListField, unlessEmpty } from "./fields";
-import { type Finding, findingProps } from "./findings";
-import type { Effect, Rule } from "./rules";
-
-/** A rule, a setter for its fields, the tools that it covers, and the findings about each field. */
-export type Fields = {
-  rule: Rule;
-  set: (fields: Partial<Rule>) => void;
-  coverage: Coverage;
-  findings: (field: keyof Rule) => Finding[];
-};
+import { type Fields, Pairs, SecondsField, StringListField, unlessEmpty } from "./fields";
+import { findingProps } from "./findings";
+import type { Effect } from "./rules";
 
 const Allow = ({ rule, set, findings }: Fields) => (
   <Pairs>

@@ -4,10 +4,20 @@ import { Group, NumberInput, Radio, Select, SimpleGrid, TagsInput } from "@manti
 import { type ReactNode, useState } from "react";
 import type { Schema } from "../api/client";
 import { filterOptions } from "../ui/matching";
+import type { Coverage } from "./conditions/subjects";
+import type { Finding } from "./findings";
 import { useResources } from "./resources";
-import type { Stage } from "./rules";
+import type { Rule, Stage } from "./rules";
 
 type Resource = Schema<"Resource">;
+
+/** A rule, a setter for its fields, the tools that it covers, and the findings about each field. */
+export type Fields = {
+  rule: Rule;
+  set: (fields: Partial<Rule>) => void;
+  coverage: Coverage;
+  findings: (field: keyof Rule) => Finding[];
+};
 
 /** A case-sensitive list of strings. */
 export function StringListField({ placeholder, ...props }: TagsInput.Props) {
