@@ -8,7 +8,7 @@ import re
 import subprocess
 import sys
 import tempfile
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, nullcontext
 from http.client import HTTPConnection
 from urllib.parse import urlencode
 
@@ -36,6 +36,8 @@ STAND_IN = {
     "scopes": [{"name": "db.write"}],
     "tools": [{"name": "refund", "scope": "db.write"}],
 }
+# The demo holds tokens for `db.delete` until they are approved, and the example requests `db.*`.
+ALLOW_TOKENS = {"name": "Examples", "priority": 10_000, "rules": [{"effect": "allow"}]}
 SECRET = re.compile(r"\b(rai_(?:pk_)?[a-z]+_|sk_[a-z]+_|whsec_|eyJ)[\w.+/=-]{20,}")
 
 
@@ -129,6 +131,14 @@ class Recorder:
             sys.exit(f"cannot issue a token for the example of {operation['operationId']}: {response}")
         return response["token"]
 
+    @contextmanager
+    def allowing_tokens(self):
+        """Temporarily overrides the demo's rules for tokens, which the other examples still show."""
+        key = self.keys["api_key"]
+        _, policy = self.send("POST", "/v1/policies", key, ALLOW_TOKENS)
+        yield
+        self.send("DELETE", f"/v1/policies/{policy['id']}", key)
+
     def fill_body(self, operation):
         """Replaces the example's IDs and tokens with real ones."""
         text = json.dumps(request_body(operation)).replace(PAYMENTS, STAND_IN["identifier"])
@@ -151,7 +161,8 @@ class Recorder:
             body |= {"client_id": agent["id"], "client_secret": agent["secret_key"]}
 
         path = self.fill_path(operation, key)
-        status, response = self.send(operation["method"], path, key, body, is_form=scheme == "oauth_client")
+        with self.allowing_tokens() if operation["operationId"] == "issueToken" else nullcontext():
+            status, response = self.send(operation["method"], path, key, body, is_form=scheme == "oauth_client")
         if status >= 300 or not response:
             return None
         if status == 201:

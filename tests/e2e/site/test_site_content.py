@@ -52,10 +52,18 @@ def test_example_responses_are_real_but_contain_no_secrets():
     pages = {endpoint: text_of(page) for endpoint, page in operation_pages().items()}
     assert '"secret_key": "sk_live_…"' in pages["POST /v1/agents"]
     assert '"status": "revoked"' in pages["DELETE /v1/agents/{id}"]
+    assert '"token": "rai_live_…"' in pages["POST /v1/tokens"]
     assert '"valid": true' in pages["POST /v1/tokens/verify"]
     assert '"decision": "allowed"' in pages["POST /v1/calls"]
     assert '"access_token": "eyJ…"' in pages["POST /oauth/token"]
     assert re.findall(r"\b(?:rai|sk|whsec)_[\w+/-]{32,}", " ".join(pages.values())) == []
+
+
+def test_every_example_response_is_the_ordinary_success():
+    for endpoint, page in operation_pages().items():
+        # The example's title comes first, and then a heading for each documented success.
+        statuses = re.findall(r"Response: (\d+)", text_of(page))
+        assert statuses[:1] == sorted(statuses)[:1], endpoint
 
 
 def test_every_command_has_a_page_with_all_its_options(tmp_path):
