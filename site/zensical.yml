@@ -12,6 +12,7 @@ plugins:
 extra:
   # Search terms that should lead to a page: synonyms, and topics that many reference pages also mention.
   keywords:
+    api/: REST API, OpenAPI, Swagger
     api/agents/revoke-agent/: delete agent
     approve-one-action/: approvals, human in the loop
     audit/: audit log
@@ -22,6 +23,7 @@ extra:
     containers/: Docker, Compose
     gateway-mcp/: MCP
     getting-started/: getting started, tutorial
+    http-api/: REST API, HTTP API, curl
     incidents/: leaked, compromised
     kubernetes/: Helm, k8s
     limits/: rate limits, quotas

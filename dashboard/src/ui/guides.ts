@@ -12,7 +12,7 @@ export const GUIDES = {
   fleet: "Manage many agents",
   "gateway-mcp": "Protect an MCP server you didn't write",
   "getting-started": "Quickstart",
-  "http-api": "HTTP API",
+  "http-api": "REST API",
   incidents: "Respond to a leaked key",
   limits: "Limits",
   offboarding: "Offboard a person",
