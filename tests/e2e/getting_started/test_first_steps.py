@@ -7,8 +7,12 @@ import subprocess
 
 import pytest
 
+from support.deployment.cluster import free_base_port
+from support.gateway.gateways import approval_id
 from support.harness import ROOT, TIMEOUT_S, assert_shows, free_port, run_shell, running_node
+from support.mcp.mcp_hosts import APPROVAL_LINK, OUTCOME, pin_hosts
 from support.people.person import open_link, press
+from support.terminal.fences import steps
 from support.terminal.guide import Guide
 from support.terminal.programs import DOCS, blocks
 from support.terminal.readme import APPROVAL_URL, Readme
@@ -33,40 +37,84 @@ def opened(page, node, folder, port=None):
     return guide
 
 
-def test_the_readme_leads_to_one_write_per_approval(node, page, tmp_path):
-    with Readme(node, tmp_path / "readme") as readme:
-        written = readme.folder / "memos/plan.txt"
-        (approval,) = re.findall(APPROVAL_URL, readme.follow_until_held())
+@pytest.fixture
+def readme(page, tmp_path, dns):
+    """The README on a new node, followed until the gateway is running. Its only person is signed in on `page`."""
+    with running_node(tmp_path, AUTHRAI_DNS__SERVERS=dns) as node, Readme(node, tmp_path / "readme") as readme:
+        open_link(page, node.sign_in_url)
+        readme.follow_until_serving()
+        yield readme
+
+
+def test_the_readme_lets_the_user_of_claude_code_confirm_its_write(readme, page):
+    written = readme.folder / "memos/plan.txt"
+    pin_hosts(readme.node, readme.folder)
+
+    with readme.asking_claude(page) as claude:
+        link = claude.expect(APPROVAL_LINK)[1]
+        page.goto(link)
+        press(page, "Approve")
         assert not written.exists()
 
-        open_link(page, node.sign_in_url)
+        claude.enter(approval_id(link))
+        assert claude.expect(OUTCOME)[1] == "wrote to plan.txt"
+        assert written.read_text() == "hello"
+
+
+def test_the_readme_leads_to_one_write_per_approval(readme, page):
+    written = readme.folder / "memos/plan.txt"
+    (approval,) = re.findall(APPROVAL_URL, readme.call_until_held(page))
+    assert not written.exists()
+
+    page.goto(approval)
+    press(page, "Approve")
+    assert "Successfully wrote to plan.txt" in readme.shell(readme.call).stdout
+    assert written.read_text() == "Ship it"
+
+    written.unlink()
+    assert "a person must approve it" in readme.shell(readme.call).stdout
+    assert not written.exists()
+
+
+def test_the_readmes_cluster_revokes_a_token_after_its_leader_is_killed(node, tmp_path):
+    ((_, commands, shown),) = steps((ROOT / "README.md").read_text(), ["bash"])
+    # The README has no `# exits with`, which zsh reads as arguments.
+    commands = commands.replace("token verify $token", "token verify $token  # exits with 1")
+
+    # Stands in for the checkout, with its own data and ports.
+    script = tmp_path / "scripts/cluster"
+    script.parent.mkdir()
+    options = f"--data-dir .authrai-cluster --base-port {free_base_port()}"
+    script.write_text(f'#!/bin/sh\nexec "{ROOT}/scripts/cluster" {options} "$@"\n')
+    script.chmod(0o755)
+
+    def run(*lines):
+        """Runs commands in the terminal of step 1, which has the development node's variables."""
+        return run_shell(node, "\n".join(["exec 2>&1", node.export, *lines]), tmp_path, PATH=os.environ["PATH"])
+
+    try:
+        started = run("scripts/cluster")
+        assert started.returncode == 0, started.stdout
+        assert_shows(shown, run(re.search(r"export .*", started.stdout)[0], commands))
+    finally:
+        run("scripts/cluster --stop")
+
+
+def follow_readme(node, page, folder, port):
+    open_link(page, node.sign_in_url)
+    with Readme(node, folder, port) as readme:
+        readme.follow_until_serving()
+        (approval,) = re.findall(APPROVAL_URL, readme.call_until_held(page))
         page.goto(approval)
         press(page, "Approve")
-        assert "Successfully wrote to plan.txt" in readme.shell(readme.call).stdout
-        assert written.read_text() == "Ship it"
-
-        written.unlink()
-        assert "a person must approve it" in readme.shell(readme.call).stdout
-        assert not written.exists()
-
-        readme.approve_in_terminal()
-        readme.shell(readme.call)
-        assert written.read_text() == "Ship it"
-        assert not readme.steps
-
-
-def follow_readme(node, folder, port):
-    with Readme(node, folder, port) as readme:
-        readme.follow_until_held()
-        readme.approve_in_terminal()
 
         # `gateway add` never takes over a resource, so the next run needs its name to be free.
-        done = readme.shell("authrai policy delete 'Review changes' --yes\nauthrai resource delete memos --yes")
+        done = readme.shell("authrai policy delete 'Confirm changes' --yes\nauthrai resource delete memos --yes")
         assert done.returncode == 0, done.stderr
 
 
 @pytest.mark.nightly
-def test_the_first_guides_work_in_any_order_after_any_start(tmp_path, monkeypatch):
+def test_the_first_guides_work_in_any_order_after_any_start(page, tmp_path, monkeypatch):
     port, node_port = free_port(), free_port()
     monkeypatch.setattr("support.harness.free_port", lambda: node_port)
     for start, order in enumerate([list, reversed]):
@@ -75,7 +123,7 @@ def test_the_first_guides_work_in_any_order_after_any_start(tmp_path, monkeypatc
             for at, name in enumerate(order(["../README.md", *SHELL_GUIDES, *PROGRAM_GUIDES])):
                 folder = tmp_path / f"{start}-{at}"
                 if name == "../README.md":
-                    follow_readme(node, folder, port)
+                    follow_readme(node, page, folder, port)
                     continue
 
                 with opened(name, node, folder, port) as guide:

@@ -49,7 +49,8 @@ def take_recording(node, browser, tmp_path):
     open_link(page, node.sign_in_url)
 
     with Readme(node, tmp_path / "readme") as readme:
-        held = readme.follow_until_held()
+        readme.follow_until_serving()
+        held = readme.call_until_held(page)
         (url,) = re.findall(APPROVAL_URL, held)
 
         page.goto(url)
@@ -60,17 +61,14 @@ def take_recording(node, browser, tmp_path):
         press(page, "Approve")
         approved = picture_of(page)
 
-        # The recording starts after the token was issued.
-        _, call = readme.call.split("\n", 1)
-        held = held[held.index("{") :]
-        result = readme.shell(call)
+        result = readme.shell(readme.call)
         assert result.returncode == 0, result.stderr
 
         check = "cat memos/plan.txt"
         contents = readme.shell(check).stdout
 
     # Show the README's ports instead of this run's.
-    call = call.replace(f":{readme.port}/", ":8090/")
+    call = readme.call.replace(f":{readme.port}/", ":8090/")
     held = held.replace(node.url, "http://127.0.0.1:8080")
     url = url.replace(node.url, "http://127.0.0.1:8080")
 

@@ -23,8 +23,8 @@ def call_for(prompt):
     return "delete_file", {"name": "report.txt"}
 
 
-def anthropic(text, name, arguments):
-    block = {"type": "tool_use", "id": "call_1", "name": f"mcp__files__{name}", "input": {}}
+def anthropic(text, name, arguments, server="files"):
+    block = {"type": "tool_use", "id": "call_1", "name": f"mcp__{server}__{name}", "input": {}}
     delta = {"type": "input_json_delta", "partial_json": json.dumps(arguments)}
     if text:
         block, delta = {"type": "text", "text": ""}, {"type": "text_delta", "text": text}

@@ -1,8 +1,14 @@
 """Follows the README's quick start, for its tests and its recording."""
 
+import contextlib
 import os
+import re
+from functools import partial
 from pathlib import Path
 
+from support.harness import free_port
+from support.mcp import mcp_hosts, scripted_model
+from support.people.person import CONSENT_URL, consent
 from support.terminal.guide import Guide, with_state
 
 #: Like a terminal, this takes everything up to the next space as the link.
@@ -10,7 +16,7 @@ APPROVAL_URL = r"http\S+/approvals/\S+"
 
 
 class Readme(Guide):
-    """The README, whose reader has only Node.js and the node's `export` line."""
+    """Steps 1 and 3 of the README, whose reader has only Node.js and the node's `export` line."""
 
     def __init__(self, node, folder, port=None):
         folder.mkdir()
@@ -22,24 +28,39 @@ class Readme(Guide):
         (folder / ".npmrc").write_text("offline=true\nupdate-notifier=false\n")
         (folder / "node_modules").symlink_to(Path(os.environ["NODE_PACKAGES"]) / "node_modules")
 
-        #: The commands that get a token and call the tool.
-        (self.call,) = [step.text.strip() for step in self.steps if "tools/call" in step.text]
+        # The reader chooses one of the last two blocks.
+        *self.steps, claude, inspector = self.steps
+        self.connect_claude = claude.text
+        self.call = inspector.text.strip()
 
-    def run_failing(self, exit_code):
-        """Runs a block whose last command fails. The README has no `# exits with`, which zsh reads as arguments."""
-        step = self.steps[0]
-        self.steps[0] = step._replace(text=f"{step.text.rstrip()}  # exits with {exit_code}\n")
-        return self.run()
-
-    def follow_until_held(self):
-        """Runs the blocks up to the call that is held for approval, and returns that call's output."""
-        self.run_failing(1)
+    def follow_until_serving(self):
+        """Runs the REST API's commands, and starts the gateway."""
+        self.run()
 
         gateway = self.terminal(with_state(self.take("sh serve")[0]))
         gateway.expect("The gateway is listening")
+        assert not self.steps
 
-        return self.run_failing(5)
+    def call_until_held(self, page):
+        """Makes the Inspector's first call and consents on `page`. Returns the result, which asks for approval."""
+        callback = f"http://127.0.0.1:{free_port()}/oauth/callback"
+        inspector = self.terminal(self.call, MCP_OAUTH_CALLBACK_URL=callback, MCP_AUTO_OPEN_ENABLED="false")
+        consent(page, inspector.expect(CONSENT_URL)[1])
+        return inspector.expect(r"^\{$[\s\S]*?^\}$")[0]
 
-    def approve_in_terminal(self):
-        done = self.shell(self.take("sh")[0])
-        assert done.returncode == 0, done.stderr
+    @contextlib.contextmanager
+    def asking_claude(self, page):
+        """Connects Claude Code and sends the README's prompt. Entering an approval's ID makes it continue."""
+        (prompt,) = re.findall(r'Start `claude` there, and say "(.*?)"', self.text)
+        script = f"""{self.connect_claude}
+            claude --print '{prompt}' --allowedTools mcp__memos
+            read id
+            claude --print "Resume $id" --allowedTools mcp__memos"""
+
+        with (
+            scripted_model.serving(partial(scripted_model.anthropic, server="memos")) as model,
+            mcp_hosts.start(self.folder, "", script, ANTHROPIC_BASE_URL=model, **mcp_hosts.CLAUDE_ENV) as host,
+        ):
+            consent(page, host.expect(CONSENT_URL)[1])
+            host.expect('Authenticated with "memos"')
+            yield host
