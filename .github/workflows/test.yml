@@ -49,6 +49,9 @@ jobs:
       # /bin/bash is Bash 3.2, which ships with every Mac.
       - run: /bin/bash scripts/dashboard
       - run: /bin/bash scripts/test
+        env:
+          # No other job lints the code that only macOS compiles.
+          RUSTC_WORKSPACE_WRAPPER: ${{ github.workspace }}/tests/tools/clippy
       - name: scripts/dev starts a node
         run: |
           /bin/bash scripts/dev &

@@ -31,6 +31,8 @@ impl Repository {
             r#"git init -q
             mkdir -p scripts crates/codec/src
             cp "$SCRIPT" scripts/
+            printf '#!/usr/bin/env bash\ncargo' >scripts/cargo
+            chmod +x scripts/cargo
             set_newest 1
             commit
             git tag v0.0.1
