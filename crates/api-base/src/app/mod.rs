@@ -3,7 +3,7 @@
 pub mod rounds;
 pub mod views;
 
-use std::{ops::Deref, sync::Arc};
+use std::{borrow::Borrow, ops::Deref, sync::Arc};
 
 use authrai_cluster::Handle;
 use authrai_core::{RootOrganization, State, id::Tenant};
@@ -35,8 +35,11 @@ use crate::{
 };
 
 /// Shared state for request handlers. Cheap to clone.
+///
+/// The parts are behind a trait object. Otherwise the compiler proves `Send` and `Sync` for every
+/// type in a node, several times per handler, which takes a third of the API's compile time.
 #[derive(Clone)]
-pub struct App(Arc<Parts>);
+pub struct App(Arc<dyn Borrow<Parts> + Send + Sync>);
 
 impl App {
     /// Returns the `iss` of a tenant's tokens.
@@ -55,7 +58,7 @@ impl Deref for App {
     type Target = Parts;
 
     fn deref(&self) -> &Parts {
-        &self.0
+        (*self.0).borrow()
     }
 }
 
