@@ -78,13 +78,16 @@ struct Field {
 
 impl Field {
     fn declaration(self, name: &str) -> String {
-        // Without `deserialize_with`, serde reads a missing `Option` as `None`.
-        let (attribute, rust_type) = if self.is_required {
-            (r#"deserialize_with = "Deserialize::deserialize""#, self.rust_type)
+        let (attribute, rust_type) = if !self.is_required {
+            ("#[serde(default)]", optional(self.rust_type))
+        } else if self.rust_type.starts_with("Option<") {
+            // Otherwise serde reads a missing `Option` as `None`. Other fields go without, because
+            // serde compiles a wrapper type for each use.
+            (r#"#[serde(deserialize_with = "Deserialize::deserialize")]"#, self.rust_type)
         } else {
-            ("default", optional(self.rust_type))
+            ("", self.rust_type)
         };
-        format!("    #[serde({attribute})]\n    pub r#{name}: {rust_type},\n")
+        format!("    {attribute}\n    pub r#{name}: {rust_type},\n")
     }
 }
 
