@@ -44,6 +44,36 @@ fn read_id(prefix: &str, text: &str) -> Option<[u8; 16]> {
     (text.as_bytes()[0] <= b'7' && !has_capitals).then(|| ulid.to_bytes())
 }
 
+/// An id without its type, which sorts like the id. A table's indexes hold these, so that all tables
+/// share the indexes' code.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct RawId([u8; 16]);
+
+impl Ord for RawId {
+    fn cmp(&self, other: &Self) -> Ordering {
+        u128::from_be_bytes(self.0).cmp(&u128::from_be_bytes(other.0))
+    }
+}
+
+impl PartialOrd for RawId {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+// Signing keys are stored under their numbers.
+impl From<u32> for RawId {
+    fn from(number: u32) -> Self {
+        Self(u128::from(number).to_be_bytes())
+    }
+}
+
+impl From<RawId> for u32 {
+    fn from(RawId([.., a, b, c, d]): RawId) -> Self {
+        Self::from_be_bytes([a, b, c, d])
+    }
+}
+
 macro_rules! ids {
     ($( $(#[$meta:meta])* $name:ident = $prefix:literal, )+) => {
         $(
@@ -81,6 +111,18 @@ macro_rules! ids {
             impl PartialOrd for $name {
                 fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
                     Some(self.cmp(other))
+                }
+            }
+
+            impl From<$name> for RawId {
+                fn from(id: $name) -> Self {
+                    Self(id.0)
+                }
+            }
+
+            impl From<RawId> for $name {
+                fn from(id: RawId) -> Self {
+                    Self(id.0)
                 }
             }
 

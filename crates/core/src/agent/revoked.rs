@@ -4,6 +4,8 @@
 //! bytes are counted separately in the meantime, so that revoking an agent immediately frees room
 //! for another. The counts are derived from the records.
 
+use std::ops::Bound;
+
 use crate::{
     Millis, State, agent::AgentStatus, cluster::TrustAnchor, collections::Record, id::AgentId,
     limits,
@@ -52,12 +54,11 @@ impl State {
     /// it.
     pub(crate) fn removable_agents(&self, at: Millis) -> impl Iterator<Item = AgentId> {
         self.agents
-            .due
-            .iter()
+            .schedule(Bound::Unbounded)
             .take_while(move |(due_at, _)| {
                 *due_at <= at && self.approvals.due(*due_at).next().is_none()
             })
-            .map(|(_, id)| *id)
+            .map(|(_, id)| id)
             .filter(|id| !self.has_used_nonces(*id))
     }
 

@@ -8,13 +8,13 @@ use imbl::{OrdMap, OrdSet};
 use super::{Counts, Found, Span, merge};
 use crate::{
     Hash, Millis,
-    id::{OrgId, Tenant},
+    id::{OrgId, RawId, Tenant},
 };
 
 /// A record in a [`Table`].
 pub trait Record {
     /// The id type. Ids sort by creation time.
-    type Id: Ord + Copy + Debug;
+    type Id: Ord + Copy + Debug + From<RawId> + Into<RawId>;
     /// Identifies a paginated list, such as one tenant's agents with a given status.
     type List: Ord + Copy + Debug;
 
@@ -41,9 +41,9 @@ pub trait Record {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Table<R: Record> {
     records: OrdMap<R::Id, Arc<R>>,
-    lists: OrdMap<R::List, OrdSet<R::Id>>,
-    pub(crate) due: OrdSet<(Millis, R::Id)>,
-    by_secret: OrdMap<Hash, R::Id>,
+    lists: OrdMap<R::List, OrdSet<RawId>>,
+    due: OrdSet<(Millis, RawId)>,
+    by_secret: OrdMap<Hash, RawId>,
     bytes: Counts<OrgId>,
 }
 
@@ -81,6 +81,10 @@ impl<R: Record> Table<R> {
         self.records.get(id)
     }
 
+    fn get_raw(&self, id: RawId) -> Option<&Arc<R>> {
+        self.get(&id.into())
+    }
+
     /// Looks up a record by id within `list`.
     pub fn find(&self, list: R::List, id: R::Id) -> Option<&Arc<R>> {
         let record = self.get(&id)?;
@@ -90,7 +94,7 @@ impl<R: Record> Table<R> {
 
     /// Looks up a record by secret hash.
     pub fn by_secret(&self, hash: &Hash) -> Option<&Arc<R>> {
-        self.get(self.by_secret.get(hash)?)
+        self.get_raw(*self.by_secret.get(hash)?)
     }
 
     /// Returns whether there is a record with this id.
@@ -134,7 +138,7 @@ impl<R: Record> Table<R> {
         list: &R::List,
     ) -> impl DoubleEndedIterator<Item = &'a Arc<R>> + use<'a, R> {
         let ids = self.lists.get(list).into_iter().flat_map(OrdSet::iter);
-        ids.filter_map(|id| self.records.get(id))
+        ids.filter_map(|id| self.get_raw(*id))
     }
 
     /// Returns a page from the union of `lists`, newest first.
@@ -196,12 +200,13 @@ impl<R: Record> Table<R> {
         lists: &[R::List],
         after: Option<R::Id>,
     ) -> impl Iterator<Item = R::Id> {
+        let after = after.map(R::Id::into);
         let newer = (after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
         let lists = lists
             .iter()
             .filter_map(|list| self.lists.get(list))
-            .map(move |ids| ids.range::<_, R::Id>(newer).map(|id| (Reverse(*id), ())));
-        merge(lists).map(|(Reverse(id), ())| id)
+            .map(move |ids| ids.range::<_, RawId>(newer).map(|id| (Reverse(*id), ())));
+        merge(lists).map(|(Reverse(id), ())| id.into())
     }
 
     /// Returns the ids in the union of `lists` that are older than `after`, newest first.
@@ -210,18 +215,29 @@ impl<R: Record> Table<R> {
         lists: &[R::List],
         after: Option<R::Id>,
     ) -> impl Iterator<Item = R::Id> {
+        let after = after.map(R::Id::into);
         let older = (Bound::Unbounded, after.map_or(Bound::Unbounded, Bound::Excluded));
         let lists = lists
             .iter()
             .filter_map(|list| self.lists.get(list))
-            .map(move |ids| ids.range::<_, R::Id>(older).rev().map(|id| (*id, ())));
-        merge(lists).map(|(id, ())| id)
+            .map(move |ids| ids.range::<_, RawId>(older).rev().map(|id| (*id, ())));
+        merge(lists).map(|(id, ())| id.into())
+    }
+
+    /// Returns the due times and ids that follow `start`, earliest first.
+    pub(crate) fn schedule(
+        &self,
+        start: Bound<(Millis, R::Id)>,
+    ) -> impl Iterator<Item = (Millis, R::Id)> {
+        let start = start.map(|(due_at, id)| (due_at, id.into()));
+        let entries = self.due.range::<_, (Millis, RawId)>((start, Bound::Unbounded));
+        entries.map(|&(due_at, id)| (due_at, id.into()))
     }
 
     /// Returns the records due at `at`, earliest first.
     pub(crate) fn due(&self, at: Millis) -> impl Iterator<Item = &Arc<R>> {
         let due = self.due.iter().take_while(move |(due_at, _)| *due_at <= at);
-        due.filter_map(|(_, id)| self.records.get(id))
+        due.filter_map(|(_, id)| self.get_raw(*id))
     }
 
     /// Inserts a record, returning the previous one.
@@ -229,12 +245,12 @@ impl<R: Record> Table<R> {
         let (list, id) = record.place();
         let old = self.remove(&id);
 
-        self.lists.entry(list).or_default().insert(id);
+        self.lists.entry(list).or_default().insert(id.into());
         if let Some(due_at) = record.due_at() {
-            self.due.insert((due_at, id));
+            self.due.insert((due_at, id.into()));
         }
         for secret in record.secrets().into_iter().flatten() {
-            self.by_secret.insert(secret, id);
+            self.by_secret.insert(secret, id.into());
         }
 
         let (org, bytes) = record.quota();
@@ -256,16 +272,17 @@ impl<R: Record> Table<R> {
     /// Removes and returns the record with this id.
     pub(crate) fn remove(&mut self, id: &R::Id) -> Option<Arc<R>> {
         let old = self.records.remove(id)?;
+        let id: RawId = (*id).into();
 
         let (list, _) = old.place();
         if let Some(ids) = self.lists.get_mut(&list) {
-            ids.remove(id);
+            ids.remove(&id);
             if ids.is_empty() {
                 self.lists.remove(&list);
             }
         }
         if let Some(due_at) = old.due_at() {
-            self.due.remove(&(due_at, *id));
+            self.due.remove(&(due_at, id));
         }
         for secret in old.secrets().iter().flatten() {
             self.by_secret.remove(secret);
@@ -288,11 +305,13 @@ impl<R: Record<List = Tenant>> Table<R> {
 impl<R: Record> Table<R> {
     /// Inserts `record` under many ids, without listing it.
     pub(crate) fn fill(&mut self, ids: impl Iterator<Item = R::Id>, record: &Arc<R>) {
-        self.records.extend(ids.map(|id| (id, Arc::clone(record))));
+        for id in ids {
+            self.records.insert(id, Arc::clone(record));
+        }
     }
 
     /// Lists many ids that have no record.
     pub(crate) fn fill_list(&mut self, list: R::List, ids: impl Iterator<Item = R::Id>) {
-        self.lists.entry(list).or_default().extend(ids);
+        self.lists.entry(list).or_default().extend(ids.map(Into::<RawId>::into));
     }
 }

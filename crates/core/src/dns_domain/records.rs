@@ -1,6 +1,6 @@
 //! Domain records.
 
-use std::sync::Arc;
+use std::{ops::Bound, sync::Arc};
 
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use imbl::OrdMap;
@@ -163,13 +163,10 @@ impl Domains {
         place: (Millis, DomainId),
         checked_by: Millis,
     ) -> impl Iterator<Item = ((Millis, DomainId), &Arc<DnsDomain>)> {
-        use std::ops::Bound::{Excluded, Unbounded};
-
         self.table
-            .due
-            .range((Excluded(place), Unbounded))
+            .schedule(Bound::Excluded(place))
             .take_while(move |(at, _)| *at <= checked_by)
-            .filter_map(|&(at, id)| Some(((at, id), self.get(&id)?)))
+            .filter_map(|(at, id)| Some(((at, id), self.get(&id)?)))
     }
 
     pub(crate) fn insert(&mut self, domain: Arc<DnsDomain>) {
