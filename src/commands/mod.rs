@@ -319,6 +319,7 @@ openapi
         all
     }
 
+    #[tier::extended]
     #[test]
     fn every_command_and_alias_is_parsed_as_in_the_full_tree() {
         // A command's position depends on how many come before it.

@@ -94,6 +94,7 @@ async fn startup_can_be_retried_after_a_failure_at_any_call() {
     every_call(Scenario::Start, pristine.path(), Deaths::All).await;
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_snapshot_that_fails_at_any_call_loses_no_write() {
     let pristine = tempfile::tempdir().expect("a directory");
@@ -138,6 +139,7 @@ async fn child_under_a_fault() {
 }
 
 /// The disk stays full across several restarts, as under a supervisor, and then has space again.
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_restarted_repeatedly_on_a_full_disk_starts_once_there_is_space() {
     let temp = tempfile::tempdir().expect("a directory");

@@ -344,6 +344,7 @@ async fn write_long_tail(handle: &Handle<Counter>) {
     }
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn clean_shutdown_and_idle_node_write_a_snapshot_after_many_entries() {
     for is_quiet in [false, true] {

@@ -7,6 +7,7 @@ use crate::testkit::{
     harness::{TestResponse, until_true},
 };
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn evidence_includes_every_acknowledged_write_or_is_unavailable() {
     let dir = tempfile::tempdir().expect("a directory");
@@ -54,6 +55,7 @@ async fn evidence_includes_every_acknowledged_write_or_is_unavailable() {
     signal(&info, 1, "-KILL");
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_followers_evidence_includes_a_write_that_was_committed_without_it() {
     let dir = tempfile::tempdir().expect("a directory");

@@ -213,6 +213,7 @@ fn a_leader_without_a_quorum_does_not_keep_emptied_nodes_waiting() {
     follow_text(&read("docs/runbooks/start-over.md"), failure, "");
 }
 
+#[tier::extended]
 #[test]
 fn nodes_that_were_emptied_one_after_another_say_how_to_start_over() {
     let failure = "

@@ -162,6 +162,7 @@ fn a_tick_removes_a_limited_number_of_idempotency_records() {
     assert!(world.state.is_tick_due(T0), "the next tick is due at once");
 }
 
+#[tier::extended]
 #[test]
 fn idempotency_records_are_limited_per_organization_and_cluster() {
     let decide = |world: &World, actor| {

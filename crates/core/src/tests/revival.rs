@@ -131,6 +131,7 @@ fn rights(world: &World, last: u128) -> BTreeSet<(&'static str, u128)> {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 192, ..ProptestConfig::default() })]
 
+    #[tier::extended]
     #[test]
     fn revoked_access_never_works_again(steps in vec(step(), 1..50)) {
         let mut world = World::with_people();

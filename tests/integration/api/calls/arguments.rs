@@ -59,6 +59,7 @@ async fn an_invalid_call_names_the_field_and_the_limit_and_spends_nothing() {
     shop.stop().await;
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn the_largest_request_is_still_charged_and_audited() {
     let shop = Shop::with(&[budget(100)]).await;

@@ -69,6 +69,7 @@ async fn invalid_tokens_count_against_the_limit_per_address_and_valid_ones_do_no
     node.stop().await;
 }
 
+#[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn small_closed_approvals_make_room_for_a_large_one() {
     let shop = Shop::on(on_small_plan().await, &[approval_above(0)]).await;

@@ -160,6 +160,7 @@ async fn a_summary_cannot_name_an_undeclared_argument_or_divide() {
     shop.stop().await;
 }
 
+#[tier::extended]
 #[tokio::test]
 async fn a_large_server_with_deep_schemas_registers_and_its_export_changes_nothing() {
     let mut body = json!({"type": "string", "description": "x".repeat(10_000)});

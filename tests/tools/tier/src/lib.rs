@@ -14,7 +14,7 @@ use proc_macro::{Ident, TokenStream, TokenTree};
 
 /// Moves a test to `scripts/test extended rust`, which CI runs.
 ///
-/// Use it if the test takes more than about five seconds, or needs a tool such as `curl`.
+/// Use it if the test takes more than about three seconds, or needs a tool such as `curl`.
 #[proc_macro_attribute]
 pub fn extended(arguments: TokenStream, test: TokenStream) -> TokenStream {
     append_suffix("extended", &arguments, test)

@@ -54,6 +54,7 @@ fn repeated_denials_are_coalesced_and_a_retried_command_counts_once() {
     assert_eq!(world.state.denials, Denials::default());
 }
 
+#[tier::extended]
 #[test]
 fn denials_at_any_rate_are_all_counted_and_use_a_small_share_of_the_quota() {
     for (pause_ms, variants) in [(1, 500), (6_000, 1), (6_000, 7), (61_000, 1), (61_000, 500)] {

@@ -173,6 +173,7 @@ fn a_flood_of_distinct_denials_is_summarized_and_all_are_counted() {
     assert_eq!(written.iter().filter_map(|(_, it)| it["count"].as_u64()).sum::<u64>(), 400);
 }
 
+#[tier::extended]
 #[test]
 fn one_agent_or_person_cannot_spend_the_whole_event_quota() {
     let scope: Vec<_> = (0..limits::SCOPES_MAX).map(|n| format!("db.{n:0>120}")).collect();

@@ -56,6 +56,7 @@ impl Node {
 }
 
 proptest! {
+    #[tier::extended]
     #[test]
     fn a_call_is_charged_to_the_day_of_its_stamp_whatever_the_proposers_clock_says(
         calls in vec((0..SKEW / 2, 0..=2 * SKEW, 0u64..70), 1..10),

@@ -253,6 +253,7 @@ fn an_export_ends_at_the_event_that_was_last_at_its_start() {
     assert_eq!(offline::check(&piece[..], None, Expected::default()).unwrap().length, 10);
 }
 
+#[tier::extended]
 #[test]
 fn deep_offsets_and_indexed_filters_read_few_records() {
     let records = Arc::new(Memory::sample(30_000));
@@ -333,6 +334,7 @@ fn a_descending_walk_finds_every_match_of_a_long_chain() {
     }
 }
 
+#[tier::extended]
 #[test]
 fn the_issuance_of_an_old_token_is_found_without_a_scan() {
     let records = Arc::new(Memory::sample(30_000));
@@ -379,6 +381,7 @@ fn verdict(chain: Chain) -> Option<u64> {
     }
 }
 
+#[tier::extended]
 #[test]
 fn check_finds_the_first_event_inconsistent_with_the_head() {
     for intact in [sample(0), sample(40_000), pruned(0, 30), pruned(21, 50), pruned(50, 50)] {

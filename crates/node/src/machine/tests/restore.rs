@@ -131,6 +131,7 @@ fn truncated_or_extended_snapshot_is_rejected() {
     assert!(is_refused(&huge), "a record that would exceed the memory");
 }
 
+#[tier::extended]
 #[test]
 fn a_snapshot_is_written_in_small_parts() {
     struct Largest(usize);

@@ -77,6 +77,7 @@ fn add_rare_commands(runner: &mut TestRunner, seeds: &mut BTreeMap<String, Vec<u
     }
 }
 
+#[tier::extended]
 #[test]
 fn the_fuzz_targets_have_a_seed_for_each_kind_of_random_command() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/fuzz/seeds");
