@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use authrai_api::{Endpoint, Endpoints, Forwarding, endpoints};
+use authrai_api::{Endpoint, Endpoints, Forwarding, endpoints, route_table};
 use authrai_api_base::{
     admission::purpose::{Purpose, Urgency},
     extract::body_limits::BodyLimit,
@@ -21,6 +21,19 @@ fn assert_routes(filter: impl Fn(&str, &Endpoint) -> bool, expected: &[&str]) {
         .collect();
     routes.sort();
     assert_eq!(routes, expected);
+}
+
+#[test]
+fn the_checked_in_document_describes_every_rest_route() {
+    let described = route_table();
+    let is_described = |method: &str, path: &str| {
+        described.iter().any(|route| route.method == method && route.path == path)
+    };
+
+    for (method, path, _) in ENDPOINTS.iter() {
+        let is_rest = path.starts_with("/v1/") && method != "*";
+        assert!(!is_rest || is_described(method, path), "{method} {path}: run scripts/openapi");
+    }
 }
 
 #[test]
