@@ -2,8 +2,8 @@
 //!
 //! A request passes through `layers` to a handler in `routes`, `oauth`, `scim` or `pages`. The
 //! caller's type proves authorization (`authrai_api_base::auth`), and `Serving` proves freshness
-//! (`authrai_api_base::freshness`). A handler converts a DTO from `authrai_api_types` to a command, and the
-//! result to a DTO.
+//! (`authrai_api_base::freshness`). A handler converts a DTO from `authrai_api_types` to a
+//! command, and the result to a DTO.
 //!
 //! Each module imports only those before it: `limits`, `endpoint`, `footprint`, `providers`,
 //! `search`, `upstreams`, `pages`, `document`, `oauth`, `scim`, `routes`, `openapi`, `layers`,

@@ -44,8 +44,8 @@ fn read_id(prefix: &str, text: &str) -> Option<[u8; 16]> {
     (text.as_bytes()[0] <= b'7' && !has_capitals).then(|| ulid.to_bytes())
 }
 
-/// An id without its type, which sorts like the id. A table's indexes hold these, so that all tables
-/// share the indexes' code.
+/// An id without its type, which sorts like the id. A table's indexes hold these, so that all
+/// tables share the indexes' code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RawId([u8; 16]);
 

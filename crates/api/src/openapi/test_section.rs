@@ -5,7 +5,8 @@ use authrai_api_types::configuration::test_case::{TestRequest, TestSection};
 use serde_json::{Map, Value, json};
 use utoipa::{PartialSchema, ToSchema};
 
-/// Returns the section's OpenAPI schema as `tests`, and the schemas that it references as `schemas`.
+/// Returns the section's OpenAPI schema as `tests`, and the schemas that it references as
+/// `schemas`.
 pub fn generate() -> Value {
     let mut referenced = Vec::new();
     TestSection::schemas(&mut referenced);

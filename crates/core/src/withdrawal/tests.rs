@@ -1,4 +1,5 @@
-//! Tests of withdrawn access. `tests/integration/api/policies/conflicts.rs` covers each kind of object.
+//! Tests of withdrawn access. `tests/integration/api/policies/conflicts.rs` covers each kind of
+//! object.
 
 use std::sync::Arc;
 

@@ -1,8 +1,8 @@
 //! Verifies checkpoints, receipts and consistency proofs with the crates `signed_note` and
 //! `tlog_tiles`, using no AuthRAI code.
 //!
-//! Like `main.go`, it reads the cases of `tests/integration/api/audit/reference_verifiers` as JSON from
-//! standard input, and prints one line per case: `accepted`, or the reason for the rejection.
+//! Like `main.go`, it reads the cases of `tests/integration/api/audit/reference_verifiers` as JSON
+//! from standard input, and prints one line per case: `accepted`, or the reason for the rejection.
 
 use std::error::Error;
 
