@@ -104,7 +104,7 @@ fn capacity_line(capacity: &ClusterCapacity) -> Option<String> {
     Some(format!(
         "\ncapacity: records use {} of {} MiB, and today's events {} of {} MiB{warning}\n",
         capacity.memory_used_bytes / MIB,
-        capacity.memory_bytes? / MIB,
+        capacity.memory_bytes / MIB,
         capacity.disk_bytes_today / MIB,
         capacity.disk_bytes_per_day? / MIB,
     ))

@@ -23,7 +23,7 @@ pub(super) fn describe() {
 pub(super) fn measure(state: &State) {
     let disk_used = state.usage.disk_bytes_today(clock::now_ms());
     for (kind, used, limit) in [
-        ("memory", state.memory_used(), state.capacity.memory_bytes()),
+        ("memory", state.memory_used(), Some(state.capacity.memory_bytes())),
         ("disk_per_day", disk_used, state.disk_capacity_per_day()),
     ] {
         gauge!(USED, "kind" => kind).set(used as f64);

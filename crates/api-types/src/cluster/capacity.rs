@@ -15,9 +15,8 @@ const GIB: u64 = 1024 * MIB;
 /// The cluster's capacity. Near it, new tokens and calls fail with 503 `cluster_full`.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct ClusterCapacity {
-    /// The memory available for records, in bytes, or null until a voter has reported its hardware.
-    #[schema(required)]
-    pub memory_bytes: Option<u64>,
+    /// The memory available for records, in bytes.
+    pub memory_bytes: u64,
     /// The estimated memory of all records, including revoked ones, in bytes.
     pub memory_used_bytes: u64,
     /// The disk space that audit events may take per day (UTC), in bytes, or null until a voter has

@@ -57,7 +57,7 @@ fn evict_for_share<'a>(
 ) -> Result<Vec<&'a Arc<Approval>>, Rejection> {
     let (org, bytes) = new.quota();
     let quota = state.plan_of(org).map_or(u64::MAX, |plan| plan.limits.state_bytes());
-    let memory = state.capacity.memory_bytes().unwrap_or(u64::MAX);
+    let memory = state.capacity.memory_bytes();
     let quota = quota.min(memory / limits::MEMORY_PER_STORED_BYTE);
     let (open_max, share) = match requester {
         Requester::Agent(_) | Requester::Person(_) => {

@@ -58,18 +58,17 @@ impl Write {
     fn check_records(&self, state: &State) -> Result<(), Rejection> {
         let held = |writer| state.writer_memory(writer);
 
-        if let Some(limit) = state.capacity.memory_bytes() {
-            let cluster = Pool { kind: CapacityKind::Memory, used: state.memory_used(), limit };
-            let objects = state.object_memory(Within::Organization(self.org));
-            let requests = state.request_memory(Within::Organization(self.org));
-            let org = self.check_cluster(cluster, objects + requests, held)?;
+        let limit = state.capacity.memory_bytes();
+        let cluster = Pool { kind: CapacityKind::Memory, used: state.memory_used(), limit };
+        let objects = state.object_memory(Within::Organization(self.org));
+        let requests = state.request_memory(Within::Organization(self.org));
+        let org = self.check_cluster(cluster, objects + requests, held)?;
 
-            // Objects such as agents and policies never expire. Limit them to three quarters of the
-            // organization's share, so that there is room left for tokens.
-            if !self.is_request {
-                Pool { used: objects, limit: org.limit / 4 * 3, ..org }
-                    .check(ShareOwner::Organization)?;
-            }
+        // Objects such as agents and policies never expire. Limit them to three quarters of the
+        // organization's share, so that there is room left for tokens.
+        if !self.is_request {
+            Pool { used: objects, limit: org.limit / 4 * 3, ..org }
+                .check(ShareOwner::Organization)?;
         }
 
         if !self.is_request {
@@ -144,7 +143,7 @@ impl Write {
 /// Only the organization's own long-lived objects are counted. The command therefore cannot be
 /// blocked by a flood of requests or by another organization.
 pub(crate) fn check_urgent(state: &State, org: OrgId) -> Result<(), Rejection> {
-    let Some(limit) = state.capacity.memory_bytes() else { return Ok(()) };
+    let limit = state.capacity.memory_bytes();
     let used = state.object_memory(Within::Organization(org));
     Pool { kind: CapacityKind::Memory, used, limit }.check(ShareOwner::Organization)
 }

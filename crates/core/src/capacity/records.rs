@@ -45,11 +45,12 @@ pub struct Capacity {
 }
 
 impl Capacity {
-    /// Returns the memory available for records, or `None` before the first report.
-    pub fn memory_bytes(&self) -> Option<u64> {
+    /// Returns the memory available for records.
+    pub fn memory_bytes(&self) -> u64 {
         self.overrides
             .memory_bytes
             .or_else(|| self.voters.values().map(Hardware::record_bytes).min())
+            .unwrap_or(limits::UNREPORTED_CAPACITY_BYTES)
     }
 
     /// Returns the disk space that audit events may take per day, or `None` before the first

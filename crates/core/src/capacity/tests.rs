@@ -256,7 +256,7 @@ fn the_smallest_voter_determines_the_capacity_unless_an_operator_does() {
         (NODE, after_removal.into(), 1_561),
     ] {
         world.events(actor, action);
-        assert_eq!(world.state.capacity.memory_bytes().map(|bytes| bytes / MIB), Some(mib));
+        assert_eq!(world.state.capacity.memory_bytes() / MIB, mib);
     }
     assert_eq!(world.state.disk_capacity_per_day(), Some(2_560 * MIB));
 }

@@ -4,6 +4,8 @@ use std::ops::RangeInclusive;
 
 /// Baseline memory of a busy node, excluding records: code, caches and buffers.
 pub const NODE_BASE_MEMORY_BYTES: u64 = 192 * 1024 * 1024;
+/// The memory for records until a voter has reported its hardware.
+pub const UNREPORTED_CAPACITY_BYTES: u64 = 4 * 1024 * 1024 * 1024;
 /// The daily disk limit is set so that audit events that are never pruned take at least this many
 /// days to fill the disk.
 pub const DISK_FILL_MIN_DAYS: u64 = 8;

@@ -66,7 +66,7 @@ fn was_signed_after_restoration(state: &State, signed: &SignedRequest) -> bool {
 /// Checks that there is room to remember another of the agent's nonces.
 pub(super) fn check_room(state: &State, agent: &Agent) -> Result<(), Rejection> {
     // A rejected request still consumes its nonce, so nonces need their own bound on memory.
-    let memory = state.capacity.memory_bytes().unwrap_or(u64::MAX);
+    let memory = state.capacity.memory_bytes();
     let cluster_max =
         (memory / 4 / limits::SMALL_RECORD_MEMORY_BYTES).min(limits::NONCES_MAX as u64);
     let agent_max = (cluster_max / 8).min(limits::NONCES_PER_AGENT_MAX as u64);

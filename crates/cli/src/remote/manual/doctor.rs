@@ -174,7 +174,7 @@ async fn check_readiness(client: &Client) -> Check {
 fn check_capacity(capacity: &ClusterCapacity) -> Check {
     let ClusterCapacity {
         memory_used_bytes: memory,
-        memory_bytes: Some(memory_max),
+        memory_bytes: memory_max,
         disk_bytes_today: disk,
         disk_bytes_per_day: Some(disk_max),
         ..
