@@ -7,14 +7,10 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Millis, Rejection,
-    capacity::{
-        Writer, WriterCounts,
-        shares::{self, Bound},
-    },
+    Millis,
+    capacity::{Writer, WriterCounts},
     collections::{Counts, Expires, Expiring},
     id::Tenant,
-    limits,
 };
 
 /// The first half of the SHA-256 of a tenant and an `attempt_id`.
@@ -59,22 +55,6 @@ impl Attempts {
         self.admitted.get(id).filter(|attempt| at < attempt.until)
     }
 
-    /// Checks that one more of `tenant`'s attempts can be remembered.
-    pub(super) fn check_room(&self, tenant: Tenant) -> Result<(), Rejection> {
-        let tenant_bound = Bound {
-            used: self.of_tenant.get(&tenant),
-            max: limits::CALL_ATTEMPTS_PER_TENANT_MAX,
-            what: "calls in this environment in the last minute",
-        };
-        let cluster_bound = Bound {
-            used: self.admitted.len() as u64,
-            max: limits::CALL_ATTEMPTS_MAX,
-            what: "calls in the cluster in the last minute",
-        };
-
-        shares::check(1, &tenant_bound, &cluster_bound)
-    }
-
     pub(crate) fn insert(&mut self, id: AttemptId, attempt: Attempt) {
         self.of_tenant.add(attempt.tenant, 1);
         self.of_writer.add(attempt.writer, 1);
@@ -89,19 +69,5 @@ impl Attempts {
             self.of_tenant.subtract(old.tenant, 1);
             self.of_writer.subtract(old.writer, 1);
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::testing::world::{ALICE_TENANT, org};
-
-    #[test]
-    fn a_tenant_at_its_limit_leaves_room_for_others() {
-        let mut attempts = Attempts::default();
-        attempts.of_tenant.add(ALICE_TENANT, limits::CALL_ATTEMPTS_PER_TENANT_MAX);
-        assert!(matches!(attempts.check_room(ALICE_TENANT), Err(Rejection::TooMany(_))));
-        assert_eq!(attempts.check_room(Tenant::live(org(2))), Ok(()));
     }
 }

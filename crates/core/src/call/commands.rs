@@ -120,7 +120,6 @@ impl DecideCall {
         Granted { provenance, earlier_events }: Granted,
     ) -> Result<(Fact, TokenReply), Rejection> {
         billing::check(state, at, tenant.org, Quota::TokensPerMonth, Allowance::WHOLE)?;
-        state.attempts.check_room(tenant)?;
 
         let admission = Admission { seq: state.chain_end(tenant) + earlier_events + 1 };
         let until = at.saturating_add(limits::CALL_ATTEMPT_MEMORY_S * 1000);

@@ -8,7 +8,7 @@ use super::{
     memory::Within,
     shares::{self, Excess},
 };
-use crate::{Millis, Rejection, State, billing::Allowance, id::OrgId, limits};
+use crate::{Millis, Rejection, State, billing::Allowance, id::OrgId};
 
 /// A non-urgent command that has been decided and must now pass the capacity checks.
 pub(crate) struct Write {
@@ -128,11 +128,7 @@ impl Write {
 
     fn check_writer(&self, org: Pool, held: impl Fn(Writer) -> u64) -> Result<(), Rejection> {
         let Some(writer) = self.writer else { return Ok(()) };
-        let max = match org.kind {
-            CapacityKind::StateQuota => limits::WRITER_MEMORY_MAX_BYTES,
-            CapacityKind::Memory | CapacityKind::DiskPerDay | CapacityKind::EventQuota => u64::MAX,
-        };
-        shares::check_writer(writer, org.used, org.limit, max, held).map_err(
+        shares::check_writer(writer, org.used, org.limit, held).map_err(
             |Excess { owner, used, limit }| Pool { used, limit, ..org }.to_rejection(owner),
         )
     }

@@ -77,17 +77,16 @@ impl Excess {
 }
 
 /// Checks that `writer` is within its share of `total`. `used` is the combined usage of all
-/// writers, `held` returns one writer's usage, and `max` caps every share.
+/// writers, and `held` returns one writer's usage.
 pub(crate) fn check_writer(
     writer: Writer,
     used: u64,
     total: u64,
-    max: u64,
     held: impl Fn(Writer) -> u64,
 ) -> Result<(), Excess> {
     let check = |writer, owner, all: u64, total| {
         let used = held(writer);
-        let limit = share(total, all.saturating_sub(used), 2).min(max);
+        let limit = share(total, all.saturating_sub(used), 2);
         if used > limit { Err(Excess { owner, used, limit }) } else { Ok((used, limit)) }
     };
 

@@ -105,7 +105,7 @@ fn check_room(
     shares::check(more, &org_bytes, &cluster_bytes)?;
 
     let Some(writer) = writer else { return Ok(()) };
-    shares::check_writer(writer, org_bytes.used, org_bytes.max, u64::MAX, |writer| {
+    shares::check_writer(writer, org_bytes.used, org_bytes.max, |writer| {
         // `writer_memory` estimates memory use, which is about twice the stored size.
         replies.writer_memory.get(writer) / 2
     })

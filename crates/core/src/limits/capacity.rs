@@ -13,8 +13,6 @@ pub const DISK_FILL_MIN_DAYS: u64 = 8;
 pub const CAPACITY_OVERRIDE_BYTES: RangeInclusive<u64> = (1 << 20)..=(1 << 50);
 /// Maximum voters whose hardware is remembered.
 pub const HARDWARE_REPORTS_MAX: usize = 256;
-/// Maximum memory per agent or person. Enough for about half of an environment's live token limit.
-pub const WRITER_MEMORY_MAX_BYTES: u64 = 768 * 1024 * 1024;
 
 /// Memory per token for its record, access and index entries, excluding strings.
 pub const TOKEN_MEMORY_BYTES: u64 = 640;

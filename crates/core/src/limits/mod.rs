@@ -59,14 +59,6 @@ pub const TTL_MAX_S: u64 = 86_400;
 pub const ISSUED_AT_SKEW_MAX_S: u64 = 5;
 /// How long a token's record is kept after it expires, so that a revocation is never dropped early.
 pub const EXPIRY_MARGIN_S: u64 = 60;
-/// Maximum live tokens per environment.
-pub const LIVE_TOKENS_PER_TENANT_MAX: u64 = 2_000_000;
-/// Maximum live tokens in the cluster.
-pub const LIVE_TOKENS_MAX: u64 = 5_000_000;
-/// Maximum token records per environment, including revoked tokens.
-pub const TOKEN_RECORDS_PER_TENANT_MAX: u64 = 2 * LIVE_TOKENS_PER_TENANT_MAX;
-/// Maximum token records in the cluster, including revoked tokens.
-pub const TOKEN_RECORDS_MAX: u64 = 2 * LIVE_TOKENS_MAX;
 /// Maximum expired records removed per tick.
 pub const PRUNE_BATCH_MAX: usize = 1_000;
 /// Maximum approvals or webhook endpoints removed per tick, counted separately. They take longer to
@@ -114,7 +106,6 @@ pub use capacity::{
     HARDWARE_REPORTS_MAX, MEMORY_PER_STORED_BYTE, NODE_BASE_MEMORY_BYTES,
     ORGANIZATION_MEMORY_BYTES, SCOPE_MEMORY_BYTES, SMALL_RECORD_MEMORY_BYTES,
     TOKEN_CONTEXT_MEMORY_BYTES, TOKEN_MEMORY_BYTES, UNREPORTED_CAPACITY_BYTES,
-    WRITER_MEMORY_MAX_BYTES,
 };
 pub use policies::{
     APPROVAL_TTL_DEFAULT_S, APPROVAL_TTL_MAX_S, CALL_RUN_STEPS_MAX, CHANGES_MAX, CHANGES_MAX_BYTES,
@@ -148,10 +139,6 @@ pub const NONCE_MARGIN_S: u64 = 60;
 /// How long a denied token request is remembered, so that a retried command gets the same result
 /// and no second event.
 pub const DENIAL_MEMORY_S: u64 = 30;
-/// Maximum remembered denials per environment.
-pub const DENIALS_PER_TENANT_MAX: u64 = 100_000;
-/// Maximum remembered denials in the cluster.
-pub const DENIALS_MAX: u64 = 1_000_000;
 /// Minimum and maximum delay before repeated denials are written as one event.
 pub const DENIAL_DELAY_S: std::ops::RangeInclusive<u64> = 5..=900;
 /// How long a series of denials stays open after its last event. Identical denials in that time are
@@ -242,10 +229,6 @@ pub const UNIT_DECIMALS_MAX: usize = 18;
 pub const CALL_TOKEN_TTL_MAX_S: u64 = 300;
 /// How long an admitted call can be retried without being charged again.
 pub const CALL_ATTEMPT_MEMORY_S: u64 = 60;
-/// Maximum remembered calls per environment.
-pub const CALL_ATTEMPTS_PER_TENANT_MAX: u64 = 3_000_000;
-/// Maximum remembered calls in the cluster.
-pub const CALL_ATTEMPTS_MAX: u64 = 6_000_000;
 /// How long an approval is kept after it is decided or expires.
 pub const APPROVAL_RETENTION_S: u64 = 7 * 86_400;
 /// How long a denial also applies to retries of the same request.
@@ -255,10 +238,6 @@ pub const APPROVAL_EXPIRY_COOLDOWN_S: u64 = 60;
 /// Maximum approvals in the cluster, including decided ones. At the limit, the oldest closed
 /// approval is evicted, from the requesting tenant if possible.
 pub const APPROVALS_MAX: usize = 1_000_000;
-/// Maximum open throttle windows per environment.
-pub const THROTTLE_WINDOWS_PER_TENANT_MAX: u64 = 500_000;
-/// Maximum open throttle windows in the cluster.
-pub const THROTTLE_WINDOWS_MAX: usize = 5_000_000;
 
 /// Maximum domains per organization.
 pub const DOMAINS_PER_ORGANIZATION_MAX: usize = 100;

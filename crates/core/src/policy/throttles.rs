@@ -12,7 +12,6 @@ use super::{
 use crate::{
     Hash, Millis, Rejection, State,
     agent::Agent,
-    capacity::shares::{self, Bound},
     id::{PersonId, Tenant},
     limits,
     reply::Throttled,
@@ -48,7 +47,6 @@ pub(crate) fn check(
     }
 
     let mut counted: BTreeMap<ThrottleKey, Window> = BTreeMap::new();
-    let mut opened = 0;
     for &Charge { rule: place, agent, cost, periods } in &result.throttles {
         let (rule, digest) = state.policies.rule(tenant, place).ok_or(Rejection::Stale(()))?;
         let throttle = rule.throttle().ok_or(Rejection::Stale(()))?;
@@ -75,33 +73,12 @@ pub(crate) fn check(
             }));
         }
 
-        if stored.is_none() && !counted.contains_key(&key) {
-            opened += 1;
-        }
         // A counter that several rules or agents share is charged once, at the highest cost.
         let charged = counted.entry(key).or_insert(window);
         charged.count = charged.count.max(count);
     }
 
-    if opened > 0 {
-        check_room(state, tenant, opened)?;
-    }
     Ok(ThrottleCheck::Passed(counted.into_iter().collect()))
-}
-
-fn check_room(state: &State, tenant: Tenant, opened: u64) -> Result<(), Rejection> {
-    let tenant_bound = Bound {
-        used: state.policies.windows.of_tenant.get(&tenant),
-        max: limits::THROTTLE_WINDOWS_PER_TENANT_MAX,
-        what: "budget windows in this environment",
-    };
-    let cluster_bound = Bound {
-        used: state.policies.windows.open.len() as u64,
-        max: limits::THROTTLE_WINDOWS_MAX as u64,
-        what: "budget windows in the cluster",
-    };
-
-    shares::check(opened, &tenant_bound, &cluster_bound)
 }
 
 pub(super) fn key(

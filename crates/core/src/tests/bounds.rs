@@ -118,18 +118,9 @@ fn full_cluster_evicts_the_same_tenants_closed_approvals_first() {
 }
 
 #[test]
-fn remembered_denials_are_limited_per_tenant() {
+fn a_denial_is_remembered_only_while_its_command_can_be_retried() {
     let mut world = with_approval_rule();
-    let most = limits::DENIALS_PER_TENANT_MAX;
     let denied = PolicyDecision::Deny(None);
-    world.state.denials.of_tenant.add(ALICE_TENANT, most);
-    let what =
-        "token requests and calls in this environment denied by policies in the last 30 seconds";
-    let full = Rejection::too_many(what, most);
-    world.rejects("full", ALICE, deny(&world, 10, denied), full);
-    assert_eq!(limits::DENIAL_MEMORY_S, 30, "the error states this number");
-
-    world.state.denials = Denials::default();
     let action = deny(&world, 10, denied);
     assert_eq!(world.events(ALICE, action.clone()), ["token.denied"]);
     assert_eq!(world.events(ALICE, action), [""; 0], "the same command again");

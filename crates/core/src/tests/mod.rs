@@ -19,4 +19,3 @@ pub(crate) mod golden_webhook;
 mod output;
 mod privacy;
 mod revival;
-mod shares;

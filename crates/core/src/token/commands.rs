@@ -17,10 +17,9 @@ use crate::{
     approval,
     authority::caller::Caller,
     billing::{self, Quota},
-    capacity::shares::{self, Bound},
     codec::stored_enum,
     grant::GrantEvent,
-    id::{ApprovalId, SigningKeyId, Tenant, TokenId},
+    id::{ApprovalId, SigningKeyId, TokenId},
     limits,
     policy::{Evaluation, PolicyDecision},
     reply::{TokenReply, TokenRevoked},
@@ -171,7 +170,6 @@ impl IssueToken {
         granting.check(state)?;
 
         let tenant = granting.agent.tenant;
-        check_room(state, tenant)?;
         billing::check(state, at, tenant.org, Quota::TokensPerMonth, billing::Allowance::WHOLE)?;
 
         let approval = self.request.approval;
@@ -199,32 +197,6 @@ impl IssueToken {
         }
         Ok(decision)
     }
-}
-
-fn check_room(state: &State, tenant: Tenant) -> Result<(), Rejection> {
-    let tenant_tokens = Bound {
-        used: state.tokens.lists.live_of_tenant(tenant),
-        max: limits::LIVE_TOKENS_PER_TENANT_MAX,
-        what: "live tokens in this environment",
-    };
-    let cluster_tokens = Bound {
-        used: state.tokens.lists.total(),
-        max: limits::LIVE_TOKENS_MAX,
-        what: "live tokens in the cluster",
-    };
-    shares::check(1, &tenant_tokens, &cluster_tokens)?;
-
-    let tenant_records = Bound {
-        used: state.tokens.counts.get(&tenant),
-        max: limits::TOKEN_RECORDS_PER_TENANT_MAX,
-        what: "unexpired tokens in this environment, including revoked ones",
-    };
-    let cluster_records = Bound {
-        used: state.tokens.len() as u64,
-        max: limits::TOKEN_RECORDS_MAX,
-        what: "unexpired tokens in the cluster, including revoked ones",
-    };
-    shares::check(1, &tenant_records, &cluster_records)
 }
 
 /// Denies a token that policies do not allow, or requests the approval they require.

@@ -8,22 +8,10 @@ use authrai_codec::Sha256;
 use serde_json::{Value, json};
 
 use super::{Denial, DenialSeries, TokenEvent};
-use crate::{
-    Event, Millis, Rejection, State,
-    audited::object,
-    capacity::{
-        Writer,
-        shares::{self, Bound},
-    },
-    codec,
-    id::Tenant,
-    limits,
-};
+use crate::{Event, Millis, State, audited::object, codec};
 
 /// Returns the event that records `denial`. It must be the first audited event of its command.
-pub(super) fn record(state: &State, denial: Denial) -> Result<TokenEvent, Rejection> {
-    check_room_for_denial(state, denial.tenant, denial.writer())?;
-
+pub(super) fn record(state: &State, denial: Denial) -> TokenEvent {
     let at = denial.at;
     let denial = Arc::new(denial);
     let is_affordable = denial.budgets().iter().all(|budget| budget.check(state, at).is_ok());
@@ -34,9 +22,9 @@ pub(super) fn record(state: &State, denial: Denial) -> Result<TokenEvent, Reject
         // Adding to an unflushed count causes no extra event, so it needs no budget.
         Some(series) if is_affordable || series.count > 0 => series.with_one_more_denial(at),
         None if is_affordable && new.is_of_calls => {
-            return Ok(TokenEvent::CallDenied(denial, Arc::new(new)));
+            return TokenEvent::CallDenied(denial, Arc::new(new));
         }
-        None if is_affordable => return Ok(TokenEvent::Denied(denial, Arc::new(new))),
+        None if is_affordable => return TokenEvent::Denied(denial, Arc::new(new)),
         Some(_) | None => {
             let summary = summary_for(&new);
             open.get(&(summary.tenant, summary.key))
@@ -44,7 +32,7 @@ pub(super) fn record(state: &State, denial: Denial) -> Result<TokenEvent, Reject
                 .with_one_more_denial(at)
         }
     };
-    Ok(TokenEvent::DenialCounted(denial, Arc::new(series)))
+    TokenEvent::DenialCounted(denial, Arc::new(series))
 }
 
 fn series_of(denial: &Denial, seq: u64) -> DenialSeries {
@@ -86,26 +74,6 @@ fn summary_for(series: &DenialSeries) -> DenialSeries {
     let key = Sha256::digest(codec::encode(&(series.agent, series.is_of_calls)));
     let data = Value::Object(data).to_string().into();
     DenialSeries { key, policy: None, data, first_seq: None, ..*series }
-}
-
-/// Rejects the request if no more of `tenant`'s or `writer`'s denials can be remembered.
-fn check_room_for_denial(state: &State, tenant: Tenant, writer: Writer) -> Result<(), Rejection> {
-    let tenant_bound = Bound {
-        used: state.denials.of_tenant.get(&tenant),
-        max: limits::DENIALS_PER_TENANT_MAX,
-        what: "token requests and calls in this environment denied by policies in the last 30 seconds",
-    };
-    let cluster_bound = Bound {
-        used: state.denials.reasons.len() as u64,
-        max: limits::DENIALS_MAX,
-        what: "token requests and calls in the cluster denied by policies in the last 30 seconds",
-    };
-    shares::check(1, &tenant_bound, &cluster_bound)?;
-
-    shares::check_writer(writer, tenant_bound.used, tenant_bound.max, u64::MAX, |writer| {
-        state.denials.of_writer.get(writer)
-    })
-    .map_err(|excess| excess.too_many("denials in 30 seconds"))
 }
 
 impl State {

@@ -363,7 +363,7 @@ impl Granting<'_> {
             request: self.id,
             at,
         };
-        Ok(Decision::one(self.agent.tenant, denying::record(state, denial)?, reason.into()))
+        Ok(Decision::one(self.agent.tenant, denying::record(state, denial), reason.into()))
     }
 }
 

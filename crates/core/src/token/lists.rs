@@ -298,15 +298,3 @@ impl TokenLists {
         }
     }
 }
-
-#[cfg(test)]
-impl TokenLists {
-    /// Fakes the live token counts, to test a limit without exhausting memory.
-    pub(crate) fn set_counts(&mut self, tenant: Tenant, live: u64, total: u64) {
-        self.keys.remove(&u32::MAX);
-        let mut tokens = Counts::default();
-        tokens.add(Tenant::SYSTEM, total.saturating_sub(live + self.total()));
-        tokens.add(tenant, live);
-        self.keys.insert(u32::MAX, Arc::new(KeyLists { tokens, ..KeyLists::default() }));
-    }
-}

@@ -77,7 +77,7 @@ impl Decide for RecordRejection {
             request: self.id,
             at,
         };
-        Ok(Decision::one(agent.tenant, denying::record(state, denial)?, ()))
+        Ok(Decision::one(agent.tenant, denying::record(state, denial), ()))
     }
 }
 

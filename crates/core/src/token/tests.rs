@@ -173,34 +173,6 @@ fn token_revocation_is_permanent_and_idempotent() {
 }
 
 #[test]
-fn token_counts_are_limited() {
-    let world = World::new();
-    for (case, what) in [
-        (0, "live tokens in this environment"),
-        (1, "live tokens in the cluster"),
-        (2, "unexpired tokens in this environment, including revoked ones"),
-    ] {
-        let mut full = world.clone();
-        match case {
-            0 => {
-                let live = limits::LIVE_TOKENS_PER_TENANT_MAX;
-                full.state.tokens.lists.set_counts(ALICE_TENANT, live, 0);
-            }
-            1 => full.state.tokens.lists.set_counts(ALICE_TENANT, 0, limits::LIVE_TOKENS_MAX),
-            _ => {
-                let records = limits::TOKEN_RECORDS_PER_TENANT_MAX;
-                full.state.tokens.counts.add(ALICE_TENANT, records);
-            }
-        }
-        let result = full.state.decide(T0, &command(ALICE, issue(|_| {})));
-        assert!(
-            matches!(&result, Err(Rejection::TooMany(limit)) if limit.what == what),
-            "{result:?}"
-        );
-    }
-}
-
-#[test]
 fn live_tokens_are_listed_newest_first_across_agents_and_keys() {
     let mut world = World::new();
     world.events(NODE, Action::RegisterSigningKey(new_signing_key(2)));

@@ -317,7 +317,7 @@ fn quotas_are_derived_from_plan_limits() {
 }
 
 #[test]
-fn windows_and_nonces_are_limited_per_tenant() {
+fn a_budget_window_counts_once_and_ends_with_its_policy() {
     let mut world = World::new();
     world.events(ALICE, Action::CreatePolicy(new_policy(1, vec![throttle(9, Per::Agent)])));
     let throttled_token = |world: &World, n: u128| {
@@ -325,18 +325,12 @@ fn windows_and_nonces_are_limited_per_tenant() {
         let evaluation = world.evaluate(1, throttles, PolicyDecision::Allow(None));
         Action::IssueToken(hashed(IssueToken { evaluation, ..new_token(n, 1, S0, 300) }))
     };
-    let issue_throttled = throttled_token(&world, 20);
-    let most = limits::THROTTLE_WINDOWS_PER_TENANT_MAX;
-    world.state.policies.windows.of_tenant.add(ALICE_TENANT, most);
-    let rejection = Rejection::too_many("budget windows in this environment", most);
-    world.rejects("full", ALICE, issue_throttled.clone(), rejection);
-    world.state.policies.windows.of_tenant.subtract(ALICE_TENANT, 1);
-    world.events(ALICE, issue_throttled);
-    assert_eq!(world.state.policies.windows.of_tenant.get(&ALICE_TENANT), most);
-    let second_in_window = throttled_token(&world, 21);
-    world.events(ALICE, second_in_window);
-    // Ticks remove the windows of a deleted policy.
-    world.state.policies.windows.of_tenant.subtract(ALICE_TENANT, most - 1);
+    for n in [20, 21] {
+        let token = throttled_token(&world, n);
+        world.events(ALICE, token);
+        assert_eq!(world.state.policies.windows.of_tenant.get(&ALICE_TENANT), 1);
+    }
+
     world.events(ALICE, DeletePolicy(pol(1)).into());
     assert_eq!(world.state.policies.windows.of_tenant.get(&ALICE_TENANT), 0);
     assert_eq!(world.state.policies.windows().count(), 1);
@@ -344,14 +338,4 @@ fn windows_and_nonces_are_limited_per_tenant() {
     assert_eq!(world.events(NODE, Tick.into()), ["-"]);
     assert_eq!(world.state.policies.windows, Default::default());
     assert!(!world.state.is_tick_due(T0));
-
-    let most = limits::NONCES_PER_TENANT_MAX;
-    world.state.nonces.of_tenant.add(ALICE_TENANT, most);
-    let issue = issue(&world, 30).with(|it| it.signed = Some(signed(1, S0)));
-    let issue = Action::IssueToken(issue);
-    let what = "signed requests in this environment in the last few minutes";
-    world.rejects("full", ALICE, issue.clone(), Rejection::too_many(what, most));
-    world.state.nonces.of_tenant.subtract(ALICE_TENANT, most);
-    world.events(ALICE, issue);
-    assert_eq!(world.state.nonces.of_tenant.get(&ALICE_TENANT), 1);
 }
