@@ -116,8 +116,6 @@ pub(crate) fn check_new(state: &State, at: Millis, agent: &Agent) -> Result<(), 
         Rejection::check_room(agents.count_hosts(tenant), max, "host agents in this environment")?;
     }
 
-    let max = limits::AGENTS_PER_TENANT_MAX;
-    Rejection::check_room(agents.count_of(tenant), max, "agents in this environment")?;
     billing::check(state, at, tenant.org, Quota::Agents, billing::Allowance::WHOLE)
 }
 

@@ -307,11 +307,6 @@ impl Agents {
         statuses.into_iter().flat_map(move |status| self.list(&(tenant, status)))
     }
 
-    /// Counts the tenant's agents.
-    pub(crate) fn count_of(&self, tenant: Tenant) -> usize {
-        AgentStatus::ALL.iter().map(|status| self.count(&(tenant, *status))).sum()
-    }
-
     /// Returns [`Agent::policy_digest`] from a cache. `agent` must come from this state.
     pub fn policy_digest_of(&self, agent: &Agent) -> Hash {
         self.digests.get(&agent.id).copied().unwrap_or_else(|| agent.policy_digest())

@@ -10,7 +10,6 @@ use crate::{
     api_key::{ApiKey, ApiKeyEvent, PreviousSecret},
     audited::{marked, set},
     authority::{caller::Caller, secret_holders::outlives},
-    capacity::shares::{self, Bound},
     id::{ApiKeyId, Environment, OrgId, Tenant},
     limits,
     reply::Deleted,
@@ -451,17 +450,7 @@ impl Decide for TouchApiKeys {
 /// Rejects a new secret while `org` has too many tombstones for retired secrets, because the new
 /// secret will eventually need a tombstone too.
 pub(crate) fn check_retired_secrets(state: &State, org: OrgId) -> Result<(), Rejection> {
-    let retired = &state.retired_secrets;
-    let org_bound = Bound {
-        used: retired.of_org.get(&org),
-        max: limits::RETIRED_SECRETS_PER_ORGANIZATION_MAX,
-        what: "secrets in this organization that were replaced or deleted in the last minute",
-    };
-    let cluster_bound = Bound {
-        used: retired.secrets.len() as u64,
-        max: limits::RETIRED_SECRETS_MAX,
-        what: "secrets in the cluster that were replaced or deleted in the last minute",
-    };
-
-    shares::check(1, &org_bound, &cluster_bound)
+    let used = state.retired_secrets.of_org.get(&org) as usize;
+    let what = "secrets in this organization that were replaced or deleted in the last minute";
+    Rejection::check_room(used, limits::RETIRED_SECRETS_PER_ORGANIZATION_MAX as usize, what)
 }

@@ -252,8 +252,8 @@ pub struct Approvals {
     /// Indexes approvals by whether they are open, then by tenant and [`Approval::digest`].
     /// Excludes consumed approvals that cannot be used again.
     by_digest: OrdSet<(bool, Tenant, Hash, ApprovalId)>,
-    /// Closed approvals in removal order, indexed per requester and globally under `None`.
-    pub(crate) ended: OrdSet<(Option<Requester>, Millis, ApprovalId)>,
+    /// Closed approvals in removal order, by requester.
+    pub(crate) ended: OrdSet<(Requester, Millis, ApprovalId)>,
     /// Open approvals by requester, and by whether they have an [`ApprovalSource`].
     open: OrdSet<(Requester, bool, ApprovalId)>,
     pub(super) open_counts: Counts<Requester>,
@@ -281,11 +281,8 @@ impl Approvals {
         self.by_token.range(all).next_back().and_then(|(_, id)| self.get(id))
     }
 
-    /// Returns one requester's closed approvals, or everyone's, in removal order.
-    pub(super) fn ended_of(
-        &self,
-        requester: Option<Requester>,
-    ) -> impl Iterator<Item = &Arc<Approval>> {
+    /// Returns one requester's closed approvals, in removal order.
+    pub(super) fn ended_of(&self, requester: Requester) -> impl Iterator<Item = &Arc<Approval>> {
         let first = (requester, 0, ApprovalId([0; 16]));
         let last = (requester, Millis::MAX, ApprovalId([u8::MAX; 16]));
         self.ended.range(first..=last).filter_map(|(.., id)| self.get(id))
@@ -332,9 +329,6 @@ impl Approvals {
         if approval.status != ApprovalStatus::Consumed || approval.single_use {
             self.by_digest.insert(digest_index_entry(&approval));
         }
-        if !approval.status.is_open() {
-            self.ended.insert((None, approval.due(), approval.id));
-        }
 
         let (_, bytes) = approval.quota();
         for requester in approval.charged_to() {
@@ -343,7 +337,7 @@ impl Approvals {
                 self.open.insert((requester, approval.source.is_some(), approval.id));
                 self.open_counts.add(requester, 1);
             } else {
-                self.ended.insert((Some(requester), approval.due(), approval.id));
+                self.ended.insert((requester, approval.due(), approval.id));
             }
         }
 
@@ -354,7 +348,6 @@ impl Approvals {
     pub(super) fn remove(&mut self, id: ApprovalId) {
         let Some(old) = self.table.remove(&id) else { return };
         self.by_digest.remove(&digest_index_entry(&old));
-        self.ended.remove(&(None, old.due(), id));
 
         let (_, bytes) = old.quota();
         for requester in old.charged_to() {
@@ -363,7 +356,7 @@ impl Approvals {
                 self.open.remove(&(requester, old.source.is_some(), id));
                 self.open_counts.subtract(requester, 1);
             } else {
-                self.ended.remove(&(Some(requester), old.due(), id));
+                self.ended.remove(&(requester, old.due(), id));
             }
         }
 

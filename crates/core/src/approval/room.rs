@@ -1,17 +1,10 @@
-//! Evicts old approvals to keep a new one within requester, tenant and cluster limits.
+//! Evicts old approvals to keep a new one within the limits of its requesters.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeSet, sync::Arc};
 
 use super::{Approval, ApprovalEvent};
 use crate::{
-    Event, Millis, Rejection, State,
-    capacity::{
-        requester::Requester,
-        shares::{self, Bound},
-    },
-    collections::Record,
-    id::Tenant,
-    limits,
+    Event, Millis, Rejection, State, capacity::requester::Requester, collections::Record, limits,
 };
 
 /// Returns the events that evict old approvals so that `new` fits.
@@ -25,16 +18,17 @@ pub(super) fn make_room(
     new: &Approval,
 ) -> Result<Vec<Event>, Rejection> {
     let mut evicted = Vec::new();
-    evicted.extend(evict_for_count(state, at, new.tenant)?);
+    if state.approvals.count_of(new.tenant) >= limits::APPROVALS_PER_TENANT_MAX {
+        let tenant = Requester::Tenant(new.tenant);
+        let oldest = eviction_candidates(state, at, tenant).next();
+        evicted.push(oldest.ok_or_else(|| backlog_full(tenant))?);
+    }
     for requester in new.charged_to() {
         evicted.extend(evict_for_share(state, at, requester, new)?);
     }
 
-    let unique: BTreeMap<_, _> = evicted.iter().map(|old| (old.id, old.tenant)).collect();
-    Ok(unique
-        .into_iter()
-        .map(|(id, tenant)| Event::new(tenant, ApprovalEvent::Forgotten(id)))
-        .collect())
+    let unique: BTreeSet<_> = evicted.iter().map(|old| old.id).collect();
+    Ok(unique.into_iter().map(|id| Event::new(new.tenant, ApprovalEvent::Forgotten(id))).collect())
 }
 
 /// Returns the oldest closed approvals, skipping those with an unconsumed token. Otherwise a flood
@@ -42,7 +36,7 @@ pub(super) fn make_room(
 fn eviction_candidates(
     state: &State,
     at: Millis,
-    requester: Option<Requester>,
+    requester: Requester,
 ) -> impl Iterator<Item = &Arc<Approval>> {
     let oldest = state.approvals.ended_of(requester).take(limits::APPROVALS_EVICTED_MAX);
     oldest.filter(move |old| state.unconsumed_token(old, at).is_none())
@@ -75,7 +69,7 @@ fn evict_for_share<'a>(
     // free only as many bytes as the new approval needs.
     let mut missing =
         (state.approvals.bytes.get(&requester) + bytes).saturating_sub(share).min(bytes);
-    let mut candidates = eviction_candidates(state, at, Some(requester));
+    let mut candidates = eviction_candidates(state, at, requester);
     let mut evicted = Vec::new();
     while missing > 0 {
         let old = candidates.next().ok_or_else(|| backlog_full(requester))?;
@@ -88,40 +82,4 @@ fn evict_for_share<'a>(
 
 fn backlog_full(requester: Requester) -> Rejection {
     Rejection::ApprovalBacklog(requester.phrase().into())
-}
-
-/// Picks an approval to evict if a count limit requires it: the oldest closed one, preferably from
-/// `tenant`. Open approvals are never evicted.
-///
-/// # Errors
-///
-/// If every eviction candidate is open.
-fn evict_for_count(
-    state: &State,
-    at: Millis,
-    tenant: Tenant,
-) -> Result<Option<&Arc<Approval>>, Rejection> {
-    let tenant_bound = Bound {
-        used: state.approvals.count_of(tenant) as u64,
-        max: limits::APPROVALS_PER_TENANT_MAX as u64,
-        what: "approvals in this environment, including decided ones",
-    };
-    let cluster_bound = Bound {
-        used: state.approvals.len() as u64,
-        max: limits::APPROVALS_MAX as u64,
-        what: "approvals in the cluster, including decided ones",
-    };
-    let Err(full) = shares::check(1, &tenant_bound, &cluster_bound) else { return Ok(None) };
-
-    if let Some(oldest) = eviction_candidates(state, at, Some(Requester::Tenant(tenant))).next() {
-        return Ok(Some(oldest));
-    }
-
-    // Evict from another tenant only if the cluster is completely full.
-    let is_cluster_full =
-        cluster_bound.used >= cluster_bound.max && tenant_bound.used < tenant_bound.max;
-    if is_cluster_full && let Some(oldest) = eviction_candidates(state, at, None).next() {
-        return Ok(Some(oldest));
-    }
-    Err(full)
 }

@@ -98,11 +98,3 @@ impl<K: Ord + Clone, V: Expires + Clone> Expiring<K, V> {
         Some(old)
     }
 }
-
-#[cfg(test)]
-impl<K: Ord + Clone, V: Clone> Expiring<K, V> {
-    /// Inserts `value` under many keys, which never expire.
-    pub(crate) fn fill(&mut self, keys: impl Iterator<Item = K>, value: &V) {
-        self.values.extend(keys.map(|key| (key, value.clone())));
-    }
-}

@@ -303,13 +303,6 @@ impl<R: Record<List = Tenant>> Table<R> {
 
 #[cfg(test)]
 impl<R: Record> Table<R> {
-    /// Inserts `record` under many ids, without listing it.
-    pub(crate) fn fill(&mut self, ids: impl Iterator<Item = R::Id>, record: &Arc<R>) {
-        for id in ids {
-            self.records.insert(id, Arc::clone(record));
-        }
-    }
-
     /// Lists many ids that have no record.
     pub(crate) fn fill_list(&mut self, list: R::List, ids: impl Iterator<Item = R::Id>) {
         self.lists.entry(list).or_default().extend(ids.map(Into::<RawId>::into));

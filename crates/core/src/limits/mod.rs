@@ -76,8 +76,6 @@ pub const API_KEYS_PER_ORGANIZATION_MAX: usize = 1_000;
 pub const API_KEYS_OPERATOR_RESERVE: usize = 16;
 /// Maximum length of a chain of API keys, each created by the previous one.
 pub const API_KEY_GENERATIONS_MAX: usize = 8;
-/// Maximum agents per environment.
-pub const AGENTS_PER_TENANT_MAX: usize = 1_000_000;
 /// How long a revoked agent's record is kept.
 pub const REVOKED_AGENT_RETENTION_S: u64 = 40 * 86_400;
 /// How long an API key stays listed after losing the person or key it depends on.
@@ -92,8 +90,6 @@ pub const RETIRED_SECRET_MEMORY_S: u64 = 60;
 /// Maximum retired secrets remembered per organization. An organization at this limit cannot create
 /// new secrets.
 pub const RETIRED_SECRETS_PER_ORGANIZATION_MAX: u64 = 100_000;
-/// Maximum retired secrets remembered in the cluster.
-pub const RETIRED_SECRETS_MAX: u64 = 1_000_000;
 /// Maximum grace period for a rotated API key's old secret.
 pub const ROTATION_GRACE_MAX_S: u64 = 7 * 86_400;
 
@@ -104,8 +100,9 @@ pub const ITEM_MAX_BYTES: usize = 256 * 1024;
 pub use capacity::{
     CAPACITY_OVERRIDE_BYTES, DISK_FILL_MIN_DAYS, EVENT_COMPRESSIBLE_BYTES, EVENT_COMPRESSION_RATIO,
     HARDWARE_REPORTS_MAX, MEMORY_PER_STORED_BYTE, NODE_BASE_MEMORY_BYTES,
-    ORGANIZATION_MEMORY_BYTES, SCOPE_MEMORY_BYTES, SMALL_RECORD_MEMORY_BYTES,
-    TOKEN_CONTEXT_MEMORY_BYTES, TOKEN_MEMORY_BYTES, UNREPORTED_CAPACITY_BYTES,
+    ORGANIZATION_MEMORY_BYTES, REVOKED_TARGET_MEMORY_BYTES, SCOPE_MEMORY_BYTES,
+    SMALL_RECORD_MEMORY_BYTES, TOKEN_CONTEXT_MEMORY_BYTES, TOKEN_MEMORY_BYTES,
+    UNREPORTED_CAPACITY_BYTES,
 };
 pub use policies::{
     APPROVAL_TTL_DEFAULT_S, APPROVAL_TTL_MAX_S, CALL_RUN_STEPS_MAX, CHANGES_MAX, CHANGES_MAX_BYTES,
@@ -235,9 +232,6 @@ pub const APPROVAL_RETENTION_S: u64 = 7 * 86_400;
 pub const APPROVAL_DENIAL_COOLDOWN_S: u64 = 3_600;
 /// How long an approval's expiry also applies to retries of the same request.
 pub const APPROVAL_EXPIRY_COOLDOWN_S: u64 = 60;
-/// Maximum approvals in the cluster, including decided ones. At the limit, the oldest closed
-/// approval is evicted, from the requesting tenant if possible.
-pub const APPROVALS_MAX: usize = 1_000_000;
 
 /// Maximum domains per organization.
 pub const DOMAINS_PER_ORGANIZATION_MAX: usize = 100;
@@ -347,9 +341,6 @@ pub const AGENT_KEYS_MAX: usize = 4;
 
 /// Maximum protected resources per environment.
 pub const RESOURCES_PER_TENANT_MAX: usize = 1_000;
-/// Maximum revoked targets per environment. Creating, moving or deleting a resource revokes the
-/// earlier tokens and approvals for its URL, and the URL is remembered as a revoked target.
-pub const REVOKED_TARGETS_PER_TENANT_MAX: usize = 10_000;
 /// Maximum scopes per protected resource.
 pub const RESOURCE_SCOPES_MAX: usize = 100;
 /// Maximum length of a resource's documentation URL.
@@ -455,8 +446,6 @@ pub const ARCHIVE_URL_MAX_CHARS: usize = 1_000;
 
 /// Maximum webhook endpoints per organization, across both environments.
 pub const WEBHOOKS_PER_ORGANIZATION_MAX: usize = 100;
-/// Maximum webhook endpoints in the cluster. Each keeps a bounded number of deliveries.
-pub const WEBHOOKS_MAX: usize = 50_000;
 /// Maximum webhook URL length.
 pub const WEBHOOK_URL_MAX_BYTES: usize = 2_048;
 /// Maximum event names in a webhook's filter.

@@ -126,8 +126,7 @@ fn check_identifier(state: &State, resource: &ProtectedResource) -> Result<(), R
             return Err(Rejection::Exists(KIND));
         }
     }
-
-    state.revoked_targets.check_room(resource.tenant)
+    Ok(())
 }
 
 /// Validates all fields except the identifier and the upstream.

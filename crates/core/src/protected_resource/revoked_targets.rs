@@ -11,7 +11,7 @@ use imbl::OrdSet;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Millis, Rejection,
+    Millis,
     collections::{Counts, Expires, Expiring},
     id::{ResourceId, Tenant},
     limits,
@@ -41,7 +41,7 @@ pub struct RevokedTargets {
     /// By tenant and normalized URL.
     pub(crate) all: Expiring<(Tenant, Arc<str>), TargetRevocation>,
     by_time: OrdSet<(Tenant, Millis, Arc<str>)>,
-    counts: Counts<Tenant>,
+    pub(crate) counts: Counts<Tenant>,
 }
 
 impl RevokedTargets {
@@ -69,15 +69,6 @@ impl RevokedTargets {
     pub(crate) fn latest(&self, tenant: Tenant) -> Option<Millis> {
         let of_tenant = (tenant, 0, Arc::from(""))..(tenant, Millis::MAX, Arc::from(""));
         self.by_time.range(of_tenant).next_back().map(|(_, at, _)| *at)
-    }
-
-    /// Checks that `tenant` can create or move one more resource. Deletions are always possible.
-    pub(super) fn check_room(&self, tenant: Tenant) -> Result<(), Rejection> {
-        Rejection::check_room(
-            self.counts.get(&tenant) as usize,
-            limits::REVOKED_TARGETS_PER_TENANT_MAX,
-            "URLs at which this environment created, moved or deleted a resource in the last 30 days",
-        )
     }
 
     pub(crate) fn insert(&mut self, tenant: Tenant, key: Arc<str>, revocation: TargetRevocation) {

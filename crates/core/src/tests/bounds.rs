@@ -71,8 +71,7 @@ fn oldest_closed_approval_is_evicted_at_the_limit_but_never_an_open_one() {
     let pending = (ALICE_TENANT, ApprovalStatus::Pending);
     let others = (0..most as u128 - 5).map(|n| apr(1_000 + n));
     world.state.approvals.table.fill_list(pending, others);
-    let full =
-        Rejection::too_many("approvals in this environment, including decided ones", most as u64);
+    let full = Rejection::ApprovalBacklog("in this environment".into());
 
     for (n, expected) in [(50, vec![1, 3, 4, 5, 6]), (51, vec![3, 4, 5, 6]), (52, vec![4, 5, 6])] {
         assert_eq!(request_approval(&mut world, n), Ok(vec!["-", "approval.requested"]));
@@ -84,8 +83,7 @@ fn oldest_closed_approval_is_evicted_at_the_limit_but_never_an_open_one() {
     world.events(APPROVER, DenyApproval { id: apr(50), reason: None }.into());
     assert_eq!(request_approval(&mut world, 53), Ok(vec!["-", "approval.requested"]));
     assert!(!world.state.approvals.contains(&apr(50)));
-    let ended = world.state.approvals.ended.iter().filter(|(tenant, ..)| tenant.is_none());
-    assert_eq!(ended.map(|(_, _, id)| *id).collect::<Vec<_>>(), [apr(6)]);
+    assert_eq!(remaining(&world), [4, 5, 6]);
 }
 
 #[test]
@@ -97,24 +95,6 @@ fn approval_with_an_unconsumed_token_is_not_evicted() {
     world.state.approvals.table.fill_list((ALICE_TENANT, ApprovalStatus::Pending), others);
     assert_eq!(request_approval(&mut world, 50), Ok(vec!["-", "approval.requested"]));
     assert_eq!(remaining(&world), [2, 3, 4, 5, 6]);
-}
-
-#[test]
-fn full_cluster_evicts_the_same_tenants_closed_approvals_first() {
-    let mut world = with_approvals();
-    let one = approval(9, ApprovalStatus::Pending, BOB_TENANT, T0 + 1_000);
-    let others = (0..limits::APPROVALS_MAX as u128 - 6).map(|n| apr(1_000 + n));
-    world.state.approvals.table.fill(others, &one);
-    for (n, expected) in
-        [(50, vec![1, 3, 4, 5, 6]), (51, vec![3, 4, 5, 6]), (52, vec![4, 5, 6]), (53, vec![4, 5])]
-    {
-        assert_eq!(request_approval(&mut world, n), Ok(vec!["-", "approval.requested"]));
-        assert_eq!(remaining(&world), expected);
-        assert_eq!(world.state.approvals.len(), limits::APPROVALS_MAX);
-    }
-    let what = "approvals in the cluster, including decided ones";
-    let full = Rejection::too_many(what, limits::APPROVALS_MAX as u64);
-    assert_eq!(request_approval(&mut world, 54), Err(full), "all approvals are open");
 }
 
 #[test]

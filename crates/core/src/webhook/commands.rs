@@ -14,9 +14,8 @@ use crate::{
     audited::set,
     authority::caller::Caller,
     billing::{self, Quota},
-    capacity::shares::{self, Bound},
     cluster::TrustAnchor,
-    id::{OrgId, ResourceId, WebhookId},
+    id::{ResourceId, WebhookId},
     limits, origin_only,
     reply::Deleted,
     text::{self, invalid},
@@ -87,7 +86,9 @@ impl Decide for CreateWebhook {
         }
         check_retired_secrets(state, tenant.org)?;
         billing::check(state, at, tenant.org, Quota::Webhooks, billing::Allowance::WHOLE)?;
-        check_room(state, tenant.org)?;
+        let used = state.webhooks.count_of(tenant.org);
+        let max = limits::WEBHOOKS_PER_ORGANIZATION_MAX;
+        Rejection::check_room(used, max, "webhooks in this organization")?;
 
         let webhook = Arc::new(webhook);
         // Skip the chain's next event, which is this endpoint's own creation.
@@ -95,21 +96,6 @@ impl Decide for CreateWebhook {
         let event = WebhookEvent::Created(Arc::clone(&webhook), Arc::new(outbox));
         Ok(Decision::one(tenant, event, webhook))
     }
-}
-
-fn check_room(state: &State, org: OrgId) -> Result<(), Rejection> {
-    let org_bound = Bound {
-        used: state.webhooks.count_of(org) as u64,
-        max: limits::WEBHOOKS_PER_ORGANIZATION_MAX as u64,
-        what: "webhooks in this organization",
-    };
-    let cluster_bound = Bound {
-        used: state.webhooks.len() as u64,
-        max: limits::WEBHOOKS_MAX as u64,
-        what: "webhooks in the cluster",
-    };
-
-    shares::check(1, &org_bound, &cluster_bound)
 }
 
 fn check(webhook: &Webhook) -> Result<(), Rejection> {
