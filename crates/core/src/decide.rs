@@ -17,7 +17,7 @@ use super::{
     reply::Outcome,
     text,
 };
-use crate::{Fact, limits, protected_resource::ProtectedResourceEvent};
+use crate::{Fact, protected_resource::ProtectedResourceEvent};
 
 impl State {
     /// Computes the effect of `command` at `at` without changing the state. `at` must not be
@@ -192,15 +192,18 @@ fn check_capacity(
         Limited::Never | Limited::AtReserve | Limited::AtDouble => Ok(()),
         Limited::AtQuota => {
             let requester = events.iter().find_map(|event| event.fact.requester());
-            let write = Write {
-                org: tenant.org,
-                writer: requester.or(command.actor.writer()),
-                allowance,
-                is_request: requester.is_some(),
-                grows,
-                is_audited: events.iter().any(|event| event.fact.name().is_some()),
-            };
-            write.check(state, at)
+            let writer = requester.or(command.actor.writer());
+            let write = Write { org: tenant.org, writer, allowance, grows };
+
+            if requester.is_some() {
+                write.check_request(state, at)?;
+            } else if grows {
+                write.check_object(state, at)?;
+            }
+            if events.iter().any(|event| event.fact.name().is_some()) {
+                write.check_event(state, at)?;
+            }
+            Ok(())
         }
     }
 }
@@ -217,6 +220,6 @@ fn allowance(environment: Environment, action: &Action) -> Option<Allowance> {
 
     Some(match environment {
         Environment::Live => Allowance { divisor: 1, factor },
-        Environment::Test => Allowance { divisor: limits::TEST_BYTES_PART, factor: 1 },
+        Environment::Test => Allowance::of(environment),
     })
 }

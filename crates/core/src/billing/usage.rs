@@ -6,7 +6,12 @@
 use std::sync::Arc;
 
 use super::{Period, Plan, PlanLimitReached, Quota};
-use crate::{Millis, Rejection, State, agent::AgentStatus, id::OrgId, limits};
+use crate::{
+    Millis, Rejection, State,
+    agent::AgentStatus,
+    id::{Environment, OrgId},
+    limits,
+};
 
 /// An organization's usage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -68,7 +73,6 @@ impl State {
             [
                 self.tokens.lists.bytes_of_tenant(tenant),
                 self.tokens.counts.get(&tenant).saturating_mul(limits::TOKEN_RECORD_BYTES),
-                self.nonces.of_tenant.get(&tenant).saturating_mul(limits::NONCE_BYTES),
                 windows.saturating_mul(limits::THROTTLE_WINDOW_BYTES),
             ]
         });
@@ -107,6 +111,14 @@ pub(crate) struct Allowance {
 
 impl Allowance {
     pub(crate) const WHOLE: Self = Self { divisor: 1, factor: 1 };
+
+    /// Returns the allowance of an ordinary command. Test keys leave headroom for live keys.
+    pub(crate) const fn of(environment: Environment) -> Self {
+        match environment {
+            Environment::Live => Self::WHOLE,
+            Environment::Test => Self { divisor: limits::TEST_BYTES_PART, factor: 1 },
+        }
+    }
 
     pub(crate) fn limit(self, plan_limit: u64) -> u64 {
         plan_limit / self.divisor.max(1)

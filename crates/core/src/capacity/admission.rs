@@ -3,135 +3,133 @@
 //!
 //! Revocations skip these checks.
 
-use super::{
-    CapacityExceeded, CapacityKind, ShareOwner, Writer,
-    memory::Within,
-    shares::{self, Excess},
-};
+use super::{CapacityExceeded, CapacityKind, ShareOwner, Writer, memory::Within, shares::Share};
 use crate::{Millis, Rejection, State, billing::Allowance, id::OrgId};
 
-/// A non-urgent command that has been decided and must now pass the capacity checks.
+/// Whose shares a write counts against.
+#[derive(Clone, Copy)]
 pub(crate) struct Write {
     pub(crate) org: OrgId,
     /// The agent or person to charge. `None` for an administrative change made with an API key or
     /// through SCIM.
     pub(crate) writer: Option<Writer>,
     pub(crate) allowance: Allowance,
-    /// Whether it records a token request or a call, whatever the outcome.
-    pub(crate) is_request: bool,
     /// Whether it adds or enlarges a record that counts toward the storage quota.
     pub(crate) grows: bool,
-    pub(crate) is_audited: bool,
-}
-
-/// A limit and how much of it is used, in bytes.
-#[derive(Clone, Copy)]
-struct Pool {
-    kind: CapacityKind,
-    used: u64,
-    limit: u64,
-}
-
-impl Pool {
-    fn to_rejection(self, owner: ShareOwner) -> Rejection {
-        let Self { kind, used: used_bytes, limit: limit_bytes } = self;
-        Rejection::CapacityExceeded(CapacityExceeded { kind, owner, used_bytes, limit_bytes })
-    }
-
-    fn check(self, owner: ShareOwner) -> Result<(), Rejection> {
-        if self.used < self.limit { Ok(()) } else { Err(self.to_rejection(owner)) }
-    }
 }
 
 impl Write {
-    /// Checks that the write fits.
-    pub(crate) fn check(&self, state: &State, at: Millis) -> Result<(), Rejection> {
-        if self.is_request || self.grows {
-            self.check_records(state)?;
-        }
-        if self.is_audited {
-            self.check_events(state, at)?;
-        }
-        Ok(())
+    /// Checks that there is room for the record of a token request or a call, whatever its outcome.
+    pub(crate) fn check_request(self, state: &State, at: Millis) -> Result<(), Rejection> {
+        self.check(CapacityKind::Memory, state, at)?;
+        self.check(CapacityKind::StateQuota, state, at)
     }
 
-    fn check_records(&self, state: &State) -> Result<(), Rejection> {
-        let held = |writer| state.writer_memory(writer);
-
-        let limit = state.capacity.memory_bytes();
-        let cluster = Pool { kind: CapacityKind::Memory, used: state.memory_used(), limit };
-        let objects = state.object_memory(Within::Organization(self.org));
-        let requests = state.request_memory(Within::Organization(self.org));
-        let org = self.check_cluster(cluster, objects + requests, held)?;
-
-        // Objects such as agents and policies never expire. Limit them to three quarters of the
-        // organization's share, so that there is room left for tokens.
-        if !self.is_request {
-            Pool { used: objects, limit: org.limit / 4 * 3, ..org }
-                .check(ShareOwner::Organization)?;
-        }
-
-        if !self.is_request {
-            return Ok(());
-        }
-        let Some(plan) = state.plan_of(self.org) else { return Ok(()) };
-
-        let limit = self.allowance.limit(plan.limits.state_bytes());
-        // Calls and denials do not count toward the storage quota, so they are still accepted when
-        // other records have filled it.
-        let used = if self.grows { state.state_bytes(self.org) } else { 0 };
-        self.check_writer(Pool { kind: CapacityKind::StateQuota, used, limit }, held)
+    /// Checks that there is room for a new or larger object, such as an agent.
+    pub(crate) fn check_object(self, state: &State, at: Millis) -> Result<(), Rejection> {
+        self.check(CapacityKind::Memory, state, at)?;
+        self.check(CapacityKind::Objects, state, at)
     }
 
-    fn check_events(&self, state: &State, at: Millis) -> Result<(), Rejection> {
+    /// Checks that there is room for an audit event.
+    pub(crate) fn check_event(self, state: &State, at: Millis) -> Result<(), Rejection> {
         if state.capacity.are_disks_full() {
             return Err(Rejection::DisksFull(()));
         }
-        let usage = &state.usage;
-        let org = usage.events_of_org(self.org, at);
-
-        if let Some(limit) = state.disk_capacity_per_day() {
-            let used = usage.disk_bytes_today(at);
-            let cluster = Pool { kind: CapacityKind::DiskPerDay, used, limit };
-            self.check_cluster(cluster, org.disk_bytes, |writer| {
-                usage.events_of_writer(writer, at).disk_bytes
-            })?;
-        }
-
-        let Some(plan) = state.plan_of(self.org) else { return Ok(()) };
-        let limit = self.allowance.limit(plan.limits.event_bytes_per_day());
-        let quota = Pool { kind: CapacityKind::EventQuota, used: org.bytes, limit };
-        self.check_writer(quota, |writer| usage.events_of_writer(writer, at).bytes)
+        self.check(CapacityKind::DiskPerDay, state, at)?;
+        self.check(CapacityKind::EventQuota, state, at)
     }
 
-    /// Checks a cluster-wide limit at three levels: the cluster, the organization and the writer.
-    /// Returns the organization's share.
-    fn check_cluster(
-        &self,
-        cluster: Pool,
-        org_used: u64,
-        held: impl Fn(Writer) -> u64,
-    ) -> Result<Pool, Rejection> {
-        cluster.check(ShareOwner::Cluster)?;
+    /// Checks that none of the write's shares of `kind` is exceeded.
+    pub(crate) fn check(
+        self,
+        kind: CapacityKind,
+        state: &State,
+        at: Millis,
+    ) -> Result<(), Rejection> {
+        let shares = self.shares(kind, state, at);
+        let Some(exceeded) = shares.iter().find(|share| share.is_exceeded()) else { return Ok(()) };
 
-        let share = shares::of_organization(cluster.limit, cluster.used.saturating_sub(org_used));
-        let org = Pool { used: org_used, limit: self.allowance.limit(share), ..cluster };
-        match org.check(ShareOwner::Organization).and_then(|()| self.check_writer(org, held)) {
-            Ok(()) => Ok(org),
-            // The cluster is nearly full, so blame it rather than the requester.
-            Err(_) if cluster.used >= cluster.limit / 10 * 9 => {
-                Err(cluster.to_rejection(ShareOwner::Cluster))
+        // If the cluster is nearly full, blame it rather than the requester.
+        let full_cluster = shares
+            .iter()
+            .find(|share| share.owner == ShareOwner::Cluster && share.used >= share.limit / 10 * 9);
+        Err(rejection(kind, *full_cluster.unwrap_or(exceeded)))
+    }
+
+    /// Returns the shares of `kind` that the write counts against, widest first.
+    pub(super) fn shares(self, kind: CapacityKind, state: &State, at: Millis) -> Vec<Share> {
+        let org = Within::Organization(self.org);
+        let memory = state.capacity.memory_bytes();
+        let plan = state.plan_of(self.org).map(|plan| &plan.limits);
+        let events_of = |writer| state.usage.events_of_writer(writer, at);
+
+        match kind {
+            CapacityKind::Memory => {
+                let cluster = of_cluster(state.memory_used(), memory);
+                self.divide(cluster, state.memory_of(org), |writer| state.writer_memory(writer))
             }
-            Err(rejection) => Err(rejection),
+            // Objects outlast tokens. They get three quarters of the organization's share, so that
+            // there is room left for tokens.
+            CapacityKind::Objects => {
+                let cluster = of_cluster(state.memory_used(), memory);
+                let share = cluster.of_organization(state.memory_of(org), self.allowance);
+                let used = state.object_memory(org);
+                vec![Share { used, limit: share.limit / 4 * 3, ..share }]
+            }
+            // Even a rejected request or a revocation consumes a nonce. So nonces have memory of
+            // their own, where they neither displace tokens nor are displaced by them.
+            CapacityKind::Nonces => {
+                let cluster = of_cluster(state.nonce_memory(Within::Cluster), memory / 4);
+                self.divide(cluster, state.nonce_memory(org), |writer| {
+                    state.writer_nonce_memory(writer)
+                })
+            }
+            CapacityKind::DiskPerDay => {
+                let Some(limit) = state.disk_capacity_per_day() else { return Vec::new() };
+                let cluster = of_cluster(state.usage.disk_bytes_today(at), limit);
+                let used = state.usage.events_of_org(self.org, at).disk_bytes;
+                self.divide(cluster, used, |writer| events_of(writer).disk_bytes)
+            }
+            CapacityKind::StateQuota => {
+                let Some(quota) = plan.map(|plan| plan.state_bytes()) else { return Vec::new() };
+                // Calls and denials do not count toward the storage quota, so they are still
+                // accepted when other records have filled it.
+                let used = if self.grows { state.state_bytes(self.org) } else { 0 };
+                self.divide_quota(used, quota, |writer| state.writer_memory(writer))
+            }
+            CapacityKind::EventQuota => {
+                let Some(quota) = plan.map(|plan| plan.event_bytes_per_day()) else {
+                    return Vec::new();
+                };
+                let used = state.usage.events_of_org(self.org, at).bytes;
+                self.divide_quota(used, quota, |writer| events_of(writer).bytes)
+            }
         }
     }
 
-    fn check_writer(&self, org: Pool, held: impl Fn(Writer) -> u64) -> Result<(), Rejection> {
-        let Some(writer) = self.writer else { return Ok(()) };
-        shares::check_writer(writer, org.used, org.limit, held).map_err(
-            |Excess { owner, used, limit }| Pool { used, limit, ..org }.to_rejection(owner),
-        )
+    /// Returns `cluster`, the share of an organization that accounts for `used`, and the writer's.
+    fn divide(self, cluster: Share, used: u64, held: impl Fn(Writer) -> u64) -> Vec<Share> {
+        let org = cluster.of_organization(used, self.allowance);
+        let of_writer = self.writer.map(|writer| org.of_writer(writer, held));
+        [cluster, org].into_iter().chain(of_writer.into_iter().flatten()).collect()
     }
+
+    /// Returns the writer's shares of a plan's quota. The quota itself is checked by `billing`.
+    fn divide_quota(self, used: u64, quota: u64, held: impl Fn(Writer) -> u64) -> Vec<Share> {
+        let limit = self.allowance.limit(quota);
+        let org = Share { owner: ShareOwner::Organization, used, limit };
+        self.writer.map_or_else(Vec::new, |writer| org.of_writer(writer, held))
+    }
+}
+
+const fn of_cluster(used: u64, limit: u64) -> Share {
+    Share { owner: ShareOwner::Cluster, used, limit }
+}
+
+const fn rejection(kind: CapacityKind, share: Share) -> Rejection {
+    let Share { owner, used: used_bytes, limit: limit_bytes } = share;
+    Rejection::CapacityExceeded(CapacityExceeded { kind, owner, used_bytes, limit_bytes })
 }
 
 /// Checks the memory limit for an urgent command that adds a record and can be run repeatedly.
@@ -139,9 +137,12 @@ impl Write {
 /// Only the organization's own long-lived objects are counted. The command therefore cannot be
 /// blocked by a flood of requests or by another organization.
 pub(crate) fn check_urgent(state: &State, org: OrgId) -> Result<(), Rejection> {
-    let limit = state.capacity.memory_bytes();
-    let used = state.object_memory(Within::Organization(org));
-    Pool { kind: CapacityKind::Memory, used, limit }.check(ShareOwner::Organization)
+    let share = Share {
+        owner: ShareOwner::Organization,
+        used: state.object_memory(Within::Organization(org)),
+        limit: state.capacity.memory_bytes(),
+    };
+    if share.is_exceeded() { Err(rejection(CapacityKind::Objects, share)) } else { Ok(()) }
 }
 
 impl State {

@@ -15,6 +15,10 @@ stored_tags! {
         3 => StateQuota = "state_bytes",
         /// The plan's daily event quota.
         4 => EventQuota = "event_bytes_per_day",
+        /// The part of an organization's memory that agents, policies and other objects may take.
+        5 => Objects = "objects",
+        /// The memory for the nonces of signed requests and client assertions.
+        6 => Nonces = "nonces",
     }
 }
 

@@ -36,11 +36,14 @@ impl Within {
 }
 
 impl State {
-    /// Returns the estimated memory of all records, in bytes.
+    /// Returns the estimated memory of all records except nonces, in bytes.
     pub fn memory_used(&self) -> u64 {
         self.organizations.len() as u64 * limits::ORGANIZATION_MEMORY_BYTES
-            + self.object_memory(Within::Cluster)
-            + self.request_memory(Within::Cluster)
+            + self.memory_of(Within::Cluster)
+    }
+
+    pub(super) fn memory_of(&self, within: Within) -> u64 {
+        self.object_memory(within) + self.request_memory(within)
     }
 
     /// Returns the memory of agents, policies, people and other long-lived objects.
@@ -70,9 +73,8 @@ impl State {
     }
 
     /// Returns the memory used by records that requests create.
-    pub(super) fn request_memory(&self, within: Within) -> u64 {
-        let small_records = within.sum_tenants(&self.nonces.of_tenant)
-            + within.sum_tenants(&self.denials.of_tenant)
+    fn request_memory(&self, within: Within) -> u64 {
+        let small_records = within.sum_tenants(&self.denials.of_tenant)
             + within.sum_tenants(&self.attempts.of_tenant)
             + within.sum_tenants(&self.policies.windows.of_tenant)
             + within.sum_orgs(&self.retired_secrets.of_org);
@@ -87,15 +89,20 @@ impl State {
     /// Returns the memory used by `writer`'s requests. Excludes approvals, which have a separate,
     /// smaller limit.
     pub(super) fn writer_memory(&self, writer: Writer) -> u64 {
-        let nonces = match writer {
-            Writer::Agent(agent) => self.nonces.of_agent.get(&agent),
-            Writer::Person(_) | Writer::OnBehalf(_) => 0,
-        };
         let small_records =
-            nonces + self.denials.of_writer.get(writer) + self.attempts.of_writer.get(writer);
+            self.denials.of_writer.get(writer) + self.attempts.of_writer.get(writer);
 
         small_records * limits::SMALL_RECORD_MEMORY_BYTES
             + self.tokens.memory.of_writer.get(writer)
             + self.replies.writer_memory.get(writer)
+    }
+
+    pub(super) fn nonce_memory(&self, within: Within) -> u64 {
+        within.sum_tenants(&self.nonces.of_tenant) * limits::SMALL_RECORD_MEMORY_BYTES
+    }
+
+    pub(super) fn writer_nonce_memory(&self, writer: Writer) -> u64 {
+        let Writer::Agent(agent) = writer else { return 0 };
+        self.nonces.of_agent.get(&agent) * limits::SMALL_RECORD_MEMORY_BYTES
     }
 }

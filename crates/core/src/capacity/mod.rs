@@ -13,7 +13,7 @@ mod exceeded;
 mod memory;
 mod records;
 pub(crate) mod requester;
-pub(crate) mod shares;
+mod shares;
 pub(crate) mod sizes;
 pub(crate) mod stored;
 #[cfg(test)]

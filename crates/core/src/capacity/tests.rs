@@ -1,7 +1,7 @@
 //! Tests for the cluster's capacity and its shares.
 
 use super::{
-    CapacityKind::{DiskPerDay, EventQuota, Memory, StateQuota},
+    CapacityKind::{DiskPerDay, EventQuota, Memory, Nonces, Objects, StateQuota},
     *,
 };
 use crate::{
@@ -11,7 +11,7 @@ use crate::{
     policy::Effect,
     reply::Outcome,
     testing::{call_samples::*, client_samples::*, people_samples::*, samples::*, world::*},
-    token::{IssueToken, RevokeToken, TokenRef},
+    token::{IssueToken, RevokeToken, TokenRef, UseAssertion},
     *,
 };
 
@@ -102,20 +102,24 @@ fn no_kind_of_request_lets_an_agent_crowd_out_others() {
 }
 
 #[test]
-fn nonces_of_rejected_requests_leave_room_for_others() {
+fn nonces_and_tokens_do_not_displace_each_other() {
     let mut world = world_with(memory_capacity(1));
-    flood(&mut world, |world, n| issue(world, n, 1));
-    let sign = |world: &World, n: u8, agent| {
-        let token = world.service_token(n.into(), agent);
-        command(ALICE, token.with(|request| request.signed = Some(signed(n, S0))).into())
+    let signature = |n: u128| {
+        let mut signature = signed(0, S0);
+        signature.nonce[..16].copy_from_slice(&n.to_be_bytes());
+        signature
     };
+    let use_assertion = |n, of| command(Actor::Agent(agent(of)), UseAssertion(signature(n)).into());
 
-    for n in 10..=u8::MAX {
-        let request = sign(&world, n, 1);
-        assert!(rejection_of(&mut world, &request).is_some());
-    }
-    assert!((1..100).contains(&world.state.nonces.used.len()));
-    assert_issued(&world, &sign(&world, 9, SIBLING));
+    // An agent that has no room for tokens can still authenticate, for example to revoke one.
+    flood(&mut world, |world, n| issue(world, n, 1));
+    let tokens = world.state.memory_used();
+    world.accepts(&use_assertion(1, 1));
+
+    assert_eq!(flood(&mut world, |_, n| use_assertion(n, 1)), (Nonces, ShareOwner::Agent));
+    assert_eq!(world.state.memory_used(), tokens);
+    let token = world.service_token(9, SIBLING).with(|request| request.signed = Some(signature(1)));
+    assert_issued(&world, &command(ALICE, token.into()));
 }
 
 #[test]
@@ -168,7 +172,7 @@ fn objects_leave_room_for_tokens() {
     let mut world = world_with(memory_capacity(1));
     let exceeded =
         flood(&mut world, |_, n| by_person(2, agent::CreateAgent { id: agent(n), ..new_agent(9) }));
-    assert_eq!(exceeded, (Memory, ShareOwner::Organization));
+    assert_eq!(exceeded, (Objects, ShareOwner::Organization));
     assert_issued(&world, &issue(&world, 10, 1));
 }
 

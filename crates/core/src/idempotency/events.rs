@@ -19,7 +19,8 @@ events! {
 impl IdempotencyEvent {
     pub(crate) fn stored(&self, _state: &State) -> Option<Size> {
         match self {
-            Self::ReplyKept(_, record) => Size::new("Idempotency-Key", record),
+            // A reply repeats a record whose size was already checked.
+            Self::ReplyKept(..) => Size::of_bytes("Idempotency-Key", 0, true),
             Self::ReplyForgotten(_) => None,
         }
     }

@@ -2,8 +2,6 @@
 
 use std::sync::Arc;
 
-use authrai_codec::Sha256;
-
 use crate::{
     agent::*,
     id::*,
@@ -104,12 +102,12 @@ fn rejected_signed_request_consumes_its_nonce() {
     let mut world = World::new();
     world.run(&signed_issue(1, claim(1, 2))).expect("accepted");
     let mut full = world.clone();
-    let most = limits::IDEMPOTENCY_KEYS_PER_ORGANIZATION_MAX;
-    full.state.replies.counts.add(org(1), most);
-    let no_room = "idempotency keys in this organization in 24 hours";
+    full.events(OPERATOR, memory_capacity(1).into());
+    full.state.tokens.memory.of_org.add(org(2), 1 << 20);
+    let no_room = full.rejection(&command(ALICE, new_token(9, 1, S0, 300).into())).expect("full");
     for (case, mut world, claim, rejection) in [
         ("another body", world.clone(), claim(1, 3), Rejection::IdempotencyKeyReused(())),
-        ("no room", full, claim(4, 2), Rejection::too_many(no_room, most)),
+        ("no room", full, claim(4, 2), no_room),
     ] {
         let new = signed_issue(2, claim);
         assert_eq!(world.run(&new), Ok((Outcome::Rejected(rejection), vec!["-"])), "{case}");
@@ -160,68 +158,6 @@ fn a_tick_removes_a_limited_number_of_idempotency_records() {
     world.run_as(NODE, Tick.into()).expect("accepted");
     assert_eq!(world.state.replies.records.len(), 1);
     assert!(world.state.is_tick_due(T0), "the next tick is due at once");
-}
-
-#[tier::extended]
-#[test]
-fn idempotency_records_are_limited_per_organization_and_cluster() {
-    let decide = |world: &World, actor| {
-        let new = once(actor, Action::CreateAgent(new_agent(10)), claim(1, 2));
-        world.state.decide(T0, &new).map(|_| ())
-    };
-    /// Fills organization 1, or the whole cluster, to its limit.
-    type Fill = fn(&mut IdempotencyRecords);
-    const OWN: [(Fill, &str, u64); 2] = [
-        (
-            |replies| replies.counts.add(org(1), limits::IDEMPOTENCY_KEYS_PER_ORGANIZATION_MAX),
-            "idempotency keys in this organization in 24 hours",
-            limits::IDEMPOTENCY_KEYS_PER_ORGANIZATION_MAX,
-        ),
-        (
-            |replies| replies.bytes.add(org(1), limits::IDEMPOTENCY_BYTES_PER_ORGANIZATION_MAX),
-            "bytes of responses stored for idempotency keys in this organization",
-            limits::IDEMPOTENCY_BYTES_PER_ORGANIZATION_MAX,
-        ),
-    ];
-    const ALL: [(Fill, &str, u64); 2] = [
-        (
-            |replies| {
-                let id = |n: u64| Sha256::digest(n.to_be_bytes());
-                let ids = (0..limits::IDEMPOTENCY_KEYS_MAX).map(id);
-                replies.records.fill(ids, &Arc::new(an_idempotency_record()));
-            },
-            "idempotency keys in the cluster in 24 hours",
-            limits::IDEMPOTENCY_KEYS_MAX,
-        ),
-        (
-            |replies| replies.bytes.add(OrgId::SYSTEM, limits::IDEMPOTENCY_BYTES_MAX),
-            "bytes of responses stored for idempotency keys in the cluster",
-            limits::IDEMPOTENCY_BYTES_MAX,
-        ),
-    ];
-    for (index, (fill, what, limit)) in OWN.into_iter().chain(ALL).enumerate() {
-        let mut world = World::new();
-        fill(&mut world.state.replies);
-        assert_eq!(decide(&world, ALICE), Err(Rejection::too_many(what, limit)), "{what}");
-        if index < OWN.len() {
-            assert_eq!(decide(&world, BOB), Ok(()), "another organization");
-        }
-        let plain = command(ALICE, Action::CreateAgent(new_agent(10)));
-        assert!(
-            world.state.decide(T0, &plain).is_ok(),
-            "a request without an idempotency key has no limit"
-        );
-    }
-}
-
-#[test]
-fn request_whose_reply_is_too_large_to_store_is_rejected() {
-    let world = World::new();
-    let sealed = vec![0; limits::IDEMPOTENCY_REPLY_MAX_BYTES as usize];
-    let too_large = IdempotencyClaim { sealed, ..claim(1, 2) };
-    let create = once(ALICE, Action::CreateAgent(new_agent(10)), too_large);
-    let result = world.state.decide(T0, &create);
-    assert_eq!(invalid_field(result), "Idempotency-Key");
 }
 
 #[test]

@@ -124,12 +124,6 @@ pub use upstreams::{
 
 /// How long a signed request remains valid.
 pub const SIGNATURE_WINDOW_S: u64 = 60;
-/// Maximum remembered nonces per agent.
-pub const NONCES_PER_AGENT_MAX: usize = 10_000;
-/// Maximum remembered nonces per environment.
-pub const NONCES_PER_TENANT_MAX: u64 = 500_000;
-/// Maximum remembered nonces in the cluster.
-pub const NONCES_MAX: usize = 2_000_000;
 /// How long a nonce is remembered after its request expires.
 pub const NONCE_MARGIN_S: u64 = 60;
 
@@ -274,8 +268,6 @@ pub const PARTY_BYTES: u64 = 25;
 pub const TOKEN_RECORD_BYTES: u64 = 256;
 /// Storage charged per open throttle window.
 pub const THROTTLE_WINDOW_BYTES: u64 = 512;
-/// Storage charged per remembered nonce.
-pub const NONCE_BYTES: u64 = 128;
 /// Storage charged for a webhook endpoint's deliveries, even if there are none.
 pub const OUTBOX_BYTES: u64 = 192 * 1024;
 /// How many cluster operations are remembered, so that a retried command is recorded only once.
@@ -307,16 +299,6 @@ pub const EVENT_NAME_MAX_BYTES: usize = 60;
 pub const IDEMPOTENCY_KEY_MAX_BYTES: usize = 255;
 /// How long the response to a request with an `Idempotency-Key` is stored: 24 hours.
 pub const IDEMPOTENCY_MEMORY_S: u64 = 86_400;
-/// Maximum size of a stored response.
-pub const IDEMPOTENCY_REPLY_MAX_BYTES: u64 = 240 * 1024;
-/// Maximum stored responses per organization.
-pub const IDEMPOTENCY_KEYS_PER_ORGANIZATION_MAX: u64 = 100_000;
-/// Maximum total size of stored responses per organization.
-pub const IDEMPOTENCY_BYTES_PER_ORGANIZATION_MAX: u64 = 64 * 1024 * 1024;
-/// Maximum stored responses in the cluster.
-pub const IDEMPOTENCY_KEYS_MAX: u64 = 1_000_000;
-/// Maximum total size of stored responses in the cluster.
-pub const IDEMPOTENCY_BYTES_MAX: u64 = 512 * 1024 * 1024;
 
 /// Maximum remaining lifetime of a client assertion (RFC 7523, section 3). Some libraries use one
 /// hour.

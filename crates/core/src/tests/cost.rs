@@ -214,7 +214,7 @@ fn large() -> World {
     for n in 2 * MANY..limits::APPROVALS_PER_TENANT_MAX as u128 {
         state.approvals.insert(denied(new_id(n), agent(1)));
     }
-    for n in 0..limits::NONCES_PER_AGENT_MAX as u128 - 10 {
+    for n in 0..10_000 {
         state.nonces.insert(ALICE_TENANT, agent(1), hash_of(n), T0 + 600_000);
     }
     for n in 0..limits::POLICIES_PER_TENANT_MAX as u128 - 2 {

@@ -1,9 +1,7 @@
 //! Tests the size limits on everything a command adds.
 
 use crate::{
-    codec,
-    idempotency::*,
-    limits,
+    codec, limits,
     policy::*,
     testing::{samples::*, world::*},
     token::*,
@@ -126,14 +124,4 @@ fn an_evaluation_has_a_limited_number_of_throttles() {
     let windows: Vec<Hash> = world.state.policies.windows().map(|(key, _)| key.rule).collect();
     assert!(windows.contains(&throttle(1).digest()));
     assert_eq!(windows.len(), limits::THROTTLES_PER_EVALUATION_MAX);
-}
-
-#[test]
-fn the_size_of_a_kept_reply_is_limited() {
-    let world = World::new();
-    let sealed = vec![7; limits::IDEMPOTENCY_REPLY_MAX_BYTES as usize];
-    let claim = IdempotencyClaim { record: hash(1), request: hash(2), sealed };
-    let action = Action::CreateAgent(new_agent(9));
-    let command = Command { idempotency: Some(claim), ..command(ALICE, action) };
-    assert_eq!(invalid_field(world.state.decide(T0, &command)), "Idempotency-Key");
 }

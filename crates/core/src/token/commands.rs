@@ -165,7 +165,7 @@ impl IssueToken {
             return Err(invalid("ttl", "exceeds the requested lifetime or the subject token's"));
         }
         if !checked.nonces.is_empty() {
-            signatures::check_room(state, granting.agent)?;
+            signatures::check_room(state, at, granting.agent)?;
         }
         granting.check(state)?;
 

@@ -7,7 +7,8 @@ use super::{SignedRequest, TokenEvent};
 use crate::{
     Millis, Rejection, State,
     agent::Agent,
-    capacity::shares::{self, Bound},
+    billing::Allowance,
+    capacity::{CapacityKind, Writer, admission::Write},
     limits,
 };
 
@@ -45,7 +46,7 @@ pub(super) fn admit(
     if state.nonces.is_used(agent.id, signed.nonce) {
         return Err(Rejection::NonceUsed(()));
     }
-    check_room(state, agent)?;
+    check_room(state, at, agent)?;
 
     // Remember the nonce until the signature window has closed and the signer's claimed expiry has
     // passed. That expiry is capped, so that a signer cannot hold memory indefinitely.
@@ -64,29 +65,12 @@ fn was_signed_after_restoration(state: &State, signed: &SignedRequest) -> bool {
 }
 
 /// Checks that there is room to remember another of the agent's nonces.
-pub(super) fn check_room(state: &State, agent: &Agent) -> Result<(), Rejection> {
-    // A rejected request still consumes its nonce, so nonces need their own bound on memory.
-    let memory = state.capacity.memory_bytes();
-    let cluster_max =
-        (memory / 4 / limits::SMALL_RECORD_MEMORY_BYTES).min(limits::NONCES_MAX as u64);
-    let agent_max = (cluster_max / 8).min(limits::NONCES_PER_AGENT_MAX as u64);
-
-    if state.nonces.of_agent.get(&agent.id) >= agent_max {
-        return Err(Rejection::too_many(
-            "signed requests from this agent in the last few minutes",
-            agent_max,
-        ));
-    }
-
-    let tenant_bound = Bound {
-        used: state.nonces.of_tenant.get(&agent.tenant),
-        max: limits::NONCES_PER_TENANT_MAX,
-        what: "signed requests in this environment in the last few minutes",
+pub(super) fn check_room(state: &State, at: Millis, agent: &Agent) -> Result<(), Rejection> {
+    let write = Write {
+        org: agent.tenant.org,
+        writer: Some(Writer::Agent(agent.id)),
+        allowance: Allowance::of(agent.tenant.environment),
+        grows: false,
     };
-    let cluster_bound = Bound {
-        used: state.nonces.used.len() as u64,
-        max: cluster_max,
-        what: "signed requests in the cluster in the last few minutes",
-    };
-    shares::check(1, &tenant_bound, &cluster_bound)
+    write.check(CapacityKind::Nonces, state, at)
 }

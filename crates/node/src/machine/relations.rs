@@ -11,8 +11,8 @@ use authrai_cluster::limits::{
     TAG_MAX_BYTES,
 };
 use authrai_core::limits::{
-    EVENT_MAX_BYTES, EVENT_TAG_MAX_BYTES, EVENT_TAGS_MAX, IDEMPOTENCY_REPLY_MAX_BYTES,
-    ITEM_MAX_BYTES, POLICY_MAX_BYTES, PROPOSED_MAX_BYTES, STORED_ITEM_MAX_BYTES, TOOLS_MAX_BYTES,
+    EVENT_MAX_BYTES, EVENT_TAG_MAX_BYTES, EVENT_TAGS_MAX, ITEM_MAX_BYTES, POLICY_MAX_BYTES,
+    PROPOSED_MAX_BYTES, STORED_ITEM_MAX_BYTES, TOOLS_MAX_BYTES,
 };
 
 use crate::limits::{CALL_BODY_MAX_BYTES, CONFIGURATION_MAX_BYTES, FORWARDED_RESPONSE_MAX_BYTES};
@@ -29,7 +29,7 @@ const _: () = assert!(STORED_ITEM_MAX_BYTES >= 8 * COMMAND_MAX_BYTES);
 const _: () = assert!(STORED_ITEM_MAX_BYTES > 2 * 2 * PROPOSED_MAX_BYTES);
 // A reply contains an item, or a stored reply with its encrypted secret.
 const _: () = assert!(STORED_ITEM_MAX_BYTES + HEAD_MAX_BYTES < REPLY_MAX_BYTES);
-const _: () = assert!(4 * IDEMPOTENCY_REPLY_MAX_BYTES as usize <= STORED_ITEM_MAX_BYTES);
+const _: () = assert!(4 * (2 * ITEM_MAX_BYTES + PROPOSED_MAX_BYTES) <= STORED_ITEM_MAX_BYTES);
 // A non-voter must be able to forward any request that a voter accepts, and its response.
 const _: () = assert!(CONFIGURATION_MAX_BYTES + HEAD_MAX_BYTES < QUERY_MAX_BYTES);
 const _: () = assert!(CALL_BODY_MAX_BYTES + HEAD_MAX_BYTES < QUERY_MAX_BYTES);
@@ -47,7 +47,5 @@ const _: () = assert!(2 * ITEM_MAX_BYTES < REPLY_MAX_BYTES);
 // A policy update event contains both the old and new rules, with worst-case escaping.
 const _: () = assert!(2 * 6 * POLICY_MAX_BYTES < EVENT_MAX_BYTES);
 const _: () = assert!(2 * POLICY_MAX_BYTES < ITEM_MAX_BYTES);
-// A stored reply must fit in one item together with the rest of its idempotency record. It must
-// also have room for a resource with all its tools.
-const _: () = assert!(IDEMPOTENCY_REPLY_MAX_BYTES as usize + 1024 <= ITEM_MAX_BYTES);
-const _: () = assert!(TOOLS_MAX_BYTES + 32 * 1024 <= IDEMPOTENCY_REPLY_MAX_BYTES as usize);
+// An item has room for a resource with all its tools.
+const _: () = assert!(TOOLS_MAX_BYTES + 32 * 1024 <= ITEM_MAX_BYTES);

@@ -260,37 +260,3 @@ async fn stored_responses_survive_a_kill() {
     assert_eq!(api.verdict(&text(&again.json(), "token")).await, "valid");
     assert_eq!(api.get("/v1/agents").await.expect(200)["total"], 1);
 }
-
-#[tier::nightly]
-#[tokio::test(flavor = "multi_thread")]
-async fn a_full_table_rejects_new_keys_and_blocks_nothing_else() {
-    let node = TestNode::start().await;
-    // A policy of about 50 KB, which the response echoes. 64 MiB holds about 1,300 such responses,
-    // more than a tenant's policy limit.
-    let patterns: Vec<String> = (0..64).map(|place| format!("{place:0>200}")).collect();
-    let rule = json!({"effect": "deny", "owners": patterns, "agents": patterns});
-    let rules = vec![rule; 2];
-    let large = json!({"name": "large", "is_active": false, "rules": rules});
-    let mut stored = 0;
-    let full = loop {
-        let response = post(&node.api, "/v1/policies", Some(&large), &format!("k{stored}")).await;
-        if response.status != 201 {
-            break response;
-        }
-        stored += 1;
-        let made = format!("/v1/policies/{}", text(&response.json(), "id"));
-        node.api.delete(&made).await.expect(200);
-        assert!(stored < 1_600, "the table is not bounded");
-    };
-    full.expect_problem(429, "limit_reached");
-    assert!(full.header("retry-after").is_some());
-    assert!(stored > 1_000, "{stored} responses were stored");
-    assert_eq!(node.api.get("/v1/policies?limit=1").await.expect(200)["total"], 0);
-    // Stored responses are still replayed, and requests without an idempotency key are not limited.
-    let again = post(&node.api, "/v1/policies", Some(&large), "k0").await;
-    assert_eq!(again.header("idempotent-replayed"), Some("true"));
-    node.api.post("/v1/policies", &large).await.expect(201);
-    let (_, other) = node.tenant("other", "live").await;
-    post(&other, "/v1/policies", Some(&large), "k0").await.expect(201);
-    node.stop().await;
-}

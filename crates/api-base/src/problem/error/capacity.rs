@@ -16,7 +16,9 @@ pub(super) fn exceeded(exceeded: CapacityExceeded) -> Problem {
     count(owner);
 
     let (what, enlarge) = match kind {
-        CapacityKind::Memory => ("the cluster's memory", "ask the operator to add memory"),
+        CapacityKind::Memory | CapacityKind::Objects | CapacityKind::Nonces => {
+            ("the cluster's memory", "ask the operator to add memory")
+        }
         CapacityKind::DiskPerDay => {
             ("the cluster's daily disk space for audit events", "ask the operator for larger disks")
         }
@@ -24,7 +26,10 @@ pub(super) fn exceeded(exceeded: CapacityExceeded) -> Problem {
         CapacityKind::EventQuota => ("the organization's daily audit quota", "use more agents"),
     };
     let (wait, retry_after_s) = match kind {
-        CapacityKind::Memory | CapacityKind::StateQuota => (
+        CapacityKind::Memory
+        | CapacityKind::Objects
+        | CapacityKind::Nonces
+        | CapacityKind::StateQuota => (
             "Tokens count until they expire, even if revoked. Reuse them, request shorter lifetimes",
             RETRY_AFTER_S,
         ),

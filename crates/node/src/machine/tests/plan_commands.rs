@@ -28,7 +28,7 @@ pub(super) fn plans() -> impl Strategy<Value = Action> {
 }
 
 pub(super) fn claim() -> impl Strategy<Value = IdempotencyClaim> {
-    let large = authrai_core::limits::IDEMPOTENCY_REPLY_MAX_BYTES as usize;
+    let large = authrai_core::limits::ITEM_MAX_BYTES;
     let sealed = prop_oneof![20 => vec(any::<u8>(), 0..4), 1 => Just(vec![0; large])];
     (0u8..24, 0u8..3, sealed).prop_map(|(record, request, sealed)| IdempotencyClaim {
         record: hash(record),
