@@ -45,7 +45,7 @@ impl State {
         }
 
         let decision = match &command.idempotency {
-            Some(claim) => idempotency::decide_once(self, at, caller, claim, || {
+            Some(claim) => idempotency::decide_once(self, at, caller, command, claim, || {
                 run(self, at, caller, command)
             })?,
             None => run(self, at, caller, command)?,

@@ -98,8 +98,7 @@ impl State {
         let targets = self.revoked_targets.all.expired(at).map(|(tenant, key)| {
             ProtectedResourceEvent::RevocationForgotten(*tenant, Arc::clone(key))
         });
-        let replies =
-            self.replies.records.expired(at).copied().map(IdempotencyEvent::ReplyForgotten);
+        let replies = self.replies.expired(at).map(IdempotencyEvent::ReplyForgotten);
         let approvals = self.approvals.due(at).take(max_large).map(expire_approval);
         // Agents come after tokens, so a tick never leaves a token without its agent.
         let agents = self.removable_agents(at).take(max_large).map(AgentEvent::Forgotten);

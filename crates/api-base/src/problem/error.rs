@@ -272,8 +272,7 @@ impl From<Rejection> for Problem {
                  lists as self_service.",
             ),
             Rejection::IdempotencyKeyReused(()) => Code::IDEMPOTENCY_KEY_REUSED.unchanged(
-                "This Idempotency-Key was used on this route with a different body in the last \
-                 24 hours.",
+                "This Idempotency-Key was already used on this route with a different body.",
                 "Use a new key for each new request.",
             ),
         }

@@ -48,8 +48,8 @@ an organization if the browser is signed in to several.
 
 **Idempotency.** To safely retry a POST that creates something, send an `Idempotency-Key`. Retries \
 within 24 hours return the original response, including any secrets, with \
-`Idempotent-Replayed: true`. Without a key, retry after an unknown outcome only if the operation is \
-marked `x-repeatable`.
+`Idempotent-Replayed: true`. A token's response is kept only until a minute after it expires. \
+Without a key, retry after an unknown outcome only if the operation is marked `x-repeatable`.
 
 **Limits.** Your plan limits agents, webhooks, and monthly tokens and calls. Exceeding one of these \
 returns 402. It also limits each API key's requests per second, and exceeding that returns 429 with \
@@ -167,7 +167,8 @@ fn parameters() -> Value {
             "name": "Idempotency-Key", "in": "header", "required": false,
             "description": "A unique key that makes the request safe to retry: 1 to 255 visible \
                 ASCII characters, such as a UUID. A retry with the same body within 24 hours \
-                returns the original response. Reusing the key with a different body returns 422.",
+                returns the original response, or a token's until a minute after it expires. \
+                Reusing the key with a different body returns 422.",
             "schema": {
                 "type": "string", "pattern": "^[!-~]+$",
                 "minLength": 1, "maxLength": limits::IDEMPOTENCY_KEY_MAX_BYTES,

@@ -91,7 +91,7 @@ impl State {
             self.sessions.bytes_of(org),
             self.grants.bytes_of(org),
             self.scim_users.bytes_of(org),
-            self.replies.bytes_of(org),
+            self.replies.bytes.get(&org),
         ];
 
         let total = of_tenants.chain(of_org).fold(0, u64::saturating_add);

@@ -68,6 +68,7 @@ impl State {
         // were full.
         stored * limits::MEMORY_PER_STORED_BYTE
             + within.sum_orgs(self.webhooks.bytes_per_org())
+            + within.sum_orgs(&self.replies.object_memory)
             + within.sum_tenants(&self.withdrawals.bytes)
             + within.sum_tenants(&self.revoked_targets.counts) * limits::REVOKED_TARGET_MEMORY_BYTES
     }
@@ -82,7 +83,7 @@ impl State {
         small_records * limits::SMALL_RECORD_MEMORY_BYTES
             + within.sum_orgs(&self.tokens.memory.of_org)
             + within.sum_orgs(&self.denials.series_memory)
-            + within.sum_orgs(&self.replies.memory)
+            + within.sum_orgs(&self.replies.request_memory)
             + within.sum_orgs(self.approvals.bytes_per_org()) * limits::MEMORY_PER_STORED_BYTE
     }
 

@@ -177,6 +177,19 @@ fn objects_leave_room_for_tokens() {
 }
 
 #[test]
+fn stored_replies_of_other_requests_leave_room_for_tokens() {
+    let mut world = world_with(memory_capacity(1));
+    let exceeded = flood(&mut world, |_, n| {
+        let claim =
+            IdempotencyClaim { record: hash(n as u8), request: hash(1), sealed: vec![0; 9_000] };
+        let create = agent::CreateAgent { id: agent(n), ..new_agent(9) };
+        Command { idempotency: Some(claim), ..command(ALICE, create.into()) }
+    });
+    assert_eq!(exceeded, (Objects, ShareOwner::Organization));
+    assert_issued(&world, &issue(&world, 10, 1));
+}
+
+#[test]
 fn agents_and_people_get_a_share_of_each_days_disk_space() {
     let mut world =
         world_with(SetCapacity { memory_bytes: None, disk_bytes_per_day: Some(Some(MIB)) });

@@ -2,12 +2,14 @@
 
 use std::sync::Arc;
 
-use super::{IdempotencyClaim, IdempotencyEvent, IdempotencyRecord, StoredReply};
+use super::{IdempotencyClaim, IdempotencyEvent, IdempotencyRecord, ReplyCharge, StoredReply};
 use crate::{
-    Decided, Decision, Event, Millis, Rejection, State,
+    Command, Decided, Decision, Event, Hash, Millis, Rejection, State,
     authority::caller::Caller,
+    billing::{self, Allowance, Quota},
+    capacity::admission::Write,
     codec,
-    id::{OrgId, Tenant},
+    id::Tenant,
     limits,
     reply::Outcome,
 };
@@ -17,14 +19,15 @@ pub(crate) fn decide_once(
     state: &State,
     at: Millis,
     caller: Caller<'_>,
+    command: &Command,
     claim: &IdempotencyClaim,
     decide: impl FnOnce() -> Decided<Outcome>,
 ) -> Decided<Outcome> {
-    let org = caller.tenant().map_or(OrgId::SYSTEM, |tenant| tenant.org);
+    let tenant = caller.tenant().unwrap_or(Tenant::SYSTEM);
     if let Some(record) = state.replies.get(&claim.record)
         && at < record.expires_at
     {
-        let replayed = if record.request == claim.request && record.org == org {
+        let replayed = if record.request == claim.request && record.org == tenant.org {
             Ok(Decision::unchanged(Outcome::Replayed(record.reply.clone())))
         } else {
             Err(Rejection::IdempotencyKeyReused(()))
@@ -41,17 +44,65 @@ pub(crate) fn decide_once(
         Ok(_) | Err(_) => return Ok(decision),
     };
 
-    let reply = StoredReply { outcome: codec::encode(outcome), sealed: claim.sealed.clone() };
-    let writer = decision.events.iter().find_map(|event| event.fact.requester());
-
-    let record = IdempotencyRecord {
-        org,
-        request: claim.request,
-        reply,
-        expires_at: at.saturating_add(limits::IDEMPOTENCY_MEMORY_S * 1000),
-        writer,
+    let charge = match decision.events.iter().find_map(|event| event.fact.requester()) {
+        Some(writer) => ReplyCharge::Writer(writer),
+        None if command.action.is_urgent() && !has_room(state, at, tenant) => {
+            ReplyCharge::Reserve(command.actor)
+        }
+        None => ReplyCharge::Objects(()),
     };
-    let event = IdempotencyEvent::ReplyKept(claim.record, Arc::new(record));
-    decision.events.push(Event::new(Tenant::live(org), event));
+    let mut encoded = codec::encode(outcome);
+    encoded.shrink_to_fit();
+    let record = IdempotencyRecord {
+        id: claim.record,
+        org: tenant.org,
+        request: claim.request,
+        reply: StoredReply { outcome: encoded, sealed: claim.sealed.clone() },
+        stored_at: at,
+        expires_at: expires_at(outcome, at),
+        charge,
+    };
+
+    let chain = Tenant::live(tenant.org);
+    for id in evicted_by(state, &record) {
+        decision.events.push(Event::new(chain, IdempotencyEvent::ReplyForgotten(id)));
+    }
+    decision.events.push(Event::new(chain, IdempotencyEvent::ReplyKept(Arc::new(record))));
     Ok(decision)
+}
+
+/// Returns when a reply that is stored `at` expires. A token's reply ends with the token's record.
+fn expires_at(outcome: &Outcome, at: Millis) -> Millis {
+    if let Outcome::TokenIssued(token) = outcome {
+        return token.expires_at.saturating_add(limits::EXPIRY_MARGIN_S).saturating_mul(1000);
+    }
+    at.saturating_add(limits::IDEMPOTENCY_MEMORY_S * 1000)
+}
+
+/// Whether an ordinary command of `tenant` could add an object. Beyond that point, replies would
+/// use up the headroom that urgent commands rely on.
+fn has_room(state: &State, at: Millis, tenant: Tenant) -> bool {
+    let allowance = Allowance::of(tenant.environment);
+    let write = Write { org: tenant.org, writer: None, allowance, grows: true };
+    write.check_object(state, at).is_ok()
+        && billing::check(state, at, tenant.org, Quota::StateBytes, allowance).is_ok()
+}
+
+/// Returns the replies that must leave the reserve for `new` to fit: its caller's oldest first, and
+/// then the oldest of other callers.
+fn evicted_by(state: &State, new: &IdempotencyRecord) -> Vec<Hash> {
+    let ReplyCharge::Reserve(_) = new.charge else { return Vec::new() };
+    let (own, others): (Vec<_>, Vec<_>) =
+        state.replies.reserved(new.org).partition(|old| old.charge == new.charge);
+
+    let mut used: u64 = state.replies.reserved(new.org).map(|old| old.memory_bytes()).sum();
+    let mut evicted = Vec::new();
+    for old in own.into_iter().chain(others) {
+        if used + new.memory_bytes() <= limits::IDEMPOTENCY_RESERVE_BYTES {
+            break;
+        }
+        used -= old.memory_bytes();
+        evicted.push(old.id);
+    }
+    evicted
 }

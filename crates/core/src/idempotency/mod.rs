@@ -6,6 +6,9 @@
 //! even if they were sent to another node while the first was still in flight. Only successes are
 //! stored, so a rejected request is decided again.
 //!
+//! Stored replies count toward the capacity. An urgent command must succeed even without room, so
+//! its reply then goes into a small reserve, where it evicts older ones.
+//!
 //! A secret in a stored reply is sealed with a key that only the API key's owner can derive.
 
 mod claim;
@@ -16,4 +19,6 @@ mod tests;
 
 pub(crate) use claim::decide_once;
 pub use events::IdempotencyEvent;
-pub use records::{IdempotencyClaim, IdempotencyRecord, IdempotencyRecords, StoredReply};
+pub use records::{
+    IdempotencyClaim, IdempotencyRecord, IdempotencyRecords, ReplyCharge, StoredReply,
+};

@@ -2,12 +2,14 @@
 
 use std::sync::Arc;
 
+use imbl::OrdSet;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Hash, Millis,
+    Actor, Hash, Millis,
     capacity::{Writer, WriterCounts},
-    collections::{Counts, Expires, Expiring},
+    codec::stored_enum,
+    collections::{Counts, Tree},
     id::OrgId,
     limits,
 };
@@ -32,82 +34,133 @@ pub struct StoredReply {
     pub sealed: Vec<u8>,
 }
 
-impl StoredReply {
-    pub(super) fn bytes(&self) -> u64 {
-        (self.outcome.len() + self.sealed.len()) as u64
+stored_enum! {
+    /// What a stored reply counts toward.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+    pub enum ReplyCharge {
+        /// This writer's share, like the token in the reply.
+        1 => Writer(Writer),
+        /// The organization's objects.
+        2 => Objects(()),
+        /// The organization's reserve, because this caller's urgent command found no other room.
+        3 => Reserve(Actor),
     }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IdempotencyRecord {
+    /// [`IdempotencyClaim::record`] of the command.
+    pub id: Hash,
     /// The caller's organization, or [`OrgId::SYSTEM`] for operators.
     pub org: OrgId,
     /// [`IdempotencyClaim::request`] of the command.
     pub request: Hash,
     pub reply: StoredReply,
-    /// When the record expires.
+    pub stored_at: Millis,
     pub expires_at: Millis,
-    /// The writer of the token request that the reply belongs to, if any.
-    pub writer: Option<Writer>,
+    pub charge: ReplyCharge,
 }
+
+/// A record's expiry and the time at which it was stored. The second keeps a log entry's records
+/// next to each other, so that inserting them copies few nodes.
+type Times = (Millis, Millis);
 
 impl IdempotencyRecord {
-    fn memory_bytes(&self) -> u64 {
-        // Count the reply twice, because its buffer's capacity can be up to double its length.
-        limits::SMALL_RECORD_MEMORY_BYTES + 2 * self.reply.bytes()
+    /// Returns the size charged to the organization's storage quota.
+    fn quota_bytes(&self) -> u64 {
+        (self.reply.outcome.len() + self.reply.sealed.len()) as u64 + limits::ITEM_INDEX_BYTES
+    }
+
+    pub(super) fn memory_bytes(&self) -> u64 {
+        // The allocator rounds sizes up by as much as a quarter.
+        let variable = (self.reply.outcome.len() + self.reply.sealed.len()) as u64 * 5 / 4;
+        limits::SMALL_RECORD_MEMORY_BYTES + variable
+    }
+
+    const fn times(&self) -> Times {
+        (self.expires_at, self.stored_at)
     }
 }
 
-impl Expires for IdempotencyRecord {
-    fn expires_at(&self) -> Millis {
-        self.expires_at
-    }
-}
-
-/// All idempotency records, by [`IdempotencyClaim::record`].
+/// All idempotency records.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct IdempotencyRecords {
-    pub(crate) records: Expiring<Hash, Arc<IdempotencyRecord>>,
-    /// Record counts per organization.
-    pub(crate) counts: Counts<OrgId>,
-    /// Reply bytes per organization.
+    by_expiry: Tree<(Times, Hash), Arc<IdempotencyRecord>>,
+    /// Ids are random, so every insertion copies a leaf. Plain values keep that cheap.
+    times: Tree<Hash, Times>,
+    /// The records in each organization's reserve, oldest first.
+    reserved: OrdSet<(OrgId, Millis, Hash)>,
+    /// The size charged to each organization's storage quota.
     pub(crate) bytes: Counts<OrgId>,
-    /// Estimated memory per organization.
-    pub(crate) memory: Counts<OrgId>,
+    /// Estimated memory of the replies that are charged to objects.
+    pub(crate) object_memory: Counts<OrgId>,
+    /// Estimated memory of the replies that are charged to writers.
+    pub(crate) request_memory: Counts<OrgId>,
     pub(crate) writer_memory: WriterCounts,
 }
 
 impl IdempotencyRecords {
     /// Returns the record with this id, expired or not.
     pub fn get(&self, id: &Hash) -> Option<&Arc<IdempotencyRecord>> {
-        self.records.get(id)
+        self.by_expiry.get(&(*self.times.get(id)?, *id))
     }
 
-    /// Returns the bytes charged to `org`'s quota.
-    pub(crate) fn bytes_of(&self, org: OrgId) -> u64 {
-        self.bytes.get(&org).saturating_add(self.counts.get(&org) * limits::ITEM_INDEX_BYTES)
+    /// Iterates over all records in expiry order.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &Arc<IdempotencyRecord>> {
+        self.by_expiry.iter().map(|(_, record)| record)
     }
 
-    pub(crate) fn insert(&mut self, id: Hash, record: Arc<IdempotencyRecord>) {
-        self.remove(&id);
+    /// Returns the ids of the records that have expired by `at`.
+    pub(crate) fn expired(&self, at: Millis) -> impl Iterator<Item = Hash> {
+        self.iter().take_while(move |record| record.expires_at <= at).map(|record| record.id)
+    }
 
-        self.counts.add(record.org, 1);
-        self.bytes.add(record.org, record.reply.bytes());
-        self.memory.add(record.org, record.memory_bytes());
-        if let Some(writer) = record.writer {
-            self.writer_memory.add(writer, record.memory_bytes());
+    /// Iterates over the records in `org`'s reserve, oldest first.
+    pub(super) fn reserved(&self, org: OrgId) -> impl Iterator<Item = &Arc<IdempotencyRecord>> {
+        let of_org = (org, 0, [0; 32])..=(org, Millis::MAX, [u8::MAX; 32]);
+        self.reserved.range(of_org).filter_map(|(.., id)| self.get(id))
+    }
+
+    pub(crate) fn insert(&mut self, record: Arc<IdempotencyRecord>) {
+        self.remove(&record.id);
+
+        let IdempotencyRecord { id, org, stored_at, .. } = *record;
+        match record.charge {
+            ReplyCharge::Writer(writer) => {
+                self.bytes.add(org, record.quota_bytes());
+                self.request_memory.add(org, record.memory_bytes());
+                self.writer_memory.add(writer, record.memory_bytes());
+            }
+            ReplyCharge::Objects(()) => {
+                self.bytes.add(org, record.quota_bytes());
+                self.object_memory.add(org, record.memory_bytes());
+            }
+            ReplyCharge::Reserve(_) => {
+                self.reserved.insert((org, stored_at, id));
+            }
         }
-        self.records.insert(id, record);
+
+        self.times.insert(id, record.times());
+        self.by_expiry.insert((record.times(), id), record);
     }
 
     pub(super) fn remove(&mut self, id: &Hash) {
-        let Some(old) = self.records.remove(id) else { return };
+        let Some(times) = self.times.remove(id) else { return };
+        let Some(old) = self.by_expiry.remove(&(times, *id)) else { return };
 
-        self.counts.subtract(old.org, 1);
-        self.bytes.subtract(old.org, old.reply.bytes());
-        self.memory.subtract(old.org, old.memory_bytes());
-        if let Some(writer) = old.writer {
-            self.writer_memory.subtract(writer, old.memory_bytes());
+        match old.charge {
+            ReplyCharge::Writer(writer) => {
+                self.bytes.subtract(old.org, old.quota_bytes());
+                self.request_memory.subtract(old.org, old.memory_bytes());
+                self.writer_memory.subtract(writer, old.memory_bytes());
+            }
+            ReplyCharge::Objects(()) => {
+                self.bytes.subtract(old.org, old.quota_bytes());
+                self.object_memory.subtract(old.org, old.memory_bytes());
+            }
+            ReplyCharge::Reserve(_) => {
+                self.reserved.remove(&(old.org, old.stored_at, *id));
+            }
         }
     }
 }

@@ -135,7 +135,7 @@ fn a_reply_is_kept_for_a_day() {
     let mut expired = world.clone().at(end);
     let new = once(ALICE, Action::CreateAgent(new_agent(11)), claim(1, 3));
     assert_eq!(expired.run(&new).expect("accepted").1, ["agent.created", "-"]);
-    assert_eq!(expired.state.replies.records.len(), 1);
+    assert_eq!(expired.state.replies.iter().count(), 1);
 
     let mut world = world.at(end);
     assert!(world.state.is_tick_due(end));
@@ -144,19 +144,82 @@ fn a_reply_is_kept_for_a_day() {
 }
 
 #[test]
+fn a_tokens_reply_is_kept_as_long_as_the_tokens_record() {
+    let mut world = World::new();
+    let issue = once(ALICE, new_token(9, 1, S0, 10).into(), claim(1, 2));
+    world.accepts(&issue);
+
+    let end = T0 + (10 + limits::EXPIRY_MARGIN_S) * 1000;
+    world.tick_until(end - 1);
+    assert!(world.state.tokens.get(&tok(9)).is_some());
+    replayed(world.run(&issue));
+
+    world.tick_until(end);
+    assert!(world.state.tokens.get(&tok(9)).is_none());
+    assert_eq!(world.state.replies, IdempotencyRecords::default());
+}
+
+/// Returns a world without room for objects, for each reason that there can be.
+fn full_worlds() -> [World; 2] {
+    let mut cluster = World::new();
+    cluster.events(OPERATOR, memory_capacity(1).into());
+    cluster.state.tokens.memory.of_org.add(org(2), 1 << 20);
+
+    let mut plan = World::new();
+    plan.events(OPERATOR, billing::ChangePlan { org: org(1), plan: "tiny".into() }.into());
+    plan.state.replies.bytes.add(org(1), 1 << 30);
+    [cluster, plan]
+}
+
+/// Returns the `n`th rotation of an agent's key, whose reply takes a tenth of the reserve.
+fn rotation(actor: Actor, n: u8) -> Command {
+    let rotate = RotateAgentKey { id: agent(1), public_key: [n; 32], secret_hash: [n; 32] };
+    let sealed = vec![n; limits::IDEMPOTENCY_RESERVE_BYTES as usize / 14];
+    once(actor, rotate.into(), IdempotencyClaim { sealed, ..claim(n, 2) })
+}
+
+#[test]
+fn an_urgent_command_is_stored_and_replayed_without_room() {
+    for mut world in full_worlds() {
+        let ordinary = once(ALICE, new_key(9, 1, Environment::Live).into(), claim(1, 2));
+        assert!(world.rejection(&ordinary).is_some());
+        let before = world.state.replies.bytes.clone();
+
+        for n in 10..40 {
+            assert_eq!(world.accepts(&rotation(ALICE, n))[0], "agent.key_rotated");
+            replayed(world.run(&rotation(ALICE, n)));
+        }
+        assert_eq!(world.state.replies.iter().count(), 10);
+        assert_eq!(world.state.replies.bytes, before);
+    }
+}
+
+#[test]
+fn the_reserve_evicts_the_callers_oldest_reply_first() {
+    for mut world in full_worlds() {
+        let colleague = Actor::ApiKey(key(5));
+        world.events(OPERATOR, new_key(5, 1, Environment::Live).into());
+        world.accepts(&rotation(colleague, 10));
+        for n in 11..40 {
+            world.state.clock += 1;
+            world.accepts(&rotation(ALICE, n));
+        }
+
+        let kept: Vec<_> = world.state.replies.iter().map(|record| record.id[0]).collect();
+        assert_eq!(kept, [10, 31, 32, 33, 34, 35, 36, 37, 38, 39]);
+    }
+}
+
+#[test]
 fn a_tick_removes_a_limited_number_of_idempotency_records() {
     let mut world = World::new();
-    let reply = StoredReply { outcome: vec![1], sealed: Vec::new() };
-    let record =
-        IdempotencyRecord { org: org(1), request: hash(1), reply, writer: None, expires_at: T0 };
-    let record = Arc::new(record);
     for n in 0..limits::PRUNE_BATCH_MAX as u64 + 1 {
         let mut id = hash(0);
         id[..8].copy_from_slice(&n.to_be_bytes());
-        world.state.replies.insert(id, Arc::clone(&record));
+        world.state.replies.insert(Arc::new(IdempotencyRecord { id, ..an_idempotency_record() }));
     }
     world.run_as(NODE, Tick.into()).expect("accepted");
-    assert_eq!(world.state.replies.records.len(), 1);
+    assert_eq!(world.state.replies.iter().count(), 1);
     assert!(world.state.is_tick_due(T0), "the next tick is due at once");
 }
 
@@ -168,5 +231,5 @@ fn replies_to_operators_count_for_the_cluster() {
     assert_eq!(events, ["organization.created", "-"]);
     let second = once(OPERATOR, Action::CreateOrganization(new_org(8)), claim(1, 2));
     assert_eq!(replayed(world.run(&second)).0, outcome);
-    assert_eq!(world.state.replies.counts.get(&OrgId::SYSTEM), 1);
+    assert_eq!(world.state.replies.get(&hash(1)).map(|record| record.org), Some(OrgId::SYSTEM));
 }

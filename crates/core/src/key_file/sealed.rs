@@ -13,6 +13,7 @@ use crate::{
     codec::{self, stored_enum},
     grant::Grant,
     id::{GrantId, ProviderId, ResourceId, WebhookId},
+    idempotency::ReplyCharge,
     protected_resource::ProtectedResource,
     reply::Outcome,
     webhook::Webhook,
@@ -99,6 +100,9 @@ impl State {
     pub fn stored_secrets(&self) -> impl Iterator<Item = StoredSecret> {
         let resources = self.resources.values().filter(|resource| resource.upstream.is_some());
         let grants = self.grants.values().filter(|grant| grant.account.is_some());
+        // Most replies are for tokens, which hold no such secret.
+        let replies =
+            self.replies.iter().filter(|record| !matches!(record.charge, ReplyCharge::Writer(_)));
 
         std::iter::once(SecretLocation::LogKeys(()))
             .chain(self.webhooks.values().map(|webhook| SecretLocation::Webhook(webhook.id)))
@@ -109,7 +113,7 @@ impl State {
             )
             .chain(resources.map(|resource| SecretLocation::Resource(resource.id)))
             .chain(grants.map(|grant| SecretLocation::Grant(grant.id)))
-            .chain(self.replies.records.iter().map(|(id, _)| SecretLocation::Reply(*id)))
+            .chain(replies.map(|record| SecretLocation::Reply(record.id)))
             .flat_map(|location| self.secrets_at(location))
     }
 
@@ -143,7 +147,7 @@ impl State {
             (SecretLocation::Reply(id), record) => {
                 let mut stored = Arc::clone(self.replies.get(id)?);
                 Arc::make_mut(&mut stored).reply.outcome = codec::encode(&record);
-                self.replies.insert(*id, stored);
+                self.replies.insert(stored);
             }
             (_, Outcome::LogKeys(keys)) => self.log_keys = keys,
             (_, Outcome::Webhook(webhook)) => self.webhooks.insert(webhook),

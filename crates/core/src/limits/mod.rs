@@ -297,8 +297,10 @@ pub const EVENT_NAME_MAX_BYTES: usize = 60;
 
 /// Maximum length of an `Idempotency-Key`.
 pub const IDEMPOTENCY_KEY_MAX_BYTES: usize = 255;
-/// How long the response to a request with an `Idempotency-Key` is stored: 24 hours.
+/// How long the response to a request with an `Idempotency-Key` is stored, unless it holds a token.
 pub const IDEMPOTENCY_MEMORY_S: u64 = 86_400;
+/// Memory per organization for the responses to urgent requests that find no other room.
+pub const IDEMPOTENCY_RESERVE_BYTES: u64 = 256 * 1024;
 
 /// Maximum remaining lifetime of a client assertion (RFC 7523, section 3). Some libraries use one
 /// hour.

@@ -271,9 +271,10 @@ contents! { state, no_other;
         state.usage.tokens.iter().map(|(org, count)| (*org, *count)),
         org.0, state.usage.tokens.insert(org, count),
         needs state.organizations.contains(org), "the token count of an unknown organization";
-    47 StoredReply((id, record) => (Hash, Arc<IdempotencyRecord>)):
-        state.replies.records.iter().map(|(id, record)| (*id, Arc::clone(record))),
-        id, state.replies.insert(id, record);
+    47 StoredReply(record => Arc<IdempotencyRecord>): state.replies.iter().cloned(),
+        [record.expires_at.to_be_bytes().as_slice(), &record.stored_at.to_be_bytes(), &record.id]
+            .concat(),
+        state.replies.insert(record);
     60 Restoration(restoration => Arc<Restoration>): state.restored.iter().cloned(),
         [], state.restored = Some(restoration);
     61 SuspendedApiKey(id => ApiKeyId): state.api_keys.suspended.iter().copied(),

@@ -204,8 +204,8 @@ fn large() -> World {
         let window = Window { ends_at: T0 + 600_000, count: 1, charged_at: T0 };
         let counted = Counted::Agent(id);
         state.policies.insert_window(&ThrottleKey { policy: pol(1), rule: hash, counted }, window);
-        let reply = IdempotencyRecord { expires_at: T0 + 9, ..an_idempotency_record() };
-        state.replies.insert(hash, Arc::new(reply));
+        let reply = IdempotencyRecord { id: hash, expires_at: T0 + 9, ..an_idempotency_record() };
+        state.replies.insert(Arc::new(reply));
         state.retired_secrets.insert(hash_of(n + MANY), org(2), T0 + 9);
     }
     clients::fill(state);

@@ -30,7 +30,15 @@ pub(crate) fn a_plan() -> Plan {
 
 pub(crate) fn an_idempotency_record() -> IdempotencyRecord {
     let reply = StoredReply { outcome: vec![1, 2], sealed: vec![3] };
-    IdempotencyRecord { org: org(1), request: hash(2), reply, expires_at: 3, writer: None }
+    IdempotencyRecord {
+        id: hash(1),
+        org: org(1),
+        request: hash(2),
+        reply,
+        stored_at: 2,
+        expires_at: 3,
+        charge: ReplyCharge::Objects(()),
+    }
 }
 
 pub(crate) fn a_token_count() -> TokenCount {

@@ -195,7 +195,7 @@ fn no_idempotency_record_holds_an_account() {
         Some(IdempotencyClaim { record: hash(1), request: hash(1), sealed: Vec::new() });
 
     world.accepts(&Command { idempotency, ..by_person(1, account_consent(1, None)) });
-    assert!(world.state.replies.records.is_empty());
+    assert_eq!(world.state.replies.iter().count(), 0);
 }
 
 #[test]

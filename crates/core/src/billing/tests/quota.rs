@@ -263,7 +263,7 @@ fn test_keys_can_use_only_half_of_each_quota() {
 }
 
 #[test]
-fn stored_replies_count_and_rotation_succeeds_up_to_twice_the_quota() {
+fn stored_replies_count_but_never_block_a_rotation() {
     let limit = limits_of(&on_tiny()).state_bytes();
     let once = |action| {
         let claim = IdempotencyClaim { record: hash(1), request: hash(2), sealed: vec![] };
@@ -274,12 +274,12 @@ fn stored_replies_count_and_rotation_succeeds_up_to_twice_the_quota() {
         public_key: [9; 32],
         secret_hash: [9; 32],
     });
-    for (bytes, is_rejected) in [(limit, false), (2 * limit, true)] {
+    for bytes in [limit, 2 * limit] {
         let mut world = on_tiny();
         world.state.replies.bytes.add(org(1), bytes);
-        let result = world.clone().run(&once(rotate.clone()));
-        let exceeded = result.as_ref().err().and_then(quota_of);
-        assert_eq!(exceeded, is_rejected.then_some(Quota::StateBytes), "{bytes} {result:?}");
+        let rejection = world.rejection(&once(large_policy(1))).expect("the quota is full");
+        assert_eq!(quota_of(&rejection), Some(Quota::StateBytes));
+        assert_eq!(world.clone().accepts(&once(rotate.clone())), ["agent.key_rotated", "-"]);
         let events = world.events(ALICE, rotate.clone());
         assert_eq!(events, ["agent.key_rotated"], "without an idempotency key");
     }
