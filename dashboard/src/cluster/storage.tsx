@@ -52,12 +52,15 @@ export function Capacity({ cluster: { capacity } }: { cluster: Cluster }) {
     <Panel title="Capacity" badge={capacity.disks_full && <Status status="disks full" tone="bad" />}>
       <Stack gap="md">
         <Meter label="Records in memory" used={capacity.memory_used_bytes} limit={capacity.memory_bytes} show={bytes} />
-        <Meter
-          label="Audit data written today"
-          used={capacity.disk_bytes_today}
-          limit={capacity.disk_bytes_per_day}
-          show={bytes}
-        />
+        {capacity.disk_bytes_per_day !== null && (
+          <Meter
+            label="Audit data written today"
+            used={capacity.disk_bytes_today}
+            limit={capacity.disk_bytes_per_day}
+            show={bytes}
+            note="Limited because a disk is half full"
+          />
+        )}
       </Stack>
     </Panel>
   );

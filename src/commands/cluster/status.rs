@@ -24,7 +24,7 @@ pub fn render(cluster: &Cluster) -> String {
     }
 
     out += &members_table(&cluster.members);
-    out.extend(capacity_line(&cluster.capacity));
+    out += &capacity_line(&cluster.capacity);
 
     if let Some(version) = cluster.version_available {
         out += &format!(
@@ -97,17 +97,17 @@ fn row([id, role, vote, applied, lag, lease, address]: [&str; 7]) -> String {
     format!("{id:>5}  {role:<10} {vote:<6} {applied:>10} {lag:>8} {lease:>9}  {address}\n")
 }
 
-fn capacity_line(capacity: &ClusterCapacity) -> Option<String> {
-    const MIB: u64 = 1 << 20;
+fn capacity_line(capacity: &ClusterCapacity) -> String {
+    let used = capacity.memory_used_bytes >> 20;
+    let mut line = format!("\ncapacity: records use {used} of {} MiB", capacity.memory_bytes >> 20);
 
-    let warning = if capacity.disks_full { "; the disks are almost full" } else { "" };
-    Some(format!(
-        "\ncapacity: records use {} of {} MiB, and today's events {} of {} MiB{warning}\n",
-        capacity.memory_used_bytes / MIB,
-        capacity.memory_bytes / MIB,
-        capacity.disk_bytes_today / MIB,
-        capacity.disk_bytes_per_day? / MIB,
-    ))
+    if capacity.disks_full {
+        line += "; the disks are almost full";
+    } else if let Some(limit) = capacity.disk_bytes_per_day {
+        let used = capacity.disk_bytes_today >> 20;
+        line += &format!(", and today's events {used} of {} MiB", limit >> 20);
+    }
+    line + "\n"
 }
 
 fn node_warnings(node: &ClusterNode) -> String {

@@ -1,7 +1,7 @@
 //! DTOs for the cluster's capacity.
 
 use authrai_api_base::extract::{Checked, rules};
-use authrai_core::State;
+use authrai_core::{State, capacity::DiskLevel};
 use authrai_sys::clock;
 use serde::Serialize;
 use serde_json::Value;
@@ -19,11 +19,11 @@ pub struct ClusterCapacity {
     pub memory_bytes: u64,
     /// The estimated memory of all records, including revoked ones, in bytes.
     pub memory_used_bytes: u64,
-    /// The disk space that audit events may take per day (UTC), in bytes, or null until a voter has
-    /// reported its hardware.
+    /// The disk space that audit events may take per day (UTC), in bytes, or null until a voter's
+    /// disk is half full.
     #[schema(required)]
     pub disk_bytes_per_day: Option<u64>,
-    /// The estimated disk space of today's audit events, in bytes.
+    /// The estimated disk space of today's audit events since then, in bytes.
     pub disk_bytes_today: u64,
     /// Whether at least half of the voters are almost out of disk space.
     pub disks_full: bool,
@@ -50,7 +50,7 @@ impl From<&State> for ClusterCapacity {
             id: *id,
             memory_bytes: hardware.memory_bytes,
             disk_bytes: hardware.disk_bytes,
-            disk_low: hardware.is_disk_low,
+            disk_low: hardware.disk_level == DiskLevel::AlmostFull,
         });
 
         Self {

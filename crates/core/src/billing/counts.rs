@@ -4,7 +4,7 @@ use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
 use super::Period;
-use crate::{Millis, capacity::Writer, id::OrgId, limits};
+use crate::{Millis, capacity::Writer, id::OrgId};
 
 const DAY_MS: u64 = 86_400_000;
 
@@ -24,7 +24,7 @@ pub struct EventDay {
     pub day: u64,
     /// Total size of the events' journal records.
     pub bytes: u64,
-    /// Their estimated size on disk, after compression.
+    /// The estimated size on disk of those that were written while disk space was scarce.
     pub disk_bytes: u64,
 }
 
@@ -35,12 +35,7 @@ impl EventDay {
         if self.day == day { self } else { Self { day, ..Self::default() } }
     }
 
-    fn add(&mut self, at: Millis, bytes: u64) {
-        // Assume that an event compresses well up to a typical size, because that much is mostly
-        // field names and ids. Any further bytes may be random, so count them in full.
-        let usual = bytes.min(limits::EVENT_COMPRESSIBLE_BYTES);
-        let disk_bytes = usual / limits::EVENT_COMPRESSION_RATIO + (bytes - usual);
-
+    fn add(&mut self, at: Millis, bytes: u64, disk_bytes: u64) {
         *self = self.for_day_of(at);
         self.bytes = self.bytes.saturating_add(bytes);
         self.disk_bytes = self.disk_bytes.saturating_add(disk_bytes);
@@ -78,11 +73,12 @@ impl UsageCounts {
         writer: Option<Writer>,
         at: Millis,
         bytes: u64,
+        disk_bytes: u64,
     ) {
-        self.all_events.get_or_insert_default().add(at, bytes);
-        self.events.entry(org).or_default().add(at, bytes);
+        self.all_events.get_or_insert_default().add(at, bytes, disk_bytes);
+        self.events.entry(org).or_default().add(at, bytes, disk_bytes);
         for writer in writer.into_iter().flat_map(Writer::with_members) {
-            self.writer_events.entry(writer).or_default().add(at, bytes);
+            self.writer_events.entry(writer).or_default().add(at, bytes, disk_bytes);
         }
     }
 

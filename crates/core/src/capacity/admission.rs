@@ -146,8 +146,8 @@ pub(crate) fn check_urgent(state: &State, org: OrgId) -> Result<(), Rejection> {
 }
 
 impl State {
-    /// Returns the disk space that audit events may take per day, in bytes, or `None` before the
-    /// first voter's report.
+    /// Returns the disk space that audit events may take per day, in bytes, or `None` until a
+    /// voter's disk is half full.
     pub fn disk_capacity_per_day(&self) -> Option<u64> {
         self.capacity.disk_bytes_per_day(self.audit.retention.seconds())
     }

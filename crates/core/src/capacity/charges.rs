@@ -148,10 +148,15 @@ impl State {
 
     /// Charges an audit event of this many `bytes` to its organization and its writer.
     pub fn count_event(&mut self, actor: Actor, event: &Event, bytes: u64) {
-        if self.organizations.is_open(event.chain.org) {
-            let writer = event.fact.requester().or(actor.writer());
-            self.usage.count_event(event.chain.org, writer, self.clock, bytes);
+        if !self.organizations.is_open(event.chain.org) {
+            return;
         }
+
+        // What was written before the disk became scarce does not count. Otherwise, whoever filled
+        // half of the disk would have used up everyone's share for the day.
+        let disk_bytes = if self.capacity.is_disk_scarce() { size_on_disk(bytes) } else { 0 };
+        let writer = event.fact.requester().or(actor.writer());
+        self.usage.count_event(event.chain.org, writer, self.clock, bytes, disk_bytes);
     }
 
     /// Whether `agent` has no live token and recently made a request that was denied or needed
@@ -163,4 +168,11 @@ impl State {
             .any(|budget| self.budgets.get(budget).is_some_and(|until| *until > self.clock));
         was_recently_charged && self.tokens.lists.live_of_agent(agent) == 0
     }
+}
+
+/// Estimates the compressed size of an event. Up to a typical size, it is mostly field names and
+/// ids. Any further bytes may be random, so they count in full.
+fn size_on_disk(bytes: u64) -> u64 {
+    let usual = bytes.min(limits::EVENT_COMPRESSIBLE_BYTES);
+    usual / limits::EVENT_COMPRESSION_RATIO + (bytes - usual)
 }

@@ -23,6 +23,6 @@ mod writer;
 pub use commands::{ReportHardware, SetCapacity};
 pub use events::CapacityEvent;
 pub use exceeded::{CapacityExceeded, CapacityKind, ShareOwner};
-pub use records::{Capacity, CapacityOverrides, Hardware};
+pub use records::{Capacity, CapacityOverrides, DiskLevel, Hardware};
 pub use writer::Writer;
 pub(crate) use writer::WriterCounts;

@@ -4,7 +4,16 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Seconds, limits};
+use crate::{Seconds, codec::stored_tags, limits};
+
+stored_tags! {
+    /// How full a voter's disk is.
+    pub enum DiskLevel {
+        1 => Ample = "ample",
+        2 => HalfFull = "half_full",
+        3 => AlmostFull = "almost_full",
+    }
+}
 
 /// A voter's memory and disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -13,8 +22,7 @@ pub struct Hardware {
     pub memory_bytes: u64,
     /// The size of the data directory's disk.
     pub disk_bytes: u64,
-    /// Whether that disk is almost full.
-    pub is_disk_low: bool,
+    pub disk_level: DiskLevel,
 }
 
 impl Hardware {
@@ -53,9 +61,17 @@ impl Capacity {
             .unwrap_or(limits::UNREPORTED_CAPACITY_BYTES)
     }
 
-    /// Returns the disk space that audit events may take per day, or `None` before the first
-    /// report.
+    /// Whether any voter's disk is at least half full. Until then, audit events are not rationed.
+    pub fn is_disk_scarce(&self) -> bool {
+        self.voters.values().any(|voter| voter.disk_level != DiskLevel::Ample)
+    }
+
+    /// Returns the disk space that audit events may take per day, or `None` if it is not scarce.
     pub fn disk_bytes_per_day(&self, retention_s: Option<Seconds>) -> Option<u64> {
+        if !self.is_disk_scarce() {
+            return None;
+        }
+
         // Spread the disk over twice the retention period, so that retained events fill at most
         // half of it. For long retention periods, spread it over `DISK_FILL_MIN_DAYS` instead.
         let half_days = retention_s.map_or(u64::MAX, |seconds| seconds.div_ceil(43_200));
@@ -67,7 +83,8 @@ impl Capacity {
     /// Whether enough disks are nearly full to threaten the quorum. A minority of full disks must
     /// not block writes.
     pub fn are_disks_full(&self) -> bool {
-        let low = self.voters.values().filter(|voter| voter.is_disk_low).count();
+        let low =
+            self.voters.values().filter(|voter| voter.disk_level == DiskLevel::AlmostFull).count();
         low > 0 && 2 * low >= self.voters.len()
     }
 }

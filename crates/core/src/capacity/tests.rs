@@ -189,10 +189,23 @@ fn stored_replies_of_other_requests_leave_room_for_tokens() {
     assert_issued(&world, &issue(&world, 10, 1));
 }
 
+fn half_full_disk() -> ReportHardware {
+    let mut report = hardware_report(4_096);
+    report.hardware.disk_level = DiskLevel::HalfFull;
+    report
+}
+
 #[test]
-fn agents_and_people_get_a_share_of_each_days_disk_space() {
+fn each_days_disk_space_is_shared_only_once_a_disk_is_half_full() {
     let mut world =
         world_with(SetCapacity { memory_bytes: None, disk_bytes_per_day: Some(Some(MIB)) });
+    world.events(Actor::Node(2), hardware_report(4_096).into());
+    while world.state.usage_of(org(1), T0).event_bytes_today < 2 * MIB {
+        let request = issue(&world, 100_000 + world.state.tokens.len() as u128, 1);
+        world.accepts(&request);
+    }
+
+    world.events(NODE, half_full_disk().into());
     assert_eq!(flood(&mut world, |world, n| issue(world, n, 1)), (DiskPerDay, ShareOwner::Agent));
 
     let exceeded = flood(&mut world, |_, n| {
@@ -230,7 +243,7 @@ fn a_full_cluster_rejects_tokens_and_calls_but_nothing_urgent() {
     world.accepts(&by_holder(world.service_token(9, 1)));
     flood(&mut world, |world, n| issue(world, n, 3));
     let mut low_disk = hardware_report(512);
-    low_disk.hardware.is_disk_low = true;
+    low_disk.hardware.disk_level = DiskLevel::AlmostFull;
 
     for cause in [command(OPERATOR, memory_capacity(1).into()), command(NODE, low_disk.into())] {
         let mut world = world.clone();
@@ -275,6 +288,8 @@ fn the_smallest_voter_determines_the_capacity_unless_an_operator_does() {
         world.events(actor, action);
         assert_eq!(world.state.capacity.memory_bytes() / MIB, mib);
     }
+    assert_eq!(world.state.disk_capacity_per_day(), None);
+    world.events(NODE, half_full_disk().into());
     assert_eq!(world.state.disk_capacity_per_day(), Some(2_560 * MIB));
 }
 
@@ -284,7 +299,9 @@ fn a_minority_of_full_disks_does_not_stop_the_cluster() {
         let mut world = World::new();
         for node in 1..=3 {
             let mut report = hardware_report(512);
-            report.hardware.is_disk_low = node <= low;
+            if node <= low {
+                report.hardware.disk_level = DiskLevel::AlmostFull;
+            }
             world.events(Actor::Node(node), report.into());
         }
         assert_eq!(world.state.capacity.are_disks_full(), are_full);

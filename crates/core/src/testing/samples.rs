@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::world::{T0, hash, new_operator, new_request, org};
 use crate::{
-    capacity::{Hardware, ReportHardware, SetCapacity},
+    capacity::{DiskLevel, Hardware, ReportHardware, SetCapacity},
     cluster::*,
     dns_domain::*,
     id::*,
@@ -169,8 +169,11 @@ pub fn record_rejection(n: u128, of: u128) -> RecordRejection {
 
 /// Returns the report of a voter with this much memory and a 20 GiB disk.
 pub fn hardware_report(memory_mib: u64) -> ReportHardware {
-    let hardware =
-        Hardware { memory_bytes: memory_mib << 20, disk_bytes: 20 << 30, is_disk_low: false };
+    let hardware = Hardware {
+        memory_bytes: memory_mib << 20,
+        disk_bytes: 20 << 30,
+        disk_level: DiskLevel::Ample,
+    };
     ReportHardware { hardware, departed: None }
 }
 

@@ -49,7 +49,7 @@ pub(crate) fn a_token_count() -> TokenCount {
 fn plan_action_encodings_are_stable() {
     check(&[
         (SetPlans(vec![a_plan()]).into(), "0182010161016201010200010304010000"),
-        (hardware_report(1).into(), "01e1fc00001000fd00000000050000000000"),
+        (hardware_report(1).into(), "01e1fc00001000fd00000000050000000100"),
         (memory_capacity(1).into(), "01e20101fc0000100000"),
         (DeleteOrganization(org(1)).into(), "010300000000000000000000000000000001"),
         (

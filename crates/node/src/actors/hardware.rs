@@ -2,7 +2,7 @@
 //!
 //! Only changes are reported, so an idle cluster writes nothing.
 
-use authrai_core::capacity::{Hardware, ReportHardware};
+use authrai_core::capacity::{DiskLevel, Hardware, ReportHardware};
 
 use super::{CommandError, NodeContext};
 use crate::{host::HostStatus, limits::DISK_RESERVE_BYTES};
@@ -43,18 +43,13 @@ fn hardware_to_report(
         return None;
     }
 
-    // Cap the reserve at 5% of the disk. Operators are alerted at 10% free space, so they get a
-    // warning before the disk is reported as low.
-    let mut reserve = (DISK_RESERVE_BYTES + state_bytes).min(disk_bytes / 20);
-    if previous.is_some_and(|previous| previous.is_disk_low) {
-        // Require extra space to leave the low state, so that the flag does not flap.
-        reserve += reserve / 4;
-    }
-    let is_disk_low = host.disk_free_bytes < reserve;
+    let disk_level = disk_level(host, previous.map(|previous| previous.disk_level), state_bytes);
 
     // In a shared storage pool, a volume shrinks as other volumes grow. Keep the old size, so that
     // one full disk does not reduce the whole cluster's capacity.
-    if is_disk_low && let Some(previous) = previous {
+    if disk_level == DiskLevel::AlmostFull
+        && let Some(previous) = previous
+    {
         disk_bytes = previous.disk_bytes;
     }
 
@@ -64,8 +59,29 @@ fn hardware_to_report(
             previous.map(|previous| previous.memory_bytes),
         ),
         disk_bytes: ignore_small_change(disk_bytes, previous.map(|previous| previous.disk_bytes)),
-        is_disk_low,
+        disk_level,
     })
+}
+
+/// Classifies the disk. Leaving the `previous` level takes extra space, so that it does not flap.
+fn disk_level(host: &HostStatus, previous: Option<DiskLevel>, state_bytes: u64) -> DiskLevel {
+    // Cap the reserve at 5% of the disk. Operators are alerted at 10% free space, so they get a
+    // warning before the disk is reported as almost full.
+    let mut reserve = (DISK_RESERVE_BYTES + state_bytes).min(host.disk_total_bytes / 20);
+    let mut half = host.disk_total_bytes / 2;
+    match previous {
+        Some(DiskLevel::AlmostFull) => reserve += reserve / 4,
+        Some(DiskLevel::HalfFull) => half += half / 32,
+        Some(DiskLevel::Ample) | None => {}
+    }
+
+    if host.disk_free_bytes < reserve {
+        DiskLevel::AlmostFull
+    } else if host.disk_free_bytes < half {
+        DiskLevel::HalfFull
+    } else {
+        DiskLevel::Ample
+    }
 }
 
 /// Returns `previous` if `measured` is within about 3% of it, and `measured` otherwise.
@@ -81,11 +97,13 @@ mod tests {
     fn only_significant_changes_are_reported() {
         let mut known = None;
         for (disk_total_bytes, disk_free_bytes, expected) in [
-            (2_000, 100, (2_000, false)),
-            (2_010, 100, (2_000, false)),
-            (100, 0, (2_000, true)),
-            (1_990, 110, (2_000, true)),
-            (4_000, 2_000, (4_000, false)),
+            (2_000, 1_000, (2_000, DiskLevel::Ample)),
+            (2_000, 999, (2_000, DiskLevel::HalfFull)),
+            (2_000, 1_010, (2_000, DiskLevel::HalfFull)),
+            (2_010, 100, (2_000, DiskLevel::HalfFull)),
+            (100, 0, (2_000, DiskLevel::AlmostFull)),
+            (1_990, 110, (2_000, DiskLevel::AlmostFull)),
+            (4_000, 2_000, (4_000, DiskLevel::Ample)),
         ] {
             let host = HostStatus {
                 disk_total_bytes,
@@ -94,7 +112,7 @@ mod tests {
                 ..HostStatus::default()
             };
             known = hardware_to_report(&host, known, 0);
-            assert_eq!(known.map(|known| (known.disk_bytes, known.is_disk_low)), Some(expected));
+            assert_eq!(known.map(|known| (known.disk_bytes, known.disk_level)), Some(expected));
         }
         assert_eq!(hardware_to_report(&HostStatus::default(), known, 0), None);
     }

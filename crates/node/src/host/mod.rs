@@ -142,8 +142,9 @@ fn measure(data_dir: &Path, certificates: &[Option<PathBuf>; 2]) -> HostStatus {
 fn disk_space(path: &Path) -> Option<(u64, u64)> {
     let disk = statvfs(path).ok()?;
     let free = disk.f_bavail.saturating_mul(disk.f_frsize);
-    let total = disk.f_blocks.saturating_mul(disk.f_frsize);
-    Some((free, total))
+    // Like `df`'s percentage, leave out blocks that are unused but not available to this process.
+    let used = disk.f_blocks.saturating_sub(disk.f_bfree).saturating_mul(disk.f_frsize);
+    Some((free, used.saturating_add(free)))
 }
 
 fn memory_bytes() -> Option<u64> {

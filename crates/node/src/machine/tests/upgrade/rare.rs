@@ -211,7 +211,7 @@ fn storage_quota(recorder: &mut Recorder, plain: &Rc<Trial>) {
 
 fn full_disks(recorder: &mut Recorder, plain: &Rc<Trial>) {
     let mut report = hardware_report(512);
-    report.hardware.is_disk_low = true;
+    report.hardware.disk_level = authrai_core::capacity::DiskLevel::AlmostFull;
 
     let reported = plain.then_all([command(NODE, report.into())]);
     recorder.keep(&reported.then(command(ALICE, new_agent(9).into())));
