@@ -8,8 +8,9 @@ use super::{
     authority::caller::{self, Caller},
     billing::{self, Allowance, Quota},
     capacity::{
+        CapacityKind,
         admission::{self, Write},
-        charges, sizes,
+        sizes,
     },
     commands::Limited,
     id::{Environment, Tenant},
@@ -17,7 +18,7 @@ use super::{
     reply::Outcome,
     text,
 };
-use crate::{Fact, protected_resource::ProtectedResourceEvent};
+use crate::{Fact, person::PersonEvent, protected_resource::ProtectedResourceEvent};
 
 impl State {
     /// Computes the effect of `command` at `at` without changing the state. `at` must not be
@@ -55,6 +56,15 @@ impl State {
             Ok(()) => Ok(decision),
             Err(rejection) => decision.reject(rejection),
         }
+    }
+
+    /// Applies an event. Does no validation, and does not panic if the event is inconsistent with
+    /// the state.
+    pub fn apply(&mut self, event: &Event) {
+        self.track_withdrawals(event);
+        self.usage.forget_past_day(self.clock);
+        event.fact.apply(self);
+        self.extend_retention(event);
     }
 }
 
@@ -95,7 +105,7 @@ fn run(state: &State, at: Millis, caller: Caller<'_>, command: &Command) -> Deci
     Ok(decision)
 }
 
-/// Checks the command's `events` against size limits, budgets, quotas and capacity.
+/// Checks the command's `events` against size limits, quotas and capacity.
 fn check_limits(
     state: &State,
     at: Millis,
@@ -104,12 +114,32 @@ fn check_limits(
     events: &[Event],
 ) -> Result<(), Rejection> {
     let grows = sizes::check(state, events)?;
-    charges::check(state, at, events)?;
 
     let Some(tenant) = charged_tenant(caller, &command.action, events) else { return Ok(()) };
     let is_audited = events.iter().any(|event| event.fact.name().is_some());
     check_quotas(state, at, tenant, &command.action, grows, is_audited)?;
+    check_sign_in(state, at, tenant, events)?;
     check_capacity(state, at, tenant, command, events, grows)
+}
+
+/// Checks a sign-in against the person's daily share for sign-ins.
+fn check_sign_in(
+    state: &State,
+    at: Millis,
+    tenant: Tenant,
+    events: &[Event],
+) -> Result<(), Rejection> {
+    let Some(writer) = events.iter().find_map(|event| event.fact.sign_in()) else { return Ok(()) };
+
+    // A sign-in that changes a person's groups can revoke access, so never block it. Only the
+    // provider can trigger such a change.
+    if events.iter().any(|event| matches!(event.fact, Fact::Person(PersonEvent::Updated(..)))) {
+        return Ok(());
+    }
+
+    let write =
+        Write { org: tenant.org, writer: Some(writer), allowance: Allowance::WHOLE, grows: false };
+    write.check(CapacityKind::EventQuota, state, at)
 }
 
 /// Returns the tenant whose quotas apply to the command, if any.

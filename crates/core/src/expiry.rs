@@ -14,7 +14,6 @@ use super::{
     api_key::ApiKeyEvent,
     approval::{Approval, ApprovalEvent, ApprovalStatus},
     authority::caller::Caller,
-    billing::BillingEvent,
     call::CallEvent,
     id::Tenant,
     idempotency::IdempotencyEvent,
@@ -94,7 +93,8 @@ impl State {
             self.grants.due(at).take(max_large).map(move |grant| self.sweep_grant(grant, at));
         let users = self.scim_users.orphans().take(max_large).map(ScimUserEvent::Forgotten);
 
-        let budgets = self.budgets.expired(at).copied().map(BillingEvent::BudgetForgotten);
+        let budgets =
+            self.denials.budgets.expired(at).copied().map(TokenEvent::DenialBudgetRefilled);
         let targets = self.revoked_targets.all.expired(at).map(|(tenant, key)| {
             ProtectedResourceEvent::RevocationForgotten(*tenant, Arc::clone(key))
         });

@@ -111,15 +111,6 @@ pub struct EventsSpent {
     pub retry_after_s: Seconds,
 }
 
-/// A requester's share of the daily event quota is exhausted.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct BudgetSpent {
-    /// The limited activity, for example `approval requests for this agent`.
-    pub what: String,
-    /// Seconds until the budget allows another request.
-    pub retry_after_s: Seconds,
-}
-
 stored_enum! {
     /// Why a command was rejected.
     #[derive(Debug, Clone, PartialEq, Eq)]
@@ -215,7 +206,6 @@ stored_enum! {
         65 => UpstreamRejected(UpstreamRejection),
         /// The organization has reached its daily audit event quota.
         200 => EventsSpent(EventsSpent),
-        201 => BudgetSpent(BudgetSpent),
         /// A requester has too many open approvals, or they are too large. Carries a description of
         /// the requester.
         202 => ApprovalBacklog(String),

@@ -32,8 +32,6 @@ pub struct State {
     /// Usage counters that cannot be derived from other records.
     pub usage: crate::billing::UsageCounts,
     pub capacity: Arc<crate::capacity::Capacity>,
-    /// Requesters' shares of the daily event quota.
-    pub budgets: crate::capacity::budgets::Budgets,
     pub api_keys: crate::api_key::ApiKeys,
     pub operator_keys: crate::operator_key::OperatorKeys,
     /// Secrets that stopped working recently.

@@ -17,7 +17,7 @@ use authrai_node::actors::CommandError;
 use authrai_sys::log_limit::log_limited;
 
 use super::{Code, Extension, Problem};
-use quotas::{approval_backlog, budget_spent, events_spent, plan_limit_reached, plan_too_small};
+use quotas::{approval_backlog, events_spent, plan_limit_reached, plan_too_small};
 
 impl From<CommandError> for Problem {
     fn from(error: CommandError) -> Self {
@@ -261,7 +261,6 @@ impl From<Rejection> for Problem {
             Rejection::EventsSpent(spent) => events_spent(&spent),
             Rejection::CapacityExceeded(exceeded) => capacity::exceeded(exceeded),
             Rejection::DisksFull(()) => capacity::disks_full(),
-            Rejection::BudgetSpent(spent) => budget_spent(&spent),
             Rejection::ApprovalBacklog(whose) => {
                 approval_backlog(&whose).retry_after(LIMIT_RETRY_AFTER_S)
             }

@@ -5,10 +5,9 @@ use std::{
     sync::Arc,
 };
 
-use super::{Approval, ApprovalEvent, ApprovalStatus};
+use super::{Approval, ApprovalEvent, ApprovalStatus, Requester};
 use crate::{
     Event, Fact, Millis, State,
-    capacity::requester::Requester,
     id::{AgentId, OrgId},
     limits,
     token::{TokenFingerprint, TokenRecord},

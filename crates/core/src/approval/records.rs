@@ -6,11 +6,10 @@ use authrai_codec::Sha256;
 use imbl::OrdSet;
 use serde::{Deserialize, Serialize};
 
-use super::ApprovalStatus;
+use super::{ApprovalStatus, Requester};
 use crate::{
     Hash, Millis, Party, Rejection, Seconds, SecretHolders, Sponsor,
     call::Call,
-    capacity::requester::Requester,
     codec,
     collections::{Counts, Record, Table, deref_to_table},
     id::{AgentId, ApprovalId, OrgId, Tenant, TokenId},
@@ -256,7 +255,7 @@ pub struct Approvals {
     pub(crate) ended: OrdSet<(Requester, Millis, ApprovalId)>,
     /// Open approvals by requester, and by whether they have an [`ApprovalSource`].
     open: OrdSet<(Requester, bool, ApprovalId)>,
-    pub(super) open_counts: Counts<Requester>,
+    pub(crate) open_counts: Counts<Requester>,
     /// State bytes used by each requester's approvals, open or closed.
     pub(super) bytes: Counts<Requester>,
     by_token: OrdSet<(TokenId, ApprovalId)>,

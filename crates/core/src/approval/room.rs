@@ -2,10 +2,8 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use super::{Approval, ApprovalEvent};
-use crate::{
-    Event, Millis, Rejection, State, capacity::requester::Requester, collections::Record, limits,
-};
+use super::{Approval, ApprovalEvent, Requester};
+use crate::{Event, Millis, Rejection, State, collections::Record, limits};
 
 /// Returns the events that evict old approvals so that `new` fits.
 ///

@@ -221,6 +221,7 @@ fn token_access(event: &TokenEvent) -> Vec<Vec<u8>> {
         | TokenEvent::DenialCounted(..)
         | TokenEvent::SeriesForgotten(..)
         | TokenEvent::DenialForgotten(_)
+        | TokenEvent::DenialBudgetRefilled(_)
         | TokenEvent::Expired(_)
         | TokenEvent::Forgotten(_) => Vec::new(),
     }

@@ -9,7 +9,7 @@ use super::{Plan, PlanLimits};
 use crate::{
     Data, State,
     audited::{change, events, object},
-    capacity::{budgets::Budget, stored::Size},
+    capacity::stored::Size,
     organization::Organization,
 };
 
@@ -26,10 +26,7 @@ events! {
         PlanDowngraded(org: Arc<Organization>, from: String, to: Arc<Plan>) =
             "billing.plan_downgraded", change_data(from, to);
     }
-    bookkeeping {
-        /// The budget has fully refilled.
-        BudgetForgotten(Budget);
-    }
+    bookkeeping {}
 }
 
 fn catalog(plans: &OrdMap<String, Arc<Plan>>) -> Data {
@@ -70,7 +67,7 @@ impl BillingEvent {
             Self::PlansSet(plans, _) => {
                 Size::of_bytes("plans", plans.values().map(crate::codec::encoded_len).sum(), false)
             }
-            Self::PlanUpgraded(..) | Self::PlanDowngraded(..) | Self::BudgetForgotten(_) => None,
+            Self::PlanUpgraded(..) | Self::PlanDowngraded(..) => None,
         }
     }
 
@@ -79,9 +76,6 @@ impl BillingEvent {
             Self::PlansSet(plans, _) => state.plans.by_name.clone_from(plans),
             Self::PlanUpgraded(org, ..) | Self::PlanDowngraded(org, ..) => {
                 state.organizations.insert(Arc::clone(org));
-            }
-            Self::BudgetForgotten(budget) => {
-                state.budgets.remove(budget);
             }
         }
     }

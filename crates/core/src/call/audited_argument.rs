@@ -99,14 +99,6 @@ impl AuditedArgument {
         Self { name: name.to_owned(), form, text }
     }
 
-    /// Returns an upper bound on the argument's size in an event. An escaped control character
-    /// takes six bytes.
-    pub(super) fn json_bytes(&self) -> usize {
-        let escapes =
-            self.text.bytes().filter(|byte| *byte < b' ' || b"\"\\".contains(byte)).count();
-        2 * self.name.len() + self.text.len() + 5 * escapes + r#""":"","","#.len()
-    }
-
     pub(super) fn is_bounded(&self) -> bool {
         self.name.len() <= limits::ARGUMENT_NAME_MAX_BYTES
             && self.text.len() <= limits::AUDITED_ARGUMENT_MAX_BYTES + '…'.len_utf8()

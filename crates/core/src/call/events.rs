@@ -4,21 +4,15 @@ use std::sync::Arc;
 
 use serde_json::json;
 
-use super::{Attempt, AttemptId, AuditedArgument};
+use super::{Attempt, AttemptId};
 use crate::{
     Data, State, Subject,
     audited::{events, object, without_secrets},
     billing::TokenCount,
-    capacity::{budgets::Budget, requester::Requester, stored::Size},
-    codec,
+    capacity::stored::Size,
     id::AgentId,
     token::Provenance,
 };
-
-/// The size of a typical event's field names, ids and hash.
-const DATA_FIXED_BYTES: usize = 256;
-/// The size of one agent in `act`.
-const HOLDER_BYTES: usize = 48;
 
 /// An admitted call.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -46,29 +40,6 @@ events! {
 }
 
 impl AdmittedCall {
-    /// Returns the budgets that the call's audit event is charged to.
-    pub(crate) fn budgets(&self) -> Vec<Budget> {
-        let (_, attempt) = &self.attempt;
-        let requesters = Requester::all(attempt.tenant, self.agent, self.provenance.person());
-        requesters.into_iter().map(Budget::Calls).collect()
-    }
-
-    /// Estimates the size of the event's data. Serializing it for each budget check would
-    /// cost more than deciding the call.
-    pub(crate) fn estimated_bytes(&self) -> usize {
-        let facts = self.provenance.call.as_deref();
-        let texts = (&self.scope, &self.target_service, &self.provenance.attributes.on_approval);
-        let name = facts.and_then(|facts| facts.client_name.as_deref()).unwrap_or_default();
-        let call = facts.map(|facts| (&facts.call.tool, name));
-        let audited = facts.iter().flat_map(|facts| &facts.call.audited);
-        let holders = self.provenance.delegation_chain.holders.len();
-
-        DATA_FIXED_BYTES
-            + holders * HOLDER_BYTES
-            + codec::encoded_len(&(texts, call))
-            + audited.map(AuditedArgument::json_bytes).sum::<usize>()
-    }
-
     fn subject(&self) -> Subject {
         let policy = self.provenance.call_rule().map(|rule| rule.policy);
         Subject { agent: Some(self.agent), token: self.provenance.bearer(), policy }

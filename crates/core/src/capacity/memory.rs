@@ -95,6 +95,7 @@ impl State {
 
         small_records * limits::SMALL_RECORD_MEMORY_BYTES
             + self.tokens.memory.of_writer.get(writer)
+            + self.denials.writer_series_memory.get(writer)
             + self.replies.writer_memory.get(writer)
     }
 

@@ -5,14 +5,12 @@
 //! that belong to the write's organization and [`Writer`].
 
 pub(crate) mod admission;
-pub(crate) mod budgets;
-pub(crate) mod charges;
+mod charges;
 mod commands;
 mod events;
 mod exceeded;
 mod memory;
 mod records;
-pub(crate) mod requester;
 mod shares;
 pub(crate) mod sizes;
 pub(crate) mod stored;

@@ -38,6 +38,9 @@ impl Share {
                 let agent = of_agent(agent);
                 vec![of_person(person), agent, agent.part(ShareOwner::Person, held(writer), 2)]
             }
+            Writer::SignIns(_) => {
+                vec![Self { owner: ShareOwner::Person, used: held(writer), limit: self.limit / 64 }]
+            }
         }
     }
 

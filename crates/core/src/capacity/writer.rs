@@ -16,6 +16,9 @@ stored_enum! {
         /// An agent acting for a person. The pair gets only part of the agent's share, so one
         /// person cannot use up an agent's whole share.
         3 => OnBehalf((AgentId, PersonId)),
+        /// A person's sign-ins. They are counted apart from the person's other writes, so that an
+        /// administrator can still sign in when those are rejected.
+        4 => SignIns(PersonId),
     }
 }
 
@@ -27,7 +30,7 @@ impl Writer {
     /// Returns this writer and, for a pair, its agent and its person.
     pub(crate) fn with_members(self) -> impl Iterator<Item = Self> {
         let members = match self {
-            Self::Agent(_) | Self::Person(_) => None,
+            Self::Agent(_) | Self::Person(_) | Self::SignIns(_) => None,
             Self::OnBehalf((agent, person)) => Some([Self::Agent(agent), Self::Person(person)]),
         };
         members.into_iter().flatten().chain([self])

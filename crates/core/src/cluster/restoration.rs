@@ -201,7 +201,6 @@ impl State {
             organizations: _,
             plans: _,
             usage: _,
-            budgets: _,
             capacity: _,
             retired_secrets: _,
             policies: _,

@@ -15,7 +15,7 @@ use crate::{
     audit::{ChainState, LogKeys, Retention},
     billing::{EventDay, Plan, TokenCount},
     call::{Attempt, AttemptId},
-    capacity::{Capacity, Writer, budgets::Budget},
+    capacity::{Capacity, Writer},
     cluster::{Restoration, TrustAnchor},
     codec::stored_enum,
     collections::Record as _,
@@ -225,9 +225,9 @@ contents! { state, no_other;
         state.denials.series.iter().map(|(_, series)| Arc::clone(series)),
         [series.tenant.chain_key().as_slice(), &series.key].concat(),
         state.denials.insert_series(series);
-    27 Budget((budget, drained_at) => (Budget, Millis)):
-        state.budgets.iter().map(|(budget, drained_at)| (*budget, *drained_at)),
-        sort_key(budget), state.budgets.insert(budget, drained_at);
+    27 DenialBudget((writer, drained_at) => (Writer, Millis)):
+        state.denials.budgets.iter().map(|(writer, drained_at)| (*writer, *drained_at)),
+        sort_key(writer), state.denials.budgets.insert(writer, drained_at);
     28 Attempt((id, attempt) => (AttemptId, Attempt)):
         state.attempts.admitted.iter().map(|(id, attempt)| (*id, *attempt)),
         id, state.attempts.insert(id, attempt);

@@ -67,7 +67,7 @@ const LIFETIMES: &[(&str, Lasts, Lasts)] = &[
     ("Denied", AnHour, AnHour),
     ("Attempt", AnHour, AnHour),
     ("DenialSeries", AnHour, AnHour),
-    ("Budget", AnHour, AnHour),
+    ("DenialBudget", AnHour, AnHour),
     ("ThrottleWindow", AnHour, NoTime),
     ("StoredReply", ADay, ADay),
     ("ClusterEventDay", ADay, ADay),

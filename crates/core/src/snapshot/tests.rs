@@ -11,7 +11,7 @@ use crate::{
         tests::{a_chain, some_log_keys},
     },
     billing::{EventDay, Plans},
-    capacity::{Writer, budgets::Budget, requester::Requester},
+    capacity::Writer,
     cluster::TrustAnchor,
     id::{Tenant, WebhookId},
     limits,
@@ -225,6 +225,7 @@ fn denial_series_budget_and_attempt_encodings_are_stable() {
         tenant: ALICE_TENANT,
         key: hash(2),
         agent: agent(3),
+        person: None,
         policy: None,
         is_of_calls: true,
         data: "{}".into(),
@@ -237,15 +238,11 @@ fn denial_series_budget_and_attempt_encodings_are_stable() {
     check(&[
         (
             Record::DenialSeries(Arc::new(series)),
-            "011a00000000000000000000000000000001010202020202020202020202020202020202020202020202020202020202020202000000000000000000000000000000030001027b7d010405060708",
+            "011a0000000000000000000000000000000101020202020202020202020202020202020202020202020202020202020202020200000000000000000000000000000003000001027b7d010405060708",
         ),
         (
-            Record::Budget((Budget::Approvals(Requester::Delegate(agent(1))), 4)),
-            "011b02030000000000000000000000000000000104",
-        ),
-        (
-            Record::Budget((Budget::Calls(Requester::Person(usr(1))), 4)),
-            "011b05020000000000000000000000000000000104",
+            Record::DenialBudget((Writer::Agent(agent(1)), 4)),
+            "011b010000000000000000000000000000000104",
         ),
         (Record::ClusterEventDay(EventDay { day: 1, bytes: 2, disk_bytes: 3 }), "01c9010203"),
         (

@@ -266,7 +266,6 @@ fn policy_outcome_encodings_are_stable() {
         (Rejection::ApprovalWrongStatus(ApprovalStatus::Denied), "011203"),
         (Rejection::ApprovalWrongStatus(ApprovalStatus::Canceled), "011206"),
         (Rejection::ExpiredInFlight(()), "0119"),
-        (Rejection::BudgetSpent(BudgetSpent { what: "a".into(), retry_after_s: 2 }), "01c9016102"),
         (
             Rejection::CapacityExceeded(CapacityExceeded {
                 kind: CapacityKind::Memory,

@@ -13,7 +13,7 @@ use crate::{
     Data, Hash, Millis, Subject,
     audited::object,
     collections::Expires,
-    id::{AgentId, PolicyId, Tenant},
+    id::{AgentId, PersonId, PolicyId, Tenant},
     limits, rfc3339,
 };
 
@@ -25,6 +25,8 @@ pub struct DenialSeries {
     /// A digest of everything that the denials have in common.
     pub key: Hash,
     pub agent: AgentId,
+    /// The person whose share holds the series, along with the agent's.
+    pub person: Option<PersonId>,
     pub policy: Option<PolicyId>,
     /// Whether the denied requests are calls made with an access token.
     pub is_of_calls: bool,

@@ -3,9 +3,6 @@
 //! A node retries a command if it does not learn the outcome. A retried denial must get the same
 //! reply and must not produce a second audit event, so the state remembers each denial until no
 //! more retries are possible.
-//!
-//! If there is no room to remember another denial, the request is rejected and no denial is
-//! recorded. Otherwise a retry could record the denial twice.
 
 use std::sync::Arc;
 
@@ -65,11 +62,13 @@ pub struct Denials {
     pub(crate) reasons: Expiring<RequestId, ((DenialReason, Tenant, Writer), Millis)>,
     pub(crate) of_tenant: Counts<Tenant>,
     pub(crate) of_writer: WriterCounts,
-    /// Open series by [`DenialSeries::key`]. Their size is bounded by the budgets they are charged
-    /// to.
+    /// Open series by [`DenialSeries::key`].
     pub(crate) series: Expiring<(Tenant, Hash), Arc<DenialSeries>>,
     /// The memory used by open series, in bytes.
     pub(crate) series_memory: Counts<OrgId>,
+    pub(crate) writer_series_memory: WriterCounts,
+    /// When each writer's budget for detailed denials will have fully refilled.
+    pub(crate) budgets: Expiring<Writer, Millis>,
 }
 
 fn memory_of(series: &DenialSeries) -> u64 {
@@ -90,15 +89,17 @@ impl Denials {
     }
 
     pub(crate) fn insert_series(&mut self, series: Arc<DenialSeries>) {
+        self.remove_series(series.tenant, series.key);
+
         self.series_memory.add(series.tenant.org, memory_of(&series));
-        if let Some(old) = self.series.insert((series.tenant, series.key), series) {
-            self.series_memory.subtract(old.tenant.org, memory_of(&old));
-        }
+        self.writer_series_memory.add(Writer::new(series.agent, series.person), memory_of(&series));
+        self.series.insert((series.tenant, series.key), series);
     }
 
     pub(super) fn remove_series(&mut self, tenant: Tenant, key: Hash) {
         if let Some(old) = self.series.remove(&(tenant, key)) {
             self.series_memory.subtract(tenant.org, memory_of(&old));
+            self.writer_series_memory.subtract(Writer::new(old.agent, old.person), memory_of(&old));
         }
     }
 

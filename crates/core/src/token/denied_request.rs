@@ -8,7 +8,7 @@ use super::{DenialReason, Provenance, RequestId};
 use crate::{
     Data, Millis, Party, Seconds,
     audited::{object, without_secrets},
-    capacity::{Writer, budgets::Budget, requester::Requester},
+    capacity::Writer,
     id::{AgentId, Tenant},
     policy::EvaluationError,
 };
@@ -41,12 +41,6 @@ pub struct Denial {
 impl Denial {
     pub(crate) fn writer(&self) -> Writer {
         Writer::new(self.agent, self.provenance.person())
-    }
-
-    /// Returns the budgets charged for recording the request in detail.
-    pub(crate) fn budgets(&self) -> Vec<Budget> {
-        let person = self.provenance.person();
-        Requester::all(self.tenant, self.agent, person).into_iter().map(Budget::Denials).collect()
     }
 
     /// Returns the event data shared by all identical denials.

@@ -7,14 +7,14 @@ use std::sync::Arc;
 use authrai_codec::Sha256;
 use serde_json::{Value, json};
 
-use super::{Denial, DenialSeries, TokenEvent};
+use super::{Denial, DenialSeries, TokenEvent, denial_budget};
 use crate::{Event, Millis, State, audited::object, codec};
 
 /// Returns the event that records `denial`. It must be the first audited event of its command.
 pub(super) fn record(state: &State, denial: Denial) -> TokenEvent {
     let at = denial.at;
     let denial = Arc::new(denial);
-    let is_affordable = denial.budgets().iter().all(|budget| budget.check(state, at).is_ok());
+    let is_affordable = denial_budget::is_affordable(state, &denial);
     let new = series_of(&denial, state.chain_end(denial.tenant).saturating_add(1));
 
     let open = &state.denials.series;
@@ -47,6 +47,7 @@ fn series_of(denial: &Denial, seq: u64) -> DenialSeries {
         tenant,
         key: Sha256::digest(codec::encode(&identity)),
         agent,
+        person: provenance.person(),
         policy,
         is_of_calls: provenance.bearer().is_some(),
         data: data.into(),

@@ -8,13 +8,13 @@ use serde_json::{Value, json, value::RawValue};
 
 use super::{
     Denial, DenialSeries, EffectiveStatus, LiveToken, Provenance, RequestAttributes, RequestId,
-    TokenContext, TokenDetails, TokenRecord,
+    TokenContext, TokenDetails, TokenRecord, denial_budget,
 };
 use crate::{
     Data, Hash, Millis, Seconds, State, Subject,
     audited::{Canonical, SortedFields, Text, events, object, time, without_secrets},
     billing::TokenCount,
-    capacity::stored::Size,
+    capacity::{Writer, stored::Size},
     id::{AgentId, GrantId, ProviderId, SigningKeyId, Tenant, TokenId, TrustedIssuerId},
     limits, rfc3339,
 };
@@ -61,6 +61,8 @@ events! {
         SeriesForgotten(Tenant, Hash);
         /// The denial was removed from the state.
         DenialForgotten(RequestId);
+        /// The writer's budget for detailed denials has fully refilled.
+        DenialBudgetRefilled(Writer);
         /// The token expired and was unlisted.
         Expired(TokenId);
         /// The token's record was removed.
@@ -178,6 +180,7 @@ impl TokenEvent {
             | Self::DenialCounted(..)
             | Self::SeriesForgotten(..)
             | Self::DenialForgotten(_)
+            | Self::DenialBudgetRefilled(_)
             | Self::Expired(_)
             | Self::Forgotten(_) => None,
         }
@@ -198,6 +201,7 @@ impl TokenEvent {
             | Self::DenialCounted(..)
             | Self::SeriesForgotten(..)
             | Self::DenialForgotten(_)
+            | Self::DenialBudgetRefilled(_)
             | Self::Expired(_)
             | Self::Forgotten(_) => None,
         }
@@ -221,6 +225,7 @@ impl TokenEvent {
             Self::Denied(denial, series)
             | Self::CallDenied(denial, series)
             | Self::DenialCounted(denial, series) => {
+                denial_budget::charge(state, denial, series);
                 let until = denial.at.saturating_add(limits::DENIAL_MEMORY_S * 1000);
                 state.denials.insert(
                     denial.request,
@@ -236,6 +241,9 @@ impl TokenEvent {
             }
             Self::SeriesForgotten(tenant, key) => {
                 state.denials.remove_series(*tenant, *key);
+            }
+            Self::DenialBudgetRefilled(writer) => {
+                state.denials.budgets.remove(writer);
             }
             Self::NonceUsed(agent, nonce, until) => {
                 if let Some(tenant) = state.agents.tenant_of(*agent) {

@@ -18,6 +18,7 @@ mod claims;
 mod commands;
 mod consume;
 mod context;
+mod denial_budget;
 mod denial_series;
 mod denials;
 mod denied_request;

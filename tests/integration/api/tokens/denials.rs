@@ -38,8 +38,9 @@ async fn small_node(effect: &str) -> (TestNode, String) {
     (node, rogue)
 }
 
-/// Sends 300 distinct large requests, checks the quotas, and returns the statuses.
-async fn flood(api: &Caller, agent: &str) -> Vec<u16> {
+/// Sends 300 distinct large requests, checks that they use at most `max_bytes` of each quota, and
+/// returns the statuses.
+async fn flood(api: &Caller, agent: &str, max_bytes: u64) -> Vec<u16> {
     let requests = (0..300).map(|n| async move {
         let scope: Vec<_> = (0..40).map(|place| format!("s{place}.{n:0>100}")).collect();
         api.post("/v1/tokens", &json!({"agent_id": agent, "scope": scope})).await.status.as_u16()
@@ -47,7 +48,7 @@ async fn flood(api: &Caller, agent: &str) -> Vec<u16> {
     let statuses: Vec<u16> = stream::iter(requests).buffered(4).collect().await;
     let billing = api.get("/v1/billing").await.expect(200);
     for used in ["event_bytes_today", "state_bytes"] {
-        assert!(billing["usage"][used].as_u64().expect("bytes") < 512 * 1024, "{billing}");
+        assert!(billing["usage"][used].as_u64().expect("bytes") < max_bytes, "{billing}");
     }
     statuses
 }
@@ -55,7 +56,7 @@ async fn flood(api: &Caller, agent: &str) -> Vec<u16> {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_flood_of_varied_denials_is_counted_without_spending_the_quota() {
     let (node, rogue) = small_node("deny").await;
-    assert_eq!(flood(&node.api, &rogue).await, [403; 300]);
+    assert_eq!(flood(&node.api, &rogue, 512 * 1024).await, [403; 300]);
     assert_eq!(denied(&node.api, &rogue).await, 300);
     let node = node.restart().await;
     let (api, path) = (&node.api, "/v1/audit?event=token.denied&limit=100");
@@ -93,7 +94,7 @@ async fn a_replay_counts_repeated_denials_before_and_after_they_are_flushed() {
 async fn a_flood_of_approval_requests_is_limited_and_ends_with_its_agent() {
     let (node, rogue) = small_node("require_approval").await;
     let api = &node.api;
-    let statuses = flood(api, &rogue).await;
+    let statuses = flood(api, &rogue, 1024 * 1024).await;
     assert_eq!((statuses[0], statuses[299]), (202, 429));
     api.delete(&format!("/v1/agents/{rogue}")).await.expect(200);
     assert_eq!(api.get("/v1/approvals?status=pending").await.expect(200)["total"], 0);

@@ -1,7 +1,7 @@
 //! Errors for exhausted quotas and per-requester quota shares.
 
 use authrai_core::{
-    BudgetSpent, EventsSpent,
+    EventsSpent,
     billing::{Excess, PlanLimitReached, PlanTooSmall, Quota},
     rfc3339,
 };
@@ -82,18 +82,6 @@ fn excess_error(excess: &Excess, resets_at: &str) -> FieldError {
         }
     };
     FieldError { field: quota.as_str().to_owned(), message }
-}
-
-pub(super) fn budget_spent(BudgetSpent { what, retry_after_s }: &BudgetSpent) -> Problem {
-    Code::LIMIT_REACHED
-        .unchanged(
-            &format!(
-                "There were too many {what}: they have used their share of the organization's \
-                 daily audit quota."
-            ),
-            &format!("Retry in {retry_after_s} seconds."),
-        )
-        .retry_after(*retry_after_s)
 }
 
 pub(super) fn approval_backlog(whose: &str) -> Problem {

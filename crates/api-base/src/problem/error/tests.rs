@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use authrai_core::{
-    BudgetSpent, EventsSpent,
+    EventsSpent,
     billing::{Excess, PlanLimitReached, PlanTooSmall, Quota},
     capacity::{CapacityExceeded, CapacityKind, ShareOwner},
     id::{DomainId, PolicyId},
@@ -27,11 +27,6 @@ fn every_rejection_has_a_status() {
         (Rejection::ExpiredInFlight(()), 503, "overloaded"),
         (Rejection::IssuedAtSkewed(1), 503, "not_ready"),
         (Rejection::TtlTooLong(300), 422, "validation_failed"),
-        (
-            Rejection::BudgetSpent(BudgetSpent { what: "consents".into(), retry_after_s: 9 }),
-            429,
-            "limit_reached",
-        ),
         (out_of_memory(ShareOwner::Agent), 429, "limit_reached"),
         (out_of_memory(ShareOwner::Cluster), 503, "cluster_full"),
         (Rejection::DisksFull(()), 503, "cluster_full"),

@@ -78,9 +78,9 @@ fn a_week_of_expiring_approvals_stays_within_the_share_of_their_agent() {
     let (mut world, mut ids) = (small_world(), 1..);
     let quota = world.state.plan_of(org(1)).expect("a plan").limits.state_bytes();
     for _ in 0..7 {
-        let mut results = ids.by_ref().map(|n| world.run_as(ALICE, large(&world, n).into()));
-        assert!(results.by_ref().take(40).all(|result| result.is_ok()));
-        assert!(matches!(results.take(60).find_map(Result::err), Some(Rejection::BudgetSpent(_))));
+        for n in ids.by_ref().take(60) {
+            world.events(ALICE, large(&world, n).into());
+        }
         assert!(world.state.approvals.bytes_of(org(1)) <= quota / 16);
         advance(&mut world, DAY_MS);
     }
@@ -132,21 +132,25 @@ fn only_an_agent_that_is_denied_and_holds_no_token_leaves_the_shared_rate() {
 }
 
 #[test]
-fn consents_and_sign_ins_have_separate_budgets_per_person_that_refill() {
+fn sign_ins_have_a_daily_share_per_person_that_other_writes_cannot_spend() {
     let mut world = small_world();
-    let consent: fn(&World, u128, u128) -> Command =
-        |_, person, n| by_person(person, new_consent(n));
-    let sign_in: fn(&World, u128, u128) -> Command =
-        |world, person, n| world.sign_in(person, n, &["admin", "other"]);
-    for action in [consent, sign_in] {
-        let rejection = (10..900).find_map(|n| world.run(&action(&world, 2, n)).err());
-        let Some(Rejection::BudgetSpent(spent)) = rejection else { panic!("{rejection:?}") };
-        world.accepts(&action(&world, 3, 900));
-        advance(&mut world, spent.retry_after_s * 1000);
-        world.accepts(&action(&world, 2, 901));
-    }
-    assert!(world.rejection(&sign_in(&world, 2, 902)).is_some());
-    assert!(world.accepts(&world.sign_in(2, 902, &["other"])).contains(&"person.updated"));
+    let sign_in = |world: &World, person, n| world.sign_in(person, n, &["admin", "other"]);
+    let quota = limits::EVENT_BYTES_PER_DAY_BASE;
+    world.state.usage.count_event(org(1), Some(capacity::Writer::Person(usr(2))), T0, quota / 2, 0);
+    assert!(world.rejection(&by_person(2, new_consent(1))).is_some());
+    world.accepts(&by_person(3, new_consent(2)));
+    world.accepts(&sign_in(&world, 2, 10));
+    assert!(world.state.usage.events_of_writer(capacity::Writer::SignIns(usr(2)), T0).bytes > 0);
+
+    let writer = Some(capacity::Writer::SignIns(usr(2)));
+    world.state.usage.count_event(org(1), writer, T0, quota / 60, 0);
+    let rejection = world.rejection(&sign_in(&world, 2, 11));
+    assert!(matches!(rejection, Some(Rejection::CapacityExceeded(_))), "{rejection:?}");
+    world.accepts(&sign_in(&world, 3, 12));
+    assert!(world.clone().accepts(&world.sign_in(2, 13, &["other"])).contains(&"person.updated"));
+
+    advance(&mut world, DAY_MS);
+    world.accepts(&sign_in(&world, 2, 14));
 }
 
 #[test]

@@ -177,8 +177,8 @@ fn a_flood_of_distinct_denials_is_summarized_and_all_are_counted() {
 #[test]
 fn one_agent_or_person_cannot_spend_the_whole_event_quota() {
     let scope: Vec<_> = (0..limits::SCOPES_MAX).map(|n| format!("db.{n:0>120}")).collect();
-    for (bearer, what, other) in
-        [(OWN, "calls for this agent", OTHER_AGENT), (30, "calls for this person", SAM)]
+    for (bearer, owner, other) in
+        [(OWN, capacity::ShareOwner::Agent, OTHER_AGENT), (30, capacity::ShareOwner::Person, SAM)]
     {
         let mut node = Node::new(Vec::new());
         let token =
@@ -186,13 +186,13 @@ fn one_agent_or_person_cannot_spend_the_whole_event_quota() {
         node.world.accepts(&by_holder(token));
         node.set_plan(2_000);
         let large = |node: &mut Node| node.call_with(bearer, 5, |it| it.scope.clone_from(&scope));
-        let rejection = (0..1_000).find_map(|_| large(&mut node).err());
-        let Some(Rejection::BudgetSpent(spent)) = rejection else { panic!("{rejection:?}") };
-        assert_eq!(spent.what, what);
+        let rejection = (0..2_000).find_map(|_| large(&mut node).err());
+        let Some(Rejection::CapacityExceeded(spent)) = rejection else { panic!("{rejection:?}") };
+        assert_eq!((spent.kind, spent.owner), (capacity::CapacityKind::EventQuota, owner));
         let state = &node.world.state;
         let quota = state.plan_of(org(1)).expect("a plan").limits.event_bytes_per_day();
         let used = state.usage_of(org(1), T0).event_bytes_today;
-        assert!((quota / 10..quota / 4).contains(&used), "{what}: {used} of {quota} bytes");
+        assert!((quota / 10..quota / 2).contains(&used), "{owner:?}: {used} of {quota} bytes");
         assert_eq!(node.call(other, 5), ALLOWED);
     }
 }

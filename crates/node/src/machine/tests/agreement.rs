@@ -381,9 +381,8 @@ const OTHER_EVENTS: [&str; 8] = [
 
 /// Rejections that need a full state or the delivery of a pruned event. The core's tests cover
 /// them.
-const OTHER_REFUSALS: [&str; 8] = [
+const OTHER_REFUSALS: [&str; 7] = [
     "ApprovalBacklog",
-    "BudgetSpent",
     "CapacityExceeded",
     "DisksFull",
     "EventPruned",

@@ -85,8 +85,7 @@ fn a_snapshot_has_every_kind_of_record_and_reads_back() {
     assert_eq!(joined(&magic, &frames), bytes);
     let mut tags: Vec<u8> = frames.iter().map(|frame| frame[1]).collect();
     tags.dedup();
-    let last =
-        [11, 13, 14, 15, 21, 27, 40, 45, 46, 47, 71, 74, 80, 81, 82, 83, 84, 200, 201, 202, 12];
+    let last = [11, 13, 14, 15, 21, 40, 45, 46, 47, 71, 74, 80, 81, 82, 83, 84, 200, 201, 202, 12];
     assert_eq!(tags, (1..=9).chain(last).collect::<Vec<u8>>());
     assert_eq!(restored(&bytes).state(), machine.state());
 }

@@ -1,24 +1,19 @@
-//! Determines who is charged for an unprivileged request.
+//! The parties whose limits an approval counts against.
 
-use crate::{
-    codec::stored_enum,
-    id::{AgentId, PersonId, Tenant},
-};
+use crate::id::{AgentId, PersonId, Tenant};
 
-stored_enum! {
-    /// A party with its own share of an organization's quotas.
-    #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-    pub enum Requester {
-        /// An agent that acts without a person.
-        1 => Agent(AgentId),
-        /// A person, through any agent.
-        2 => Person(PersonId),
-        /// An agent that acts for people. Its share is larger than one person's, so a single user
-        /// cannot exhaust the share of a host that others also use.
-        3 => Delegate(AgentId),
-        /// All requesters in an environment.
-        4 => Tenant(Tenant),
-    }
+/// A party with its own limits on approvals.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Requester {
+    /// An agent that acts without a person.
+    Agent(AgentId),
+    /// A person, through any agent.
+    Person(PersonId),
+    /// An agent that acts for people. Its limits are higher than one person's, so a single user
+    /// cannot exhaust those of a host that others also use.
+    Delegate(AgentId),
+    /// All requesters in an environment.
+    Tenant(Tenant),
 }
 
 impl Requester {
@@ -31,7 +26,7 @@ impl Requester {
     }
 
     /// Describes the requester in an error message. The phrase follows a plural noun, as in
-    /// "denials for this agent".
+    /// "approvals for this agent".
     pub(crate) const fn phrase(self) -> &'static str {
         match self {
             Self::Agent(_) => "for this agent",
