@@ -192,7 +192,7 @@ fn check_quotas(
     }
 
     let Some(plan) = state.plan_of(org) else { return Ok(()) };
-    let plan_limit = plan.limits.event_bytes_per_day();
+    let Some(plan_limit) = plan.limits.event_bytes_per_day() else { return Ok(()) };
     let usage = state.usage.events_of_org(org, at).bytes;
     if usage < allowance.max(plan_limit) {
         return Ok(());

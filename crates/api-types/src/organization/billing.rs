@@ -42,9 +42,11 @@ pub struct PlanLimits {
     /// environment's keys combined.
     pub requests_per_second: u32,
     /// The maximum size of all stored data, in bytes. Derived from the other limits.
-    pub state_bytes: u64,
+    #[schema(required)]
+    pub state_bytes: Option<u64>,
     /// The maximum size of audit events per day (UTC), in bytes. Derived from the other limits.
-    pub event_bytes_per_day: u64,
+    #[schema(required)]
+    pub event_bytes_per_day: Option<u64>,
 }
 
 impl From<&authrai_core::billing::PlanLimits> for PlanLimits {

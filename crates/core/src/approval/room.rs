@@ -48,9 +48,9 @@ fn evict_for_share<'a>(
     new: &Approval,
 ) -> Result<Vec<&'a Arc<Approval>>, Rejection> {
     let (org, bytes) = new.quota();
-    let quota = state.plan_of(org).map_or(u64::MAX, |plan| plan.limits.state_bytes());
+    let quota = state.plan_of(org).and_then(|plan| plan.limits.state_bytes());
     let memory = state.capacity.memory_bytes();
-    let quota = quota.min(memory / limits::MEMORY_PER_STORED_BYTE);
+    let quota = quota.unwrap_or(u64::MAX).min(memory / limits::MEMORY_PER_STORED_BYTE);
     let (open_max, share) = match requester {
         Requester::Agent(_) | Requester::Person(_) => {
             (limits::OPEN_APPROVALS_PER_REQUESTER_MAX, quota / 16)

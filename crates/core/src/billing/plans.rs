@@ -41,31 +41,35 @@ impl PlanLimits {
             Quota::Agents => self.agents,
             Quota::TokensPerMonth => self.tokens_per_month,
             Quota::Webhooks => self.webhooks,
-            Quota::StateBytes => Some(self.state_bytes()),
+            Quota::StateBytes => self.state_bytes(),
         }
     }
 
-    /// Returns the storage quota in bytes, derived from the other limits.
-    pub fn state_bytes(&self) -> u64 {
-        let Some(agents) = self.agents else { return limits::STATE_BYTES_PER_ORGANIZATION_MAX };
-        let Some(tokens) = self.tokens_per_month else {
-            return limits::STATE_BYTES_PER_ORGANIZATION_MAX;
+    /// Returns the storage quota in bytes, derived from the other limits. `None` if the plan limits
+    /// neither agents nor tokens.
+    pub fn state_bytes(&self) -> Option<u64> {
+        let (agents, tokens) = match (self.agents, self.tokens_per_month) {
+            (None, None) => return None,
+            (agents, tokens) => (agents.unwrap_or(u64::MAX), tokens.unwrap_or(u64::MAX)),
         };
         let webhooks = self.webhooks.unwrap_or(limits::WEBHOOKS_PER_ORGANIZATION_MAX as u64);
 
-        limits::STATE_BYTES_BASE
+        let bytes = limits::STATE_BYTES_BASE
             .saturating_add(agents.saturating_mul(limits::STATE_BYTES_PER_AGENT))
             .saturating_add(tokens.saturating_mul(limits::STATE_BYTES_PER_TOKEN))
-            .saturating_add(webhooks.saturating_mul(limits::OUTBOX_BYTES))
-            .min(limits::STATE_BYTES_PER_ORGANIZATION_MAX)
+            .saturating_add(webhooks.saturating_mul(limits::OUTBOX_BYTES));
+        Some(bytes.min(limits::STATE_BYTES_PER_ORGANIZATION_MAX))
     }
 
-    /// Returns the audit event quota in bytes per UTC day, derived from the other limits.
-    pub fn event_bytes_per_day(&self) -> u64 {
-        let Some(tokens) = self.tokens_per_month else { return limits::EVENT_BYTES_PER_DAY_MAX };
-        limits::EVENT_BYTES_PER_DAY_BASE
-            .saturating_add(tokens.saturating_mul(limits::EVENT_BYTES_PER_DAY_PER_TOKEN))
-            .min(limits::EVENT_BYTES_PER_DAY_MAX)
+    /// Returns the audit event quota in bytes per UTC day, derived from the other limits. `None` if
+    /// the plan does not limit tokens.
+    pub fn event_bytes_per_day(&self) -> Option<u64> {
+        let bytes = self.tokens_per_month?.saturating_mul(limits::EVENT_BYTES_PER_DAY_PER_TOKEN);
+        Some(
+            bytes
+                .saturating_add(limits::EVENT_BYTES_PER_DAY_BASE)
+                .min(limits::EVENT_BYTES_PER_DAY_MAX),
+        )
     }
 }
 

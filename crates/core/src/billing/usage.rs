@@ -95,8 +95,9 @@ impl State {
         ];
 
         let total = of_tenants.chain(of_org).fold(0, u64::saturating_add);
-        let allowance = self.plan_of(org).map_or(0, |plan| plan.limits.state_bytes());
-        total.saturating_sub(self.agents.revoked.of_org.get(&org).min(allowance))
+        let allowance = self.plan_of(org).and_then(|plan| plan.limits.state_bytes());
+        total
+            .saturating_sub(self.agents.revoked.of_org.get(&org).min(allowance.unwrap_or(u64::MAX)))
     }
 }
 

@@ -4,7 +4,11 @@
 //! Revocations skip these checks.
 
 use super::{CapacityExceeded, CapacityKind, ShareOwner, Writer, memory::Within, shares::Share};
-use crate::{Millis, Rejection, State, billing::Allowance, id::OrgId};
+use crate::{
+    Millis, Rejection, State,
+    billing::{Allowance, PlanLimits},
+    id::OrgId,
+};
 
 /// Whose shares a write counts against.
 #[derive(Clone, Copy)]
@@ -92,14 +96,14 @@ impl Write {
                 self.divide(cluster, used, |writer| events_of(writer).disk_bytes)
             }
             CapacityKind::StateQuota => {
-                let Some(quota) = plan.map(|plan| plan.state_bytes()) else { return Vec::new() };
+                let Some(quota) = plan.and_then(PlanLimits::state_bytes) else { return Vec::new() };
                 // Calls and denials do not count toward the storage quota, so they are still
                 // accepted when other records have filled it.
                 let used = if self.grows { state.state_bytes(self.org) } else { 0 };
                 self.divide_quota(used, quota, |writer| state.writer_memory(writer))
             }
             CapacityKind::EventQuota => {
-                let Some(quota) = plan.map(|plan| plan.event_bytes_per_day()) else {
+                let Some(quota) = plan.and_then(PlanLimits::event_bytes_per_day) else {
                     return Vec::new();
                 };
                 let used = state.usage.events_of_org(self.org, at).bytes;

@@ -227,8 +227,8 @@ fn an_agent_gets_only_a_share_of_what_its_plan_has_left() {
     world.events(OPERATOR, SetPlans(vec![plan.clone()]).into());
 
     let mut stored = world.clone();
-    stored.state.replies.bytes.add(org(1), plan.limits.state_bytes() - MIB);
-    let bytes = plan.limits.event_bytes_per_day() - MIB;
+    stored.state.replies.bytes.add(org(1), plan.limits.state_bytes().expect("a quota") - MIB);
+    let bytes = plan.limits.event_bytes_per_day().expect("a quota") - MIB;
     world.state.usage.events.insert(org(1), EventDay { day: T0 / DAY_MS, bytes, disk_bytes: 0 });
 
     for (mut world, kind) in [(stored, StateQuota), (world, EventQuota)] {

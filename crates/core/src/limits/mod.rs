@@ -245,13 +245,13 @@ pub const STATE_BYTES_BASE: u64 = 16 * 1024 * 1024;
 pub const STATE_BYTES_PER_AGENT: u64 = 8 * 1024;
 /// Additional storage per monthly token allowed by the plan.
 pub const STATE_BYTES_PER_TOKEN: u64 = 512;
-/// Maximum storage quota on any plan.
+/// Maximum storage quota on any plan that has one.
 pub const STATE_BYTES_PER_ORGANIZATION_MAX: u64 = 4 * 1024 * 1024 * 1024;
 /// Base daily event quota on every plan.
 pub const EVENT_BYTES_PER_DAY_BASE: u64 = 16 * 1024 * 1024;
 /// Additional daily event quota per monthly token allowed by the plan.
 pub const EVENT_BYTES_PER_DAY_PER_TOKEN: u64 = 2 * 1024;
-/// Maximum daily event quota on any plan.
+/// Maximum daily event quota on any plan that has one.
 pub const EVENT_BYTES_PER_DAY_MAX: u64 = 64 * 1024 * 1024 * 1024;
 /// Divisor that gives the test environment's share of the storage and event quotas, so that tests
 /// never block the live environment.

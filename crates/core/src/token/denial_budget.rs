@@ -21,7 +21,7 @@ pub(super) fn charge(state: &mut State, denial: &Denial, series: &DenialSeries) 
     }
 
     let max = limits::DENIAL_BUDGET_BASE_MAX_BYTES;
-    let quota = state.plan_of(denial.tenant.org).map(|plan| plan.limits.event_bytes_per_day());
+    let quota = state.plan_of(denial.tenant.org).and_then(|plan| plan.limits.event_bytes_per_day());
     let budget = quota.unwrap_or(max).min(max) / 64;
     let bytes = series.data.len() as u64 + limits::EVENT_ENVELOPE_BYTES;
     let cost_ms = bytes.saturating_mul(DAY_MS) / (budget / 2);

@@ -257,6 +257,7 @@ fn a_refresh_result_outlasts_quotas_key_rotation_and_the_callers_credentials() {
     let mut world = connected();
     assert!(wins_claim(&mut world, 1));
 
+    world.events(OPERATOR, crate::billing::SetPlans(vec![new_plan("big", 2, Some(9))]).into());
     world.state.usage.count_event(org(1), None, T0, limits::EVENT_BYTES_PER_DAY_MAX, 0);
     let spent = release(&world, world.release_request(CONNECTED));
     assert!(matches!(spent, Some(Rejection::EventsSpent(_))), "{spent:?}");

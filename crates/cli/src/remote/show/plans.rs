@@ -25,8 +25,8 @@ fn quotas(Billing { usage, limits, .. }: &Billing) -> [Quota; 6] {
         ("agents", "", Some(usage.agents), limits.agents),
         ("tokens this month", "", Some(usage.tokens_this_month), limits.tokens_per_month),
         ("webhooks", "", Some(usage.webhooks), limits.webhooks),
-        ("events today", "bytes", Some(usage.event_bytes_today), Some(limits.event_bytes_per_day)),
-        ("state", "bytes", Some(usage.state_bytes), Some(limits.state_bytes)),
+        ("events today", "bytes", Some(usage.event_bytes_today), limits.event_bytes_per_day),
+        ("state", "bytes", Some(usage.state_bytes), limits.state_bytes),
         ("requests per second", "", None, Some(limits.requests_per_second)),
     ]
     .map(|(label, unit, used, limit)| Quota { label, unit, used, limit })

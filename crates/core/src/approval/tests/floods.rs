@@ -76,7 +76,7 @@ fn denials_at_any_rate_are_all_counted_and_use_a_small_share_of_the_quota() {
 #[test]
 fn a_week_of_expiring_approvals_stays_within_the_share_of_their_agent() {
     let (mut world, mut ids) = (small_world(), 1..);
-    let quota = world.state.plan_of(org(1)).expect("a plan").limits.state_bytes();
+    let quota = world.state.plan_of(org(1)).expect("a plan").limits.state_bytes().expect("a quota");
     for _ in 0..7 {
         for n in ids.by_ref().take(60) {
             world.events(ALICE, large(&world, n).into());

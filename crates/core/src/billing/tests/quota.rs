@@ -65,7 +65,7 @@ fn security_actions() -> Vec<Action> {
 fn full_state_quota_rejects_only_commands_that_add_records() {
     let mut world = on_tiny();
     world.events(ALICE, Action::CreateWebhook(new_webhook(1)));
-    let limit = limits_of(&world).state_bytes();
+    let limit = limits_of(&world).state_bytes().expect("a quota");
     let mut policies = 0;
     for n in 1..1_000 {
         // Reset today's event bytes so that only the storage quota applies.
@@ -168,7 +168,8 @@ fn revoked_agent_frees_its_bytes_immediately_and_is_removed_later() {
 #[test]
 fn revoked_agents_count_beyond_an_allowance_as_large_as_the_quota() {
     let mut world = on_tiny();
-    let (before, quota) = (world.state.state_bytes(org(1)), limits_of(&world).state_bytes());
+    let (before, quota) =
+        (world.state.state_bytes(org(1)), limits_of(&world).state_bytes().expect("a quota"));
     let large = Agent {
         id: agent(9),
         description: Some("x".repeat(quota as usize + 5_000)),
@@ -191,7 +192,7 @@ fn with_event_bytes(bytes: u64) -> World {
 
 #[test]
 fn full_event_quota_rejects_audited_commands_but_not_revocations() {
-    let limit = limits_of(&on_tiny()).event_bytes_per_day();
+    let limit = limits_of(&on_tiny()).event_bytes_per_day().expect("a quota");
     let world = with_event_bytes(limit);
     let retry_after_s = (DAY_MS - T0 % DAY_MS) / 1000;
     let rejection = |usage| {
@@ -232,7 +233,10 @@ fn full_event_quota_rejects_audited_commands_but_not_revocations() {
 #[test]
 fn test_keys_can_use_only_half_of_each_quota() {
     let limits = limits_of(&on_tiny());
-    let (state, day) = (limits.state_bytes() / 2, limits.event_bytes_per_day() / 2);
+    let (state, day) = (
+        limits.state_bytes().expect("a quota") / 2,
+        limits.event_bytes_per_day().expect("a quota") / 2,
+    );
     let world = with_event_bytes(day);
     let retry_after_s = (DAY_MS - T0 % DAY_MS) / 1000;
     let rejection = Rejection::EventsSpent(EventsSpent {
@@ -264,7 +268,7 @@ fn test_keys_can_use_only_half_of_each_quota() {
 
 #[test]
 fn stored_replies_count_but_never_block_a_rotation() {
-    let limit = limits_of(&on_tiny()).state_bytes();
+    let limit = limits_of(&on_tiny()).state_bytes().expect("a quota");
     let once = |action| {
         let claim = IdempotencyClaim { record: hash(1), request: hash(2), sealed: vec![] };
         Command { idempotency: Some(claim), ..command(ALICE, action) }
@@ -287,7 +291,7 @@ fn stored_replies_count_but_never_block_a_rotation() {
 
 #[test]
 fn signed_request_rejected_by_a_quota_consumes_its_nonce() {
-    let limit = limits_of(&on_tiny()).event_bytes_per_day();
+    let limit = limits_of(&on_tiny()).event_bytes_per_day().expect("a quota");
     let mut world = with_event_bytes(limit);
     let issue = issue(&world, 20).with(|it| it.signed = Some(signed(1, S0)));
     let issue = Action::IssueToken(issue);
@@ -310,10 +314,15 @@ fn quotas_are_derived_from_plan_limits() {
         (plan(Some(25), Some(10_000), Some(2)), 22_495_232, 37_257_216),
         (plan(Some(500), Some(1_000_000), Some(20)), 536_805_376, 2_064_777_216),
         (plan(Some(100_000), Some(100_000_000), Some(500)), 4 << 30, 64 << 30),
-        (plan(None, None, None), 4 << 30, 64 << 30),
     ] {
-        assert_eq!((limits.state_bytes(), limits.event_bytes_per_day()), (state, events));
+        assert_eq!(
+            (limits.state_bytes(), limits.event_bytes_per_day()),
+            (Some(state), Some(events))
+        );
     }
+
+    let unlimited = plan(None, None, None);
+    assert_eq!((unlimited.state_bytes(), unlimited.event_bytes_per_day()), (None, None));
 }
 
 #[test]

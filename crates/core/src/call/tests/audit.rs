@@ -190,7 +190,8 @@ fn one_agent_or_person_cannot_spend_the_whole_event_quota() {
         let Some(Rejection::CapacityExceeded(spent)) = rejection else { panic!("{rejection:?}") };
         assert_eq!((spent.kind, spent.owner), (capacity::CapacityKind::EventQuota, owner));
         let state = &node.world.state;
-        let quota = state.plan_of(org(1)).expect("a plan").limits.event_bytes_per_day();
+        let quota =
+            state.plan_of(org(1)).expect("a plan").limits.event_bytes_per_day().expect("a quota");
         let used = state.usage_of(org(1), T0).event_bytes_today;
         assert!((quota / 10..quota / 2).contains(&used), "{owner:?}: {used} of {quota} bytes");
         assert_eq!(node.call(other, 5), ALLOWED);

@@ -194,7 +194,7 @@ fn storage_quota(recorder: &mut Recorder, plain: &Rc<Trial>) {
 
     let mut plan = new_plan("big", 2, Some(0));
     let base = PlanLimits { agents: Some(8), ..plan.limits };
-    let tokens = (quota - base.state_bytes()) / limits::STATE_BYTES_PER_TOKEN;
+    let tokens = (quota - base.state_bytes().expect("a quota")) / limits::STATE_BYTES_PER_TOKEN;
     plan.limits = PlanLimits { tokens_per_month: Some(tokens), ..base };
     let set_quota = command(OPERATOR, SetPlans(vec![plan]).into());
     let write = command(BOB, new_agent(9).into());
