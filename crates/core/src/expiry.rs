@@ -9,7 +9,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Decide, Decided, Decision, Event, Fact, Millis, State,
+    Decide, Decided, Decision, Event, Fact, Millis, Seconds, State,
     agent::AgentEvent,
     api_key::ApiKeyEvent,
     approval::{Approval, ApprovalEvent, ApprovalStatus},
@@ -44,6 +44,12 @@ impl Decide for Tick {
         events.extend(state.removable_keys(at).take(room));
         Ok(Decision::of(events, ()))
     }
+}
+
+/// Returns the seconds from `at` until a tick has removed a record that is due at `due_at`.
+pub(crate) fn wait_s(at: Millis, due_at: Millis) -> Seconds {
+    // The leader looks for due records about once a second.
+    due_at.saturating_sub(at).div_ceil(1000) + 1
 }
 
 fn system(fact: impl Into<Fact>) -> Event {

@@ -93,9 +93,13 @@ impl From<UpstreamRejection> for Rejection {
 /// A system limit was reached.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LimitReached {
-    /// What is limited, for example `live tokens in this environment`.
+    /// What is limited, for example `webhooks in this organization`.
     pub what: String,
     pub limit: u64,
+    /// What the caller can do about it, as a sentence.
+    pub remedy: String,
+    /// Seconds until there is room again, or `None` if waiting does not help.
+    pub retry_after_s: Option<Seconds>,
 }
 
 /// The daily audit event quota is exhausted.
@@ -206,9 +210,6 @@ stored_enum! {
         65 => UpstreamRejected(UpstreamRejection),
         /// The organization has reached its daily audit event quota.
         200 => EventsSpent(EventsSpent),
-        /// A requester has too many open approvals, or they are too large. Carries a description of
-        /// the requester.
-        202 => ApprovalBacklog(String),
         203 => CapacityExceeded(CapacityExceeded),
         /// At least half of the voters are almost out of disk space.
         204 => DisksFull(()),
@@ -221,13 +222,19 @@ impl Rejection {
         Self::Forbidden(why.into())
     }
 
-    /// Builds a rejection for exceeding `limit`. `what` describes the records.
-    pub(super) fn too_many(what: &str, limit: u64) -> Self {
-        Self::TooMany(LimitReached { what: what.to_owned(), limit })
+    /// Builds a rejection for exceeding a `limit` that waiting does not lift. `what` describes the
+    /// records.
+    pub(super) fn too_many(what: &str, limit: u64, remedy: &str) -> Self {
+        let what = what.to_owned();
+        Self::TooMany(LimitReached { what, limit, remedy: remedy.to_owned(), retry_after_s: None })
     }
 
-    /// Checks that there is room for one more record. `what` describes the records.
+    /// Checks that there is room for one more of the records that `what` describes. The caller must
+    /// be able to make room by deleting one.
     pub(super) fn check_room(used: usize, max: usize, what: &str) -> Result<(), Self> {
-        if used < max { Ok(()) } else { Err(Self::too_many(what, max as u64)) }
+        if used < max {
+            return Ok(());
+        }
+        Err(Self::too_many(what, max as u64, "Delete or revoke one that you no longer need."))
     }
 }

@@ -203,7 +203,7 @@ codes! {
     429 POLICY_THROTTLED = "policy_throttled", "A budget is used up",
         "Retry after the delay in `Retry-After`, or raise the limit in the policy.";
     429 LIMIT_REACHED = "limit_reached", "A limit was reached",
-        "Wait for some of your requests to complete, or retry after the delay in `Retry-After`.";
+        "Follow the advice in `detail`. If waiting helps, `Retry-After` says how long.";
     429 RATE_LIMITED = "rate_limited", "Too many requests",
         "Retry after the delay in `Retry-After`. The `RateLimit-*` headers show the limit.";
     429 EVENT_QUOTA_REACHED = "event_quota_reached", "The plan's daily audit event limit was reached",

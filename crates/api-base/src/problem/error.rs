@@ -17,7 +17,7 @@ use authrai_node::actors::CommandError;
 use authrai_sys::log_limit::log_limited;
 
 use super::{Code, Extension, Problem};
-use quotas::{approval_backlog, events_spent, plan_limit_reached, plan_too_small};
+use quotas::{events_spent, plan_limit_reached, plan_too_small};
 
 impl From<CommandError> for Problem {
     fn from(error: CommandError) -> Self {
@@ -135,12 +135,11 @@ impl From<Rejection> for Problem {
             Rejection::TtlTooLong(limit) => {
                 Problem::invalid_field("ttl", format!("must be at most {limit} seconds"))
             }
-            Rejection::TooMany(LimitReached { limit, what }) => Code::LIMIT_REACHED
-                .problem(format!(
-                    "You have reached the limit of {limit} {what}. Remove some, or wait for some \
-                     to expire."
-                ))
-                .retry_after(LIMIT_RETRY_AFTER_S),
+            Rejection::TooMany(LimitReached { limit, what, remedy, retry_after_s }) => {
+                Code::LIMIT_REACHED
+                    .problem(format!("You have reached the limit of {limit} {what}. {remedy}"))
+                    .retry_after(retry_after_s)
+            }
             Rejection::CannotDeleteLast(ResourceKind::OperatorKey(())) => Code::LAST_ONE.problem(
                 "This is the last operator key with the admin role, and without one all access \
                  would be lost. Create another one first.",
@@ -261,9 +260,6 @@ impl From<Rejection> for Problem {
             Rejection::EventsSpent(spent) => events_spent(&spent),
             Rejection::CapacityExceeded(exceeded) => capacity::exceeded(exceeded),
             Rejection::DisksFull(()) => capacity::disks_full(),
-            Rejection::ApprovalBacklog(whose) => {
-                approval_backlog(&whose).retry_after(LIMIT_RETRY_AFTER_S)
-            }
             Rejection::PlanTooSmall(too_small) => plan_too_small(&too_small),
             Rejection::PlanNotSelfService(plan) => Code::PLAN_NOT_SELF_SERVICE.unchanged(
                 &format!("Only an operator can assign the plan {plan}."),
@@ -297,9 +293,6 @@ pub fn organization_suspended() -> Problem {
         "Ask the operator to reactivate it.",
     )
 }
-
-/// The `Retry-After` for a reached limit. Most limits free up within minutes as items expire.
-const LIMIT_RETRY_AFTER_S: u64 = 60;
 
 /// Returns the 404 for a resource that does not exist or that the caller cannot see.
 pub fn not_found(kind: ResourceKind) -> Problem {

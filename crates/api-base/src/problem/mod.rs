@@ -275,10 +275,12 @@ impl Problem {
         Self { extension: extension.into().map(Box::new), ..self }
     }
 
-    /// Sets the seconds to wait before retrying.
+    /// Sets the seconds to wait before retrying. `None` means that waiting does not help.
     #[must_use]
-    pub fn retry_after(self, seconds: u64) -> Self {
-        Self { retry_after_s: Some(u32::try_from(seconds).unwrap_or(u32::MAX)), ..self }
+    pub fn retry_after(self, seconds: impl Into<Option<u64>>) -> Self {
+        let retry_after_s =
+            seconds.into().map(|seconds| u32::try_from(seconds).unwrap_or(u32::MAX));
+        Self { retry_after_s, ..self }
     }
 
     fn body(&self, request_id: &str) -> Vec<u8> {

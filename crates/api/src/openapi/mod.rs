@@ -207,8 +207,9 @@ fn headers() -> Value {
             "schema": {"type": "string", "enum": ["true"]},
         },
         "RetryAfter": {
-            "description": "The number of seconds to wait before retrying.",
-            "required": true, "schema": {"type": "integer", "minimum": 1},
+            "description": "The number of seconds to wait before retrying. Omitted if waiting \
+                does not help.",
+            "schema": {"type": "integer", "minimum": 1},
         },
         "Allow": {
             "description": "The methods that this path accepts.",

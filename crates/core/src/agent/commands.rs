@@ -461,7 +461,8 @@ impl Decide for RotateAgentKey {
 
 fn next_epoch(epoch: u32) -> Result<u32, Rejection> {
     epoch.checked_add(1).ok_or_else(|| {
-        Rejection::too_many("key rotations or token revocations for this agent", u32::MAX.into())
+        let what = "key rotations or token revocations for this agent";
+        Rejection::too_many(what, u32::MAX.into(), "Revoke the agent, and create a new one.")
     })
 }
 

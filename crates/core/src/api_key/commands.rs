@@ -5,8 +5,8 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Decide, Decided, Decision, Hash, Millis, Party, Permissions, Rejection, ResourceKind, State,
-    Version,
+    Decide, Decided, Decision, Hash, LimitReached, Millis, Party, Permissions, Rejection,
+    ResourceKind, State, Version,
     api_key::{ApiKey, ApiKeyEvent, PreviousSecret},
     audited::{marked, set},
     authority::{caller::Caller, secret_holders::outlives},
@@ -450,7 +450,15 @@ impl Decide for TouchApiKeys {
 /// Rejects a new secret while `org` has too many tombstones for retired secrets, because the new
 /// secret will eventually need a tombstone too.
 pub(crate) fn check_retired_secrets(state: &State, org: OrgId) -> Result<(), Rejection> {
-    let used = state.retired_secrets.of_org.get(&org) as usize;
-    let what = "secrets in this organization that were replaced or deleted in the last minute";
-    Rejection::check_room(used, limits::RETIRED_SECRETS_PER_ORGANIZATION_MAX as usize, what)
+    let limit = limits::RETIRED_SECRETS_PER_ORGANIZATION_MAX;
+    if state.retired_secrets.of_org.get(&org) < limit {
+        return Ok(());
+    }
+
+    Err(Rejection::TooMany(LimitReached {
+        what: "secrets that were replaced or deleted in the last minute".into(),
+        limit,
+        remedy: "Rotate less often.".into(),
+        retry_after_s: Some(limits::RETIRED_SECRET_MEMORY_S),
+    }))
 }

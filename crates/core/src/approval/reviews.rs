@@ -98,7 +98,10 @@ pub(super) fn with_review_by(
         return Err(reject_review(&progress, &reasons));
     }
 
-    Rejection::check_room(reviews.len(), limits::REVIEWS_MAX, "reviews of one request")?;
+    if reviews.len() >= limits::REVIEWS_MAX {
+        let max = limits::REVIEWS_MAX as u64;
+        return Err(Rejection::too_many("reviews of one request", max, "Deny the request."));
+    }
     let session = caller.session();
     reviews.push(Review {
         by,

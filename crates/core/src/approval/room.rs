@@ -3,7 +3,9 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use super::{Approval, ApprovalEvent, Requester};
-use crate::{Event, Millis, Rejection, State, collections::Record, limits};
+use crate::{
+    Event, LimitReached, Millis, Rejection, State, collections::Record, expiry::wait_s, limits,
+};
 
 /// Returns the events that evict old approvals so that `new` fits.
 ///
@@ -19,7 +21,8 @@ pub(super) fn make_room(
     if state.approvals.count_of(new.tenant) >= limits::APPROVALS_PER_TENANT_MAX {
         let tenant = Requester::Tenant(new.tenant);
         let oldest = eviction_candidates(state, at, tenant).next();
-        evicted.push(oldest.ok_or_else(|| backlog_full(tenant))?);
+        let max = limits::APPROVALS_PER_TENANT_MAX as u64;
+        evicted.push(oldest.ok_or_else(|| backlog_full(state, at, tenant, max, "open approvals"))?);
     }
     for requester in new.charged_to() {
         evicted.extend(evict_for_share(state, at, requester, new)?);
@@ -60,7 +63,7 @@ fn evict_for_share<'a>(
     };
 
     if state.approvals.open_counts.get(&requester) >= open_max {
-        return Err(backlog_full(requester));
+        return Err(backlog_full(state, at, requester, open_max, "open approvals"));
     }
 
     // A requester may already be over its share, for example after a plan downgrade. In that case,
@@ -70,7 +73,9 @@ fn evict_for_share<'a>(
     let mut candidates = eviction_candidates(state, at, requester);
     let mut evicted = Vec::new();
     while missing > 0 {
-        let old = candidates.next().ok_or_else(|| backlog_full(requester))?;
+        let old = candidates
+            .next()
+            .ok_or_else(|| backlog_full(state, at, requester, share, "bytes of open approvals"))?;
         let (_, freed) = old.quota();
         missing = missing.saturating_sub(freed);
         evicted.push(old);
@@ -78,6 +83,24 @@ fn evict_for_share<'a>(
     Ok(evicted)
 }
 
-fn backlog_full(requester: Requester) -> Rejection {
-    Rejection::ApprovalBacklog(requester.phrase().into())
+fn backlog_full(
+    state: &State,
+    at: Millis,
+    requester: Requester,
+    limit: u64,
+    what: &str,
+) -> Rejection {
+    // Any approval's expiry makes room, so a sample gives a time by which a retry works.
+    let sample =
+        state.approvals.open_of(requester).take(limits::OPEN_APPROVALS_PER_DELEGATE_MAX as usize);
+    let expires_at = sample.map(|approval| approval.expires_at).min();
+
+    Rejection::TooMany(LimitReached {
+        what: format!("{what} {}", requester.phrase()),
+        limit,
+        remedy: "Have a reviewer decide some, or wait until they expire. To cancel all of an \
+                 agent's approvals, revoke its tokens."
+            .into(),
+        retry_after_s: expires_at.map(|expires_at| wait_s(at, expires_at)),
+    })
 }

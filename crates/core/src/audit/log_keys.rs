@@ -33,7 +33,14 @@ impl Decide for RegisterLogKey {
 
         let keys = self.keys_after(state, at)?;
         let signing = state.log_keys.keys.iter().filter(|key| key.signs_at(at)).count();
-        Rejection::check_room(signing, limits::LOG_KEYS_MAX, "active log keys")?;
+        if signing >= limits::LOG_KEYS_MAX {
+            let remedy = "Rotate again once a replaced key has ended, 90 days after its rotation.";
+            return Err(Rejection::too_many(
+                "active log keys",
+                limits::LOG_KEYS_MAX as u64,
+                remedy,
+            ));
+        }
         Ok(Decision::storing(Tenant::SYSTEM, keys, AuditEvent::LogKeyRegistered))
     }
 }

@@ -162,7 +162,8 @@ fn concurrent_nodes_register_one_log_key_with_a_stable_name() {
         world.events(OPERATOR, RegisterLogKey { cluster: [n; 16], ..new_log_key(n) }.into());
     }
     assert_eq!(world.state.log_keys.name, format!("authrai/{}", "09".repeat(16)));
-    let full = Rejection::too_many("active log keys", most.into());
+    let remedy = "Rotate again once a replaced key has ended, 90 days after its rotation.";
+    let full = Rejection::too_many("active log keys", most.into(), remedy);
     world.rejects("every key still signs", OPERATOR, new_log_key(most + 1).into(), full);
     let mut world = world.at(T0 + limits::LOG_KEY_OVERLAP_S * 1_000);
     world.events(OPERATOR, new_log_key(most + 1).into());

@@ -20,10 +20,9 @@ use std::{
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Millis, Rejection,
+    Millis,
     codec::stored_enum,
     id::{ApiKeyId, ParseIdError, PersonId},
-    limits,
 };
 
 stored_enum! {
@@ -105,26 +104,6 @@ pub struct SecretHolders {
 }
 
 impl SecretHolders {
-    /// Returns the set if it is small enough to store, and an error otherwise. Truncating the set
-    /// would be unsafe: an attacker could add holders until their own entry was dropped.
-    pub(crate) fn bounded(self) -> Result<Self, Rejection> {
-        self.check_at_most(limits::SECRET_HOLDERS_MAX)
-    }
-
-    /// Like [`Self::bounded`], but with a lower limit that leaves room for the callers who inherit
-    /// these holders.
-    pub(crate) fn bounded_for_sharing(self) -> Result<Self, Rejection> {
-        self.check_at_most(limits::SHARED_SECRET_HOLDERS_MAX)
-    }
-
-    fn check_at_most(self, max: usize) -> Result<Self, Rejection> {
-        if self.count() <= max {
-            return Ok(self);
-        }
-        let what = "keys and people linked to one credential or request";
-        Err(Rejection::too_many(what, max as u64))
-    }
-
     /// Returns this set with `party`.
     pub fn with(mut self, party: Party) -> Self {
         self.direct.insert(party);

@@ -54,7 +54,7 @@ impl Decide for SetPlans {
             }
         }
         if !(1..=limits::PLANS_MAX).contains(&plans.len()) {
-            return Err(Rejection::too_many("plans", limits::PLANS_MAX as u64));
+            return Err(Rejection::too_many("plans", limits::PLANS_MAX as u64, "Offer fewer."));
         }
 
         let plans: OrdMap<String, Arc<Plan>> = plans.into_iter().collect();

@@ -245,7 +245,12 @@ fn invalid_plans_are_rejected() {
     let most = crate::limits::PLANS_MAX as u64;
     let by_a_tenant = "an API key cannot do this".to_owned();
     world.assert_rejected(vec![
-        ("too many", OPERATOR, SetPlans(many).into(), Rejection::too_many("plans", most)),
+        (
+            "too many",
+            OPERATOR,
+            SetPlans(many).into(),
+            Rejection::too_many("plans", most, "Offer fewer."),
+        ),
         ("by a tenant", ALICE, SetPlans(new_plans()).into(), Rejection::Forbidden(by_a_tenant)),
     ]);
 }

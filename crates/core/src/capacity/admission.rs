@@ -5,7 +5,7 @@
 
 use super::{CapacityExceeded, CapacityKind, ShareOwner, Writer, memory::Within, shares::Share};
 use crate::{
-    Millis, Rejection, State,
+    Millis, Rejection, Seconds, State,
     billing::{Allowance, PlanLimits},
     id::OrgId,
 };
@@ -58,7 +58,8 @@ impl Write {
         let full_cluster = shares
             .iter()
             .find(|share| share.owner == ShareOwner::Cluster && share.used >= share.limit / 10 * 9);
-        Err(rejection(kind, *full_cluster.unwrap_or(exceeded)))
+        let share = *full_cluster.unwrap_or(exceeded);
+        Err(rejection(kind, share, self.retry_after_s(kind, share.owner, state, at)))
     }
 
     /// Returns the shares of `kind` that the write counts against, widest first.
@@ -131,9 +132,15 @@ const fn of_cluster(used: u64, limit: u64) -> Share {
     Share { owner: ShareOwner::Cluster, used, limit }
 }
 
-const fn rejection(kind: CapacityKind, share: Share) -> Rejection {
+const fn rejection(kind: CapacityKind, share: Share, retry_after_s: Option<Seconds>) -> Rejection {
     let Share { owner, used: used_bytes, limit: limit_bytes } = share;
-    Rejection::CapacityExceeded(CapacityExceeded { kind, owner, used_bytes, limit_bytes })
+    Rejection::CapacityExceeded(CapacityExceeded {
+        kind,
+        owner,
+        used_bytes,
+        limit_bytes,
+        retry_after_s,
+    })
 }
 
 /// Checks the memory limit for an urgent command that adds a record and can be run repeatedly.
@@ -146,7 +153,7 @@ pub(crate) fn check_urgent(state: &State, org: OrgId) -> Result<(), Rejection> {
         used: state.object_memory(Within::Organization(org)),
         limit: state.capacity.memory_bytes(),
     };
-    if share.is_exceeded() { Err(rejection(CapacityKind::Objects, share)) } else { Ok(()) }
+    if share.is_exceeded() { Err(rejection(CapacityKind::Objects, share, None)) } else { Ok(()) }
 }
 
 impl State {

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::codec::stored_tags;
+use crate::{Seconds, codec::stored_tags};
 
 stored_tags! {
     /// A limited resource that writes consume.
@@ -39,4 +39,6 @@ pub struct CapacityExceeded {
     pub owner: ShareOwner,
     pub used_bytes: u64,
     pub limit_bytes: u64,
+    /// Seconds until there is room again, or `None` if waiting does not help.
+    pub retry_after_s: Option<Seconds>,
 }

@@ -90,13 +90,15 @@ impl State {
     /// Returns the memory used by `writer`'s requests. Excludes approvals, which have a separate,
     /// smaller limit.
     pub(super) fn writer_memory(&self, writer: Writer) -> u64 {
-        let small_records =
-            self.denials.of_writer.get(writer) + self.attempts.of_writer.get(writer);
-
-        small_records * limits::SMALL_RECORD_MEMORY_BYTES
+        self.small_records_of(writer) * limits::SMALL_RECORD_MEMORY_BYTES
             + self.tokens.memory.of_writer.get(writer)
             + self.denials.writer_series_memory.get(writer)
             + self.replies.writer_memory.get(writer)
+    }
+
+    /// Counts `writer`'s recent calls and denials.
+    pub(super) fn small_records_of(&self, writer: Writer) -> u64 {
+        self.denials.of_writer.get(writer) + self.attempts.of_writer.get(writer)
     }
 
     pub(super) fn nonce_memory(&self, within: Within) -> u64 {

@@ -11,6 +11,7 @@ mod events;
 mod exceeded;
 mod memory;
 mod records;
+mod retry;
 mod shares;
 pub(crate) mod sizes;
 pub(crate) mod stored;

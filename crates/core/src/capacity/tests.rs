@@ -141,6 +141,40 @@ fn revoked_tokens_count_until_they_are_removed_even_after_a_restart() {
 }
 
 #[test]
+fn a_retry_works_after_the_announced_time_and_not_much_earlier() {
+    let requests: [fn(&World, u128) -> Command; 3] = [
+        |world, n| issue(world, n, 1),
+        |world, n| {
+            let token = new_token(n, 1, world.state.clock / 1000, 3_600);
+            command(ALICE, with_long_intent(token).into())
+        },
+        |_, n| command(ALICE, record_rejection(n, 1).into()),
+    ];
+    for request in requests {
+        let mut world = world_with(memory_capacity(1));
+        world.tick_until(T0 + 400_000);
+        // A neighbor's tokens expire first, which does not shorten the wait.
+        for n in 100..140 {
+            let token = new_token(n, 3, world.state.clock / 1000, 1);
+            world.events(BOB, token.into());
+        }
+        flood(&mut world, request);
+        world.tick_until(world.state.clock + 1_000);
+
+        let rejection = world.rejection(&request(&world, 10));
+        let Some(Rejection::CapacityExceeded(exceeded)) = rejection else {
+            panic!("{rejection:?}")
+        };
+        let wait_ms = exceeded.retry_after_s.expect("a time") * 1000;
+        let rejected_at = world.state.clock;
+        world.tick_until(rejected_at + wait_ms / 3);
+        assert!(world.rejection(&request(&world, 10)).is_some());
+        world.tick_until(rejected_at + wait_ms);
+        assert_issued(&world, &request(&world, 10));
+    }
+}
+
+#[test]
 fn a_person_and_an_agent_cannot_exhaust_each_others_share() {
     let mut world = world_with(memory_capacity(1));
     let exceeded =

@@ -27,6 +27,22 @@ impl Writer {
         person.map_or(Self::Agent(agent), |person| Self::OnBehalf((agent, person)))
     }
 
+    pub(super) const fn agent(self) -> Option<AgentId> {
+        match self {
+            Self::Agent(agent) | Self::OnBehalf((agent, _)) => Some(agent),
+            Self::Person(_) | Self::SignIns(_) => None,
+        }
+    }
+
+    pub(super) const fn person(self) -> Option<PersonId> {
+        match self {
+            Self::Person(person) | Self::OnBehalf((_, person)) | Self::SignIns(person) => {
+                Some(person)
+            }
+            Self::Agent(_) => None,
+        }
+    }
+
     /// Returns this writer and, for a pair, its agent and its person.
     pub(crate) fn with_members(self) -> impl Iterator<Item = Self> {
         let members = match self {

@@ -27,7 +27,9 @@ impl Decide for ReserveKeyVersion {
 
     fn decide(&self, state: &State, _at: Millis, _caller: Caller<'_>) -> Decided<KeyVersions> {
         let next = self.above.max(state.key_versions.reserved).checked_add(1);
-        let reserved = next.ok_or_else(|| Rejection::too_many("key versions", u32::MAX.into()))?;
+        let reserved = next.ok_or_else(|| {
+            Rejection::too_many("key versions", u32::MAX.into(), "Keep the current key.")
+        })?;
         let versions = KeyVersions { reserved, ..state.key_versions };
         Ok(Decision::one(Tenant::SYSTEM, KeyFileEvent::Reserved(versions), versions))
     }

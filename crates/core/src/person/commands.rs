@@ -35,7 +35,11 @@ fn find<'a>(
 
 pub(super) fn check_room(state: &State, org: OrgId) -> Result<(), Rejection> {
     let max = limits::PEOPLE_PER_ORGANIZATION_MAX;
-    Rejection::check_room(state.people.count_all(org), max, "people in this organization")
+    if state.people.count_all(org) >= max {
+        let remedy = "Erase people who have left, and then unblock them.";
+        return Err(Rejection::too_many("people in this organization", max as u64, remedy));
+    }
+    Ok(())
 }
 
 /// Checks that the caller holds every permission that `roles` grant. Administrators are exempt,

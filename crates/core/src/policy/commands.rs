@@ -100,7 +100,8 @@ impl CreatePolicy {
 pub(super) fn check_count(count: usize) -> Result<(), Rejection> {
     let max = limits::POLICIES_PER_TENANT_MAX;
     if count > max {
-        return Err(Rejection::too_many("policies in this environment", max as u64));
+        let remedy = "Delete one, or move its rules into another policy.";
+        return Err(Rejection::too_many("policies in this environment", max as u64, remedy));
     }
     Ok(())
 }

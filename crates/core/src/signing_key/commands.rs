@@ -40,7 +40,12 @@ impl Decide for RegisterSigningKey {
             return Err(Rejection::IdTaken(KIND));
         }
         if keys.len() >= limits::SIGNING_KEYS_MAX || keys.next_number == u32::MAX {
-            return Err(Rejection::too_many("signing keys", limits::SIGNING_KEYS_MAX as u64));
+            let remedy = "Retire keys instead of revoking them, because revoked keys are kept.";
+            return Err(Rejection::too_many(
+                "signing keys",
+                limits::SIGNING_KEYS_MAX as u64,
+                remedy,
+            ));
         }
 
         let key = SigningKey {

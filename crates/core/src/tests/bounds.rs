@@ -71,13 +71,13 @@ fn oldest_closed_approval_is_evicted_at_the_limit_but_never_an_open_one() {
     let pending = (ALICE_TENANT, ApprovalStatus::Pending);
     let others = (0..most as u128 - 5).map(|n| apr(1_000 + n));
     world.state.approvals.table.fill_list(pending, others);
-    let full = Rejection::ApprovalBacklog("in this environment".into());
 
     for (n, expected) in [(50, vec![1, 3, 4, 5, 6]), (51, vec![3, 4, 5, 6]), (52, vec![4, 5, 6])] {
         assert_eq!(request_approval(&mut world, n), Ok(vec!["-", "approval.requested"]));
         assert_eq!(remaining(&world), expected);
     }
-    assert_eq!(request_approval(&mut world, 53), Err(full), "all approvals are open");
+    let full = request_approval(&mut world, 53);
+    assert!(matches!(full, Err(Rejection::TooMany(_))), "all approvals are open: {full:?}");
     assert_eq!(remaining(&world), [4, 5, 6]);
     // A denied approval is closed.
     world.events(APPROVER, DenyApproval { id: apr(50), reason: None }.into());

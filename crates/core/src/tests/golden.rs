@@ -387,7 +387,7 @@ fn rejection_encodings_are_stable() {
         (Rejection::SigningKeyInactive(()), "0106"),
         (Rejection::IssuedAtSkewed(1), "010701"),
         (Rejection::TtlTooLong(2), "010802"),
-        (Rejection::too_many("a", 3), "0109016103"),
+        (Rejection::too_many("a", 3, "b"), "0109016103016200"),
         (Rejection::CannotDeleteLast(ResourceKind::OperatorKey(())), "010a03"),
         (Rejection::Invalid(("a".into(), "b".into())), "010b01610162"),
         (Rejection::AgentKeyReplaced(()), "010c"),

@@ -82,6 +82,11 @@ impl Tokens {
         self.records.iter().map(|(_, record)| record)
     }
 
+    /// Iterates over all records' ids, the earliest to expire first.
+    pub(crate) fn in_expiry_order(&self) -> impl Iterator<Item = TokenId> {
+        self.by_expiry.iter().map(|((_, id), ())| *id)
+    }
+
     /// Returns expired tokens that are still listed, earliest first.
     pub(crate) fn expired(&self, at: Millis) -> impl Iterator<Item = TokenId> {
         let until = (to_seconds(at), LAST_ID).max(self.expired_through);

@@ -144,6 +144,11 @@ impl TokenLists {
         self.of_agent(agent).map(|ids| ids.len() as u64).sum()
     }
 
+    /// Returns the oldest live token of `agent` for each signing key.
+    pub(crate) fn oldest_of(&self, agent: AgentId) -> impl Iterator<Item = TokenId> {
+        self.of_agent(agent).filter_map(|ids| ids.iter().next())
+    }
+
     /// Whether the token is listed.
     pub fn contains(&self, token: &LiveToken) -> bool {
         self.keys

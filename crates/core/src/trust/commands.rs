@@ -200,7 +200,11 @@ impl Decide for UpdateTrustedIssuer {
 
         new.updated_at = at;
         new.epoch = old.epoch.checked_add(1).ok_or_else(|| {
-            Rejection::too_many("updates to this trusted issuer", u32::MAX.into())
+            Rejection::too_many(
+                "updates to this trusted issuer",
+                u32::MAX.into(),
+                "Create it anew.",
+            )
         })?;
         Ok(Decision::storing(new.tenant, new, |new| {
             TrustEvent::Updated(new, Arc::clone(old), changed)
@@ -266,10 +270,9 @@ impl Decide for AddIdentity {
             max,
             "identities for this agent",
         )?;
-        let max = limits::IDENTITIES_PER_ISSUER_MAX;
-        if state.identities.at_issuer.get(&self.issuer) >= max {
-            return Err(Rejection::too_many("identities at this trusted issuer", max));
-        }
+        let used = state.identities.at_issuer.get(&self.issuer) as usize;
+        let max = limits::IDENTITIES_PER_ISSUER_MAX as usize;
+        Rejection::check_room(used, max, "identities at this trusted issuer")?;
 
         Ok(Decision::storing(tenant, identity, TrustEvent::IdentityAdded))
     }

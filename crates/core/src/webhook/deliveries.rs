@@ -250,7 +250,12 @@ impl Decide for RetryDelivery {
         }
         let max = limits::WEBHOOK_OPEN_RETRIES_MAX;
         if !outbox.open.contains_key(&old.seq) && outbox.open.len() >= max {
-            return Err(Rejection::too_many("pending retries for this webhook", max as u64));
+            let remedy = "Repair the endpoint, so that they succeed.";
+            return Err(Rejection::too_many(
+                "pending retries for this webhook",
+                max as u64,
+                remedy,
+            ));
         }
 
         let delivery = Delivery {

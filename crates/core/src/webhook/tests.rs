@@ -69,7 +69,11 @@ fn endpoint_limit_spans_both_environments() {
         let actor = if n % 2 == 0 { ALICE } else { ALICE_TEST };
         world.events(actor, Action::CreateWebhook(new_webhook(n)));
     }
-    let rejection = Rejection::too_many("webhooks in this organization", most.into());
+    let rejection = Rejection::too_many(
+        "webhooks in this organization",
+        most.into(),
+        "Delete or revoke one that you no longer need.",
+    );
     let one_more = || Action::CreateWebhook(new_webhook(most));
     for actor in [ALICE, ALICE_TEST] {
         world.rejects("one more", actor, one_more(), rejection.clone());

@@ -248,7 +248,7 @@ async fn operators_manage_tenants_keys_and_the_cluster() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_reached_limit_is_a_429_with_retry_after() {
+async fn a_limit_that_waiting_does_not_lift_has_a_remedy_and_no_retry_after() {
     let node = TestNode::start().await;
     let mut made = 1;
     let response = loop {
@@ -259,8 +259,12 @@ async fn a_reached_limit_is_a_429_with_retry_after() {
         made += 1;
     };
     assert_eq!(made, authrai_core::limits::OPERATOR_KEYS_MAX);
-    response.expect_problem(429, "limit_reached");
-    assert!(response.header("retry-after").is_some());
+    let problem = response.expect_problem(429, "limit_reached");
+    assert!(
+        problem["detail"].as_str().is_some_and(|detail| detail.contains("Delete")),
+        "{problem}"
+    );
+    assert_eq!(response.header("retry-after"), None);
     node.stop().await;
 }
 

@@ -1,41 +1,32 @@
 //! Errors for when the cluster is full, or a caller has used up its share of the capacity.
 
-use authrai_core::{
-    billing::rest_of_day_s,
-    capacity::{CapacityExceeded, CapacityKind, ShareOwner},
-};
+use authrai_core::capacity::{CapacityExceeded, CapacityKind, ShareOwner};
 use authrai_node::host::CAPACITY_REJECTIONS_METRIC;
-use authrai_sys::clock;
 
 use crate::problem::{Code, Problem};
 
-const RETRY_AFTER_S: u64 = 60;
-
 pub(super) fn exceeded(exceeded: CapacityExceeded) -> Problem {
-    let CapacityExceeded { kind, owner, used_bytes, limit_bytes } = exceeded;
+    let CapacityExceeded { kind, owner, used_bytes, limit_bytes, retry_after_s } = exceeded;
     count(owner);
 
-    let (what, enlarge) = match kind {
-        CapacityKind::Memory | CapacityKind::Objects | CapacityKind::Nonces => {
-            ("the cluster's memory", "ask the operator to add memory")
-        }
-        CapacityKind::DiskPerDay => {
-            ("the cluster's daily disk space for audit events", "ask the operator for larger disks")
-        }
-        CapacityKind::StateQuota => ("the organization's storage quota", "use more agents"),
-        CapacityKind::EventQuota => ("the organization's daily audit quota", "use more agents"),
-    };
-    let (wait, retry_after_s) = match kind {
-        CapacityKind::Memory
-        | CapacityKind::Objects
-        | CapacityKind::Nonces
-        | CapacityKind::StateQuota => (
-            "Tokens count until they expire, even if revoked. Reuse them, request shorter lifetimes",
-            RETRY_AFTER_S,
+    let tokens =
+        "Tokens count until they expire, even if revoked. Reuse them, request shorter lifetimes";
+    let objects = "Delete what you no longer need (revoked agents count for 40 days)";
+    let nonces = "Reuse tokens, give client assertions a shorter lifetime";
+    let tomorrow = "Wait until the next day (UTC)";
+    let add_memory = "ask the operator to add memory";
+    let upgrade = "upgrade the plan";
+    let (what, reduce, enlarge) = match kind {
+        CapacityKind::Memory => ("the cluster's memory", tokens, add_memory),
+        CapacityKind::Objects => ("the cluster's memory for objects", objects, add_memory),
+        CapacityKind::Nonces => ("the cluster's memory for signed requests", nonces, add_memory),
+        CapacityKind::DiskPerDay => (
+            "the cluster's daily disk space for audit events",
+            tomorrow,
+            "ask the operator to make the disks less than half full",
         ),
-        CapacityKind::DiskPerDay | CapacityKind::EventQuota => {
-            ("Wait until the next day (UTC)", rest_of_day_s(clock::now_ms()))
-        }
+        CapacityKind::StateQuota => ("the organization's storage quota", tokens, upgrade),
+        CapacityKind::EventQuota => ("the organization's daily audit quota", tomorrow, upgrade),
     };
     let (code, cause) = match owner {
         ShareOwner::Cluster => (Code::CLUSTER_FULL, format!("There is no room left in {what}")),
@@ -46,7 +37,7 @@ pub(super) fn exceeded(exceeded: CapacityExceeded) -> Problem {
 
     code.unchanged(
         &format!("{cause}: {used_bytes} bytes are in use, and the capacity is {limit_bytes}."),
-        &format!("{wait}, or {enlarge}. Verification and revocation still work."),
+        &format!("{reduce}, or {enlarge}. Verification and revocation still work."),
     )
     .retry_after(retry_after_s)
 }
@@ -59,7 +50,7 @@ pub(super) fn disks_full() -> Problem {
             "The operator must add space or shorten the audit retention. Verification and \
              revocation still work.",
         )
-        .retry_after(RETRY_AFTER_S)
+        .retry_after(None)
 }
 
 fn count(owner: ShareOwner) {

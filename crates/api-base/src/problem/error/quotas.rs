@@ -1,4 +1,4 @@
-//! Errors for exhausted quotas and per-requester quota shares.
+//! Errors for exhausted quotas.
 
 use authrai_core::{
     EventsSpent,
@@ -82,12 +82,4 @@ fn excess_error(excess: &Excess, resets_at: &str) -> FieldError {
         }
     };
     FieldError { field: quota.as_str().to_owned(), message }
-}
-
-pub(super) fn approval_backlog(whose: &str) -> Problem {
-    Code::LIMIT_REACHED.unchanged(
-        &format!("Too many approvals are open {whose}."),
-        "Wait until some are collected, denied or expired. To cancel all of an agent's \
-         approvals, revoke its tokens.",
-    )
 }

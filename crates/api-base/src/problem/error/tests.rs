@@ -13,7 +13,12 @@ use super::*;
 
 #[test]
 fn every_rejection_has_a_status() {
-    let reached = LimitReached { what: "live tokens in this environment".into(), limit: 5 };
+    let reached = LimitReached {
+        what: "webhooks".into(),
+        limit: 5,
+        remedy: "Delete one.".into(),
+        retry_after_s: None,
+    };
     let spent = EventsSpent { limit: 5, usage: 5, plan: "free".into(), retry_after_s: 9 };
     let mut tested = BTreeSet::new();
     for (refusal, status, name) in [
@@ -30,7 +35,6 @@ fn every_rejection_has_a_status() {
         (out_of_memory(ShareOwner::Agent), 429, "limit_reached"),
         (out_of_memory(ShareOwner::Cluster), 503, "cluster_full"),
         (Rejection::DisksFull(()), 503, "cluster_full"),
-        (Rejection::ApprovalBacklog("for this agent".into()), 429, "limit_reached"),
         (Rejection::ApprovalWrongStatus(ApprovalStatus::Canceled), 409, "approval_stale"),
         (Rejection::TooMany(reached), 429, "limit_reached"),
         (Rejection::CannotDeleteLast(ResourceKind::OperatorKey(())), 409, "last_one"),
@@ -91,7 +95,13 @@ fn every_rejection_has_a_status() {
 
 fn out_of_memory(owner: ShareOwner) -> Rejection {
     let kind = CapacityKind::Memory;
-    Rejection::CapacityExceeded(CapacityExceeded { kind, owner, used_bytes: 2, limit_bytes: 1 })
+    Rejection::CapacityExceeded(CapacityExceeded {
+        kind,
+        owner,
+        used_bytes: 2,
+        limit_bytes: 1,
+        retry_after_s: None,
+    })
 }
 
 fn limit_reached(upgrade_to: Option<&str>) -> Rejection {

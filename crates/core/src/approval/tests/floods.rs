@@ -90,9 +90,13 @@ fn a_week_of_expiring_approvals_stays_within_the_share_of_their_agent() {
 fn one_person_cannot_fill_the_approvals_of_a_shared_agent() {
     let mut world = small_world();
     let rejection = (1..=101).find_map(|n| world.run(&for_person(&world, n, 2)).err());
-    assert_eq!(rejection, Some(Rejection::ApprovalBacklog("for this person".into())));
+    let Some(Rejection::TooMany(reached)) = rejection else { panic!("{rejection:?}") };
+    assert_eq!(reached.what, "open approvals for this person");
     assert!(world.accepts(&for_person(&world, 1, 2)).is_empty(), "polling still works");
     assert_eq!(world.accepts(&for_person(&world, 200, 3)), ["approval.requested"]);
+
+    advance(&mut world, reached.retry_after_s.expect("a time") * 1000);
+    assert_eq!(world.accepts(&for_person(&world, 101, 2)), ["approval.requested"]);
 }
 
 #[test]

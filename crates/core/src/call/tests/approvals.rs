@@ -279,7 +279,8 @@ fn large_held_calls_fill_only_their_callers_share_of_the_state() {
         node.call_with(bearer, 5, |it| it.call = Arc::new(refund(arguments, 1)))
     };
     let rejection = (0..50).find_map(|n| large(&mut node, DANA, n).err());
-    assert_eq!(rejection, Some(Rejection::ApprovalBacklog("for this person".into())));
+    let Some(Rejection::TooMany(reached)) = rejection else { panic!("{rejection:?}") };
+    assert!(reached.what.ends_with("open approvals for this person"), "{reached:?}");
     assert_eq!([SAM, OWN].map(|it| kind(large(&mut node, it, 0))), [PENDING; 2]);
 }
 

@@ -206,6 +206,10 @@ fn the_number_of_open_retries_is_limited() {
     assert_eq!(delivery.status, DeliveryStatus::Failed);
     let retry = RetryDelivery { webhook: wh(1), delivery: delivery.id };
     let most = limits::WEBHOOK_OPEN_RETRIES_MAX as u64;
-    let rejection = Rejection::too_many("pending retries for this webhook", most);
+    let rejection = Rejection::too_many(
+        "pending retries for this webhook",
+        most,
+        "Repair the endpoint, so that they succeed.",
+    );
     world.rejects("full", ALICE, Action::RetryDelivery(retry), rejection);
 }

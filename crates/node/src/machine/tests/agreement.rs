@@ -381,8 +381,7 @@ const OTHER_EVENTS: [&str; 8] = [
 
 /// Rejections that need a full state or the delivery of a pruned event. The core's tests cover
 /// them.
-const OTHER_REFUSALS: [&str; 7] = [
-    "ApprovalBacklog",
+const OTHER_REFUSALS: [&str; 6] = [
     "CapacityExceeded",
     "DisksFull",
     "EventPruned",

@@ -1,0 +1,65 @@
+//! Tells a rejected write when its share will have room again.
+//!
+//! A flood is rejected at a high rate, so this examines only a few records. It returns a time by
+//! which one of them is gone, although another may go earlier.
+
+use super::{CapacityKind, ShareOwner, Writer, admission::Write};
+use crate::{
+    Millis, Seconds, State, billing::rest_of_day_s, expiry::wait_s, limits, token::TokenRecord,
+};
+
+/// How many records are examined.
+const SAMPLE: usize = 32;
+
+impl Write {
+    /// Returns the seconds until `owner`'s usage of `kind` falls, or `None` if waiting does not help.
+    pub(super) fn retry_after_s(
+        self,
+        kind: CapacityKind,
+        owner: ShareOwner,
+        state: &State,
+        at: Millis,
+    ) -> Option<Seconds> {
+        let removed_at = match kind {
+            CapacityKind::Objects => return None,
+            CapacityKind::DiskPerDay | CapacityKind::EventQuota => return Some(rest_of_day_s(at)),
+            CapacityKind::Memory | CapacityKind::StateQuota => self.token_removal(owner, state),
+            CapacityKind::Nonces => self.nonce_removal(state),
+        };
+
+        // Everything else that requests leave behind is gone within a minute.
+        let soon = at.saturating_add(limits::CALL_ATTEMPT_MEMORY_S * 1000);
+        let has_calls = self.writer.is_some_and(|writer| state.small_records_of(writer) > 0);
+        let removed_at = removed_at.filter(|removed_at| !has_calls || *removed_at < soon);
+        Some(wait_s(at, removed_at.unwrap_or(soon)))
+    }
+
+    /// Returns when one of `owner`'s tokens is removed: one of the next to expire in the cluster, or
+    /// the agent's oldest.
+    fn token_removal(self, owner: ShareOwner, state: &State) -> Option<Millis> {
+        let tokens = &state.tokens;
+        let agent = self.writer.and_then(Writer::agent);
+        let person = self.writer.and_then(Writer::person);
+        let is_owners = |token: &&TokenRecord| match owner {
+            ShareOwner::Agent => Some(token.live.agent) == agent,
+            ShareOwner::Person => token.charge.person == person,
+            ShareOwner::Organization => state
+                .agents
+                .tenant_of(token.live.agent)
+                .is_some_and(|tenant| tenant.org == self.org),
+            ShareOwner::Cluster => true,
+        };
+
+        let oldest = agent.into_iter().flat_map(|agent| tokens.lists.oldest_of(agent));
+        let sample = tokens.in_expiry_order().take(SAMPLE).chain(oldest);
+        let owned = sample.filter_map(|id| tokens.get(&id)).filter(is_owners);
+        let expires_at = owned.map(|token| u64::from(token.live.expires_at)).min()?;
+        Some((expires_at + limits::EXPIRY_MARGIN_S) * 1000)
+    }
+
+    fn nonce_removal(self, state: &State) -> Option<Millis> {
+        let agent = self.writer?.agent()?;
+        let nonces = state.nonces.used.range((agent, [0; 32]), (agent, [u8::MAX; 32]));
+        nonces.take(SAMPLE).map(|(_, until)| *until).min()
+    }
+}
