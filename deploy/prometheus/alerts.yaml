@@ -89,12 +89,12 @@ groups:
           summary: 'The disk of {{ $labels.instance }} will be full in {{ $value | printf "%.1f" }} days'
           description: The audit log is outgrowing the disk, despite any configured retention. See "A full disk".
       - alert: AuthraiCapacityLow
-        expr: authrai_capacity_used_bytes > 0.6 * authrai_capacity_bytes
+        expr: authrai_limit_used_ratio > 0.8
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "The cluster has used over 60% of its {{ $labels.kind }} capacity"
-          description: A single organization is cut off at about 70%. See "A full cluster".
+          summary: "Someone has used over 80% of their limit on {{ $labels.limit }}"
+          description: Run `authrai doctor` to see who. See "A full cluster".
       - alert: AuthraiShareExhausted
         expr: increase(authrai_capacity_rejections_total{limit!="cluster"}[5m]) > 0
         for: 10m

@@ -31,7 +31,7 @@ FIRING = {
     "AuthraiSnapshotRejected": ("authrai_snapshots_rejected_total", "0+1x60"),
     "AuthraiDiskAlmostFull": ("authrai_disk_free_bytes", "1x60"),
     "AuthraiDiskFillsUp": ("authrai_disk_full_in_seconds", "864000x60"),
-    "AuthraiCapacityLow": ('authrai_capacity_used_bytes{kind="memory"}', "61x60"),
+    "AuthraiCapacityLow": ('authrai_limit_used_ratio{limit="memory"}', "0.81x60"),
     "AuthraiShareExhausted": ('authrai_capacity_rejections_total{limit="agent"}', "0+1x60"),
     "AuthraiClusterFull": ('authrai_capacity_rejections_total{limit="cluster"}', "0+1x60"),
     "AuthraiArchiveFails": ("authrai_archive_failing", "1x60"),
@@ -42,7 +42,6 @@ FIRING = {
 }
 # Additional series that some of these alerts need.
 CONTEXT = {
-    "AuthraiCapacityLow": [('authrai_capacity_bytes{kind="memory"}', "100x60")],
     "AuthraiRevokesWait": [
         ('authrai_revoke_wait_seconds_bucket{le="0.5"}', "0x60"),
         ('authrai_revoke_wait_seconds_bucket{le="5"}', "0+9x60"),

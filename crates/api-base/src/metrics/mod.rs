@@ -4,7 +4,7 @@
 //! cannot create series. Gauges are sampled at scrape time.
 
 mod archive;
-mod capacity;
+pub mod capacity;
 mod per_thread;
 mod requests;
 
@@ -229,7 +229,7 @@ fn measure_host(host: &HostStatus) {
 async fn render(State(app): State<App>) -> impl IntoResponse {
     measure(&app.handle);
     archive::measure(&app);
-    capacity::measure(&app.views.without_lease().state);
+    capacity::measure(&app).await;
     measure_host(&app.host.status());
 
     let mut text = RECORDER.as_ref().map(PrometheusHandle::render).unwrap_or_default();

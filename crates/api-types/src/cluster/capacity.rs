@@ -1,7 +1,12 @@
 //! DTOs for the cluster's capacity.
 
+use std::collections::BTreeMap;
+
 use authrai_api_base::extract::{Checked, rules};
-use authrai_core::{State, capacity::DiskLevel};
+use authrai_core::{
+    State,
+    capacity::{DiskLevel, LimitUsage},
+};
 use authrai_sys::clock;
 use serde::Serialize;
 use serde_json::Value;
@@ -11,6 +16,8 @@ use crate::schema;
 
 const MIB: u64 = 1024 * 1024;
 const GIB: u64 = 1024 * MIB;
+/// The threshold of the `AuthraiCapacityLow` alert.
+const NEAR_PERCENT: u64 = 80;
 
 /// The cluster's capacity. Near it, new tokens and calls fail with 503 `cluster_full`.
 #[derive(Debug, Serialize, ToSchema)]
@@ -27,8 +34,22 @@ pub struct ClusterCapacity {
     pub disk_bytes_today: u64,
     /// Whether at least half of the voters are almost out of disk space.
     pub disks_full: bool,
+    /// The limits of which someone uses more than 80%.
+    pub near_limits: Vec<NearLimit>,
     /// Each voter's latest report, ordered by ID.
     pub voters: Vec<VoterHardware>,
+}
+
+/// A limit that is almost reached.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct NearLimit {
+    /// The limit's name, such as `memory` or `webhooks`.
+    pub limit: &'static str,
+    /// The ID of the agent, person or organization that is closest to it, or null for the cluster.
+    #[schema(required)]
+    pub holder_id: Option<String>,
+    /// How much of it is in use.
+    pub used_percent: u64,
 }
 
 /// A voter's memory and disk.
@@ -44,8 +65,15 @@ pub struct VoterHardware {
     pub disk_low: bool,
 }
 
-impl From<&State> for ClusterCapacity {
-    fn from(state: &State) -> Self {
+impl ClusterCapacity {
+    /// `limits` is the result of [`State::fullest_limits`].
+    pub fn new(state: &State, limits: BTreeMap<&'static str, LimitUsage>) -> Self {
+        let near_limits = limits.into_iter().filter(|(_, usage)| usage.percent > NEAR_PERCENT);
+        let near_limits = near_limits.map(|(limit, usage)| NearLimit {
+            limit,
+            holder_id: usage.holder,
+            used_percent: usage.percent,
+        });
         let voters = state.capacity.voters.iter().map(|(id, hardware)| VoterHardware {
             id: *id,
             memory_bytes: hardware.memory_bytes,
@@ -59,6 +87,7 @@ impl From<&State> for ClusterCapacity {
             disk_bytes_per_day: state.disk_capacity_per_day(),
             disk_bytes_today: state.usage.disk_bytes_today(clock::now_ms()),
             disks_full: state.capacity.are_disks_full(),
+            near_limits: near_limits.collect(),
             voters: voters.collect(),
         }
     }

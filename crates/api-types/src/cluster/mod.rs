@@ -340,6 +340,7 @@ impl Cluster {
         members: Vec<MemberStatus>,
         waiting: Vec<WaitingNode>,
         state: &authrai_core::State,
+        capacity: ClusterCapacity,
         audit: ClusterAudit,
     ) -> Self {
         let status = handle.status();
@@ -387,7 +388,7 @@ impl Cluster {
             waiting: waiting.into_iter().map(|node| ClusterWaiting::new(handle, node)).collect(),
             admitted: handle.admitted().into_iter().map(Into::into).collect(),
             restored: Restored::of(state),
-            capacity: ClusterCapacity::from(state),
+            capacity,
             audit,
         }
     }

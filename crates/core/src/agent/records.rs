@@ -338,7 +338,7 @@ impl Agents {
     }
 
     /// Counts the tenant's host agents, excluding revoked ones.
-    pub(super) fn count_hosts(&self, tenant: Tenant) -> usize {
+    pub(crate) fn count_hosts(&self, tenant: Tenant) -> usize {
         let first = HostEntry::first(tenant, false, "");
         let first_revoked = HostEntry::first(tenant, true, "");
         self.hosts.range(first..first_revoked).count()

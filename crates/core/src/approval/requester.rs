@@ -1,6 +1,9 @@
 //! The parties whose limits an approval counts against.
 
-use crate::id::{AgentId, PersonId, Tenant};
+use crate::{
+    id::{AgentId, PersonId, Tenant},
+    limits,
+};
 
 /// A party with its own limits on approvals.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -22,6 +25,15 @@ impl Requester {
         match person {
             None => vec![Self::Agent(agent), Self::Tenant(tenant)],
             Some(person) => vec![Self::Person(person), Self::Delegate(agent), Self::Tenant(tenant)],
+        }
+    }
+
+    /// Returns how many open approvals the requester may have.
+    pub(crate) const fn open_max(self) -> u64 {
+        match self {
+            Self::Agent(_) | Self::Person(_) => limits::OPEN_APPROVALS_PER_REQUESTER_MAX,
+            Self::Delegate(_) => limits::OPEN_APPROVALS_PER_DELEGATE_MAX,
+            Self::Tenant(_) => limits::APPROVALS_PER_TENANT_MAX as u64,
         }
     }
 

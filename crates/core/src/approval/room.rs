@@ -54,14 +54,13 @@ fn evict_for_share<'a>(
     let quota = state.plan_of(org).and_then(|plan| plan.limits.state_bytes());
     let memory = state.capacity.memory_bytes();
     let quota = quota.unwrap_or(u64::MAX).min(memory / limits::MEMORY_PER_STORED_BYTE);
-    let (open_max, share) = match requester {
-        Requester::Agent(_) | Requester::Person(_) => {
-            (limits::OPEN_APPROVALS_PER_REQUESTER_MAX, quota / 16)
-        }
-        Requester::Delegate(_) => (limits::OPEN_APPROVALS_PER_DELEGATE_MAX, quota / 8),
-        Requester::Tenant(_) => (u64::MAX, quota / 4),
+    let share = match requester {
+        Requester::Agent(_) | Requester::Person(_) => quota / 16,
+        Requester::Delegate(_) => quota / 8,
+        Requester::Tenant(_) => quota / 4,
     };
 
+    let open_max = requester.open_max();
     if state.approvals.open_counts.get(&requester) >= open_max {
         return Err(backlog_full(state, at, requester, open_max, "open approvals"));
     }

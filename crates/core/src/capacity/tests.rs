@@ -20,6 +20,9 @@ const DAY_MS: Millis = 86_400_000;
 /// Agent 1's sibling.
 const SIBLING: u128 = 4;
 
+/// Builds request `n`.
+type Request = fn(&World, u128) -> Command;
+
 fn world_with(capacity: SetCapacity) -> World {
     let mut world = World::with_people();
     world.join(2, &["admin"]);
@@ -67,7 +70,7 @@ fn assert_issued(world: &World, command: &Command) {
 
 #[test]
 fn no_kind_of_request_lets_an_agent_crowd_out_others() {
-    let requests: [fn(&World, u128) -> Command; 5] = [
+    let requests: [Request; 5] = [
         |world, n| issue(world, n, 1),
         |world, n| by_holder(exchanged(world.service_token(n, 1), tok(9))),
         |world, n| {
@@ -91,10 +94,14 @@ fn no_kind_of_request_lets_an_agent_crowd_out_others() {
         world.accepts(&by_holder(world.service_token(9, 1)));
 
         assert_eq!(flood(&mut world, request), (Memory, ShareOwner::Agent));
+        let fullest = &world.state.fullest_limits(T0)["memory"];
+        assert!(fullest.percent >= 100 && fullest.holder == Some(agent(1).to_string()));
         assert!((MIB / 4..MIB / 2).contains(&world.state.memory_used()));
         assert_issued(&world, &issue(&world, 10, SIBLING));
         assert_issued(&world, &issue(&world, 10, 3));
 
+        // A series of denials ends a minute after the tick that flushes it.
+        world.tick_until(T0 + DAY_MS / 2);
         world.tick_until(T0 + DAY_MS);
         assert_eq!(world.state.writer_memory(Writer::Agent(agent(1))), 0);
         assert!(world.state.memory_used() <= idle);
@@ -142,20 +149,20 @@ fn revoked_tokens_count_until_they_are_removed_even_after_a_restart() {
 
 #[test]
 fn a_retry_works_after_the_announced_time_and_not_much_earlier() {
-    let requests: [fn(&World, u128) -> Command; 3] = [
-        |world, n| issue(world, n, 1),
-        |world, n| {
+    let requests: [(Seconds, Request); 3] = [
+        (300, |world, n| issue(world, n, 1)),
+        (3_600, |world, n| {
             let token = new_token(n, 1, world.state.clock / 1000, 3_600);
-            command(ALICE, with_long_intent(token).into())
-        },
-        |_, n| command(ALICE, record_rejection(n, 1).into()),
+            command(ALICE, with_long_intent(world.current(token)).into())
+        }),
+        (30, |_, n| command(ALICE, record_rejection(n, 1).into())),
     ];
-    for request in requests {
+    for (lifetime_s, request) in requests {
         let mut world = world_with(memory_capacity(1));
         world.tick_until(T0 + 400_000);
-        // A neighbor's tokens expire first, which does not shorten the wait.
+        // More of a neighbor's tokens expire first than the answer examines.
         for n in 100..140 {
-            let token = new_token(n, 3, world.state.clock / 1000, 1);
+            let token = new_token(n, 3, world.state.clock / 1000, lifetime_s - 1);
             world.events(BOB, token.into());
         }
         flood(&mut world, request);

@@ -201,7 +201,7 @@ impl People {
     }
 
     /// Counts the people in `org`, including erased ones.
-    pub(super) fn count_all(&self, org: OrgId) -> usize {
+    pub(crate) fn count_all(&self, org: OrgId) -> usize {
         PersonStatus::ALL.iter().map(|status| self.count(&(org, *status))).sum()
     }
 }

@@ -3,7 +3,7 @@
 use futures_util::future::join_all;
 use serde_json::{Value, json};
 
-use crate::testkit::harness::{Caller, TestNode, TestResponse, text};
+use crate::testkit::harness::{Caller, TestNode, TestResponse, assert_fields, text};
 
 async fn capacity(node: &TestNode) -> Value {
     node.operator.get("/v1/cluster").await.expect(200)["capacity"].take()
@@ -34,6 +34,8 @@ async fn an_agent_stops_at_its_share_and_a_full_cluster_still_verifies_and_revok
     node.update_settings(json!({"memory_capacity": "4MiB"})).await;
     let problem = flood(api, &hostile).await.expect_problem(429, "limit_reached");
     assert!(text(&problem, "detail").starts_with("This agent's share of the cluster's memory"));
+    let near = &capacity(&node).await["near_limits"][0];
+    assert_fields(near, json!({"limit": "memory", "holder_id": hostile}));
     let (token, token_id) = api.token(&sibling, &["a.read"]).await;
 
     node.update_settings(json!({"memory_capacity": "1MiB"})).await;

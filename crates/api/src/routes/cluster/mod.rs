@@ -13,6 +13,7 @@ use authrai_api_base::{
     auth::{Operator, caller::recheck, observer::Observer},
     extract::{Id, Json, List, Page, Query, Reply, WriteResult},
     freshness::last_known::Stale,
+    metrics::capacity::fullest_limits,
     problem::{ApiResult, Code, Problem, error::shutting_down},
     schema,
 };
@@ -20,7 +21,7 @@ use authrai_api_types::{
     Deleted,
     cluster::{
         AdmitNode, ChangedMember, Cluster, ClusterVersion, ConfirmedClock, CreateOperatorKey,
-        OperatorKey, SigningKey, TransferLeader, archive::ClusterAudit,
+        OperatorKey, SigningKey, TransferLeader, archive::ClusterAudit, capacity::ClusterCapacity,
     },
 };
 use authrai_cluster::{Admission, MemberError, MemberRejection};
@@ -76,11 +77,18 @@ pub(crate) fn router() -> Routes {
     security(("operator_key" = [])),
 )]
 async fn status(Observer { app, stale }: Observer) -> (Stale, Json<Cluster>) {
-    let (members, waiting, report) =
-        tokio::join!(app.handle.members(), app.handle.waiting(), archive::report(&app));
+    let (members, waiting, report, limits) = tokio::join!(
+        app.handle.members(),
+        app.handle.waiting(),
+        archive::report(&app),
+        fullest_limits(&app)
+    );
+
     let state = &app.views.without_lease().state;
+    let capacity = ClusterCapacity::new(state, limits);
     let audit = ClusterAudit::new(state, report);
-    (stale, Json(Cluster::new(&app.handle, &app.host.status(), members, waiting, state, audit)))
+    let host = app.host.status();
+    (stale, Json(Cluster::new(&app.handle, &host, members, waiting, state, capacity, audit)))
 }
 
 /// Admit a node

@@ -99,7 +99,7 @@ pub async fn run(flags: &ArgMatches) -> Result<(), Failure> {
         Ok(cluster) => {
             checks.extend(check_members(&cluster.members));
             checks.extend(check_machine(&cluster.node));
-            checks.push(check_capacity(&cluster.capacity));
+            checks.extend(check_capacity(&cluster.capacity));
             checks.extend(check_archive(&cluster.audit));
         }
         Err(failure) => checks.push(without_status(has_operator_key, failure)),
@@ -170,35 +170,22 @@ async fn check_readiness(client: &Client) -> Check {
     }
 }
 
-/// Checks the cluster's capacity, at the same threshold as the `AuthraiCapacityLow` alert.
-fn check_capacity(capacity: &ClusterCapacity) -> Check {
-    let ClusterCapacity {
-        memory_used_bytes: memory,
-        memory_bytes: memory_max,
-        disk_bytes_today: disk,
-        disk_bytes_per_day: Some(disk_max),
-        ..
-    } = *capacity
-    else {
-        return Check::skipped("capacity", "no voter has reported its hardware yet");
-    };
+/// Checks the cluster's capacity and other limits, like the `AuthraiCapacityLow` alert.
+fn check_capacity(capacity: &ClusterCapacity) -> Vec<Check> {
+    let used = capacity.memory_used_bytes >> 20;
+    let usage = format!("records use {used} of {} MiB", capacity.memory_bytes >> 20);
+    let remedy =
+        "The disks are almost full, so tokens are rejected. See docs/runbooks/full-disk.md.";
+    let mut checks =
+        vec![Check::new("capacity", usage, capacity.disks_full.then(|| remedy.into()))];
 
-    let remedy = if capacity.disks_full {
-        Some("The disks are almost full, so tokens are rejected. See docs/runbooks/full-disk.md.")
-    } else if memory > memory_max / 5 * 3 || disk > disk_max / 5 * 3 {
-        Some("Tokens may soon be rejected. See docs/runbooks/full-cluster.md.")
-    } else {
-        None
-    };
-
-    let usage = format!(
-        "records use {} of {} MiB, and today's events {} of {} MiB",
-        memory >> 20,
-        memory_max >> 20,
-        disk >> 20,
-        disk_max >> 20
-    );
-    Check::new("capacity", usage, remedy.map(str::to_owned))
+    for near in &capacity.near_limits {
+        let holder = near.holder_id.as_deref().map_or("the cluster".into(), word);
+        let usage = format!("{holder} uses {}% of its limit", near.used_percent);
+        let remedy = "Its requests may soon be rejected. See docs/runbooks/full-cluster.md.";
+        checks.push(Check::new(&word(&near.limit), usage, Some(remedy.into())));
+    }
+    checks
 }
 
 /// Checks the responding node's host.
