@@ -21,6 +21,7 @@ mod proposable;
 mod restoration_commands;
 mod restore;
 mod seeds;
+mod sizing;
 mod step;
 mod upgrade;
 mod upstream_commands;
