@@ -52,7 +52,7 @@ def _arguments() -> argparse.Namespace:
         "--seconds",
         metavar="N",
         type=int,
-        help="of baseline, capacity, ceiling, cluster-overload, gateway-accounts, gateway-stdio",
+        help="of baseline, capacity, ceiling, cluster-overload, gateway-accounts, gateway-stdio, idempotency",
     )
     parser.add_argument("--runs", metavar="N", type=int, help="per binary and case of baseline")
     parser.add_argument("--binary", metavar="PATH", type=Path, help="measure this authrai")

@@ -24,6 +24,7 @@ import gateway_accounts
 import gateway_overhead
 import gateway_processes
 import gateway_stdio
+import idempotency
 import issue
 import many
 import overload
@@ -74,6 +75,7 @@ GROUPS = {
     "baseline": Group(
         "speed compared with an older binary (needs --baseline)", baseline.compare, "baseline", baseline.CASES
     ),
+    "idempotency": Group("one agent's tokens with an Idempotency-Key, as our SDKs send it", idempotency.measure),
     "calls": Group("calls decided under a condition and a budget, compared with tokens issued", calls.versus_issue),
     "calls-heavy": Group("calls beside a caller who sends maximal arguments", calls.beside_heavy_caller),
     "check": Group("`authrai check` with 1,000 rules, 10,000 tools and 1,000 tests", check.times),

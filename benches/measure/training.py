@@ -46,7 +46,7 @@ CHECKS: Mix = {
 }
 ISSUING: Mix = {Customer.issue: 75, Customer.client_credentials: 24, Customer.issue_denied: 1}
 #: Each of these can be sent only once.
-UNIQUE: Mix = {Customer.call: 9, Customer.issue_idempotently: 1}
+UNIQUE: Mix = {Customer.call: 2, Customer.issue_idempotently: 1}
 READS: Mix = {Customer.read: 1}
 #: The most distinct requests in a phase. Encoding is slower than sending.
 POOL_MAX = 40_000
