@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use futures_util::future::join_all;
+use rustls::pki_types::CertificateDer;
 
 use crate::base::ids::ClusterId;
 use crate::base::machine::Machine;
@@ -145,6 +146,12 @@ impl<M: Machine> Handle<M> {
             });
         }
         join_all(requests).await
+    }
+
+    /// Returns the certificate that this node presents to its peers, which may differ from the one
+    /// in its file.
+    pub fn peer_certificate(&self) -> Option<CertificateDer<'static>> {
+        self.core.links.as_ref()?.certificate()
     }
 
     /// Returns the number of messages that this node has sent to peers, by message type.

@@ -114,7 +114,9 @@ impl Server {
         permissions::restrict(&config.data_dir)?;
         install_crypto_provider();
         let network = Network::new(&network_options(&config.outbound))?;
-        let (listener, address) = listen(config.listen, "listen", transport(config)?)?;
+        let transport = transport(config)?;
+        let tls = transport.tls.clone();
+        let (listener, address) = listen(config.listen, "listen", transport)?;
 
         let views = Views::default();
         let Opened { node, key_file, first_operator_key } =
@@ -124,7 +126,7 @@ impl Server {
         let key_store = KeyStore::open(signing_keys, config.node_id, Arc::clone(&key_file))?;
         key_store.check()?;
 
-        let services = Services::new(config, node.handle(), views, key_file, network);
+        let services = Services::new(config, node.handle(), views, key_file, network, tls);
         let supervisor = services.start_actors(config, key_store).await?;
         let app = services.into_app(config, &supervisor)?;
 
@@ -285,6 +287,7 @@ impl Services {
         views: Views,
         key_file: Arc<KeyFile>,
         network: Network,
+        tls: Option<Tls>,
     ) -> Self {
         let cluster = handle.status().cluster_id;
         let log_signer = Signer::new(cluster, Arc::clone(&key_file));
@@ -292,8 +295,11 @@ impl Services {
         let audit =
             AuditLog::new(Arc::new(journal.clone()), views.clone(), cluster, &config.data_dir);
 
+        let node = handle.clone();
+        let certificates = move || [tls.as_ref().map(Tls::certificate), node.peer_certificate()];
         let host_views = views.clone();
-        let host = Host::watch(config, move || growths(&journal, &host_views.load().state));
+        let chain_growths = move || growths(&journal, &host_views.load().state);
+        let host = Host::watch(config, certificates, chain_growths);
 
         Self { handle, views, key_file, network, log_signer, audit, host }
     }

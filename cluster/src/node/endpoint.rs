@@ -3,7 +3,9 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use authrai_sys::reload;
 use tokio::net::TcpListener;
+use tokio::sync::watch;
 
 use super::config::Config;
 use super::core::Core;
@@ -14,13 +16,14 @@ use crate::base::ids::{DirectoryId, Fingerprint};
 use crate::base::machine::Machine;
 use crate::base::start_error::StartError;
 use crate::node::state::listed::ListedNodes;
+use crate::peer::config::PeerConfig;
 use crate::peer::link::{Links, Transport};
 use crate::peer::server::{self, Server};
 use crate::peer::tls::{Credentials, check_role};
 
 /// The source of peer requests.
 enum Listener {
-    Tls(TcpListener, Credentials),
+    Tls(TcpListener, watch::Receiver<Credentials>),
     /// The environment's network, for tests.
     Custom(Arc<dyn Network>),
 }
@@ -31,7 +34,7 @@ pub(crate) struct Endpoint {
     listener: Option<Listener>,
     /// The address that the node advertises to its peers.
     pub address: String,
-    /// The fingerprint of the node's certificate.
+    /// The fingerprint of the node's certificate at startup.
     pub fingerprint: Fingerprint,
     /// The address that the listener is bound to.
     pub bound_address: Option<SocketAddr>,
@@ -63,9 +66,8 @@ impl Endpoint {
             return Ok(Endpoint { listener, address, listed, ..Endpoint::default() });
         }
 
-        let credentials = Credentials::of_node(peers, config.node_id)?;
-        check_role(&peers.certificate, "peers.voter", config.voter)?;
-        let credentials = credentials.with_listed(&config.founding.nodes)?;
+        let in_use = watch_credentials(config.clone(), peers.clone())?;
+        let credentials = in_use.borrow().clone();
         if let Some(expected) = config.cluster_id
             && expected != credentials.cluster
         {
@@ -88,7 +90,7 @@ impl Endpoint {
             fingerprint: credentials.fingerprint,
             bound_address: Some(bound),
             listed: ListedNodes::new(&config.founding, &credentials.listed),
-            listener: Some(Listener::Tls(listener, credentials)),
+            listener: Some(Listener::Tls(listener, in_use)),
         })
     }
 
@@ -119,4 +121,21 @@ impl Endpoint {
             Listener::Custom(network) => server::serve_on(network, server),
         })
     }
+}
+
+/// Loads the node's credentials, and reloads them whenever their files change.
+fn watch_credentials(
+    config: Config,
+    peers: PeerConfig,
+) -> Result<watch::Receiver<Credentials>, StartError> {
+    let files = vec![peers.certificate.clone(), peers.key.clone(), peers.ca.clone()];
+    reload::on_change(files, move |in_use| {
+        let credentials = Credentials::of_node(&peers, config.node_id)?;
+        check_role(&peers.certificate, "peers.voter", config.voter)?;
+
+        match in_use {
+            Some(in_use) => credentials.replacing(in_use, &peers.certificate),
+            None => credentials.with_listed(&config.founding.nodes),
+        }
+    })
 }

@@ -107,9 +107,9 @@ impl Victim {
         self.node.handle()
     }
 
-    fn credentials(&self, node: u64) -> Credentials {
+    fn credentials(&self, node: u64) -> watch::Receiver<Credentials> {
         let config = peers(&self.ca, self.dir.path(), node);
-        Credentials::of_node(&config, node).expect("they fit")
+        watch::channel(Credentials::of_node(&config, node).expect("they fit")).1
     }
 
     async fn send(&self, node: u64, rpc: Rpc, message: &impl Message) -> Result<Bytes, CallError> {

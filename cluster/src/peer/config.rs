@@ -3,7 +3,7 @@
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 
-/// A node's peer networking settings.
+/// A node's peer networking settings. The three files are reloaded when they change.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PeerConfig {
     /// The address on which the node listens for peers. Port 0 selects a free port.

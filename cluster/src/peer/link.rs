@@ -16,8 +16,9 @@ use hyper::body::Bytes;
 use hyper::client::conn::http2::{Builder, SendRequest};
 use hyper::{Method, Request};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
-use rustls::pki_types::{DnsName, ServerName};
+use rustls::pki_types::{CertificateDer, DnsName, ServerName};
 use tokio::net::{TcpSocket, TcpStream, lookup_host};
+use tokio::sync::watch;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 
@@ -88,7 +89,7 @@ impl Target {
 #[derive(Clone)]
 pub(crate) enum Transport {
     /// TLS over TCP.
-    Tls(Credentials),
+    Tls(watch::Receiver<Credentials>),
     /// The environment's network, for tests.
     Custom(Arc<dyn Network>),
 }
@@ -266,7 +267,7 @@ impl Links {
     /// or a vote.
     async fn connection(
         &self,
-        credentials: &Credentials,
+        credentials: &watch::Receiver<Credentials>,
         target: &Target,
         kind: ConnectionKind,
     ) -> Result<SendRequest<Body>, CallError> {
@@ -275,7 +276,7 @@ impl Links {
             return Ok(sender.clone());
         }
 
-        let credentials = credentials.clone();
+        let credentials = credentials.borrow().clone();
         let target = target.clone();
         let connecting = tokio::spawn(async move {
             let sender = timeout(limits::PEER_CONNECT_MAX, connect(&credentials, &target, kind))
@@ -293,6 +294,12 @@ impl Links {
     pub(crate) fn sent(&self) -> Vec<(&'static str, u64)> {
         let counts = self.0.sent.iter().map(|count| count.load(Ordering::Relaxed));
         Rpc::ALL.into_iter().map(Rpc::as_str).zip(counts).collect()
+    }
+
+    /// Returns the certificate that new connections present.
+    pub(crate) fn certificate(&self) -> Option<CertificateDer<'static>> {
+        let Transport::Tls(credentials) = &self.0.transport else { return None };
+        credentials.borrow().chain.first().cloned()
     }
 
     /// Drops all connections.

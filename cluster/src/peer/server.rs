@@ -109,7 +109,7 @@ pub(crate) struct Server<S> {
 /// Accepts connections until [`Server::stopping`] becomes true.
 pub(crate) fn serve<S: Service>(
     listener: TcpListener,
-    credentials: Credentials,
+    credentials: watch::Receiver<Credentials>,
     server: Server<S>,
 ) -> Task<()> {
     let tasks = server.tasks.clone();
@@ -218,7 +218,7 @@ fn is_reserved(stream: &TcpStream) -> bool {
 /// Accepts connections. Dropping this future closes all of them.
 async fn accept<S: Service>(
     listener: TcpListener,
-    credentials: Credentials,
+    credentials: watch::Receiver<Credentials>,
     serving: Arc<RunningServer<S>>,
 ) {
     let handshakes = Arc::new(Semaphore::new(limits::PEER_HANDSHAKES_MAX));
@@ -245,7 +245,7 @@ async fn accept<S: Service>(
         }
 
         let serving = serving.clone();
-        let credentials = credentials.clone();
+        let credentials = credentials.borrow().clone();
         connections.spawn(async move {
             let max = limits::PEER_HANDSHAKES_PER_ADDRESS_MAX;
             let Some(counted) = CountedConnection::count(&serving.handshaking, source, max) else {

@@ -128,8 +128,8 @@ fn directory(node: u64) -> DirectoryId {
     if node == 1 { OWN } else { node * 10 }
 }
 
-fn credentials(ca: &Ca, dir: &Path, node: u64) -> Credentials {
-    Credentials::of_node(&peers(ca, dir, node), node).expect("they fit")
+fn credentials(ca: &Ca, dir: &Path, node: u64) -> watch::Receiver<Credentials> {
+    watch::channel(Credentials::of_node(&peers(ca, dir, node), node).expect("they fit")).1
 }
 
 async fn start_server(ca: &Ca, dir: &Path) -> (SocketAddr, watch::Sender<bool>) {
@@ -274,7 +274,7 @@ async fn a_learners_certificate_never_gets_a_voters_permissions() {
     for peer_role in [PeerRole::Voter, PeerRole::ChangingVoter, PeerRole::NamedLeader] {
         let node = node_of(peer_role);
         let credentials = Credentials::of_node(&learner_peers(&ca, dir.path(), node), node);
-        let transport = Transport::Tls(credentials.expect("they fit"));
+        let transport = Transport::Tls(watch::channel(credentials.expect("they fit")).1);
         let links = Links::new(transport, directory(node), Tasks::default());
         for rpc in Rpc::ALL {
             let is_served = ask(&links, &target, node, rpc).await.is_ok();
@@ -313,7 +313,9 @@ async fn peer_that_stops_reading_is_limited_and_disconnected() {
     let (address, stop) = start_server_with(&ca, dir.path(), LargeResponses(made.clone())).await;
     let target = Target { node: 1, address: address.to_string(), directory: Some(OWN) };
     let own = |node| credentials(&ca, dir.path(), node);
-    let mut learner = connect(&own(4), &target, ConnectionKind::Request).await.expect("connects");
+    let of_learner = own(4).borrow().clone();
+    let mut learner =
+        connect(&of_learner, &target, ConnectionKind::Request).await.expect("connects");
     let mut unread = JoinSet::new();
     for _ in 0..500 {
         let directories = Directories { from: directory(4), to: target.directory };

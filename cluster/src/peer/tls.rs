@@ -1,7 +1,7 @@
 //! Reads a peer's identity and role from the names in its certificate.
 //!
 //! TLS 1.3 only, with an explicit crypto provider and no session resumption, so every connection
-//! authenticates both ends.
+//! authenticates both ends. Open connections outlive the certificates that they began with.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -12,11 +12,11 @@ use authrai_codec::Sha256;
 use rustls::client::Resumption;
 use rustls::crypto::ring;
 use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::version::TLS13;
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
-use webpki::EndEntityCert;
+use webpki::{EndEntityCert, KeyUsage};
 
 use super::config::{ListedNode, PeerConfig};
 use crate::base::ids::{ClusterId, Fingerprint};
@@ -98,11 +98,16 @@ impl Certified {
             unusable(path, &detail)
         })
     }
+
+    /// Reads the node certificate in the PEM file at `path`.
+    pub(crate) fn read(path: &Path) -> Result<Certified, StartError> {
+        Certified::of_file(path, &read_certificates(path)?)
+    }
 }
 
 /// Returns whether the node certificate in the PEM file at `path` is a voter's.
 pub fn is_voter_certificate(path: &Path) -> Result<bool, StartError> {
-    Ok(Certified::of_file(path, &read_certificates(path)?)?.voter)
+    Ok(Certified::read(path)?.voter)
 }
 
 /// Checks that the certificate at `path` has the role configured in `setting`.
@@ -127,11 +132,14 @@ pub(crate) struct Credentials {
     pub node: u64,
     /// The fingerprint of this node's certificate.
     pub fingerprint: Fingerprint,
+    /// This node's certificate, followed by any intermediates.
+    pub chain: Arc<[CertificateDer<'static>]>,
+    roots: Arc<RootCertStore>,
     pub client: Arc<ClientConfig>,
     pub server: Arc<ServerConfig>,
     /// The source address for outbound connections, if configured.
     pub connect_from: Option<IpAddr>,
-    /// The certificates of the listed nodes, by id.
+    /// The certificates that the listed nodes had at startup, by id.
     pub listed: Arc<BTreeMap<u64, Fingerprint>>,
 }
 
@@ -161,14 +169,14 @@ impl Credentials {
         client.alpn_protocols = vec![ALPN.to_vec()];
         client.resumption = Resumption::disabled();
 
-        let verifier = WebPkiClientVerifier::builder_with_provider(roots, provider.clone())
+        let verifier = WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone())
             .build()
             .map_err(|e| unusable(&config.ca, &e))?;
         let mut server = ServerConfig::builder_with_provider(provider)
             .with_protocol_versions(&[&TLS13])
             .map_err(tls_error)?
             .with_client_cert_verifier(verifier)
-            .with_single_cert(chain, key)
+            .with_single_cert(chain.clone(), key)
             .map_err(tls_error)?;
         server.alpn_protocols = vec![ALPN.to_vec()];
         server.session_storage = Arc::new(NoServerSessionStorage {});
@@ -182,6 +190,8 @@ impl Credentials {
             cluster,
             node,
             fingerprint,
+            chain: chain.into(),
+            roots,
             client: Arc::new(client),
             server: Arc::new(server),
             connect_from: config.connect_from,
@@ -189,11 +199,36 @@ impl Credentials {
         })
     }
 
+    /// Checks that peers would accept these credentials, read from `path`, in place of `in_use`.
+    pub(crate) fn replacing(self, in_use: &Credentials, path: &Path) -> Result<Self, StartError> {
+        if self.cluster != in_use.cluster {
+            return Err(unusable(path, &"it belongs to another cluster"));
+        }
+
+        self.verify().map_err(|error| {
+            unusable(path, &format!("it is not currently valid under peers.ca_file ({error})"))
+        })?;
+        Ok(Credentials { listed: in_use.listed.clone(), ..self })
+    }
+
+    /// Verifies this node's certificate as its peers do, at both ends of a connection.
+    fn verify(&self) -> Result<(), webpki::Error> {
+        let algorithms = ring::default_provider().signature_verification_algorithms.all;
+        let leaf = EndEntityCert::try_from(&self.chain[0])?;
+        let roots = &self.roots.roots;
+        let now = UnixTime::now();
+
+        for usage in [KeyUsage::client_auth(), KeyUsage::server_auth()] {
+            leaf.verify_for_usage(algorithms, roots, &self.chain[1..], now, usage, None, None)?;
+        }
+        Ok(())
+    }
+
     /// Loads the certificates of the `listed` nodes, and checks each one's identity and role.
     pub(crate) fn with_listed(self, listed: &[ListedNode]) -> Result<Credentials, StartError> {
         let mut fingerprints = BTreeMap::new();
         for ListedNode { id, certificate: path, voter, .. } in listed {
-            let certified = Certified::of_file(path, &read_certificates(path)?)?;
+            let certified = Certified::read(path)?;
             if certified.cluster != self.cluster || certified.node != *id {
                 let name = certificate_name(&self.cluster, *id);
                 let detail = format!("it is listed for node {id}, but lacks {name}");
@@ -223,9 +258,48 @@ fn unusable(path: &Path, detail: &dyn std::fmt::Display) -> StartError {
 
 #[cfg(test)]
 mod tests {
+    use rcgen::ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
+    use rcgen::{CertificateParams, KeyPair, date_time_ymd};
+
     use super::*;
+    use crate::certs::{Ca, Files};
 
     const CLUSTER: ClusterId = [0xa7; 16];
+
+    #[test]
+    fn only_a_certificate_that_peers_accept_replaces_the_one_in_use() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let dir = dir.path();
+        let ca = Ca::new(dir, "ca");
+        let load = |Files { certificate, key }| {
+            let config = PeerConfig {
+                listen: ([127, 0, 0, 1], 0).into(),
+                advertise: String::new(),
+                connect_from: None,
+                ca: ca.path.clone(),
+                certificate,
+                key,
+            };
+            Credentials::of_node(&config, 1)
+        };
+        let in_use = load(ca.issue(dir, &CLUSTER, 1)).expect("usable");
+        let replaces = |files| load(files).and_then(|new| new.replacing(&in_use, dir)).is_ok();
+        let changed =
+            |change: fn(&mut CertificateParams)| ca.issue_with(dir, &CLUSTER, 1, true, change);
+
+        assert!(replaces(changed(|_| {})));
+        assert!(!replaces(changed(|params| params.not_after = date_time_ymd(2001, 1, 1))));
+        assert!(!replaces(changed(|params| params.not_before = date_time_ymd(4000, 1, 1))));
+        assert!(!replaces(changed(|params| params.extended_key_usages = vec![ClientAuth])));
+        assert!(!replaces(changed(|params| params.extended_key_usages = vec![ServerAuth])));
+        assert!(!replaces(Ca::new(dir, "other").issue(dir, &CLUSTER, 1)), "another CA");
+        assert!(!replaces(ca.issue(dir, &[9; 16], 1)), "another cluster");
+
+        let files = changed(|_| {});
+        let other_key = KeyPair::generate().expect("a key").serialize_pem();
+        std::fs::write(&files.key, other_key).expect("writes");
+        assert!(!replaces(files), "another key");
+    }
 
     #[test]
     fn names_identify_one_node_and_are_canonical() {

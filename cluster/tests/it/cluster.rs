@@ -18,6 +18,7 @@ mod links;
 mod members;
 mod pruned;
 mod refused;
+mod renewed;
 mod replaced;
 mod revokes;
 mod skipped;

@@ -22,8 +22,6 @@ pub const HEADER_READ_TIMEOUT_S: u64 = 10;
 /// Timeout for a connection's first request, covering its first byte, the HTTP/2 preface and the
 /// headers.
 pub const FIRST_REQUEST_TIMEOUT_S: u64 = 10;
-/// How often the TLS certificate files are checked for changes.
-pub const TLS_FILES_CHECK_INTERVAL_S: u64 = 2;
 /// Idle timeout between requests. It exceeds load balancers' idle timeouts (60 s on AWS, 600 s on
 /// Google Cloud), because they return a 502 if a node closes a connection just as they reuse it.
 pub const CONNECTION_IDLE_MAX_S: u64 = 620;

@@ -1,5 +1,6 @@
 //! What a process gets from its operating system: the clock, randomness, file descriptors,
-//! environment variables, the log, and whatever differs between platforms.
+//! environment variables, the log, changes to its TLS files, and whatever differs between
+//! platforms.
 
 pub mod clock;
 pub mod descriptors;
@@ -7,4 +8,5 @@ pub mod limits;
 pub mod log_limit;
 pub mod mint;
 pub mod platform;
+pub mod reload;
 pub mod variables;

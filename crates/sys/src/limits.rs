@@ -1,4 +1,4 @@
-//! Limits on file descriptors and repeated log messages.
+//! Limits on file descriptors, repeated log messages and TLS reloads.
 //!
 //! Each name includes its unit.
 
@@ -12,3 +12,6 @@ pub const DESCRIPTORS_RESERVED_MAX: usize = 4_096;
 pub(crate) const LOG_REPEAT_PAUSE: Duration = Duration::from_secs(60);
 /// Maximum causes counted separately per log message.
 pub(crate) const LOG_CAUSES_MAX: usize = 16;
+
+/// How often the TLS files are checked for changes.
+pub(crate) const TLS_FILES_CHECK_INTERVAL: Duration = Duration::from_secs(2);

@@ -4,6 +4,7 @@ pub mod backup;
 pub mod backup_pruned;
 mod calls;
 mod cascading_revocation;
+mod certificates;
 mod checked_rules;
 mod evidence;
 mod failover;

@@ -267,8 +267,7 @@ async fn initialize<M: Machine>(core: &Core<M>, roster: &Roster) {
 impl<M: Machine> Core<M> {
     /// Returns whether this directory is one of the cluster's founders, or may still become one.
     pub(crate) fn may_found(&self) -> bool {
-        let listed = self.listed.find(self.identity.node, self.desired.fingerprint);
-        listed.is_some_and(|listed| listed.voter)
+        self.listed.had_voter(self.identity.node, self.desired.fingerprint)
             && (self.pledge.get().is_none() || self.is_founder())
     }
 

@@ -37,9 +37,23 @@ impl Ca {
 
     /// Issues a certificate in either role, overwriting the node's previous files in `dir`.
     pub fn issue_as(&self, dir: &Path, cluster: &ClusterId, node: u64, voter: bool) -> Files {
-        let params = CertificateParams::new(certificate_names(cluster, node, voter));
+        self.issue_with(dir, cluster, node, voter, |_| {})
+    }
+
+    /// Like [`Ca::issue_as`], after `change` has adjusted the certificate.
+    pub fn issue_with(
+        &self,
+        dir: &Path,
+        cluster: &ClusterId,
+        node: u64,
+        voter: bool,
+        change: impl FnOnce(&mut CertificateParams),
+    ) -> Files {
+        let names = certificate_names(cluster, node, voter);
+        let mut params = CertificateParams::new(names).expect("parameters");
+        change(&mut params);
         let key = KeyPair::generate().expect("a key");
-        let signed = params.expect("parameters").signed_by(&key, &self.issuer);
+        let signed = params.signed_by(&key, &self.issuer);
         let name = format!("{}-{node}", cluster[0]);
         let files = Files {
             certificate: dir.join(format!("{name}.crt")),

@@ -155,7 +155,7 @@ fn describe_cluster() {
         DISK_FULL_IN,
         "Time until the audit log fills the data disk, in seconds, or +Inf."
     );
-    describe_gauge!(CERTIFICATE_END, "Expiry of the API or peer certificate, as Unix time.");
+    describe_gauge!(CERTIFICATE_END, "Expiry of the API or peer certificate in use, as Unix time.");
 }
 
 /// Installs the recorder. Nothing is recorded before this.

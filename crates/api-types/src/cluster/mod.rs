@@ -305,7 +305,7 @@ pub struct ClusterNode {
     pub disk_forecast: Option<DiskForecast>,
     /// The node's limit on open files and connections.
     pub open_files_max: u64,
-    /// The node's own certificates.
+    /// The certificates that the node presents. Replaced files count once the node has loaded them.
     pub certificates: Vec<NodeCertificate>,
     /// Why the node is not ready, as reported by its `/readyz`, or null if it is ready.
     #[schema(required)]

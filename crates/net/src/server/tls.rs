@@ -9,25 +9,20 @@ use std::{
     io,
     path::{Path, PathBuf},
     sync::Arc,
-    time::Duration,
 };
 
-use arc_swap::ArcSwap;
+use authrai_sys::reload;
 use rustls::{
     RootCertStore, ServerConfig,
     pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
     server::{WebPkiClientVerifier, danger::ClientCertVerifier},
 };
-use sha2::{Digest, Sha256};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,
-    time::sleep,
+    sync::watch,
 };
 use tokio_rustls::{TlsAcceptor, server::TlsStream};
-use tokio_util::task::AbortOnDropHandle;
-
-use crate::limits;
 
 /// The first byte of a TLS handshake (RFC 8446, section 5.1).
 const HANDSHAKE: u8 = 22;
@@ -55,9 +50,11 @@ pub struct TlsError(String);
 
 /// A listener's TLS configuration, reloaded when its files change.
 #[derive(Clone)]
-pub struct Tls {
-    current: Arc<ArcSwap<ServerConfig>>,
-    _watcher: Arc<AbortOnDropHandle<()>>,
+pub struct Tls(watch::Receiver<Loaded>);
+
+struct Loaded {
+    config: Arc<ServerConfig>,
+    certificate: CertificateDer<'static>,
 }
 
 impl Tls {
@@ -76,11 +73,16 @@ impl Tls {
             (Some(_), Some(_), _) => {}
         }
 
-        // Take the digest before reading the files, so that no change is missed.
-        let last_digest = digest(files);
-        let current = Arc::new(ArcSwap::from_pointee(read(files)?));
-        let watcher = tokio::spawn(watch(files.clone(), last_digest, Arc::clone(&current)));
-        Ok(Some(Self { current, _watcher: Arc::new(AbortOnDropHandle::new(watcher)) }))
+        let paths = [&files.certificate_file, &files.key_file, &files.client_ca_file];
+        let paths = paths.into_iter().flatten().cloned().collect();
+        let files = files.clone();
+        reload::on_change(paths, move |_| read(&files)).map(|loaded| Some(Self(loaded)))
+    }
+
+    /// Returns the certificate that new connections get.
+    #[must_use]
+    pub fn certificate(&self) -> CertificateDer<'static> {
+        self.0.borrow().certificate.clone()
     }
 
     /// Performs the handshake. A client that sends plain HTTP gets an explanatory response.
@@ -99,50 +101,16 @@ impl Tls {
             return Err(io::Error::other("the client does not use TLS"));
         }
 
-        TlsAcceptor::from(self.current.load_full()).accept(stream).await.map(Box::new)
+        let config = Arc::clone(&self.0.borrow().config);
+        TlsAcceptor::from(config).accept(stream).await.map(Box::new)
     }
 }
 
-/// Reloads the configuration whenever the files change.
-async fn watch(files: TlsFiles, mut last_digest: [u8; 32], current: Arc<ArcSwap<ServerConfig>>) {
-    loop {
-        sleep(Duration::from_secs(limits::TLS_FILES_CHECK_INTERVAL_S)).await;
-        let new_digest = digest(&files);
-        if new_digest != last_digest {
-            reload(&files, &current);
-            last_digest = new_digest;
-        }
-    }
-}
-
-/// Reloads the files, keeping the old certificate if they are unusable.
-fn reload(files: &TlsFiles, current: &ArcSwap<ServerConfig>) {
-    match read(files) {
-        Ok(config) => {
-            current.store(Arc::new(config));
-            tracing::info!("new connections use the new TLS certificate");
-        }
-        // This also happens briefly while the files are replaced one at a time.
-        Err(error) => tracing::warn!(%error, "the old TLS certificate stays in use"),
-    }
-}
-
-/// Returns a digest of all files. A file that cannot be read counts as empty.
-fn digest(files: &TlsFiles) -> [u8; 32] {
-    let mut digest = Sha256::new();
-    for path in [&files.certificate_file, &files.key_file, &files.client_ca_file] {
-        let bytes = path.as_ref().and_then(|path| std::fs::read(path).ok());
-        let bytes = zeroize::Zeroizing::new(bytes.unwrap_or_default());
-        digest.update((bytes.len() as u64).to_be_bytes());
-        digest.update(&bytes);
-    }
-    digest.finalize().into()
-}
-
-fn read(files: &TlsFiles) -> Result<ServerConfig, TlsError> {
-    let certificate = files.certificate_file.as_deref().unwrap_or(Path::new(""));
-    let chain = certificates(certificate)
-        .map_err(|error| unusable("tls.certificate_file", certificate, &error))?;
+fn read(files: &TlsFiles) -> Result<Loaded, TlsError> {
+    let certificate_file = files.certificate_file.as_deref().unwrap_or(Path::new(""));
+    let chain = certificates(certificate_file)
+        .map_err(|error| unusable("tls.certificate_file", certificate_file, &error))?;
+    let certificate = chain[0].clone();
     let key_file = files.key_file.as_deref().unwrap_or(Path::new(""));
     let key = PrivateKeyDer::from_pem_file(key_file)
         .map_err(|error| unusable("tls.key_file", key_file, &error))?;
@@ -161,7 +129,7 @@ fn read(files: &TlsFiles) -> Result<ServerConfig, TlsError> {
         .with_single_cert(chain, key)
         .map_err(|error| unusable("tls.key_file", key_file, &error))?;
     config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-    Ok(config)
+    Ok(Loaded { config: Arc::new(config), certificate })
 }
 
 fn client_verifier(ca_file: &Path) -> Result<Arc<dyn ClientCertVerifier>, String> {
@@ -203,30 +171,28 @@ mod tests {
     }
 
     #[test]
-    fn files_that_cannot_be_used_leave_the_old_certificate_in_place() {
+    fn half_written_or_mismatched_files_are_not_loaded() {
         crate::install_crypto_provider();
         let folder = tempfile::tempdir().unwrap();
-        let [certificate, key] = ["certificate", "key"].map(|name| folder.path().join(name));
-        let renew = || {
-            let made = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
-            std::fs::write(&certificate, made.cert.pem()).unwrap();
-            std::fs::write(&key, made.signing_key.serialize_pem()).unwrap();
-        };
-        renew();
+        let [certificate_file, key_file] =
+            ["certificate", "key"].map(|name| folder.path().join(name));
         let files = TlsFiles {
-            certificate_file: Some(certificate.clone()),
-            key_file: Some(key.clone()),
+            certificate_file: Some(certificate_file.clone()),
+            key_file: Some(key_file.clone()),
             client_ca_file: None,
         };
-        let current = ArcSwap::from_pointee(read(&files).unwrap());
-        let old = current.load_full();
-        for path in [&certificate, &key] {
-            std::fs::write(path, "renewal in progress").unwrap();
-            reload(&files, &current);
-            assert!(Arc::ptr_eq(&old, &current.load()), "{}", path.display());
-        }
-        renew();
-        reload(&files, &current);
-        assert!(!Arc::ptr_eq(&old, &current.load()));
+        let load = |certificate: &str, key: &str| {
+            std::fs::write(&certificate_file, certificate).unwrap();
+            std::fs::write(&key_file, key).unwrap();
+            read(&files).ok().map(|loaded| loaded.certificate)
+        };
+
+        let made = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
+        let certificate = made.cert.pem();
+        let key = made.signing_key.serialize_pem();
+        assert_eq!(load(&certificate, &key).as_ref(), Some(made.cert.der()));
+        assert_eq!(load(&certificate[..100], &key), None);
+        assert_eq!(load(&certificate, &key[..100]), None);
+        assert_eq!(load(&certificate, &rcgen::KeyPair::generate().unwrap().serialize_pem()), None);
     }
 }

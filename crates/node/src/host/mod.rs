@@ -7,7 +7,7 @@
 pub mod forecast;
 
 use std::{
-    path::{Path, PathBuf},
+    path::Path,
     sync::{Arc, Weak},
     thread,
     time::{Duration, Instant},
@@ -16,7 +16,7 @@ use std::{
 use arc_swap::ArcSwap;
 use authrai_sys::platform;
 use rustix::{fs::statvfs, process};
-use rustls::pki_types::{CertificateDer, pem::PemObject};
+use rustls::pki_types::CertificateDer;
 use x509_parser::certificate::X509Certificate;
 use x509_parser::prelude::FromDer;
 
@@ -39,7 +39,7 @@ pub struct HostStatus {
     pub memory_bytes: Option<u64>,
     /// How many files and connections this process can have open.
     pub open_files_max: u64,
-    /// This node's readable certificates.
+    /// The certificates that this node presents.
     pub certificates: Vec<Certificate>,
 }
 
@@ -58,6 +58,9 @@ pub const CAPACITY_REJECTIONS_METRIC: &str = "authrai_capacity_rejections_total"
 /// The certificates monitored for expiry.
 pub const CERTIFICATES: [&str; 2] = ["api", "peers"];
 
+/// The certificates that a node presents, in the order of [`CERTIFICATES`].
+pub type CertificatesInUse = [Option<CertificateDer<'static>>; 2];
+
 /// Monitors the host until this value is dropped.
 #[derive(Clone)]
 pub struct Host(Arc<ArcSwap<HostStatus>>);
@@ -70,16 +73,16 @@ impl Host {
     #[must_use]
     pub fn watch(
         config: &Config,
+        certificates: impl Fn() -> CertificatesInUse + Send + 'static,
         growths: impl Fn() -> Option<Vec<Growth>> + Send + 'static,
     ) -> Self {
-        let files = [config.tls.certificate_file.clone(), config.peers.certificate_file.clone()];
         let data_dir = config.data_dir.clone();
-        let status = Arc::new(ArcSwap::from_pointee(measure(&data_dir, &files)));
+        let status = Arc::new(ArcSwap::from_pointee(measure(&data_dir, certificates())));
 
         let weak_status = Arc::downgrade(&status);
         let thread = thread::Builder::new().name("host".into());
-        if let Err(error) = thread.spawn(move || monitor(&weak_status, &data_dir, &files, growths))
-        {
+        let spawned = thread.spawn(move || monitor(&weak_status, &data_dir, certificates, growths));
+        if let Err(error) = spawned {
             tracing::error!(%error, "free disk space is not being monitored: restart the node");
         }
         Self(status)
@@ -96,7 +99,7 @@ impl Host {
 fn monitor(
     status: &Weak<ArcSwap<HostStatus>>,
     data_dir: &Path,
-    certificates: &[Option<PathBuf>; 2],
+    certificates: impl Fn() -> CertificatesInUse,
     measure_growths: impl Fn() -> Option<Vec<Growth>>,
 ) {
     let mut latest_growths = None;
@@ -111,7 +114,7 @@ fn monitor(
             latest_growths = Some(growths);
         }
 
-        let mut host = measure(data_dir, certificates);
+        let mut host = measure(data_dir, certificates());
         if let Some(growths) = &latest_growths {
             host.disk_forecast = Some(Forecast::new(growths, host.disk_free_bytes));
         }
@@ -122,11 +125,12 @@ fn monitor(
     }
 }
 
-fn measure(data_dir: &Path, certificates: &[Option<PathBuf>; 2]) -> HostStatus {
+fn measure(data_dir: &Path, certificates: CertificatesInUse) -> HostStatus {
     let (disk_free_bytes, disk_total_bytes) = disk_space(data_dir).unwrap_or_default();
-    let certificates = CERTIFICATES.into_iter().zip(certificates).filter_map(|(of, file)| {
-        Some(Certificate { of, expires_at_s: expires_at_s(file.as_deref()?)? })
-    });
+    let certificates =
+        CERTIFICATES.into_iter().zip(certificates).filter_map(|(of, certificate)| {
+            Some(Certificate { of, expires_at_s: expires_at_s(&certificate?)? })
+        });
 
     HostStatus {
         disk_free_bytes,
@@ -154,10 +158,8 @@ fn memory_bytes() -> Option<u64> {
     limits.chain([available]).min()
 }
 
-/// Returns the expiry of the first certificate in a file, which is the node's own.
-fn expires_at_s(file: &Path) -> Option<u64> {
-    let certificate = CertificateDer::from_pem_file(file).ok()?;
-    let (_, certificate) = X509Certificate::from_der(&certificate).ok()?;
+fn expires_at_s(certificate: &[u8]) -> Option<u64> {
+    let (_, certificate) = X509Certificate::from_der(certificate).ok()?;
     u64::try_from(certificate.validity().not_after.timestamp()).ok()
 }
 
@@ -170,16 +172,12 @@ mod tests {
     #[test]
     fn measurement_reports_disk_space_and_certificate_expiry() {
         let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("certificate.pem");
         let mut wanted = CertificateParams::new(["localhost".to_owned()]).unwrap();
         wanted.not_after = date_time_ymd(2030, 1, 2);
         let made = wanted.self_signed(&KeyPair::generate().unwrap()).unwrap();
-        std::fs::write(&file, made.pem()).unwrap();
-        let found = measure(folder.path(), &[None, Some(file.clone())]);
+        let found = measure(folder.path(), [None, Some(made.der().clone())]);
         assert_eq!(found.certificates, [Certificate { of: "peers", expires_at_s: 1_893_542_400 }]);
         assert!(found.disk_free_bytes > 0 && found.disk_free_bytes <= found.disk_total_bytes);
         assert!(found.open_files_max > 0);
-        std::fs::write(&file, "renewal in progress").unwrap();
-        assert_eq!(measure(folder.path(), &[None, Some(file)]).certificates, []);
     }
 }

@@ -285,8 +285,8 @@ fn check_certificate(certificate: &NodeCertificate) -> Check {
     let expiry = word(&certificate.expires_at);
     let expiry_s = rfc3339::parse_ms(&expiry).unwrap_or_default() / 1000;
     let remedy = (expiry_s < now_ms() / 1000 + CERTIFICATE_LEFT_MIN_S).then(|| {
-        "Renew it and replace the files. The node reloads its API certificate automatically, but \
-         a new peer certificate requires a restart."
+        "Renew it and replace the files, which the node reloads within seconds. If it keeps this \
+         certificate, its log says why."
             .to_owned()
     });
 
