@@ -23,7 +23,7 @@ use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 
 use super::directories::{DIRECTORIES, Directories};
-use super::tls::{Certified, Credentials, certificate_name};
+use super::tls::{Certified, Credentials, certificate_name, handshake_failed};
 use super::wire::{REMOVED, Rpc};
 use crate::base::codec::Message;
 use crate::base::environment::network::{Body, CallError, Network};
@@ -320,7 +320,8 @@ pub(super) async fn connect(
     let stream = dial(&target.address, credentials.connect_from).await?;
     stream.set_nodelay(true)?;
     let connector = TlsConnector::from(credentials.client.clone());
-    let stream = connector.connect(name, stream).await.map_err(|e| tls_failed(&e))?;
+    let stream =
+        connector.connect(name, stream).await.map_err(|e| handshake_failed(&e, &target.address))?;
 
     let (_, session) = stream.get_ref();
     let peer = session.peer_certificates().and_then(Certified::of);
@@ -390,21 +391,6 @@ async fn resolve(address: &str) -> io::Result<impl Iterator<Item = SocketAddr>> 
         .map_err(|error| {
             io::Error::other(format!("DNS cannot resolve the host: {error}. Check its name"))
         })
-}
-
-fn tls_failed(error: &io::Error) -> io::Error {
-    use rustls::{CertificateError as Certificate, Error::InvalidCertificate};
-    let advice = match error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>()) {
-        Some(InvalidCertificate(
-            Certificate::NotValidForName | Certificate::NotValidForNameContext { .. },
-        )) => "The peer has a different node id or belongs to another cluster",
-        Some(InvalidCertificate(Certificate::UnknownIssuer | Certificate::BadSignature)) => {
-            "The peer's certificate was not issued by the CA in peers.ca_file"
-        }
-        Some(InvalidCertificate(_)) => "Check the peer's certificate and this machine's clock",
-        _ => "Check that this is the peer's peers.listen port, not its API port",
-    };
-    io::Error::new(error.kind(), format!("the TLS handshake failed: {error}. {advice}"))
 }
 
 /// Describes a request that the peer dropped. The message points to the certificate because, in TLS

@@ -32,7 +32,7 @@ use super::budget::{Budgets, RequestPermit};
 use super::directories::{DIRECTORIES, Directories};
 use super::response::{ResponseBody, UnsentResponses};
 use super::snapshot;
-use super::tls::{Certified, Credentials};
+use super::tls::{Certified, Credentials, handshake_failed};
 use super::wire::raft::SnapshotHead;
 use super::wire::{REMOVED, Rpc, overload_response};
 use crate::base::environment::files::{File, Files};
@@ -268,7 +268,9 @@ type Stream = tokio_rustls::server::TlsStream<TcpStream>;
 /// Completes the TLS handshake, if the client is another node of this cluster.
 async fn authenticate(credentials: &Credentials, stream: TcpStream) -> Option<(Certified, Stream)> {
     stream.set_nodelay(true).ok()?;
-    let stream = TlsAcceptor::from(credentials.server.clone()).accept(stream).await.ok()?;
+    let source = stream.peer_addr().ok()?.ip().to_string();
+    let accepted = TlsAcceptor::from(credentials.server.clone()).accept(stream).await;
+    let stream = accepted.map_err(|error| handshake_failed(&error, &source)).ok()?;
 
     let (_, session) = stream.get_ref();
     let peer = Certified::of(session.peer_certificates()?)?;

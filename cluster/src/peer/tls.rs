@@ -4,11 +4,13 @@
 //! authenticates both ends. Open connections outlive the certificates that they began with.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::net::IpAddr;
 use std::path::Path;
 use std::sync::Arc;
 
 use authrai_codec::Sha256;
+use authrai_sys::log_limit::log_limited;
 use rustls::client::Resumption;
 use rustls::crypto::ring;
 use rustls::pki_types::pem::PemObject;
@@ -240,6 +242,33 @@ impl Credentials {
         }
         Ok(Credentials { listed: Arc::new(fingerprints), ..self })
     }
+}
+
+/// Adds the fix to the error of a handshake with `peer`. Also logs it, unless the connection merely
+/// closed.
+pub(super) fn handshake_failed(error: &io::Error, peer: &str) -> io::Error {
+    use rustls::{CertificateError as Certificate, Error::InvalidCertificate};
+    let cause = error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>());
+    let advice = match cause {
+        Some(InvalidCertificate(
+            Certificate::NotValidForName | Certificate::NotValidForNameContext { .. },
+        )) => "The peer has a different node id or belongs to another cluster",
+        Some(InvalidCertificate(Certificate::UnknownIssuer | Certificate::BadSignature)) => {
+            "The peer's certificate was not issued by the CA in peers.ca_file"
+        }
+        Some(InvalidCertificate(_)) => "Renew the peer's certificate, or correct this node's clock",
+        Some(rustls::Error::AlertReceived(_)) => {
+            "The peer rejected this node. Renew peers.certificate_file, or check the peer's log"
+        }
+        _ => "Check that the client uses a node's peers.listen port, not its API port",
+    };
+
+    let error =
+        io::Error::new(error.kind(), format!("the TLS handshake failed: {error}. {advice}"));
+    if cause.is_some() {
+        log_limited!(warn, format!("{peer}: {advice}"), "a peer connection failed", peer, %error);
+    }
+    error
 }
 
 fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, StartError> {

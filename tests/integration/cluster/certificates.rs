@@ -64,3 +64,24 @@ async fn a_node_reports_the_peer_certificate_in_use_and_not_its_file() {
     fs::write(certs.join("node-1.key"), key).expect("written");
     until_true("the new certificate", async || expiry().await.starts_with("3000-")).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn both_ends_log_a_handshake_that_fails_on_an_expired_certificate() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let certs = folder.path().join("certs");
+    let (pair, _) = Pair::found(folder.path());
+    let ca = replace_ca(&certs);
+    for (node, year) in [(1, 2001), (2, 3000)] {
+        let key = renew(&certs, &ca, node, year);
+        fs::write(certs.join(format!("node-{node}.key")), key).expect("written");
+    }
+
+    let expired = serve(&pair.first).ready().await;
+    let joining = pair.join(&[]);
+    for (node, fix) in
+        [(&expired, "Renew peers.certificate_file"), (&joining, "Renew the peer's certificate")]
+    {
+        let is_warning = |line: &str| line.contains("peer connection failed") && line.contains(fix);
+        until_true(fix, async || node.log().lines().any(is_warning)).await;
+    }
+}

@@ -8,7 +8,7 @@ use reqwest::{Certificate, Client, ClientBuilder, Identity, Version, tls};
 
 use crate::testkit::{
     harness::{TIMEOUT, open, until, until_true},
-    process::{authrai, output_of, run_to_end},
+    process::{Node, authrai, output_of, run_to_end},
 };
 
 /// A node that serves TLS, with its files.
@@ -83,6 +83,21 @@ async fn a_renewed_certificate_is_used_without_a_restart() {
     let url = format!("{}/healthz", node.url);
     assert!(old.get(&url).send().await.is_err(), "the old certificate is still in use");
     node.server.stop().await.expect("stopped");
+}
+
+#[tokio::test]
+async fn a_client_that_rejects_the_certificate_is_logged_with_the_fix() {
+    authrai_net::install_crypto_provider();
+    let folder = tempfile::tempdir().expect("a folder");
+    let node = Node::dev(&folder.path().join("data"), &["--tls"]);
+    let client = Client::builder().timeout(TIMEOUT).build().expect("a client");
+
+    until_true("a warning", async || {
+        let response = client.get(format!("https://{}/healthz", node.address())).send().await;
+        assert!(response.is_err(), "nobody signed the certificate");
+        node.log().contains("check that tls.certificate_file has not expired")
+    })
+    .await;
 }
 
 #[tokio::test]

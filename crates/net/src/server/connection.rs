@@ -40,7 +40,7 @@ use super::{
     response_body::{ActiveRequest, ResponseBody},
     shed::connection_shed,
     socket::Socket,
-    tls::Tls,
+    tls::{Tls, log_failure},
 };
 use crate::{limits, server::shed::ShedReason};
 
@@ -327,7 +327,7 @@ impl ConnectionHandler {
             accepted = timeout(time_max, tls.accept(stream)) => match accepted {
                 Ok(Ok(stream)) => Some(stream),
                 Ok(Err(error)) => {
-                    tracing::debug!(%error, %peer, "a TLS handshake failed");
+                    log_failure(&error, peer);
                     None
                 }
                 Err(_) => {

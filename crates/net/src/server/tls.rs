@@ -7,11 +7,12 @@
 
 use std::{
     io,
+    net::SocketAddr,
     path::{Path, PathBuf},
     sync::Arc,
 };
 
-use authrai_sys::reload;
+use authrai_sys::{log_limit::log_limited, reload};
 use rustls::{
     RootCertStore, ServerConfig,
     pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
@@ -104,6 +105,20 @@ impl Tls {
         let config = Arc::clone(&self.0.borrow().config);
         TlsAcceptor::from(config).accept(stream).await.map(Box::new)
     }
+}
+
+/// Logs a failed handshake, as a warning if a certificate may be the cause.
+pub(super) fn log_failure(error: &io::Error, peer: SocketAddr) {
+    let fix = match error.get_ref().and_then(|inner| inner.downcast_ref()) {
+        Some(rustls::Error::AlertReceived(_)) => {
+            "check that tls.certificate_file has not expired, and that the client trusts it"
+        }
+        Some(rustls::Error::InvalidCertificate(_) | rustls::Error::NoCertificatesPresented) => {
+            "give the client a valid certificate from the CA in tls.client_ca_file"
+        }
+        _ => return tracing::debug!(%error, %peer, "a TLS handshake failed"),
+    };
+    log_limited!(warn, fix, "a TLS handshake failed", %error, %peer, fix);
 }
 
 fn read(files: &TlsFiles) -> Result<Loaded, TlsError> {
