@@ -21,6 +21,7 @@ use crate::peer::wire::members::{
     Admission, AdmitRequest, Change, ChangeResponse, ListWaitingRequest, ListWaitingResponse,
     Rejection, WaitingNode,
 };
+use crate::status::MemberStatus;
 
 /// Why a cluster operation failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -28,6 +29,9 @@ pub enum MemberError {
     /// The leader rejected the operation.
     #[error("the cluster rejected the change: {0}")]
     Rejected(Rejection),
+    /// The version cannot be raised. Holds the cause and the fix for each member in the way.
+    #[error("{}", .0.join("; "))]
+    NotUpgraded(Vec<String>),
     /// No leader confirmed the operation in time. It may still take effect, and is safe to retry.
     #[error(
         "no leader confirmed the change in time, so its outcome is unknown; check with `authrai \
@@ -117,9 +121,14 @@ impl<M: Machine> Handle<M> {
 
     /// Activates and returns the newest state machine version that every member supports.
     pub async fn activate_newest_version(&self, deadline: Duration) -> Result<u32, MemberError> {
+        let obstacles = obstacles(&self.members().await, self.core.members.state().version);
+        if !obstacles.is_empty() {
+            return Err(MemberError::NotUpgraded(obstacles));
+        }
+
         self.change(Change::ActivateVersion, deadline).await?;
         // This node may lag the leader, so catch up before reading the version.
-        let _ = self.read_index(deadline).await;
+        self.read_index(deadline).await.map_err(|_| MemberError::NoQuorum)?;
         Ok(self.core.members.state().version)
     }
 
@@ -188,4 +197,23 @@ impl<M: Machine> Handle<M> {
             Change::ActivateVersion => false,
         }
     }
+}
+
+/// Describes each member that does not respond, or that keeps the others at the `active` version.
+fn obstacles(members: &[MemberStatus], active: u32) -> Vec<String> {
+    let is_upgraded = |member: &MemberStatus| {
+        member.status.as_ref().is_some_and(|status| status.newest_version > active)
+    };
+    let has_upgrade_begun = members.iter().any(is_upgraded);
+
+    let mut obstacles = Vec::new();
+    for member in members {
+        let id = member.id;
+        if member.status.is_none() {
+            obstacles.push(format!("node {id} is not responding, so start or remove it"));
+        } else if has_upgrade_begun && !is_upgraded(member) {
+            obstacles.push(format!("node {id} still runs the old release, so upgrade it"));
+        }
+    }
+    obstacles
 }

@@ -32,7 +32,10 @@ export const raiseVersion = (version: number) =>
     body: "The new release's rules and limits take effect. Nodes running the previous release will no longer start, so you cannot roll back.",
     label: "Activate version",
     action: (api) => api.POST("/v1/cluster/version"),
-    report: (active) => `The cluster is now on version ${active.version}.`,
+    report: (active) =>
+      active.raised
+        ? `The cluster is now on version ${active.version}.`
+        : `Nothing to activate: no node supports a version above ${active.version}.`,
   });
 
 export const confirmClock = (id: number) =>

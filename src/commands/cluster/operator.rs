@@ -175,8 +175,12 @@ pub async fn run(command: Command) -> Result<(), Failure> {
         Command::RaiseVersion { target, confirm } => {
             confirm.ask("This activates the new version. Older releases will no longer start.")?;
             let request = Request::new(Method::POST, "/v1/cluster/version");
-            let ClusterVersion { version } = connect(&target)?.fetch(&request).await?;
-            print(&format!("The cluster is at version {version}.\n"))
+            let ClusterVersion { version, raised } = connect(&target)?.fetch(&request).await?;
+            if raised {
+                print(&format!("Raised the cluster to version {version}.\n"))
+            } else {
+                print(&format!("Nothing to raise: no node supports a version above {version}.\n"))
+            }
         }
         Command::ConfirmClock { target, confirm } => confirm_clock(target, confirm).await,
     }

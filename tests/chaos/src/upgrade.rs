@@ -198,10 +198,12 @@ impl Rehearsal<'_> {
             self.elect(leader).await?;
             let operator = Session::operator(self.cluster, leader);
             let response = operator.post("/cluster/version", &json!({})).await?;
-            ensure!(
-                response.body["version"] == self.old_version || response.status == 409,
-                "node {id} is still old, but {response}"
-            );
+            let is_as_expected = if id == leader {
+                response.body["version"] == self.old_version || response.status == 409
+            } else {
+                response.status == 409 && response.body.to_string().contains(&format!("node {id} "))
+            };
+            ensure!(is_as_expected, "node {id} is still old, but {response}");
 
             self.install(id, Release::New).await?;
         }

@@ -304,6 +304,7 @@ fn every_key_and_certificate_is_rotated() {
 fn a_cluster_is_backed_up_and_its_version_raised() {
     let printed = follow("docs/upgrading.md", "", "");
     assert!(printed.contains("before-upgrade.backup"), "{printed}");
+    assert!(printed.contains("Nothing to raise"), "{printed}");
 }
 
 /// Omits the package, the service manager, and the public hostname and port.

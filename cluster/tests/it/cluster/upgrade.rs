@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use authrai_cluster::{Fatal, Handle, MemberError, MemberRejection, ProposeError, StartError};
+use authrai_cluster::{Fatal, Handle, MemberError, ProposeError, StartError};
 
 use crate::cluster::harness::{Cluster, DEADLINE, propose_retrying, until};
 use crate::support::copy_dir;
@@ -12,6 +12,10 @@ use crate::toy::{Command, Counter, UNRECEIVABLE_ID, add};
 
 fn newer() -> Counter {
     Counter { extra_versions: 1, ..Counter::default() }
+}
+
+fn still_old(id: u64) -> String {
+    format!("node {id} still runs the old release, so upgrade it")
 }
 
 /// The number of writes while each node is down.
@@ -58,7 +62,11 @@ async fn a_rolling_upgrade_loses_no_write_and_a_new_version_waits_for_all_member
         let through = cluster.handle(id);
         let got = through.propose(Command::AtTwo { id: 1 }, DEADLINE).await.map(|_| ());
         assert_eq!(got, Err(ProposeError::VersionNotActive { needs: 2, version: 1 }));
-        assert_eq!(through.activate_newest_version(DEADLINE).await, Ok(1), "activated too early");
+        let expected = match id {
+            1 => Ok(1),
+            _ => Err(MemberError::NotUpgraded((id..=3).map(still_old).collect())),
+        };
+        assert_eq!(through.activate_newest_version(DEADLINE).await, expected);
         // Like a load balancer, drain a node before shutting it down.
         let rest = cluster.running().into_iter().filter(|other| *other != id);
         *handles.lock().expect("not poisoned") = rest.map(|id| cluster.handle(id)).collect();
@@ -68,8 +76,8 @@ async fn a_rolling_upgrade_loses_no_write_and_a_new_version_waits_for_all_member
         let config = cluster.config(id, cluster.places[&id].address);
         if id == 2 {
             let got = cluster.handle(1).activate_newest_version(DEADLINE / 10).await;
-            let rejected = MemberError::Rejected(MemberRejection::VersionUnknown);
-            assert_eq!(got, Err(rejected), "a member is down");
+            let down = "node 2 is not responding, so start or remove it".to_owned();
+            assert_eq!(got, Err(MemberError::NotUpgraded(vec![down, still_old(3)])));
         }
         cluster.restart_on(id, config, newer()).await.expect("starts");
         cluster.ready(id).await;

@@ -245,6 +245,8 @@ pub struct ClusterVersion {
     /// The active state machine version, which determines rules and limits.
     #[schema(examples(1))]
     pub version: u32,
+    /// False if there was nothing to raise, because no node supports a newer version.
+    pub raised: bool,
 }
 
 /// The result of confirming a node's clock.

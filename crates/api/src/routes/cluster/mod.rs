@@ -7,7 +7,7 @@ pub mod organizations;
 pub mod retention;
 pub mod settings;
 
-use std::time::Duration;
+use std::{fmt::Display, time::Duration};
 
 use authrai_api_base::{
     auth::{Operator, caller::recheck, observer::Observer},
@@ -197,7 +197,8 @@ async fn transfer_leader(
 /// Until you do this, you can still roll back to the previous release. Afterward, nodes running the
 /// previous release will not start.
 ///
-/// Fails with 409 `conflict` if a member does not respond.
+/// Fails with 409 `conflict` if a member does not respond, or still runs the previous release while
+/// others are upgraded. `detail` names each such node.
 #[utoipa::path(
     post, path = "/v1/cluster/version", tag = "Cluster", operation_id = "raiseVersion",
     responses((status = 200, description = "The active version.", body = ClusterVersion)),
@@ -207,15 +208,17 @@ async fn activate_newest_version(operator: Operator) -> WriteResult<ClusterVersi
     tracing::warn!(operator = %operator.id(), "an operator is activating a new version");
     operator.record(ClusterOperation::VersionActivationOrdered(())).await?;
 
+    let previous = operator.app.handle.status().version;
     let activated = operator.app.handle.activate_newest_version(CHANGE_WITHIN).await;
-    let version = activated.map_err(|error| {
-        change_failed(&error, |rejection| {
-            Code::CONFLICT.problem(format!("The new version was not activated: {rejection}."))
-        })
-    })?;
+    let version = activated.map_err(|error| change_failed(&error, version_not_activated))?;
 
     let index = operator.app.handle.applied_index();
-    Ok(Reply::ok(Completed { index, value: ClusterVersion { version }, replayed: false }))
+    let value = ClusterVersion { version, raised: version > previous };
+    Ok(Reply::ok(Completed { index, value, replayed: false }))
+}
+
+fn version_not_activated(cause: impl Display) -> Problem {
+    Code::CONFLICT.problem(format!("No new version was activated: {cause}."))
 }
 
 /// Confirm a node's clock
@@ -278,6 +281,7 @@ fn member_not_changed(rejection: MemberRejection, node: u64) -> Problem {
 fn change_failed(error: &MemberError, rejected: impl Fn(MemberRejection) -> Problem) -> Problem {
     match error {
         MemberError::Rejected(rejection) => rejected(*rejection),
+        MemberError::NotUpgraded(_) => version_not_activated(error),
         MemberError::ShuttingDown => shutting_down(),
         MemberError::NoQuorum | MemberError::Fatal(_) => Code::NO_QUORUM.problem(
             "No leader completed the change in time, but it may still take effect. Check GET \
