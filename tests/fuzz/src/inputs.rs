@@ -39,7 +39,7 @@ pub fn commands(mut data: &[u8]) -> bool {
     if commands.is_empty() {
         return false;
     }
-    let mut machine = AuthMachine::default();
+    let mut machine = newest_machine();
     for (index, command) in (1..).zip(&commands) {
         let applied = machine.apply(LogPosition { index, at_ms: 1_000 * index }, command.clone());
         let reply = AuthMachine::encode_reply(&applied.reply);
@@ -52,13 +52,20 @@ pub fn commands(mut data: &[u8]) -> bool {
     true
 }
 
+/// Returns an empty machine that can write a snapshot of anything that it decodes.
+fn newest_machine() -> AuthMachine {
+    let mut machine = AuthMachine::default();
+    machine.activate_version(machine.newest_version());
+    machine
+}
+
 /// Checks that the snapshot of `machine` round-trips.
 fn written_and_read(machine: &AuthMachine) {
     let frozen = machine.freeze();
     let mut bytes = Vec::new();
     AuthMachine::write_snapshot(&frozen, &mut bytes).expect("written");
     AuthMachine::check_snapshot(&frozen, &mut bytes.as_slice()).expect("reads back");
-    let mut restored = AuthMachine::default();
+    let mut restored = newest_machine();
     restored.restore(&mut bytes.as_slice()).expect("is restored");
     let mut again = Vec::new();
     AuthMachine::write_snapshot(&restored.freeze(), &mut again).expect("written");
@@ -80,7 +87,7 @@ pub fn records(data: &[u8]) -> bool {
             }
             Err(_) => assert!(!follows && !first, "what is no record follows nothing"),
         }
-        AuthMachine::default().ends_with(previous, record);
+        newest_machine().ends_with(previous, record);
     }
     for format in authrai_audit::Format::ALL.map(Some).into_iter().chain([None]) {
         taken |= offline::check(Cursor::new(data), format, offline::Expected::default()).is_ok();
@@ -95,7 +102,7 @@ pub fn records(data: &[u8]) -> bool {
 #[allow(dead_code, reason = "each fuzz target uses one of these")]
 pub fn snapshots(data: &[u8]) -> bool {
     let received = AuthMachine::check_received(&mut &*data).is_ok();
-    let mut machine = AuthMachine::default();
+    let mut machine = newest_machine();
     assert_eq!(machine.restore(&mut &*data).is_ok(), received);
     if received {
         written_and_read(&machine);

@@ -13,7 +13,7 @@ mod contents;
 use std::io::{self, BufReader, BufWriter, ErrorKind, Read, Write};
 
 use crate::{
-    State, codec,
+    State, Version, codec,
     limits::STORED_ITEM_MAX_BYTES,
     token::{Indexer, InlineIndexer, RestoredTokens},
 };
@@ -44,16 +44,23 @@ pub fn write(state: &State, out: &mut dyn Write) -> io::Result<()> {
 
     let mut written = 0;
     for record in records(state) {
-        write_record(&mut out, &record)?;
+        write_record(&mut out, &record, state.version)?;
         written += 1;
     }
 
-    write_record(&mut out, &Record::End(written))?;
+    write_record(&mut out, &Record::End(written), state.version)?;
     out.flush()
 }
 
-fn write_record(out: &mut impl Write, record: &Record) -> io::Result<()> {
+fn write_record(out: &mut impl Write, record: &Record, active: Version) -> io::Result<()> {
     let bytes = codec::encode(record);
+    // The previous release could not read this record, which would prevent a rollback.
+    let needed = Version::of_encoded(&bytes);
+    if needed > active {
+        let message = format!("a record needs version {}, which is not active", needed.0);
+        return Err(io::Error::new(ErrorKind::InvalidData, message));
+    }
+
     let length = bytes.len();
     // `read` would reject this record, making the snapshot useless. Fail now, so that the previous
     // snapshot is kept.

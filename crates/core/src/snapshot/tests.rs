@@ -388,3 +388,11 @@ fn snapshot_of_an_inconsistent_state_fails_its_check() {
         }
     }
 }
+
+#[test]
+fn a_record_of_a_version_that_is_not_active_is_not_written() {
+    // Every record needs at least the first version.
+    let state = State { version: crate::Version(0), ..World::new().state };
+    let error = super::write(&state, &mut Vec::new()).expect_err("not active");
+    assert_eq!(error.to_string(), "a record needs version 1, which is not active");
+}
