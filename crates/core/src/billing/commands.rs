@@ -37,6 +37,10 @@ impl Decide for SetPlans {
             return Ok(Decision::unchanged(()));
         }
 
+        if self.0.is_empty() {
+            return Err(invalid("plans", "must contain at least one plan"));
+        }
+
         let mut plans: BTreeMap<String, Arc<Plan>> = BTreeMap::new();
         for plan in &self.0 {
             check_plan(plan)?;
@@ -53,7 +57,7 @@ impl Decide for SetPlans {
                 plans.insert(name.clone(), Arc::new(kept));
             }
         }
-        if !(1..=limits::PLANS_MAX).contains(&plans.len()) {
+        if plans.len() > limits::PLANS_MAX {
             return Err(Rejection::too_many("plans", limits::PLANS_MAX as u64, "Offer fewer."));
         }
 

@@ -229,6 +229,7 @@ fn invalid_plans_are_rejected() {
         Plan { limits, ..named("a") }
     };
     for (case, plans) in [
+        ("no plans", Vec::new()),
         ("no name", vec![named("")]),
         ("a long name", vec![named(&"a".repeat(crate::limits::PLAN_NAME_MAX_BYTES + 1))]),
         ("a name in capitals", vec![named("Free")]),

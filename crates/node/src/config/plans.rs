@@ -39,7 +39,7 @@ impl fmt::Display for OfferedPlans {
 }
 
 impl Setting for OfferedPlans {
-    const EXPECTED: &'static str = "a TOML array of up to 100 tables, each with a unique `name`, a \
+    const EXPECTED: &'static str = "a TOML array of 1 to 100 tables, each with a unique `name`, a \
         `price`, `requests_per_second`, and optionally `self_service`, `agents`, \
         `tokens_per_month` and `webhooks`, such as \
         `[{ name = 'free', price = 'Free', agents = 25, requests_per_second = 20 }]`";
