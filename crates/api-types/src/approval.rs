@@ -69,6 +69,9 @@ pub struct ApprovalRequest {
     pub ttl: Option<schema::TtlSeconds>,
     /// The resource that the token is for. `any` means every resource.
     pub target_service: String,
+    /// The ID of the resource that had this identifier when the request was made, or null.
+    #[schema(required)]
+    pub resource_id: Option<schema::ResourceId>,
     /// The token's stated purpose.
     #[schema(required)]
     pub intent: Option<String>,
@@ -109,6 +112,7 @@ impl ApprovalRequest {
             scope: approval.scope.clone(),
             ttl: approval.ttl_s.map(schema::TtlSeconds),
             target_service: approval.target_service.clone(),
+            resource_id: approval.resource.map(|id| schema::ResourceId(id.to_string())),
             intent: approval.intent.clone(),
             subject: source
                 .map(|source| source.subject.clone())
@@ -156,11 +160,9 @@ pub fn names_of(state: &State, approval: &authrai_core::approval::Approval) -> N
     for requirement in &approval.requirements {
         keys.extend(requirement.rules.iter().map(|rule| rule.policy.to_string()));
     }
-
-    // Look up the target only if it could be a URL. The agent chooses the target, and could
-    // otherwise pass any object's ID to reveal that object's name.
-    if approval.target_service.contains(':') {
-        keys.push(approval.target_service.clone());
+    // The agent chooses the target, and could pass any object's ID to reveal that object's name.
+    if let Some(id) = approval.resource {
+        keys.extend([id.to_string(), approval.target_service.clone()]);
     }
 
     Names::revealed(state, approval.tenant, keys)
@@ -353,7 +355,7 @@ impl Approval {
     ) -> Self {
         let Viewer { state, at, .. } = *viewer;
         let agent = state.agents.get(&approval.agent);
-        let resource = state.resources.at(approval.tenant, &approval.target_service);
+        let resource = approval.resource_in(state);
         let tool = approval.call.as_ref().and_then(|call| resource?.tool(&call.tool));
         let layout = Layout::of(state, approval);
         let requesters: BTreeSet<_> =

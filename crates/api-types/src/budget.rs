@@ -9,7 +9,6 @@ use authrai_api_base::{
 use authrai_core::{
     Millis, State,
     id::{AgentId, PersonId, PolicyId},
-    limits::TARGET_SERVICE_MAX_CHARS,
     policy::{Counted, Policy, Rule, RuleRef, Throttle, Window},
     protected_resource::Unit,
 };
@@ -37,10 +36,6 @@ pub struct BudgetFilter {
     /// agents that they have connected.
     #[param(value_type = Option<schema::PersonId>)]
     pub person_id: Option<PersonId>,
-    /// Only return budgets that cover this resource, given by ID or identifier. Excludes budgets
-    /// that apply to all token requests.
-    #[param(value_type = Option<schema::TargetService>)]
-    pub resource: Option<String>,
     /// Only return budgets that cover this tool.
     #[param(value_type = Option<schema::ToolName>)]
     pub tool: Option<String>,
@@ -57,7 +52,6 @@ impl FromQuery for BudgetFilter {
         Self {
             agent_id: parameters.parsed("agent_id", AN_AGENT_ID),
             person_id: parameters.parsed("person_id", A_PERSON_ID),
-            resource: parameters.text("resource", 1..=TARGET_SERVICE_MAX_CHARS),
             tool: parameters.read_with("tool", one_tool),
             policy_id: parameters.parsed("policy_id", A_POLICY_ID),
             limit: parameters.integer("limit", 1..=BUDGETS_MAX).unwrap_or(BUDGETS_DEFAULT),
@@ -111,7 +105,7 @@ pub struct Budget {
 
 /// A list of budgets, with one entry per counter. A counter exists from its first charge until it
 /// resets. A budget with no counters is listed once, with `spent` set to 0.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Default, Serialize, ToSchema)]
 pub struct BudgetList {
     /// The counters, those closest to their limit first.
     pub data: Vec<Budget>,

@@ -50,8 +50,8 @@ use authrai_api_base::{
     schema,
 };
 use authrai_core::{
-    Millis, Seconds, State,
-    id::{Environment, Tenant},
+    Millis, Seconds,
+    id::Environment,
     limits::{DESCRIPTION_MAX_CHARS, NAME_MAX_CHARS},
     rfc3339,
 };
@@ -112,13 +112,6 @@ fn name(value: Value) -> Checked<String> {
 /// Validates a description.
 pub fn description(value: Value) -> Checked<String> {
     rules::lines(0..=DESCRIPTION_MAX_CHARS)(value)
-}
-
-/// Returns the normalized target for a `resource` filter, which may be a resource's ID.
-fn target_of(state: &State, tenant: Tenant, resource: &str) -> String {
-    let registered = resource.parse().ok().and_then(|id| state.resources.find(tenant, id));
-    let target = registered.map_or(resource, |registered| &registered.identifier);
-    authrai_token::target::normalized(target).into_owned()
 }
 
 /// Returns how a query parameter spells `value`.

@@ -99,6 +99,10 @@ fn substitute(text: &str, event: &Value, names: &Value) -> (Text, bool) {
         let rendered = match path {
             "actor" => render_actor(value, names),
             "data.target_service" if value == "any" => Text::from("any resource"),
+            // Another resource may have the URL by now.
+            "data.target_service" if let Some(id) = event["data"]["resource_id"].as_str() => {
+                render(names.get(id).unwrap_or(value), "name", names)
+            }
             _ => render(value, kind, names),
         };
         out = out + rendered;
@@ -214,6 +218,15 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn a_target_is_named_after_the_resource_that_the_event_records() {
+        let names = json!({"res_1": "Moved", "https://a": "Successor"});
+        for (id, text) in [("res_1", "Moved"), ("res_deleted", "https://a")] {
+            let event = json!({"data": {"target_service": "https://a", "resource_id": id}});
+            assert_eq!(fill("{data.target_service}", &event, &names).to_string(), text);
+        }
+    }
 
     #[test]
     fn each_part_of_a_template_has_its_documented_meaning() {

@@ -67,12 +67,11 @@ impl SummaryPartKind {
 /// Returns the headline of the approval's call, if it has one.
 pub fn summary(state: &State, approval: &Approval) -> Option<Vec<SummaryPart>> {
     let call = approval.call.as_deref()?;
-    let target = &approval.target_service;
-    let resource = state.resources.at(approval.tenant, target).map(AsRef::as_ref);
+    let resource = approval.resource_in(state);
     let tool = resource.and_then(|resource| resource.tool(&call.tool));
 
     let (mut parts, omitted) = describe_action(call, tool);
-    parts.extend(describe_resource(resource, target));
+    parts.extend(describe_resource(resource, &approval.target_service));
     parts.extend(omitted);
     Some(parts)
 }

@@ -22,7 +22,6 @@ use authrai_core::{
     trust::TrustedIssuer,
     webhook::Webhook,
 };
-use authrai_protocol::oauth::resource_key;
 use url::Url;
 
 /// A named record.
@@ -64,15 +63,7 @@ impl<'a> Object<'a> {
 
     /// Looks up a resource in `tenant` by any equivalent form of its URL.
     pub fn with_url(state: &'a State, tenant: Tenant, url: &str) -> Option<Self> {
-        if state.resources.count(&tenant) == 0 {
-            return None;
-        }
-
-        let resources = &state.resources;
-        let resource = resources
-            .with_identifier(tenant, url)
-            .or_else(|| resources.with_identifier(tenant, &resource_key(url)?))?;
-        Some(Self::Resource(resource))
+        Some(Self::Resource(state.resources.at(tenant, url)?))
     }
 
     /// Returns the ID, with its prefix.

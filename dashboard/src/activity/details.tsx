@@ -147,7 +147,7 @@ function About({ call }: { call: Call }) {
     Agent: <Caller call={call} />,
     "On behalf of": person_id && <Name id={person_id} />,
     Tool: call.tool && <Tool call={call} />,
-    Resource: target_service && <Target target={target_service} />,
+    Resource: target_service && <Target target={target_service} resourceId={call.resource_id} />,
     Approval: approval_id && (
       <>
         <Name id={approval_id} /> {approval_status && <Status status={approval_status} />}

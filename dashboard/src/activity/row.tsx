@@ -106,7 +106,7 @@ export function CallRow({ call, known, search }: Props) {
             {!known.resource && target_service && (
               <>
                 <span className="dimmed"> at </span>
-                <Target target={target_service} />
+                <Target target={target_service} resourceId={call.resource_id} />
               </>
             )}
           </span>{" "}

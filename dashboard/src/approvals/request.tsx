@@ -68,15 +68,13 @@ export const Headline = ({ parts }: { parts: Part[] }) => (
 
 /** Describes a request in one line that contains no links. */
 export function Synopsis({ of: { summary, request } }: { of: Approval }) {
-  const resource = useName(request.target_service, false);
+  const resource = useName(request.resource_id ?? "", false);
   if (summary) return <Headline parts={summary.filter(({ kind }) => kind !== "omitted")} />;
 
-  const isRegistered = resource !== undefined && request.target_service.includes(":");
   const target = request.target_service === "any" ? "any resource" : escapeTarget(request.target_service);
   return (
     <span className="headline">
-      A token with <Scopes scopes={request.scope} most={3} /> at{" "}
-      <Untrusted text={isRegistered ? resource : target} most={80} />
+      A token with <Scopes scopes={request.scope} most={3} /> at <Untrusted text={resource ?? target} most={80} />
     </span>
   );
 }
@@ -91,13 +89,14 @@ function escapeTarget(target: string): string {
   );
 }
 
-function Resource({ target }: { target: string }) {
-  const name = useName(target, false);
+function Resource({ of: { target_service: target, resource_id } }: { of: Approval["request"] }) {
+  const name = useName(resource_id ?? "", false);
   if (target === "any") return <b className="danger">Any resource</b>;
-  if (!name || !target.includes(":")) return <b>{escapeTarget(target)}</b>;
+  if (!name) return <b>{escapeTarget(target)}</b>;
   return (
     <>
-      <Target target={target} /> <span className="dimmed">{escapeTarget(target).replace(/^https:\/\//, "")}</span>
+      <Target target={target} resourceId={resource_id} />{" "}
+      <span className="dimmed">{escapeTarget(target).replace(/^https:\/\//, "")}</span>
     </>
   );
 }
@@ -130,7 +129,7 @@ function Call({ of, tool }: { of: Approval; tool: string }) {
             <Untrusted text={of.tool_title} />{" "}
           </>
         )}
-        <Scopes scopes={[tool]} /> at <Resource target={of.request.target_service} />
+        <Scopes scopes={[tool]} /> at <Resource of={of.request} />
         {of.argument_count > 1 && <span className="dimmed"> · {count(of.argument_count, "value")}</span>}
       </div>
       {of.arguments.length > 0 ? (
@@ -145,11 +144,11 @@ function Call({ of, tool }: { of: Approval; tool: string }) {
 /** Shows everything that an approval would allow. */
 export function Requested({ of, title }: { of: Approval; title?: string }) {
   const { request, tool, client, agent } = of;
-  const { target_service, scope, ttl, single_use, may_act, parent_token_id } = request;
+  const { scope, ttl, single_use, may_act, parent_token_id } = request;
   // The client may have delegated its token. Without that, all registered clients share the agent `unverified`.
   const isOtherAgent = client && agent?.name !== (client.verified ? client.name : "unverified");
   const facts = {
-    Resource: !tool && <Resource target={target_service} />,
+    Resource: !tool && <Resource of={request} />,
     [scope.length === 1 ? "Scope" : "Scopes"]: (!tool || ttl !== null) && (
       <Scopes scopes={widestLast(scope)} most={scope.length} />
     ),

@@ -44,7 +44,7 @@ function plain(value: unknown, path: string): ReactNode {
         {plain(item, path)}
       </Fragment>
     ));
-  return path.endsWith("target_service") ? <Target target={String(value)} /> : <Name id={String(value ?? "")} />;
+  return <Name id={String(value ?? "")} />;
 }
 
 /** Returns the arguments that an event records, with the values that it stores as JSON text decoded. */
@@ -56,6 +56,9 @@ export function argumentsOf({ data }: AuditEvent): Arguments {
 }
 
 function shown({ value, path, format }: Field, event: AuditEvent): ReactNode {
+  if (path === "data.target_service")
+    return <Target target={String(value)} resourceId={(event.data as { resource_id?: string }).resource_id} />;
+
   switch (format) {
     case "code":
       if (path === "data.kid") return <Name id={String(value)} />;

@@ -62,7 +62,7 @@ const FREE_TEXT_FIELDS = [
 function text(field: string, value: string): ReactNode {
   if (FREE_TEXT_FIELDS.includes(field)) return <Untrusted text={value} most={1_000} />;
   if (field === "tool") return <Scopes scopes={[value]} />;
-  if (field === "target_service") return <Target target={value} />;
+  if (field === "target_service") return value === "any" ? <Target target={value} /> : <Untrusted text={value} />;
   if (field === "client_auth" || field === "grant_type")
     return <Untrusted text={words(value.split(":").at(-1) ?? "").replace("api", "API")} />;
   if (field.endsWith("_at") || field.endsWith("_until"))

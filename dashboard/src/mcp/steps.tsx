@@ -59,7 +59,7 @@ export function Evidence<Data>({
 
 export function Protect({ resource }: { resource?: Resource }) {
   const identity = useIdentity();
-  const stats = useStats({ target_service: resource?.identifier }, "30d", { enabled: Boolean(resource) });
+  const stats = useStats({ resource: resource?.id }, "30d", { enabled: Boolean(resource) });
   const isDone = resource ? stats.data && stats.data.totals.issued > 0 : false;
   const program = (packages: string, file: string, start: string, code: string) => (
     <>

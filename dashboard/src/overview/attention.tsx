@@ -19,7 +19,7 @@ import type { Schema } from "../api/client";
 import { serverNow } from "../api/clock";
 import { EVERY, type Query, useAll, useGet } from "../api/hooks";
 import { useCan } from "../api/session";
-import { callRulesAt, normalized } from "../policies/applying";
+import { callRulesAt } from "../policies/applying";
 import type { Rule } from "../policies/rules";
 import { WarningText } from "../policies/warnings";
 import { useOldest } from "../approvals/waiting";
@@ -194,11 +194,11 @@ const policies = ({ data }: { data: Schema<"Policy">[] }) =>
 /** Lists the resources that have call rules and issued tokens, but never asked about a call. */
 function unenforced({ groups }: Stats, resources: Schema<"Resource">[], policies: Schema<"Policy">[]) {
   return resources.flatMap((resource) => {
-    const { id, name, identifier } = resource;
-    const own = groups.filter(({ key }) => normalized(key) === normalized(identifier));
-    const issued = own.reduce((sum, group) => sum + group.issued, 0);
-    if (!issued || own.some(callsOf) || !callRulesAt(resource, policies).length) return [];
+    const { id, name } = resource;
+    const own = groups.find(({ key }) => key === id);
+    if (!own?.issued || callsOf(own) || !callRulesAt(resource, policies).length) return [];
 
+    const { issued } = own;
     return (
       <Item key={id} icon={IconShieldOff} verb="Open" link={{ to: "/resources/$id", params: { id } }}>
         The call rules of <Name id={id} name={name} /> may not be enforced: <b>{count(issued, "token")}</b>{" "}

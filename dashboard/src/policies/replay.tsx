@@ -108,7 +108,7 @@ const SKIP_REASONS: Record<Schema<"SkippedRule">["reason"], string> = {
   throttle: "a replay does not count what budgets have spent",
   unrecorded_argument: "the outcome depends on an argument that the audit log does not record",
   shortened_target: "the outcome depends on a part of a URL that the audit log does not record",
-  resource: "it covers a resource that is new, changes too, or has moved",
+  resource: "it covers a resource that is new or changes too",
   approvers: "the same requests would need approval, but on other terms",
 };
 

@@ -99,7 +99,11 @@ function ById({ id }: { id: string }) {
                 ),
               },
               { value: "verify", label: "Verify tokens", content: <Verify resource={resource} /> },
-              can("audit:read") && { value: "history", label: "History", content: <History id={id} size={25} /> },
+              can("audit:read") && {
+                value: "history",
+                label: "History",
+                content: <History id={id} event="resource.*,grant.*" size={25} />,
+              },
             ]}
           />
         </Page>
@@ -132,7 +136,7 @@ function Overview({ resource }: { resource: Resource }) {
           <Budgets filter={{ resource: resource.id }} />
           <PendingApprovals filter={{ resource: resource.id }} />
           {about}
-          <BusiestAgents filter={{ target_service: resource.identifier }} />
+          <BusiestAgents filter={{ resource: resource.id }} />
         </>
       }
     >
@@ -140,7 +144,7 @@ function Overview({ resource }: { resource: Resource }) {
       <Upstream resource={resource} />
       <Tools resource={resource} />
       <CallRules resource={resource} />
-      <Requests filter={{ target_service: resource.identifier }} search={{ resource: resource.id }} />
+      <Requests filter={{ resource: resource.id }} search={{ resource: resource.id }} />
       <Panel title="Scopes">
         <Rows>
           {resource.scopes.map(({ name, description }) => (

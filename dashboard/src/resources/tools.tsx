@@ -155,7 +155,7 @@ function ToolActions({ resource }: { resource: Resource }) {
 export function Tools({ resource }: { resource: Resource }) {
   const [period] = usePeriod();
   const filter = {
-    target_service: resource.identifier,
+    resource: resource.id,
     group_by: "tool",
     order_by: "calls",
     limit: GROUPS_MAX,

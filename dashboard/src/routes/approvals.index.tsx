@@ -42,7 +42,8 @@ const COLUMNS: Column<Approval>[] = [
         <Headline parts={summary} />
       ) : (
         <span>
-          A token with <Scopes scopes={request.scope} most={3} /> at <Target target={request.target_service} />
+          A token with <Scopes scopes={request.scope} most={3} /> at{" "}
+          <Target target={request.target_service} resourceId={request.resource_id} />
         </span>
       ),
   },

@@ -33,7 +33,7 @@ function Resources() {
       ),
     },
     { title: "Scopes", cell: (resource) => <Scopes scopes={resource.scopes.map(({ name }) => name)} most={4} /> },
-    issued && { title: "Tokens, 7 days", end: true, cell: (resource) => issued.of(resource.identifier) },
+    issued && { title: "Tokens, 7 days", end: true, cell: (resource) => issued.of(resource.id) },
     { title: "Registered", end: true, cell: (resource) => <Time at={resource.created_at} /> },
     { title: "", cell: (resource) => <ResourceMenu resource={resource} inRow /> },
   ];

@@ -115,20 +115,24 @@ const Unnamed = ({ id }: { id: string }) =>
     <Untrusted text={id} most={80} />
   );
 
-/** Shows a token's target, using the resource's name if one is registered for it. */
-export function Target({ target }: { target: string }) {
+/**
+ * Shows a token's target, using the resource's name if one is registered for it. For a past request, pass the
+ * `resourceId` that it recorded, since another resource may have the URL by now.
+ */
+export function Target({ target, resourceId }: { target: string; resourceId?: string | null }) {
   const mayRead = useCan()("resources:read");
-  const known = useName(target, mayRead && /^https?:\/\/[^,]+$/.test(target));
+  const id = resourceId ?? target;
+  const known = useName(id, mayRead && (Boolean(resourceId) || /^https?:\/\/[^,]+$/.test(target)));
   // An agent could use a resource's ID as its target. That must not be displayed as the resource.
   const name = isId(target) ? undefined : known;
   if (target === "any") return <span>any service</span>;
   if (!name || !mayRead) return <Untrusted text={name ?? target} most={80} />;
   return (
     <span>
-      <Link className="name" to="/resources/$id" params={{ id: target }} title={target}>
+      <Link className="name" to="/resources/$id" params={{ id }} title={target}>
         <Mention name={name} />
       </Link>
-      <Qualifier id={target} name={name} />
+      <Qualifier id={id} name={name} />
     </span>
   );
 }

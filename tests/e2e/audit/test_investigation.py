@@ -55,9 +55,9 @@ def test_tokens_are_filtered_by_resource_and_by_the_scopes_that_cover_one(tenant
         assert page["total"] in (len(page["data"]), None)
         return {names[it["token_id"]] for it in page["data"]}
 
-    for spelling in (resource["id"], MAIL, "HTTPS://Mail.example:443/"):
+    for spelling in (resource["id"], "Mail", MAIL, "HTTPS://Mail.example:443/"):
         assert found(resource=spelling) == {"send"}, spelling
-    assert (found(resource="db"), found(resource="any"), found(resource="other")) == ({"db"}, {"wide"}, set())
+    assert [found(target_service=target) for target in ("db", "any", "other")] == [{"db"}, {"wide"}, set()]
     assert (found(scope="m.send"), found(scope="m.*")) == ({"send", "wide"}, {"wide"})
     assert found(scope="m.send", resource=MAIL) == {"send"} and found(scope="m.send", agent_id=other) == set()
     assert names[tenant.get("/v1/tokens", resource=MAIL, limit=1)["data"][0]["token_id"]] == "send"

@@ -66,12 +66,12 @@ authrai token issue crawler --scope a --resource Files -o json | 0 | "https://fi
 authrai token issue crawler --scope a --target-service Fiels -q | 0 | Did you mean "Files"?
 authrai token issue crawler --scope a --resource files -o json | 0 | "https://files.example.com"
 authrai token issue crawler --scope a --resource Fiels -q | 64 | Did you mean "Files"?
-authrai audit list --resource Fiels | 64 | use --target-service
-authrai token list --target-service plain | 0 | not a registered resource
+authrai audit list --resource Fiels | 1 | Did you mean "Files"?
+authrai token list --target-service plain | 0 | No active tokens match
 authrai grant list --resource Files -o json | 0 | "data": []
 authrai call decide t --token "$TOKEN" --resource Fiels | 64 | Did you mean "Files"?
 authrai token issue crawler --scope a,z --resource Files -q | 0 | Files does not define the scope 'z'
-authrai audit list --resource https://file.example.com | 0 | Did you mean "https://files.example.com"?
+authrai audit list --resource https://file.example.com | 1 | Did you mean "Files"?
 authrai token issue crawler --scope a,b..c | 1 | got 'b..c'
 authrai resource update Files --default-scope a,z | 1 | includes 'z'
 authrai resource update Files --add-scope 'c.*' | 1 | got 'c.*'

@@ -1,6 +1,10 @@
 //! Rejects a call whose target is not a registered resource, and suggests the nearest one.
 
-use authrai_core::{State, id::Tenant, protected_resource::folded_name};
+use authrai_core::{
+    State,
+    id::Tenant,
+    protected_resource::{ProtectedResource, folded_name},
+};
 use authrai_text::{spelling::nearest, untrusted::quoted};
 use authrai_token::target::normalized;
 
@@ -33,17 +37,7 @@ fn suggest_fix(state: &State, tenant: Tenant, target: &str) -> String {
         return format!("It is a resource's name; use its identifier, {}.", resource.identifier);
     }
 
-    let resources: Vec<_> = state.resources.list(&tenant).take(COMPARED_MAX).collect();
-    let spellings: Vec<String> = resources
-        .iter()
-        .flat_map(|resource| [without_scheme(&resource.key), folded_name(&resource.name)])
-        .collect();
-    let folded = folded_name(&without_scheme(&normalized(target)));
-    let similar = nearest(&folded, spellings.iter().map(String::as_str))
-        .and_then(|similar| spellings.iter().position(|spelling| spelling == similar));
-
-    // Each resource has two entries in `spellings`.
-    match similar.map(|index| resources[index / 2]) {
+    match similar(state, tenant, target) {
         Some(resource) => format!(
             "Did you mean {} ({})? Otherwise, register it with `authrai apply`.",
             resource.identifier,
@@ -51,6 +45,25 @@ fn suggest_fix(state: &State, tenant: Tenant, target: &str) -> String {
         ),
         None => "Register it with `authrai apply` or `authrai resource create`.".to_owned(),
     }
+}
+
+/// Returns the resource whose name or identifier is spelled most like `target`.
+pub fn similar<'a>(
+    state: &'a State,
+    tenant: Tenant,
+    target: &str,
+) -> Option<&'a ProtectedResource> {
+    let resources: Vec<_> = state.resources.list(&tenant).take(COMPARED_MAX).collect();
+    let spellings: Vec<String> = resources
+        .iter()
+        .flat_map(|resource| [without_scheme(&resource.key), folded_name(&resource.name)])
+        .collect();
+    let folded = folded_name(&without_scheme(&normalized(target)));
+    let nearest = nearest(&folded, spellings.iter().map(String::as_str))?;
+
+    // Each resource has two entries in `spellings`.
+    let index = spellings.iter().position(|spelling| spelling == nearest)?;
+    Some(resources[index / 2])
 }
 
 /// Strips a URL's scheme, since a shared `https://` would make any two URLs look similar.

@@ -4,7 +4,6 @@ use authrai_api_base::extract::{FromQuery, Parameters};
 use authrai_core::{
     Millis,
     id::{AgentId, PersonId, PolicyId},
-    limits::TARGET_SERVICE_MAX_CHARS,
 };
 use authrai_node::audit::activity::{CallFilter, Decision};
 use utoipa::IntoParams;
@@ -22,9 +21,6 @@ pub struct ActivityFilter {
     /// Only return this agent's calls.
     #[param(value_type = Option<schema::AgentId>)]
     pub agent_id: Option<AgentId>,
-    /// Only return calls to this resource. Accepts its ID or its identifier.
-    #[param(value_type = Option<schema::TargetService>)]
-    pub resource: Option<String>,
     /// Only return calls to this tool. Case-sensitive.
     #[param(value_type = Option<schema::ToolName>)]
     pub tool: Option<String>,
@@ -43,7 +39,6 @@ impl FromQuery for ActivityFilter {
     fn read(parameters: &mut Parameters) -> Self {
         let filter = Self {
             agent_id: parameters.parsed("agent_id", AN_AGENT_ID),
-            resource: parameters.text("resource", 1..=TARGET_SERVICE_MAX_CHARS),
             tool: parameters.read_with("tool", one_tool),
             decision: parameters.one_of("decision", Decision::ALL, Decision::as_str),
             from: parameters.read_with("from", time_in_query),
@@ -62,8 +57,8 @@ impl FromQuery for ActivityFilter {
 
 impl From<ActivityFilter> for CallFilter {
     fn from(filter: ActivityFilter) -> Self {
-        let ActivityFilter { agent_id, resource, tool, decision, from, to } = filter;
-        Self { agent: agent_id, person: None, resource, tool, policy: None, decision, from, to }
+        let ActivityFilter { agent_id, tool, decision, from, to } = filter;
+        Self { agent: agent_id, tool, decision, from, to, ..Self::default() }
     }
 }
 

@@ -10,11 +10,7 @@ use authrai_api_base::{
     objects::{Reader, names::Names},
 };
 use authrai_core::{
-    Millis, State,
-    collections::Span,
-    id::{EventId, Tenant},
-    protected_resource::Tool,
-    rfc3339,
+    Millis, State, collections::Span, id::EventId, protected_resource::Tool, rfc3339,
 };
 use authrai_node::{
     audit::activity::{self, Activity, ApprovalEnd, ApprovalOutcome, CallData, RecordedCall},
@@ -66,9 +62,9 @@ pub struct Call {
     pub client_name: Option<String>,
     /// Whether that client registered itself, and so could choose any name.
     pub is_client_unverified: bool,
-    /// The identifier of the resource that runs the tool. Empty if `tool` is empty.
+    /// The identifier that the resource had at the time of the call. Empty if `tool` is empty.
     pub target_service: String,
-    /// The ID of the resource that has this identifier now, or null.
+    /// The ID of the resource that runs the tool, even if it was deleted. Null if `tool` is empty.
     #[schema(required)]
     pub resource_id: Option<schema::ResourceId>,
     /// The name of the tool. Empty if the agent had too many denials to record their details.
@@ -176,7 +172,7 @@ impl CallList {
         let mut data = Vec::new();
         let mut bytes = 0;
         for recorded in &page.calls {
-            let call = Call::new(state, reader.tenant, audience, recorded);
+            let call = Call::new(state, audience, recorded);
             bytes += written_bytes(&call);
             if bytes > PAGE_MAX_BYTES && !data.is_empty() {
                 break;
@@ -212,16 +208,16 @@ impl Call {
         audience: Audience,
         recorded: &RecordedCall,
     ) -> Self {
-        let call = Self::new(state, reader.tenant, audience, recorded);
+        let call = Self::new(state, audience, recorded);
         let names =
             names(state, reader, audience, slice::from_ref(&call), slice::from_ref(recorded));
         Self { names: Some(names), ..call }
     }
 
-    fn new(state: &State, tenant: Tenant, audience: Audience, call: &RecordedCall) -> Self {
+    fn new(state: &State, audience: Audience, call: &RecordedCall) -> Self {
         let RecordedCall { event, decision, approval, rule } = call;
         let data = &event.data;
-        let resource = state.resources.at(tenant, &data.target_service).map(AsRef::as_ref);
+        let resource = data.resource_id.and_then(|id| state.resources.get(&id)).map(AsRef::as_ref);
         let tool = resource.and_then(|resource| resource.tool(&data.tool));
         let explanation = Explanation { call, resource, tool, audience };
 
@@ -251,7 +247,7 @@ impl Call {
             client_name: data.client_name.clone(),
             is_client_unverified: data.is_client_unverified,
             target_service: data.target_service.clone(),
-            resource_id: resource.map(|resource| schema::ResourceId(resource.id.to_string())),
+            resource_id: data.resource_id.map(|id| schema::ResourceId(id.to_string())),
             tool: data.tool.clone(),
             tool_title: tool.and_then(|tool| tool.title.clone()),
             arguments,
@@ -302,7 +298,6 @@ fn names(
         for call in calls {
             let schema::AgentId(agent_id) = &call.agent_id;
             keys.insert(agent_id.clone());
-            keys.insert(call.target_service.clone());
             if let Some(schema::PersonId(id)) = &call.person_id {
                 keys.insert(id.clone());
             }

@@ -4,15 +4,15 @@ use authrai_api_base::extract::{FromQuery, Parameters};
 use authrai_core::{
     Party, SearchTerms, State,
     approval::{Approval, ApprovalStatus},
-    id::{AgentId, PersonId, Tenant},
+    id::{AgentId, PersonId, ResourceId},
     limits,
 };
 use authrai_node::audit::Order;
-use authrai_token::target::normalized;
+use authrai_token::target::is_same;
 use utoipa::IntoParams;
 
 use super::Viewer;
-use crate::{A_PERSON_ID, AN_AGENT_ID, audit::filter::one_tool, bool_name, schema, target_of};
+use crate::{A_PERSON_ID, AN_AGENT_ID, audit::filter::one_tool, bool_name, schema};
 
 /// Filters for listing approvals.
 #[derive(Debug, IntoParams)]
@@ -31,9 +31,9 @@ pub struct ApprovalFilter {
     /// Only return requests that an agent made for this person.
     #[param(value_type = Option<schema::PersonId>, nullable = false)]
     pub person_id: Option<PersonId>,
-    /// Only return requests for this resource: its ID, its URL, or any other `target_service`.
+    /// Only return requests with this target, whether or not it is a registered resource.
     #[param(value_type = Option<schema::TargetService>, nullable = false)]
-    pub resource: Option<String>,
+    pub target_service: Option<String>,
     /// Only return calls to this tool.
     #[param(value_type = Option<schema::ToolName>, nullable = false)]
     pub tool: Option<String>,
@@ -61,16 +61,16 @@ impl ApprovalFilter {
     pub fn matcher(
         &self,
         viewer: &Viewer<'_>,
-        tenant: Tenant,
+        resource: Option<ResourceId>,
         limited_to: Option<Party>,
     ) -> Option<impl Fn(&Approval) -> bool> {
         let state = viewer.state;
-        let target = self.resource.as_deref().map(|resource| target_of(state, tenant, resource));
         let terms = self.q.as_deref().map(SearchTerms::new);
         let is_set = self.agent_id.is_some()
             || self.person_id.is_some()
             || self.decidable.is_some()
-            || target.is_some()
+            || resource.is_some()
+            || self.target_service.is_some()
             || self.tool.is_some()
             || terms.is_some()
             || limited_to.is_some();
@@ -83,9 +83,11 @@ impl ApprovalFilter {
             limited_to.is_none_or(|person| state.is_named_in(approval, person))
                 && self.agent_id.is_none_or(|id| id == approval.agent)
                 && self.person_id.is_none_or(|id| approval.is_on_behalf_of(Party::Person(id)))
-                && target
+                && resource.is_none_or(|id| approval.resource == Some(id))
+                && self
+                    .target_service
                     .as_ref()
-                    .is_none_or(|target| *target == normalized(&approval.target_service))
+                    .is_none_or(|target| is_same(target, &approval.target_service))
                 && self.tool.as_ref().is_none_or(|name| tool == Some(name))
                 && terms.as_ref().is_none_or(|terms| has_terms(state, approval, terms))
                 && self.decidable.is_none_or(|decidable| viewer.can_approve(approval) == decidable)
@@ -95,7 +97,7 @@ impl ApprovalFilter {
 
 fn has_terms(state: &State, approval: &Approval, terms: &SearchTerms) -> bool {
     let agent = state.agents.get(&approval.agent);
-    let resource = state.resources.at(approval.tenant, &approval.target_service);
+    let resource = approval.resource_in(state);
 
     let texts = agent
         .into_iter()
@@ -114,7 +116,7 @@ impl FromQuery for ApprovalFilter {
             decidable: parameters.one_of("decidable", [true, false], bool_name),
             agent_id: parameters.parsed("agent_id", AN_AGENT_ID),
             person_id: parameters.parsed("person_id", A_PERSON_ID),
-            resource: parameters.text("resource", 1..=limits::TARGET_SERVICE_MAX_CHARS),
+            target_service: parameters.text("target_service", 1..=limits::TARGET_SERVICE_MAX_CHARS),
             tool: parameters.read_with("tool", one_tool),
             q: parameters.text("q", 1..=limits::NAME_MAX_CHARS),
             order: parameters

@@ -114,7 +114,7 @@ pub(super) fn obstacle(
         return Some("The agent is paused or suspended, so the request would be rejected.".into());
     }
 
-    let resource = state.resources.at(approval.tenant, &approval.target_service);
+    let resource = approval.resource_in(state);
     if let Some(call) = &approval.call
         && let Some(resource) = resource
         && resource.tools.is_some()

@@ -85,7 +85,7 @@ fn rules(
 ) -> Vec<ApprovalRule> {
     let policies = &viewer.state.policies;
     let sees_conditions = viewer.sees_conditions(approval, &stored.approvers);
-    let resource = viewer.state.resources.at(approval.tenant, &approval.target_service);
+    let resource = approval.resource_in(viewer.state);
     let tool = approval.call.as_ref().and_then(|call| resource?.tool(&call.tool));
 
     let mut rules = Vec::new();

@@ -227,11 +227,10 @@ pub struct AuditFilter {
     /// identity provider or node, or `setup`.
     #[param(value_type = Option<schema::ActorId>)]
     pub actor: Option<String>,
-    /// Only return events for this resource: token requests, calls, approvals, grants and
-    /// changes. Accepts a resource ID, its identifier in any equivalent form, or any other
-    /// `target_service`. Use `any` for tokens without a resource.
+    /// Only return token requests, calls and approvals with this target, whether or not it is a
+    /// registered resource. Use `any` for tokens without a resource.
     #[param(value_type = Option<schema::TargetService>)]
-    pub resource: Option<String>,
+    pub target_service: Option<String>,
     /// Only return token requests, calls, approvals and grants whose scopes cover this one.
     /// `db.read` also matches those with `db.*` or `*`, but `db.*` does not match those with only
     /// `db.read`.
@@ -279,7 +278,8 @@ impl FromQuery for FilterQuery {
             agent: parameters.parsed("agent_id", AN_AGENT_ID),
             token,
             actor: parameters.read_with("actor", actor_id),
-            resource: parameters.text("resource", 1..=TARGET_SERVICE_MAX_CHARS),
+            resource: None,
+            target: parameters.text("target_service", 1..=TARGET_SERVICE_MAX_CHARS),
             scope: parameters.read_with("scope", one_scope),
             tool: parameters.read_with("tool", one_tool),
             request_id: parameters.read_with("request_id", request_id),

@@ -8,7 +8,7 @@ use authrai_api_base::{
 };
 use authrai_core::{
     Millis, Seconds,
-    id::{AgentId, PolicyId},
+    id::{AgentId, PolicyId, ResourceId},
     limits::TARGET_SERVICE_MAX_CHARS,
     rfc3339, without_secrets,
 };
@@ -49,7 +49,7 @@ pub struct StatsParameters {
     /// Only count this agent's events.
     #[param(value_type = Option<schema::AgentId>)]
     pub agent_id: Option<AgentId>,
-    /// Only count token requests and calls for this resource, as spelled in their `target_service`.
+    /// Only count token requests and calls with this target, exactly as they spelled it.
     #[param(value_type = Option<schema::TargetService>)]
     pub target_service: Option<String>,
     /// Only count requests that this policy denied, and calls that it held for approval.
@@ -90,7 +90,7 @@ impl StatsParameters {
     /// # Errors
     ///
     /// A 422 if the period is empty, or has too many buckets.
-    pub fn into_query(self, now_s: Seconds) -> ApiResult<StatsQuery> {
+    pub fn into_query(self, resource: Option<ResourceId>, now_s: Seconds) -> ApiResult<StatsQuery> {
         let to = self.to.unwrap_or((now_s + 1) * 1_000).min(rfc3339::LAST_MS);
         let from = self.from.unwrap_or(to.saturating_sub(STATS_PERIOD_DEFAULT_S * 1_000));
         if from >= to {
@@ -114,6 +114,7 @@ impl StatsParameters {
             to,
             interval_ms: interval * 1_000,
             agent: self.agent_id,
+            resource,
             target: self.target_service.as_deref().map(without_secrets),
             policy: self.policy_id,
             tool: self.tool,
@@ -195,7 +196,7 @@ pub struct StatsBucket {
 /// The counts for one agent, scope, resource, policy or tool.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct StatsGroup {
-    /// The agent ID, policy ID, scope, `target_service` or tool name.
+    /// The agent ID, policy ID, resource ID, unregistered `target_service`, scope or tool name.
     #[schema(examples("files.read"))]
     pub key: String,
     /// The events with this key.

@@ -169,7 +169,7 @@ pub struct NotReplayed {
     /// Requests whose agent is revoked, paused or suspended.
     pub agent_inactive: u64,
     /// Requests that the agent's `allowed_scope` or `require_signature`, or the resource's `tools`,
-    /// now reject, and calls to a resource that has since moved or been deleted.
+    /// now reject, and requests for a resource that has since been deleted.
     pub agent_restricted: u64,
     /// Requests on behalf of a person who is erased or suspended, or has no role.
     pub person_inactive: u64,

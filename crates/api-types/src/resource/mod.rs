@@ -1,6 +1,7 @@
 //! DTOs for protected resources.
 
 pub mod allowed_people;
+mod filter;
 pub mod own;
 mod tool;
 pub mod upstream;
@@ -20,6 +21,7 @@ use serde::Serialize;
 use serde_json::Value;
 use utoipa::ToSchema;
 
+pub use self::filter::ResourceFilter;
 use self::{
     tool::{Tool, tools},
     upstream::{NewUpstream, Upstream, redirect_uri},

@@ -13,7 +13,7 @@ use authrai_call::ToolCall;
 use authrai_core::{
     State,
     call::Call,
-    id::{AgentId, ApprovalId, GrantId, Tenant, TokenId},
+    id::{AgentId, ApprovalId, GrantId, ResourceId, TokenId},
     limits,
     token::{
         ANY_TARGET, ClientAuth, DelegationChain, GrantType, SignedRequest, TokenDetails,
@@ -280,29 +280,27 @@ pub struct TokenFilter {
     /// Only return tokens derived from the grant with this ID.
     #[param(value_type = Option<schema::GrantId>, nullable = false)]
     pub grant_id: Option<GrantId>,
-    /// Only return tokens for this resource: its ID, its URL, or any other `target_service`. Tokens
-    /// that are valid anywhere match only `any`.
+    /// Only return tokens with this target, whether or not it is a registered resource. Tokens that
+    /// are valid anywhere match only `any`.
     #[param(value_type = Option<schema::TargetService>, nullable = false)]
-    pub resource: Option<String>,
+    pub target_service: Option<String>,
     /// Only return tokens whose scopes cover this one. `db.read` also matches those with `db.*` or `*`.
     #[param(value_type = Option<schema::AnyScope>, nullable = false)]
     pub scope: Option<String>,
 }
 
 impl TokenFilter {
-    /// Resolves the filter in `tenant`.
-    pub fn into_search(self, state: &State, tenant: Tenant) -> TokenSearch {
-        let Self { agent_id, parent_id, root_id, subject, grant_id, resource, scope } = self;
-        let target = resource.map(|resource| super::target_of(state, tenant, &resource));
-
+    /// Combines the filter with the resolved `resource`.
+    pub fn into_search(self, resource: Option<ResourceId>) -> TokenSearch {
         TokenSearch {
-            agent: agent_id,
-            parent: parent_id,
-            root: root_id,
-            subject,
-            grant: grant_id,
-            target,
-            scope,
+            agent: self.agent_id,
+            parent: self.parent_id,
+            root: self.root_id,
+            subject: self.subject,
+            grant: self.grant_id,
+            resource,
+            target: self.target_service,
+            scope: self.scope,
         }
     }
 }
@@ -315,7 +313,7 @@ impl FromQuery for TokenFilter {
             root_id: parameters.parsed("root_id", A_TOKEN_ID),
             subject: parameters.parsed("subject", "an agent ID or a person ID"),
             grant_id: parameters.parsed("grant_id", "a grant ID (grt_ followed by 26 characters)"),
-            resource: parameters.text("resource", 1..=limits::TARGET_SERVICE_MAX_CHARS),
+            target_service: parameters.text("target_service", 1..=limits::TARGET_SERVICE_MAX_CHARS),
             scope: parameters.read_with("scope", super::audit::filter::one_scope),
         }
     }

@@ -139,8 +139,10 @@ impl<'a> History<'a> {
             .map(|scope| text(scope).to_owned())
             .collect();
 
+        let target = text(&issued["data"]["target_service"]);
+        let resource = text(&issued["data"]["resource_id"]).parse().ok();
         Ok(Some(SearchResult {
-            detail: Some(self.caller.access(&scope, text(&issued["data"]["target_service"]))),
+            detail: Some(self.caller.access(&scope, target, resource)),
             status: Some(status),
             seq: issued["seq"].as_u64(),
             ..self.caller.of_agent(SearchKind::Token, id, agent)

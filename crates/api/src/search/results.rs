@@ -9,7 +9,7 @@ use authrai_core::{
     api_key::ApiKey,
     approval::Approval,
     grant::Grant,
-    id::{AgentId, TokenId},
+    id::{AgentId, ResourceId, TokenId},
     protected_resource::{ProtectedResource, Tool},
     token::{ANY_TARGET, EffectiveStatus, TokenRecord},
     without_secrets,
@@ -119,8 +119,12 @@ impl<'a> CallerView<'a> {
             EffectiveStatus::Valid => "valid",
         };
 
-        let detail =
-            record.access.as_ref().map(|access| self.access(&access.scope, &access.target_service));
+        let detail = record.access.as_ref().map(|access| {
+            // After a revocation of the target, another resource may have its URL.
+            let resource = self.state.resources.id_at(self.reader.tenant, &access.target_service);
+            let resource = resource.filter(|_| !self.state.is_target_revoked(record));
+            self.access(&access.scope, &access.target_service, resource)
+        });
         let result = self.of_agent(SearchKind::Token, live.id, live.agent);
         Some(SearchResult { detail, status: Some(status), ..result })
     }
@@ -149,7 +153,7 @@ impl<'a> CallerView<'a> {
         }
 
         Some(SearchResult {
-            detail: Some(self.access(&approval.scope, &approval.target_service)),
+            detail: Some(self.access(&approval.scope, &approval.target_service, approval.resource)),
             status: Some(approval.status_at(self.at).as_str()),
             ..self.of_agent(SearchKind::Approval, approval.id, approval.agent)
         })
@@ -162,16 +166,17 @@ impl<'a> CallerView<'a> {
     }
 
     /// Describes what a token allows, as in "files.read at Files".
-    pub fn access(self, scope: &[String], target: &str) -> String {
-        let service = match target {
-            ANY_TARGET => "any resource".to_owned(),
-            url if url.contains(':') => self.name_of(&without_secrets(url)),
-            name => name.to_owned(),
+    pub fn access(self, scope: &[String], target: &str, resource: Option<ResourceId>) -> String {
+        let resource = resource.and_then(|id| self.reader.find(self.state, &id.to_string()));
+        let service = match resource.and_then(Object::name) {
+            Some(name) => name.into_owned(),
+            None if target == ANY_TARGET => "any resource".to_owned(),
+            None => without_secrets(target),
         };
         format!("{} at {service}", scope.join(" "))
     }
 
-    /// Returns the name for an ID or URL, falling back to the key itself.
+    /// Returns the name for an ID, falling back to the ID itself.
     fn name_of(self, key: &str) -> String {
         let label = self.reader.find(self.state, key).and_then(Object::label);
         label.map_or_else(|| key.to_owned(), Cow::into_owned)

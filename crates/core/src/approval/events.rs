@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::{
     Data, State, Subject,
     approval::{Approval, Progress, waiting_for},
-    audited::{events, object, time, without_secrets},
+    audited::{events, object, only, time, without_secrets},
     capacity::stored::Size,
     id::ApprovalId,
     token::Provenance,
@@ -30,7 +30,7 @@ events! {
             "approval.denied" about audit_subject(approval), denial_data(approval);
         /// A revocation canceled the approval.
         Canceled(approval: Arc<Approval>) = "approval.canceled" about audit_subject(approval),
-            object(json!({ "approval_id": approval.id.to_string(), "status": approval.status.as_str() }));
+            only(data(approval), &["approval_id", "status", "target_service", "resource_id"]);
         /// The token was issued, or the call was admitted.
         Consumed(approval: Arc<Approval>) =
             "approval.consumed" about audit_subject(approval), data(approval);
@@ -69,6 +69,7 @@ fn data(approval: &Approval) -> Data {
         "expires_at": time(approval.expires_at),
     }));
 
+    data.extend(approval.resource.map(|id| ("resource_id".to_owned(), id.to_string().into())));
     data.extend(approval.error.as_ref().map(|error| error.event_field()));
     if let Some(call) = &approval.call {
         data.extend(call.data());

@@ -8,14 +8,15 @@ use serde::{Deserialize, Serialize};
 
 use super::{ApprovalStatus, Requester};
 use crate::{
-    Hash, Millis, Party, Rejection, Seconds, SecretHolders, Sponsor,
+    Hash, Millis, Party, Rejection, Seconds, SecretHolders, Sponsor, State,
     call::Call,
     codec,
     collections::{Counts, Record, Table, deref_to_table},
-    id::{AgentId, ApprovalId, OrgId, Tenant, TokenId},
+    id::{AgentId, ApprovalId, OrgId, ResourceId, Tenant, TokenId},
     limits,
     person::OnBehalfOf,
     policy::{Approvers, EvaluationError, RuleRef},
+    protected_resource::ProtectedResource,
     token::TokenFingerprint,
 };
 
@@ -119,9 +120,16 @@ pub struct Approval {
     pub source: Option<ApprovalSource>,
     /// Earlier tokens that were replaced when the approval was collected again.
     pub replaced: Vec<TokenFingerprint>,
+    /// The resource that was registered at the target when the request was made.
+    pub resource: Option<ResourceId>,
 }
 
 impl Approval {
+    /// Returns the request's resource, even if it has moved since.
+    pub fn resource_in<'a>(&self, state: &'a State) -> Option<&'a ProtectedResource> {
+        state.resources.get(&self.resource?).map(Arc::as_ref)
+    }
+
     /// Returns the effective status at `at`. An open approval counts as expired as soon as its
     /// deadline passes, even if no tick has recorded the expiry yet.
     pub fn status_at(&self, at: Millis) -> ApprovalStatus {
@@ -201,6 +209,7 @@ impl Approval {
             reason: _,
             context_digest: _,
             replaced: _,
+            resource: _,
         } = self;
 
         let call_digest = call.as_ref().map(|call| call.digest);

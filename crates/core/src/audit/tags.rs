@@ -14,13 +14,12 @@ use authrai_token::{scope, target};
 use serde_json::value::RawValue;
 
 use crate::{
-    Actor, Fact, State,
+    Actor, Fact,
     approval::ApprovalEvent,
     call::CallEvent,
     grant::GrantEvent,
     id::AgentId,
     limits,
-    protected_resource::ProtectedResourceEvent,
     token::{Provenance, TokenEvent},
     without_secrets,
 };
@@ -47,7 +46,7 @@ const MEMBERS: [&str; 17] = [
     "webhook_id",
 ];
 
-// An event's tags must fit within the limit. The name, agent, policy, request and resource take one
+// An event's tags must fit within the limit. The name, agent, policy, request and target take one
 // tag each, and the actor takes two, which makes seven. The rest are for ids and scopes. A tool tag
 // needs no extra slot, because an event with a tool never has a `webhook_id`.
 const _: () = assert!(7 + MEMBERS.len() + limits::SCOPES_MAX <= limits::EVENT_TAGS_MAX);
@@ -81,9 +80,9 @@ pub fn request_tag(id: &str) -> Vec<u8> {
     tag(b'q', id)
 }
 
-/// Returns the tag for this resource identifier or `target_service`, after normalization.
-pub fn resource_tag(identifier: &str) -> Vec<u8> {
-    tag(b'r', &target::normalized(&without_secrets(identifier)))
+/// Returns the tag for this `target_service`, after normalization.
+pub fn target_tag(target: &str) -> Vec<u8> {
+    tag(b'r', &target::normalized(&without_secrets(target)))
 }
 
 /// Returns the tag of all events about a call to this tool.
@@ -118,7 +117,7 @@ fn tag(kind: u8, value: &str) -> Vec<u8> {
     }
 }
 
-/// Returns an event's tags, except the one from [`of_grant`].
+/// Returns an event's tags.
 pub(super) fn of(
     name: &str,
     fact: &Fact,
@@ -140,17 +139,6 @@ pub(super) fn of(
         }
     }
     tags
-}
-
-/// Returns the resource tag for a grant event. A grant stores only the resource's id, so the tag
-/// uses the resource's identifier if it still exists, and the id otherwise.
-pub fn of_grant(state: &State, fact: &Fact) -> Option<Vec<u8>> {
-    let Fact::Grant(event) = fact else { return None };
-    let id = event.audited()?.resource;
-    Some(match state.resources.get(&id) {
-        Some(resource) => resource_tag(&resource.identifier),
-        None => resource_tag(&id.to_string()),
-    })
 }
 
 /// Returns tags for the objects whose history includes the event, other than its agent.
@@ -180,7 +168,7 @@ fn history_tags(fact: &Fact, data: &RawValue, actor: &Actor) -> impl Iterator<It
     ids.into_iter().map(|id| id_tag(&id))
 }
 
-/// Returns tags for the resource, scopes and tool that an event grants, denies or requests.
+/// Returns tags for the target, scopes and tool that an event grants, denies or requests.
 fn access(fact: &Fact) -> Vec<Vec<u8>> {
     let mut tags = if let Fact::Token(event) = fact {
         token_access(event)
@@ -190,8 +178,6 @@ fn access(fact: &Fact) -> Vec<Vec<u8>> {
         approval_access(event)
     } else if let Fact::Grant(event) = fact {
         grant_access(event)
-    } else if let Fact::Resource(event) = fact {
-        resource_access(event)
     } else {
         Vec::new()
     };
@@ -249,23 +235,12 @@ fn grant_access(event: &GrantEvent) -> Vec<Vec<u8>> {
     access_tags("", &[grant.scope.as_slice(), grant.on_approval.as_slice()].concat())
 }
 
-fn resource_access(event: &ProtectedResourceEvent) -> Vec<Vec<u8>> {
-    match event {
-        ProtectedResourceEvent::Created(resource)
-        | ProtectedResourceEvent::Updated(resource, ..)
-        | ProtectedResourceEvent::Deleted(resource) => access_tags(&resource.identifier, &[]),
-        ProtectedResourceEvent::Forgotten(_) | ProtectedResourceEvent::RevocationForgotten(..) => {
-            Vec::new()
-        }
-    }
-}
-
 /// Returns the tags for a target and its scopes. A scope gets no tag if a wildcard in the same list
 /// covers it. A query for that scope finds the wildcard's tag, and so counts the event only once.
 fn access_tags(target: &str, scopes: &[String]) -> Vec<Vec<u8>> {
     let mut tags = Vec::new();
     if !target.is_empty() {
-        tags.push(resource_tag(target));
+        tags.push(target_tag(target));
     }
 
     if scopes.len() > limits::SCOPES_MAX {
@@ -296,11 +271,12 @@ fn provenance(fact: &Fact) -> Option<&Provenance> {
     event.provenance()
 }
 
-/// Returns the ids of a token request's subject, intermediaries and vouching parties.
+/// Returns the ids of a token request's subject, resource, intermediaries and vouching parties.
 fn party_ids(from: &Provenance) -> impl Iterator<Item = String> {
     let ids = [
         from.delegation_chain.on_behalf_of.map(|on_behalf_of| on_behalf_of.person.to_string()),
         from.delegation_chain.grant().map(|id| id.to_string()),
+        from.resource.map(|id| id.to_string()),
         from.attributes.parent_agent_id.clone(),
         from.workload.as_ref().map(|(issuer, _)| issuer.to_string()),
         from.provider.map(|id| id.to_string()),

@@ -151,19 +151,19 @@ shapes! {
     }
     /// An admitted call. `rule` is the index of the rule that required its approval.
     CallAllowed about A_CALL extends CallFields {
-        tool: Text, scope: TEXTS, target_service: Text, subject: Text, act: Optional(&Schema("Act")), grant_id: Optional(&Text),
+        tool: Text, scope: TEXTS, target_service: Text, resource_id: Optional(&Text), subject: Text, act: Optional(&Schema("Act")), grant_id: Optional(&Text),
         rule: INTEGER_OR_NULL, approval_id: Optional(&Text), approved_by: Optional(&TEXTS), request: REQUEST,
     }
     /// `count` denied calls. `reason` is `policy_denied`, `evaluation_error`, `policy_throttled`, `tool_not_allowed`, `scope_not_allowed`, `unapproved_scope_not_allowed`, `arguments_not_allowed`, `argument_name_not_allowed`, `approval_not_allowed` or `summarized`.
     CallDenied about A_DENIED_CALL extends CallFields {
         evaluation_error: UNEVALUATED,
-        reason: Text, rule: INTEGER_OR_NULL, scope: TEXTS, target_service: Text,
+        reason: Text, rule: INTEGER_OR_NULL, scope: TEXTS, target_service: Text, resource_id: Optional(&Text),
         count: Integer, first_at: Optional(&Time), last_at: Optional(&Time), repeat_of: Optional(&Integer), rejected: Optional(&Text),
         retry_after: Optional(&Integer), subject: Text, act: Optional(&Schema("Act")), grant_id: Optional(&Text), request: REQUEST,
     }
     /// A new token. `ttl` is in seconds. A token for a call also has the deciding `rule`.
     TokenIssued about A_CALL extends CallFields {
-        rule: Optional(&INTEGER_OR_NULL),
+        rule: Optional(&INTEGER_OR_NULL), resource_id: Optional(&Text),
         scope: TEXTS, target_service: Text, intent: TEXT_OR_NULL, ttl: Integer, expires_at: Time, issuer: Text, kid: Text,
         subject: Text, act: Nullable(&Schema("Act")), may_act: TEXT_OR_NULL, parent_token_id: TEXT_OR_NULL,
         root_token_id: TEXT_OR_NULL, client_auth: Text, grant_type: TEXT_OR_NULL, external_subject: TEXT_OR_NULL,
@@ -172,7 +172,7 @@ shapes! {
     }
     /// `count` denied token requests. `reason` is `policy_denied`, `evaluation_error`, `policy_throttled`, `scope_not_allowed`, `target_not_allowed`, `subject_token_not_allowed`, `tool_not_allowed`, `arguments_not_allowed`, `argument_name_not_allowed`, `approval_not_allowed` or `summarized`.
     TokenDenied about A_DENIAL extends CallFields {
-        evaluation_error: UNEVALUATED, act: Optional(&Schema("Act")), grant_id: Optional(&Text),
+        evaluation_error: UNEVALUATED, act: Optional(&Schema("Act")), grant_id: Optional(&Text), resource_id: Optional(&Text),
         reason: Text, rule: INTEGER_OR_NULL, scope: TEXTS, target_service: Text, intent: TEXT_OR_NULL, ttl: Integer,
         count: Integer, first_at: Optional(&Time), last_at: Optional(&Time), repeat_of: Optional(&Integer), rejected: Optional(&Text),
         retry_after: Optional(&Integer), subject: Text, client_auth: Text, grant_type: TEXT_OR_NULL, request: REQUEST,
@@ -188,7 +188,7 @@ shapes! {
     RequirementProgress { approvers: Schema("Approvers"), rules: List(&Record(&RequiringRule)), approved_by: TEXTS, missing: Integer }
     /// A token request or call that requires approval. All `requirements` must be met, and `waiting_for` describes the open ones. `rule` is the first rule's index in its policy. `ttl` is 0 for a call that gets no token.
     Approval about AN_APPROVAL extends CallFields {
-        evaluation_error: UNEVALUATED,
+        evaluation_error: UNEVALUATED, resource_id: Optional(&Text),
         approval_id: Text, status: Text, scope: TEXTS, target_service: Text, intent: TEXT_OR_NULL, ttl: Integer,
         single_use: Boolean, rule: Integer, requirements: List(&Record(&RequirementProgress)), waiting_for: TEXT_OR_NULL,
         expires_at: Time,
@@ -199,7 +199,7 @@ shapes! {
         grant_type: Optional(&TEXT_OR_NULL), act: Optional(&Schema("Act")), grant_id: Optional(&Text), request: REQUEST,
     }
     /// An approval canceled by a revocation.
-    ApprovalCanceled about AN_APPROVAL { approval_id: Text, status: Text }
+    ApprovalCanceled about AN_APPROVAL { approval_id: Text, status: Text, target_service: Text, resource_id: Optional(&Text) }
     /// An approval after a review, with the reviewer's `comment` if there is one.
     ApprovalReviewed about AN_APPROVAL extends Approval { comment: Optional(&Text) }
     /// A token request denied by an approver.

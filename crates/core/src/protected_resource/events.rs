@@ -97,14 +97,6 @@ impl ProtectedResourceEvent {
         }
     }
 
-    /// Returns the resource's id if its normalized URL was `key` before this event.
-    fn former_at(&self, key: &str) -> Option<ResourceId> {
-        match self {
-            Self::Updated(_, old, _) | Self::Deleted(old) => (*old.key == *key).then_some(old.id),
-            Self::Created(_) | Self::Forgotten(_) | Self::RevocationForgotten(..) => None,
-        }
-    }
-
     /// Invalidates pending evaluations and checks, and revokes earlier tokens and approvals for any
     /// URL that gained or lost its resource.
     fn invalidate_decisions(&self, state: &mut State, tenant: Tenant) {
@@ -112,9 +104,7 @@ impl ProtectedResourceEvent {
 
         let policy_epoch = state.policies.epoch(tenant);
         for key in self.revoked_targets() {
-            let earlier = state.revoked_targets.at(tenant, key);
-            let former = self.former_at(key).or_else(|| earlier?.former);
-            let revocation = TargetRevocation { policy_epoch, at: state.clock, former };
+            let revocation = TargetRevocation { policy_epoch, at: state.clock };
             state.revoked_targets.insert(tenant, Arc::clone(key), revocation);
         }
     }

@@ -162,6 +162,11 @@ impl ProtectedResources {
         self.with_identifier(tenant, &normalized(target))
     }
 
+    /// Returns the id of the resource [`Self::at`] `target`.
+    pub fn id_at(&self, tenant: Tenant, target: &str) -> Option<ResourceId> {
+        self.at(tenant, target).map(|resource| resource.id)
+    }
+
     /// Returns why a token for `target` cannot act on behalf of `person`, or `None` if it can.
     /// `target` is a resource's URL, either as entered or normalized.
     pub fn exclusion(

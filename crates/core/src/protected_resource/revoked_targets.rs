@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Millis,
     collections::{Counts, Expires, Expiring},
-    id::{ResourceId, Tenant},
+    id::Tenant,
     limits,
 };
 
@@ -23,8 +23,6 @@ pub struct TargetRevocation {
     /// Decisions made before this policy epoch are revoked.
     pub policy_epoch: u64,
     pub at: Millis,
-    /// The resource that most recently had this URL before the revocation.
-    pub former: Option<ResourceId>,
 }
 
 impl Expires for TargetRevocation {
@@ -53,16 +51,12 @@ impl RevokedTargets {
     /// Whether the tokens and approvals that `tenant` issued for `target` during `policy_epoch`
     /// have been revoked.
     pub fn revokes(&self, tenant: Tenant, target: &str, policy_epoch: u64) -> bool {
-        self.at(tenant, target).is_some_and(|revocation| policy_epoch < revocation.policy_epoch)
-    }
-
-    /// Returns the latest revocation at `target`.
-    pub fn at(&self, tenant: Tenant, target: &str) -> Option<&TargetRevocation> {
         if self.counts.get(&tenant) == 0 {
-            return None;
+            return false;
         }
 
-        self.all.get(&(tenant, normalized(target).as_ref().into()))
+        let latest = self.all.get(&(tenant, normalized(target).as_ref().into()));
+        latest.is_some_and(|revocation| policy_epoch < revocation.policy_epoch)
     }
 
     /// Returns the time of `tenant`'s latest revocation.

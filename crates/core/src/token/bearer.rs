@@ -69,6 +69,7 @@ impl CallRequest {
             needs_approval: !attributes.on_approval.is_empty(),
             single_use: false,
             provenance: Arc::new(Provenance {
+                resource: state.resources.id_at(agent.tenant, &self.target_service),
                 call: request.call_facts(state, chain, evaluation)?,
                 requesters: bearer.access.requesters.clone(),
                 attributes,

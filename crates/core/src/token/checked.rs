@@ -96,6 +96,7 @@ impl TokenRequest {
             provider,
             may_act: source.may_act,
             attributes: self.attributes(state, exchange.as_ref()),
+            resource: state.resources.id_at(agent.tenant, &self.target_service),
             call: RequestRef::Token(self).call_facts(state, &delegation_chain, Some(evaluation))?,
             requesters: requesters.bounded()?,
             is_replayable: caller.can_replay(),

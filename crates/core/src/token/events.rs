@@ -15,7 +15,9 @@ use crate::{
     audited::{Canonical, SortedFields, Text, events, object, time, without_secrets},
     billing::TokenCount,
     capacity::{Writer, stored::Size},
-    id::{AgentId, GrantId, ProviderId, SigningKeyId, Tenant, TokenId, TrustedIssuerId},
+    id::{
+        AgentId, GrantId, ProviderId, ResourceId, SigningKeyId, Tenant, TokenId, TrustedIssuerId,
+    },
     limits, rfc3339,
 };
 
@@ -80,7 +82,7 @@ fn issued_subject(details: &TokenDetails, provenance: &Provenance) -> Subject {
 }
 
 /// The data of `token.issued`, by far the most common event. Most fields are null when they do not
-/// apply. The fields for people, single-use tokens and policy replay are omitted instead.
+/// apply. The fields for people, resources, single-use tokens and replay are omitted instead.
 #[derive(Serialize)]
 struct IssuedData<'a> {
     /// Stored as a `Value` so that the nested fields are sorted. For most tokens the value is null,
@@ -101,6 +103,8 @@ struct IssuedData<'a> {
     parent_token_id: Option<Text<TokenId>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     request: Option<RequestAttributes>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    resource_id: Option<Text<ResourceId>>,
     root_token_id: Option<Text<TokenId>>,
     scope: &'a [String],
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -155,6 +159,7 @@ impl<'a> IssuedData<'a> {
             may_act: may_act.map(Text),
             parent_token_id: delegation_chain.ancestors.last().copied().map(Text),
             request: provenance.attributes.for_event(Some(ttl)),
+            resource_id: provenance.resource.map(Text),
             root_token_id: delegation_chain.ancestors.first().copied().map(Text),
             scope: &details.scope,
             subject: delegation_chain.subject(),

@@ -192,6 +192,7 @@ impl Granting<'_> {
                 self.request.call().map(AsRef::as_ref),
             ),
             source: checked.approval_source(),
+            resource: checked.provenance.resource,
         })
     }
 

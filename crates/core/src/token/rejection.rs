@@ -110,5 +110,11 @@ fn build_provenance(
     let mut attributes = request.attributes(state, exchange.as_ref());
     attributes.on_approval.clear();
     let call = RequestRef::Token(request).call_facts(state, &delegation_chain, None)?;
-    Ok(Provenance { attributes, call, ..Provenance::new(&request.source, delegation_chain) })
+    let resource = state.resources.id_at(agent.tenant, &request.target_service);
+    Ok(Provenance {
+        attributes,
+        resource,
+        call,
+        ..Provenance::new(&request.source, delegation_chain)
+    })
 }

@@ -2,14 +2,14 @@
 
 use std::str::FromStr;
 
-use authrai_token::{scope, target::normalized};
+use authrai_token::{scope, target::is_same};
 
 use super::{EffectiveStatus, TokenDetails, TokenRecord, lists::Dependency};
 use crate::{
     Seconds, State,
     agent::Agent,
     collections::{Found, Span},
-    id::{AgentId, GrantId, PersonId, Tenant, TokenId},
+    id::{AgentId, GrantId, PersonId, ResourceId, Tenant, TokenId},
     limits,
     token::relations::Relation,
 };
@@ -46,6 +46,8 @@ pub struct TokenSearch {
     pub subject: Option<TokenSubject>,
     /// The grant it derives from.
     pub grant: Option<GrantId>,
+    /// The resource that it is for.
+    pub resource: Option<ResourceId>,
     /// Its target, in any equivalent spelling.
     pub target: Option<String>,
     /// A scope that it grants, even through a wildcard.
@@ -54,7 +56,7 @@ pub struct TokenSearch {
 
 impl State {
     /// Returns a page of the tenant's matching tokens that are live at `now`, newest first.
-    /// Filtering by another tenant's agent matches nothing.
+    /// Filtering by another tenant's agent or resource matches nothing.
     pub fn tokens_page(
         &self,
         tenant: Tenant,
@@ -64,7 +66,9 @@ impl State {
     ) -> Found<TokenId, TokenDetails> {
         let agent = search.agent;
         let max = limits::SEARCHED_MAX_ITEMS;
-        if agent.is_some_and(|agent| self.agents.tenant_of(agent) != Some(tenant)) {
+        let is_foreign = agent.is_some_and(|agent| self.agents.tenant_of(agent) != Some(tenant))
+            || search.resource.is_some_and(|id| self.resources.find(tenant, id).is_none());
+        if is_foreign {
             return span.cut(std::iter::empty(), 0);
         }
 
@@ -73,7 +77,7 @@ impl State {
             return span.search(
                 |after| self.candidates(tenant, search, after),
                 max,
-                |id| live(id).filter(|token| self.token_matches_search(token, search)),
+                |id| if self.token_matches_search(id, search) { live(id) } else { None },
             );
         }
 
@@ -221,10 +225,20 @@ impl State {
         Some(ids)
     }
 
-    fn token_matches_search(&self, token: &TokenDetails, search: &TokenSearch) -> bool {
-        let Some(record) = self.tokens.get(&token.id) else { return false };
-        let delegation_chain = record.delegation_chain();
+    fn token_matches_search(&self, id: &TokenId, search: &TokenSearch) -> bool {
+        let Some(record) = self.tokens.get(id) else { return false };
+        let Some(token) = &record.access else { return false };
+        // Moving a resource revokes its tokens, so the live ones have its current identifier.
+        let has_resource = search.resource.is_none_or(|id| {
+            self.resources
+                .get(&id)
+                .is_some_and(|resource| is_same(&resource.key, &token.target_service))
+        });
+        if !has_resource {
+            return false;
+        }
 
+        let delegation_chain = record.delegation_chain();
         let has_subject = match search.subject {
             None => true,
             Some(TokenSubject::Person(id)) => {
@@ -242,12 +256,9 @@ impl State {
 
         has_subject
             && has_scope
-            && search
-                .target
-                .as_ref()
-                .is_none_or(|target| normalized(target) == normalized(&token.target_service))
+            && search.target.as_ref().is_none_or(|target| is_same(target, &token.target_service))
             && search.grant.is_none_or(|grant| delegation_chain.grant() == Some(grant))
-            && search.agent.is_none_or(|agent| agent == token.agent)
+            && search.agent.is_none_or(|agent| agent == record.live.agent)
             && search.parent.is_none_or(|parent| delegation_chain.ancestors.last() == Some(&parent))
             && search.root.is_none_or(|root| delegation_chain.ancestors.first() == Some(&root))
     }

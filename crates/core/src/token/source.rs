@@ -12,7 +12,7 @@ use crate::{
     call::CallFacts,
     codec::{stored_enum, stored_tags},
     grant::GrantUse,
-    id::{AgentId, PersonId, ProviderId, TokenId, TrustedIssuerId},
+    id::{AgentId, PersonId, ProviderId, ResourceId, TokenId, TrustedIssuerId},
     policy::RuleRef,
     trust::WorkloadProof,
 };
@@ -133,6 +133,8 @@ pub struct Provenance {
     pub may_act: Option<AgentId>,
     /// The remaining attributes that policies saw.
     pub attributes: RequestAttributes,
+    /// The resource that is registered at the request's target.
+    pub resource: Option<ResourceId>,
     /// The request's call.
     pub call: Option<Box<CallFacts>>,
     /// See [`super::TokenAccess::requesters`]. Not shown in events.
@@ -158,6 +160,7 @@ impl Provenance {
             delegation_chain,
             may_act: None,
             attributes: RequestAttributes::default(),
+            resource: None,
             call: None,
             requesters: SecretHolders::default(),
             is_replayable: false,
@@ -191,6 +194,9 @@ impl Provenance {
         let chain = &self.delegation_chain;
         let mut data = object(json!({ "subject": chain.subject() }));
 
+        if let Some(id) = self.resource {
+            data.insert("resource_id".into(), id.to_string().into());
+        }
         if self.bearer().is_none() {
             data.insert("client_auth".into(), self.client_auth.as_str().into());
             data.insert("grant_type".into(), self.grant_type().into());

@@ -13,7 +13,6 @@ mod issuance;
 mod log;
 mod proof;
 mod query;
-mod resource;
 mod reverse_scan;
 mod selection;
 mod signer;

@@ -14,16 +14,18 @@
 
 use authrai_audit::record::Entry;
 use authrai_core::{
-    audit::tags::{about_tags, actor_tag, agent_tag, name_tag, request_tag, scope_tags, tool_tag},
+    audit::tags::{
+        about_tags, actor_tag, agent_tag, name_tag, request_tag, scope_tags, target_tag, tool_tag,
+    },
     collections::Span,
-    id::{AgentId, TokenId},
+    id::{AgentId, ResourceId, TokenId},
     limits::TTL_MAX_S,
     rfc3339,
 };
 
 use super::{
     gap::Gap,
-    issuance, resource,
+    issuance,
     selection::{Key, Order, Selection, Step},
     source::{AuditError, Chain, EventReader},
 };
@@ -45,8 +47,10 @@ pub struct Filter {
     pub token: Option<TokenId>,
     /// The id of the actor that caused the event.
     pub actor: Option<String>,
-    /// A resource's id or identifier, or any other `target_service`.
-    pub resource: Option<String>,
+    /// The resource that the event concerns.
+    pub resource: Option<ResourceId>,
+    /// A `target_service`, in any equivalent spelling.
+    pub target: Option<String>,
     /// Matches events whose scopes cover this scope.
     pub scope: Option<String>,
     /// Matches events about calls to this tool.
@@ -64,16 +68,13 @@ pub struct Filter {
 impl Filter {
     /// Translates the filter into conditions on `chain`'s posting lists.
     fn conditions(&self, chain: &Chain) -> Result<Vec<Vec<Key>>, AuditError> {
-        let resource_tags = match &self.resource {
-            Some(resource) => resource::tags(chain, resource)?,
-            None => Vec::new(),
-        };
-        let tags: [Vec<Vec<u8>>; 8] = [
+        let tags: [Vec<Vec<u8>>; 9] = [
             self.events.iter().copied().map(name_tag).collect(),
             self.agent.into_iter().map(agent_tag).collect(),
             self.about.as_deref().map(about_tags).unwrap_or_default(),
             self.actor.iter().map(|actor| actor_tag(actor)).collect(),
-            resource_tags,
+            self.resource.map(|id| about_tags(&id.to_string())).unwrap_or_default(),
+            self.target.iter().map(|target| target_tag(target)).collect(),
             self.scope.as_deref().map(scope_tags).unwrap_or_default(),
             self.tool.iter().map(|tool| tool_tag(tool)).collect(),
             self.request_id.iter().map(|id| request_tag(id)).collect(),
@@ -94,9 +95,10 @@ impl Filter {
     /// Whether a page can spend its whole budget on events that do not match.
     pub(super) fn is_costly(&self) -> bool {
         let texts =
-            [&self.about, &self.actor, &self.resource, &self.scope, &self.tool, &self.request_id];
+            [&self.about, &self.actor, &self.target, &self.scope, &self.tool, &self.request_id];
         let conditions = texts.into_iter().flatten().count()
             + usize::from(self.agent.is_some())
+            + usize::from(self.resource.is_some())
             + usize::from(!self.events.is_empty());
         self.token.is_some() || conditions > 1
     }

@@ -13,7 +13,6 @@ use authrai_core::{
     Hash, State,
     audit::{ChainState, chain},
     id::Tenant,
-    protected_resource::ProtectedResources,
     token::Denials,
 };
 use authrai_scheduling::Full;
@@ -154,8 +153,6 @@ pub struct Chain {
     pub(super) clock: u64,
     /// Denials that have been counted but not yet appended to the chain.
     pub(super) denials: Denials,
-    /// Resolves resource ids in filters.
-    pub(super) resources: ProtectedResources,
     records: Arc<dyn Records>,
     key: Vec<u8>,
 }
@@ -175,7 +172,6 @@ impl Chain {
             archive: None,
             clock: state.clock,
             denials: state.denials.clone(),
-            resources: state.resources.clone(),
             records,
             key,
         }

@@ -55,7 +55,7 @@ impl Layout {
     /// if there is no call.
     pub fn of(state: &State, approval: &Approval) -> Self {
         let Some(call) = approval.call.as_deref() else { return Self::default() };
-        let resource = state.resources.at(approval.tenant, &approval.target_service);
+        let resource = approval.resource_in(state);
         Self::new(call, resource.and_then(|resource| resource.tool(&call.tool)))
     }
 

@@ -4,10 +4,8 @@ use std::collections::BTreeSet;
 
 use authrai_core::{
     State,
-    approval::Approval,
     id::{ResourceId, Tenant},
     policy::Approvers,
-    rfc3339,
     token::ANY_TARGET,
     webhook::{Deciders, Topic, Webhook},
 };
@@ -17,7 +15,6 @@ use serde::Deserialize;
 #[derive(Deserialize)]
 struct Event {
     event: String,
-    at: String,
     data: EventData,
 }
 
@@ -58,27 +55,12 @@ pub fn is_for(
         return Ok(false);
     }
 
-    let selector = webhook.selector_at(seq);
-    let mut topic = Topic { resources: None, deciders: event.deciders(state, webhook.tenant) };
-    // Most endpoints don't filter by resource, so skip the lookups for them.
-    if selector.resources.is_some() {
-        topic.resources = event.resources(state, webhook.tenant);
-    }
-    Ok(selector.selects(&topic))
+    let topic =
+        Topic { resources: event.resources(), deciders: event.deciders(state, webhook.tenant) };
+    Ok(webhook.selector_at(seq).selects(&topic))
 }
 
 impl Event {
-    /// Looks up the approval that the event cancels. The event itself contains little more than the
-    /// approval's ID.
-    fn canceled_approval<'a>(&self, state: &'a State, tenant: Tenant) -> Option<&'a Approval> {
-        if self.event != "approval.canceled" {
-            return None;
-        }
-
-        let id = self.data.approval_id.as_ref()?;
-        state.approvals.find(tenant, id.parse().ok()?).map(AsRef::as_ref)
-    }
-
     fn deciders(&self, state: &State, tenant: Tenant) -> Option<Deciders> {
         let mut needs_reviewer = false;
         let mut groups = BTreeSet::new();
@@ -89,7 +71,13 @@ impl Event {
                 groups.extend(approvers.groups.iter().cloned());
             }
         } else {
-            for requirement in &self.canceled_approval(state, tenant)?.requirements {
+            if self.event != "approval.canceled" {
+                return None;
+            }
+
+            // This event does not repeat the requirements.
+            let id = self.data.approval_id.as_ref()?.parse().ok()?;
+            for requirement in &state.approvals.find(tenant, id)?.requirements {
                 if let Approvers::Reviewers(reviewers) = &requirement.approvers {
                     needs_reviewer = true;
                     groups.extend(reviewers.groups.iter().flatten().cloned());
@@ -100,74 +88,36 @@ impl Event {
         Some(if needs_reviewer { Deciders::Reviewers(groups) } else { Deciders::Subject })
     }
 
-    fn resources(&self, state: &State, tenant: Tenant) -> Option<Vec<ResourceId>> {
-        if let Some(id) = &self.data.resource_id {
-            return Some(id.parse().into_iter().collect());
+    fn resources(&self) -> Option<Vec<ResourceId>> {
+        match (&self.data.resource_id, self.data.target_service.as_deref()) {
+            (Some(id), _) => Some(id.parse().into_iter().collect()),
+            // A token for `any` is valid at every resource, and a summary of denials has no target.
+            (None, None | Some(ANY_TARGET | "")) => None,
+            (None, Some(_)) => Some(Vec::new()),
         }
-
-        let target = match &self.data.target_service {
-            Some(target) => target,
-            None => &self.canceled_approval(state, tenant)?.target_service,
-        };
-        // A token for `any` is valid at every resource, and a summary of denials has no target.
-        if target == ANY_TARGET || target.is_empty() {
-            return None;
-        }
-
-        let current = state.resources.at(tenant, target).map(|resource| resource.id);
-        let Some(change) = state.revoked_targets.at(tenant, target) else {
-            return Some(current.into_iter().collect());
-        };
-
-        // The target may have been reassigned to another resource since the event. If the event and
-        // the reassignment have the same timestamp, the event could concern either resource.
-        let at = rfc3339::parse_ms(&self.at)?;
-        let mut resources = Vec::new();
-        if at <= change.at {
-            resources.extend(change.former);
-        }
-        if at >= change.at {
-            resources.extend(current);
-        }
-        Some(resources)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use authrai_core::{
-        protected_resource::{Identifier, UpdateResource},
-        testing::{
-            client_samples::{res, update_resource},
-            world::{ALICE, ALICE_TENANT, T0, World},
-        },
-    };
     use serde_json::json;
 
     use super::*;
 
     #[test]
-    fn an_event_belongs_to_the_resource_that_had_its_target_at_the_time() {
-        const NEW: &str = "https://moved.example";
-
-        let mut world = World::with_people();
-        let old = world.state.resources[&res(1)].identifier.to_string();
-        let identifier = Some(Identifier { url: NEW.into(), key: NEW.into() });
-        world.state.clock = T0 + 10;
-        world.events(ALICE, UpdateResource { identifier, ..update_resource(1) }.into());
-
-        for (target, at, expected) in [
-            (old.as_str(), T0 + 5, Some(vec![res(1)])),
-            (old.as_str(), T0 + 15, Some(vec![])),
-            (NEW, T0 + 5, Some(vec![])),
-            (NEW, T0 + 15, Some(vec![res(1)])),
-            ("unregistered", T0 + 15, Some(vec![])),
-            (ANY_TARGET, T0 + 15, None),
+    fn an_event_belongs_only_to_the_resource_that_it_records() {
+        let id = ResourceId::from_ulid(1);
+        for (data, expected) in [
+            (json!({"target_service": "https://a", "resource_id": id.to_string()}), Some(vec![id])),
+            (json!({"target_service": "https://a"}), Some(vec![])),
+            (json!({"target_service": id.to_string()}), Some(vec![])),
+            (json!({"target_service": ANY_TARGET}), None),
+            (json!({"target_service": ""}), None),
+            (json!({}), None),
         ] {
-            let data = json!({"target_service": target});
-            let event = json!({"event": "token.issued", "at": rfc3339::millis(at), "data": data});
+            let event = json!({"event": "token.issued", "data": data});
             let event: Event = serde_json::from_value(event).expect("an event");
-            assert_eq!(event.resources(&world.state, ALICE_TENANT), expected, "{target} at {at}");
+            assert_eq!(event.resources(), expected, "{data}");
         }
     }
 }

@@ -17,7 +17,7 @@ use authrai_cluster::{
 };
 use authrai_core::{
     Action, Actor, Command, Event, Head, Millis, Rejection, State, Version,
-    audit::{ChainState, chain, tags},
+    audit::{ChainState, chain},
     cluster::ClusterEvent,
     codec::{self, stored_enum},
     id::Tenant,
@@ -89,8 +89,7 @@ impl AuthMachine {
         event.fact.name()?;
 
         let head = &mut self.state.chain_mut(event.chain).head;
-        let mut linked = chain::link(head, at, actor, request_id, event)?;
-        linked.tags.extend(tags::of_grant(&self.state, &event.fact));
+        let linked = chain::link(head, at, actor, request_id, event)?;
         let (author, _) = actor;
         self.state.count_event(*author, event, linked.bytes.len() as u64);
 

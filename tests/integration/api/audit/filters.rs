@@ -53,8 +53,8 @@ async fn a_resource_is_found_by_id_identifier_and_name_even_after_its_deletion()
         (format!("resource={id}&event=token.issued&agent_id={agent}"), "token.issued"),
         (format!("resource={id}&scope=files.read"), "grant.created token.issued token.issued"),
         ("scope=files.write".into(), "approval.requested"),
-        ("resource=billing-api".into(), "token.issued"),
-        ("resource=any".into(), "token.issued"),
+        ("target_service=billing-api".into(), "token.issued"),
+        ("target_service=any".into(), "token.issued"),
     ] {
         assert_eq!(found(api, &filter).await, expected, "{filter}");
     }
@@ -72,6 +72,8 @@ async fn a_resource_is_found_by_id_identifier_and_name_even_after_its_deletion()
     assert_eq!(found(api, &format!("resource={id}")).await, with_deletion);
 
     // A repeated denial is written later, as a count.
+    let id = text(&resource(api).await, "id");
+    request(api, &agent, json!(["files.delete"]), RESOURCE, 403).await;
     request(api, &agent, json!(["files.delete"]), RESOURCE, 403).await;
     let denials = format!("/v1/audit?resource={id}&scope=files.delete");
     until_true("the count", async || api.get(&denials).await.expect(200)["total"] == 2).await;
@@ -92,7 +94,7 @@ async fn no_token_is_omitted_for_having_many_long_or_wildcard_scopes() {
     for scope in &many {
         assert_eq!(count(format!("scope={scope}")).await, 1, "{scope}");
     }
-    assert_eq!(count(format!("resource={target}")).await, 1);
+    assert_eq!(count(format!("target_service={target}")).await, 1);
     for (scope, expected) in [("db.read", 2), ("db.write", 1), ("db.*", 1), ("db", 0), ("*", 0)] {
         assert_eq!(count(format!("scope={scope}")).await, expected, "{scope}");
     }

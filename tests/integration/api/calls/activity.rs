@@ -74,7 +74,7 @@ async fn totals_agree_with_the_rows_at_both_entry_points_and_for_every_filter() 
         (format!("agent_id={}", shop.bot.id), [2, 5, 2, 2]),
         (format!("resource={}", text(&repeats, "resource_id")), [2, 6, 2, 2]),
         (format!("resource={}:443&tool=wipe", PAY.to_uppercase()), [0, 1, 0, 0]),
-        ("resource=https://other.example".to_owned(), [0; 4]),
+        ("resource=res_01j1qz4zk8e6m2v7x9c3b5n0ah".to_owned(), [0; 4]),
         (format!("policy_id={policy}"), [0, 5, 2, 2]),
         ("to=2020-01-01T00:00:00Z".to_owned(), [0; 4]),
         ("from=2099-01-01T00:00:00Z".to_owned(), [0; 4]),
@@ -234,7 +234,7 @@ async fn a_member_sees_only_their_own_calls_and_resources_and_no_policy() {
     let page = own.expect(200);
     assert_eq!(page["totals"], json!({"allowed": 1, "denied": 1, "throttled": 1, "pending": 0}));
     assert_eq!(page["data"][1]["reason"], "The call exceeds the budget listings.");
-    assert_eq!(page["names"][mcp_host::RESOURCE], "Files");
+    assert_eq!(page["names"][text(&page["data"][0], "resource_id")], "Files");
     for hidden in ["hush", "pol_", "Sam"] {
         assert!(!own.text.contains(hidden), "{hidden}: {}", own.text);
     }

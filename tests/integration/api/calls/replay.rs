@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::shop::{Shop, deny_if};
 use crate::{
     api::people::actions::with,
-    testkit::tool_caller::{approval_above, budget, decided},
+    testkit::tool_caller::{PAY, approval_above, budget, decided},
 };
 
 /// Returns a shop that audits `cents`, has an unchanged budget, and has decided two refunds.
@@ -56,7 +56,7 @@ async fn a_replay_names_each_changed_rule_that_it_could_not_evaluate() {
 }
 
 #[tokio::test]
-async fn a_replay_gives_no_verdict_for_a_resource_that_changes_or_has_moved() {
+async fn a_replay_gives_no_verdict_for_a_changing_resource_and_follows_a_moved_one() {
     let (shop, path) = shop().await;
     let rule = with(&deny_if("call.arguments.cents > 1"), &json!({"resources": ["Payments"]}));
     let no_verdict = json!(["incomplete", "resource"]);
@@ -65,6 +65,11 @@ async fn a_replay_gives_no_verdict_for_a_resource_that_changes_or_has_moved() {
     assert_eq!(verdict(&shop, &rule, &changing).await, no_verdict);
 
     shop.api.patch(&path, &json!({"identifier": "https://pay.example/v2"})).await.expect(200);
-    assert_eq!(verdict(&shop, &rule, &json!({})).await, no_verdict);
+    let successor = json!({"identifier": PAY, "name": "Successor", "scopes": [{"name": "refund"}]});
+    shop.api.post("/v1/resources", &successor).await.expect(201);
+    assert_eq!(verdict(&shop, &rule, &json!({})).await, json!(["changed"]));
+
+    let rule = with(&deny_if("true"), &json!({"resources": ["Successor"]}));
+    assert_eq!(verdict(&shop, &rule, &json!({})).await, json!(["unchanged"]));
     shop.stop().await;
 }

@@ -10,5 +10,6 @@ mod input;
 mod largest_bodies;
 mod list_filters;
 pub mod pagination;
+mod resource_filter;
 mod responses;
 mod search;

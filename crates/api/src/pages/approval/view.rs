@@ -157,7 +157,7 @@ fn agent(state: &State, id: AgentId) -> Markup {
 /// Renders the card with the facts that the node has verified. For a call, the headline already
 /// describes the action, so the technical details are collapsed.
 fn facts(state: &State, approval: &Approval) -> Markup {
-    let resource = state.resources.at(approval.tenant, &approval.target_service);
+    let resource = approval.resource_in(state);
     let tool = approval.call.as_ref().and_then(|call| resource?.tool(&call.tool));
     // Show the tool's title above the headline. If the tool has no summary, its title is already
     // the headline.
@@ -179,7 +179,7 @@ fn facts(state: &State, approval: &Approval) -> Markup {
 
 /// Renders what the approval gives access to.
 fn access(state: &State, approval: &Approval) -> Markup {
-    let resource = state.resources.at(approval.tenant, &approval.target_service);
+    let resource = approval.resource_in(state);
 
     html! {
         dl.facts {
@@ -215,7 +215,7 @@ fn service(state: &State, approval: &Approval) -> Markup {
     let shown = untrusted_whole(&address(target));
 
     html! {
-        @match state.resources.at(approval.tenant, target) {
+        @match approval.resource_in(state) {
             _ if target == ANY_TARGET => strong { "Every resource" }
             Some(resource) => { strong { (untrusted(&resource.name)) } span.muted { (shown) } }
             None => { strong { (shown) } span.muted { "not a registered resource" } }

@@ -16,6 +16,7 @@ use authrai_api_types::{
         filter::{ActivityFilter, AuditorFilter},
     },
     limits::STATS_MAX_MS,
+    resource::ResourceFilter,
 };
 use authrai_core::{
     collections::Span,
@@ -33,6 +34,8 @@ use crate::{
     limits::AUDIT_RETRY_AFTER_S,
 };
 
+type Filters = (ActivityFilter, ResourceFilter);
+
 pub(crate) fn router() -> Routes {
     Routes::new()
         .route(routes!(list), Endpoint::READ)
@@ -48,21 +51,21 @@ pub(crate) fn router() -> Routes {
 /// else where it was held.
 #[utoipa::path(
     get, path = "/v1/activity", tag = "Calls", operation_id = "listActivity",
-    params(ActivityFilter, AuditorFilter, Page),
+    params(ActivityFilter, ResourceFilter, AuditorFilter, Page),
     responses((status = 200, description = "A page of calls.", body = CallList)),
     security(("api_key" = ["audit:read"])),
 )]
 async fn list(
     caller: Caller<perm::AuditRead>,
-    Query((span, filters)): Query<(Span<EventId>, (ActivityFilter, AuditorFilter))>,
+    Query((span, filters)): Query<(Span<EventId>, (Filters, AuditorFilter))>,
 ) -> ApiResult<Response> {
-    let (filter, auditor_filter) = filters;
+    let ((filter, resource), auditor_filter) = filters;
     let filter = CallFilter {
         person: auditor_filter.person_id,
         policy: auditor_filter.policy_id,
         ..filter.into()
     };
-    render_page(&caller, Audience::Auditor, &filter, span).await
+    render_page(&caller, Audience::Auditor, filter, &resource, span).await
 }
 
 /// Get a call
@@ -87,16 +90,16 @@ async fn get(
 /// more about policies than the agent was told.
 #[utoipa::path(
     get, path = "/v1/me/activity", tag = "Sessions", operation_id = "listMyActivity",
-    params(ActivityFilter, Page),
+    params(ActivityFilter, ResourceFilter, Page),
     responses((status = 200, description = "A page of calls.", body = CallList)),
     security(("session" = [])),
 )]
 async fn list_own(
     caller: Caller<perm::AnyPerson>,
-    Query((span, filter)): Query<(Span<EventId>, ActivityFilter)>,
+    Query((span, (filter, resource))): Query<(Span<EventId>, Filters)>,
 ) -> ApiResult<Response> {
     let filter = CallFilter { person: Some(caller.signed_in().person.id), ..filter.into() };
-    render_page(&caller, Audience::Caller, &filter, span).await
+    render_page(&caller, Audience::Caller, filter, &resource, span).await
 }
 
 /// Get one of your calls
@@ -118,14 +121,16 @@ async fn get_own(
 async fn render_page<P>(
     caller: &Caller<P>,
     audience: Audience,
-    filter: &CallFilter,
+    mut filter: CallFilter,
+    resource: &ResourceFilter,
     span: Span<EventId>,
 ) -> ApiResult<Response> {
     let app = &caller.app;
     catch_up(app, caller.client()).await?;
 
+    filter.resource = resource.resolve(&caller.view().state, &caller.reader())?;
     let now = now_ms(app, &caller.view().state);
-    let listing = app.audit.activity(caller.tenant(), filter, span, now);
+    let listing = app.audit.activity(caller.tenant(), &filter, span, now);
     let calls = match timeout(Duration::from_millis(STATS_MAX_MS), listing).await {
         Ok(Ok(calls)) => calls,
         Ok(Err(ActivityError::Query(error))) => return Err(error.into()),

@@ -22,9 +22,12 @@ use authrai_api_base::{
     problem::{ApiResult, Code, Problem, ProblemBody, error},
     request::client::Client,
 };
-use authrai_api_types::audit::{
-    AuditEvent, AuditFilter, AuditOrder, AuditPage, AuditVerified, ChainQuery, ExportFormat,
-    FilterQuery, FormatQuery, OrderQuery,
+use authrai_api_types::{
+    audit::{
+        AuditEvent, AuditFilter, AuditOrder, AuditPage, AuditVerified, ChainQuery, ExportFormat,
+        FilterQuery, FormatQuery, OrderQuery,
+    },
+    resource::ResourceFilter,
 };
 use authrai_core::{
     Permission,
@@ -117,10 +120,17 @@ impl Auditor {
         let environment = chain.environment.unwrap_or(Environment::Live);
         Ok(Self { tenant: Tenant { org, environment }, ..self })
     }
+
+    /// Resolves the filters in the selected chain's tenant.
+    fn filter(&self, (FilterQuery(filter), resource): Filters) -> ApiResult<Filter> {
+        let reader = Reader { tenant: self.tenant, ..self.reader };
+        Ok(Filter { resource: resource.resolve(&self.view().state, &reader)?, ..filter })
+    }
 }
 
+type Filters = (FilterQuery, ResourceFilter);
 /// A request for a page of events.
-type PageQuery = (Span<u64>, (OrderQuery, FilterQuery));
+type PageQuery = (Span<u64>, (OrderQuery, Filters));
 
 /// Query the audit log
 ///
@@ -139,7 +149,7 @@ type PageQuery = (Span<u64>, (OrderQuery, FilterQuery));
 /// event silently.
 #[utoipa::path(
     get, path = "/v1/audit", tag = "Audit Log", operation_id = "listAuditLog",
-    params(Page, AuditOrder, AuditFilter, ChainQuery),
+    params(Page, AuditOrder, AuditFilter, ResourceFilter, ChainQuery),
     responses(
         (status = 200, description = "A page of events.", body = AuditPage),
         (status = 410, description = "Events after this position were pruned.",
@@ -151,8 +161,9 @@ async fn query(
     auditor: Auditor,
     Query((chain, query)): Query<(ChainQuery, PageQuery)>,
 ) -> ApiResult<Response> {
-    let (span, (OrderQuery(order), FilterQuery(filter))) = query;
+    let (span, (OrderQuery(order), filters)) = query;
     let auditor = auditor.of(&chain)?;
+    let filter = auditor.filter(filters)?;
     let Auditor { ref app, tenant, reader, .. } = auditor;
 
     // Reserve memory for the page before reading anything.
@@ -237,7 +248,7 @@ pub(super) async fn name_of_deleted_key(
 /// column.
 #[utoipa::path(
     get, path = "/v1/audit/export", tag = "Audit Log", operation_id = "exportAuditLog",
-    params(ExportFormat, AuditFilter, ChainQuery),
+    params(ExportFormat, AuditFilter, ResourceFilter, ChainQuery),
     responses(
         (status = 200, description = "The events. If the response is truncated, some are missing.",
          headers(
@@ -263,10 +274,11 @@ pub(super) async fn name_of_deleted_key(
 )]
 async fn export(
     auditor: Auditor,
-    Query(query): Query<(ChainQuery, (FormatQuery, FilterQuery))>,
+    Query(query): Query<(ChainQuery, (FormatQuery, Filters))>,
 ) -> ApiResult<Response> {
-    let (chain, (FormatQuery(format), FilterQuery(filter))) = query;
+    let (chain, (FormatQuery(format), filters)) = query;
     let auditor = auditor.of(&chain)?;
+    let filter = auditor.filter(filters)?;
     let app = &auditor.app;
     let tenant = auditor.tenant;
 

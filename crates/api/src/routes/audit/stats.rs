@@ -12,6 +12,7 @@ use authrai_api_base::{
 use authrai_api_types::{
     audit::stats::{Stats, StatsParameters},
     limits::STATS_MAX_MS,
+    resource::ResourceFilter,
 };
 use authrai_core::{collections::Span, token::TokenSearch};
 use axum::response::Response;
@@ -33,23 +34,24 @@ pub(crate) fn router() -> Routes {
 ///
 /// A request with several scopes counts toward each scope's group. Only denials by a rule and held
 /// calls have a policy. Revocations have only an agent, so `revoked` is 0 in other groupings and
-/// when you filter by `target_service`, `policy_id` or `tool`.
+/// when you filter by `resource`, `target_service`, `policy_id` or `tool`.
 #[utoipa::path(
     get, path = "/v1/stats", tag = "Audit Log", operation_id = "getStats",
-    params(StatsParameters),
+    params(StatsParameters, ResourceFilter),
     responses((status = 200, description = "The counts.", body = Stats)),
     security(("api_key" = ["audit:read"])),
 )]
 async fn stats(
     caller: Caller<perm::AuditRead>,
-    Query(parameters): Query<StatsParameters>,
+    Query((parameters, resource)): Query<(StatsParameters, ResourceFilter)>,
 ) -> ApiResult<Response> {
     let app = &caller.app;
     let tenant = caller.tenant();
     let reader = caller.reader();
     catch_up(app, caller.client()).await?;
 
-    let query = parameters.into_query(now_s(app, &caller.view().state))?;
+    let resource = resource.resolve(&caller.view().state, &reader)?;
+    let query = parameters.into_query(resource, now_s(app, &caller.view().state))?;
     let counting = timeout(Duration::from_millis(STATS_MAX_MS), app.audit.stats(tenant, &query));
     let counts = counting.await.map_err(|_| too_long())??;
 

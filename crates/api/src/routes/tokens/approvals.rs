@@ -11,6 +11,7 @@ use authrai_api_base::{
 };
 use authrai_api_types::{
     approval::{Approval, ApprovalFilter, Viewer, names_of},
+    resource::ResourceFilter,
     review::{ApproveApproval, DenyApproval},
 };
 use authrai_core::{
@@ -62,13 +63,13 @@ async fn admit<P: Requires>(caller: &Caller<perm::OrNamed<P>>, id: ApprovalId) -
 /// With `decidable=true`, the list is the caller's inbox.
 #[utoipa::path(
     get, path = "/v1/approvals", tag = "Approvals", operation_id = "listApprovals",
-    params(Page, ApprovalFilter),
+    params(Page, ApprovalFilter, ResourceFilter),
     responses((status = 200, description = "A page of approvals.", body = List<Approval>)),
     security(("api_key" = ["approvals:read"])),
 )]
 async fn list(
     caller: Caller<perm::OrNamed<perm::ApprovalsRead>>,
-    Query((filter, span)): Query<(ApprovalFilter, Span<ApprovalId>)>,
+    Query(((filter, resource), span)): Query<((ApprovalFilter, ResourceFilter), Span<ApprovalId>)>,
 ) -> ApiResult<Response> {
     let app = caller.app.clone();
     let tenant = caller.tenant();
@@ -79,6 +80,7 @@ async fn list(
         (Err(problem), None) => return Err(problem),
     };
 
+    let resource = resource.resolve(&caller.view().state, &caller.reader())?;
     let context = caller.context();
     let permissions = caller.permissions();
     let forecaster = app.policies.forecaster(tenant, now_ms(&app, &caller.view().state)).await;
@@ -90,7 +92,7 @@ async fn list(
             let lists: Vec<_> =
                 filter.statuses().into_iter().map(|status| (tenant, status)).collect();
 
-            let mut results = match (filter.matcher(&viewer, tenant, limited_to), filter.order) {
+            let mut results = match (filter.matcher(&viewer, resource, limited_to), filter.order) {
                 (None, Order::Ascending) => state.approvals.page_from_oldest(&lists, span),
                 (None, Order::Descending) => state.approvals.page(&lists, span),
                 (Some(matcher), Order::Ascending) => {

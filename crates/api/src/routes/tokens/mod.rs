@@ -26,6 +26,7 @@ use authrai_api_base::{
 };
 use authrai_api_types::{
     approval::PendingApproval,
+    resource::ResourceFilter,
     token::{
         IssueToken, IssuedToken, Token, TokenFilter, details,
         revocation::{RevokeToken, RevokedToken, TokenName},
@@ -231,21 +232,21 @@ fn pending(value: PendingApproval, index: u64) -> Response {
 /// include such tokens, and the response includes `searched`.
 #[utoipa::path(
     get, path = "/v1/tokens", tag = "Tokens", operation_id = "listTokens",
-    params(Page, TokenFilter),
+    params(Page, TokenFilter, ResourceFilter),
     responses((status = 200, description = "A page of active tokens.", body = List<Token>)),
     security(("api_key" = ["tokens:read"])),
 )]
 async fn list(
     caller: Caller<perm::TokensRead>,
-    Query((filter, span)): Query<(TokenFilter, Span<TokenId>)>,
+    Query(((filter, resource), span)): Query<((TokenFilter, ResourceFilter), Span<TokenId>)>,
 ) -> ApiResult<Response> {
     let app = caller.app.clone();
     let tenant = caller.tenant();
     let issuer = caller.issuer();
+    let search = filter.into_search(resource.resolve(&caller.view().state, &caller.reader())?);
 
     caller
         .list(move |state| {
-            let search = filter.into_search(state, tenant);
             // For up to a second after a token expires, `total` may still count it.
             let page = state.tokens_page(tenant, &search, now_s(&app, state), span);
             List::of(&span, page, |token| Token::of(&token, state, &issuer))

@@ -153,7 +153,11 @@ fn parameters<'a>(command: &Operation, operation: &'a Value, location: &str) -> 
             Input {
                 name,
                 help: parameter["description"].as_str().unwrap_or_default(),
-                kind: Kind::of(name, &parameter["schema"]),
+                kind: match Kind::of(name, &parameter["schema"]) {
+                    // The node resolves a filter's resource itself.
+                    Kind::Resource => Kind::Text,
+                    kind => kind,
+                },
                 is_required: parameter["required"] == true,
                 is_positional: location == "path" || command.positional == Some(name),
             }

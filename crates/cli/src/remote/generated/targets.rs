@@ -1,7 +1,7 @@
 //! Resolves `--resource` and `--target-service` to a resource's URL.
 //!
 //! The API accepts any target, so a misspelled one would otherwise yield a token that no service
-//! accepts, or an empty list.
+//! accepts.
 
 use std::time::Duration;
 

@@ -227,7 +227,8 @@ impl Call {
     }
 
     fn resource(&self, reader: &Reader<'_>) -> Text {
-        reader.text("target_service", &self.target_service)
+        let name = self.resource_id.as_ref().and_then(|id| reader.names[id].as_str());
+        word(name.unwrap_or(&self.target_service)).into()
     }
 
     fn headline(&self, reader: &Reader<'_>) -> Text {
@@ -262,7 +263,8 @@ impl Call {
             fields.push(("client", Look::Waiting.of(warning) + word(name)));
         }
         if !self.target_service.is_empty() {
-            fields.push(("resource", reader.detailed_text("target_service", &self.target_service)));
+            let url = Look::Faint.of(format!("({})", word(&self.target_service)));
+            fields.push(("resource", self.resource(reader) + " " + url));
         }
 
         if let Some(policy) = &self.policy_id

@@ -116,6 +116,8 @@ fn flatten_approval(approval: &Approval, fields: &mut Map<String, Value>) {
     if approval.status != ApprovalStatus::Pending {
         fields.remove("cannot_approve");
     }
+    // `target_service` already names the resource.
+    fields.remove("resource_id");
 
     if let Some(client) = &approval.client {
         fields.remove("client");

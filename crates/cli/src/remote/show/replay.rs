@@ -167,7 +167,7 @@ fn explanation(reason: &SkipReason) -> &str {
         SkipReason::Throttle => "a replay does not count budgets",
         SkipReason::UnrecordedArgument => "the outcome depends on an argument that is not logged",
         SkipReason::ShortenedTarget => "the outcome depends on a part of a URL that is not logged",
-        SkipReason::Resource => "it covers a resource that is new, changes too, or has moved",
+        SkipReason::Resource => "it covers a resource that is new or changes too",
         SkipReason::Approvers => "the same requests would need approval, but on other terms",
         SkipReason::Unrecognized(reason) => reason,
     }

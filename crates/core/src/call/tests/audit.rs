@@ -35,6 +35,7 @@ fn the_event_of_a_call_shows_who_called_what_and_who_approved_it() {
         "client_name": "Client",
         "scope": ["db.read"],
         "target_service": SERVICE,
+        "resource_id": crate::testing::client_samples::res(1).to_string(),
         "tool": "refund",
         "arguments": { "cents": 49 },
         "call_hash": requested["call_hash"],

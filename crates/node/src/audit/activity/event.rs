@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, fmt::Display, str::FromStr};
 use authrai_audit::record::Entry;
 use authrai_core::{
     Millis,
-    id::{AgentId, ApprovalId, EventId, PersonId, PolicyId},
+    id::{AgentId, ApprovalId, EventId, PersonId, PolicyId, ResourceId},
     rfc3339,
 };
 use serde::{Deserialize, Deserializer, de::Error};
@@ -84,6 +84,8 @@ pub struct CallEvent {
 #[serde(default)]
 pub struct CallData {
     pub target_service: String,
+    #[serde(deserialize_with = "parsed")]
+    pub resource_id: Option<ResourceId>,
     pub tool: String,
     pub arguments: BTreeMap<String, Value>,
     pub encoded_arguments: Vec<String>,

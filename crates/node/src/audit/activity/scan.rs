@@ -11,9 +11,8 @@ use authrai_audit::record::Entry;
 use authrai_core::{
     Millis,
     approval::ApprovalStatus,
-    audit::tags::resource_tag,
     collections::Span,
-    id::{AgentId, ApprovalId, EventId, PersonId, PolicyId},
+    id::{AgentId, ApprovalId, EventId, PersonId, PolicyId, ResourceId},
     limits::{APPROVAL_TTL_MAX_S, CALL_TOKEN_TTL_MAX_S},
 };
 
@@ -24,7 +23,6 @@ use super::{
 use crate::{
     audit::{
         query::{QueryError, first_seq_at, last_seq_before, time_of},
-        resource,
         source::{AuditError, Chain, EventReader},
         summary::{
             counted::{Column, Counted, Dimension},
@@ -41,8 +39,7 @@ pub struct CallFilter {
     pub agent: Option<AgentId>,
     /// The person for whom the agent acted.
     pub person: Option<PersonId>,
-    /// A resource's id or identifier.
-    pub resource: Option<String>,
+    pub resource: Option<ResourceId>,
     pub tool: Option<String>,
     /// The policy with the deciding rule.
     pub policy: Option<PolicyId>,
@@ -169,8 +166,6 @@ pub(super) struct Scan {
     reader: CallReader,
     /// The keys that a call must have.
     keys: Vec<(Column, Vec<u8>)>,
-    /// The call's target must have one of these tags.
-    resource: Option<Vec<Vec<u8>>>,
     from: Millis,
     to: Millis,
     span: Span<EventId>,
@@ -196,15 +191,14 @@ impl Scan {
             filter.agent.map(|id| (Dimension::Agent.into(), id.0.to_vec())),
             filter.person.map(|id| (Column::Person, id.0.to_vec())),
             filter.policy.map(|id| (Dimension::Policy.into(), id.to_string().into_bytes())),
+            filter.resource.map(|id| (Dimension::Resource.into(), id.to_string().into_bytes())),
             filter.tool.map(|tool| (Dimension::Tool.into(), tool.into_bytes())),
         ];
-        let resource = filter.resource.map(|resource| resource::tags(&chain, &resource));
         let cursor = span.after.map(|id| place_of(&mut reader, id));
 
         Ok(Self {
             reader,
             keys: keys.into_iter().flatten().collect(),
-            resource: resource.transpose()?,
             from: complete_from.max(filter.from).unwrap_or(0),
             to,
             span,
@@ -248,7 +242,14 @@ impl Scan {
     }
 
     fn scan(&mut self, summary: &Summary, rows: &[Row]) {
-        let conditions = self.conditions(summary);
+        // For each filtered column, whether the filter accepts each of its keys in this summary.
+        let conditions: Vec<(Column, Vec<bool>)> = self
+            .keys
+            .iter()
+            .map(|(column, expected)| {
+                (*column, summary.keys(*column).map(|key| key == expected).collect())
+            })
+            .collect();
         let counts = summary.counts();
         let approvals: Vec<_> =
             summary.keys(Column::Approval).map(|key| key.try_into().ok().map(ApprovalId)).collect();
@@ -307,25 +308,6 @@ impl Scan {
         }
     }
 
-    /// Returns each filtered column with a lookup table. The table says, for each of the column's
-    /// keys in `summary`, whether the filter accepts that key.
-    fn conditions(&self, summary: &Summary) -> Vec<(Column, Vec<bool>)> {
-        let mut conditions = Vec::new();
-        for (column, expected) in &self.keys {
-            conditions.push((*column, summary.keys(*column).map(|key| key == expected).collect()));
-        }
-        if self.resource.is_some() {
-            let accepted = summary.keys(Dimension::Target).map(|key| self.accepts_target(key));
-            conditions.push((Dimension::Target.into(), accepted.collect()));
-        }
-        conditions
-    }
-
-    fn accepts_target(&self, target: &[u8]) -> bool {
-        let Some(tags) = &self.resource else { return true };
-        tags.contains(&resource_tag(&String::from_utf8_lossy(target)))
-    }
-
     /// Reads the page's calls.
     pub fn finish(mut self) -> Result<Activity, AuditError> {
         for call in std::mem::take(&mut self.unsettled).into_values() {
@@ -362,7 +344,6 @@ impl Scan {
                 Counted::read(&entry.text).map_err(|reason| chain.damaged(entry.seq, reason))?;
             let is_accepted = counted.is_some_and(|counted| {
                 self.keys.iter().all(|(column, expected)| counted.key(*column) == expected)
-                    && self.accepts_target(counted.key(Dimension::Target))
             });
             if is_accepted && let Some(event) = CallEvent::read(&chain, &entry)? {
                 let place = Place { at: event.at, source: Source::Unwritten(event.id) };

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use authrai_core::{
     Millis,
-    id::{AgentId, PolicyId},
+    id::{AgentId, PolicyId, ResourceId},
 };
 
 use super::groups::{Groups, Ranking, Tally};
@@ -12,7 +12,7 @@ use crate::audit::{
     query::{first_seq_at, last_seq_before, time_of},
     source::{AuditError, Chain, EventReader},
     summary::{
-        counted::{Counted, Counts, Dimension},
+        counted::{Column, Counted, Counts, Dimension},
         file::{Row, Summary, counts_of, key_of, stretch_of},
         store::Summaries,
     },
@@ -29,7 +29,9 @@ pub struct StatsQuery {
     pub interval_ms: u64,
     /// Count only this agent's events.
     pub agent: Option<AgentId>,
-    /// Count only requests for this resource, as it appears in events.
+    /// Count only requests for this resource.
+    pub resource: Option<ResourceId>,
+    /// Count only requests with this `target_service`, as it appears in events.
     pub target: Option<String>,
     /// Count only the requests that this policy denied and the calls that it held for approval.
     pub policy: Option<PolicyId>,
@@ -64,7 +66,7 @@ pub struct Counter {
     pub chain: Chain,
     query: StatsQuery,
     /// The keys that an event must have.
-    filters: Vec<(Dimension, Vec<u8>)>,
+    filters: Vec<(Column, Vec<u8>)>,
     /// Where every pass begins.
     start: u64,
     /// Where the next summary to count begins.
@@ -96,10 +98,11 @@ impl Counter {
         };
 
         let filters = [
-            query.agent.map(|id| (Dimension::Agent, id.0.to_vec())),
-            query.target.clone().map(|target| (Dimension::Target, target.into_bytes())),
-            query.policy.map(|id| (Dimension::Policy, id.to_string().into_bytes())),
-            query.tool.clone().map(|tool| (Dimension::Tool, tool.into_bytes())),
+            query.agent.map(|id| (Dimension::Agent.into(), id.0.to_vec())),
+            query.resource.map(|id| (Dimension::Resource.into(), id.to_string().into_bytes())),
+            query.target.clone().map(|target| (Column::Target, target.into_bytes())),
+            query.policy.map(|id| (Dimension::Policy.into(), id.to_string().into_bytes())),
+            query.tool.clone().map(|tool| (Dimension::Tool.into(), tool.into_bytes())),
         ];
         let other = query.group_by.filter(|dimension| *dimension != Dimension::Agent);
         let dimensions = [Dimension::Agent].into_iter().chain(other);
@@ -153,7 +156,8 @@ impl Counter {
         for (dimension, groups) in self.groups.iter_mut().filter(|(_, groups)| !groups.is_done()) {
             // Sum rows by key index first, so that each key is looked up only once.
             let mut sums = vec![Tally::EMPTY; summary.keys(*dimension).count()];
-            for row in rows.iter().filter(|row| dimension.counts(counts[counts_of(row)])) {
+            let column = Column::from(*dimension);
+            for row in rows.iter().filter(|row| column.counts(counts[counts_of(row)])) {
                 sums[key_of(row, *dimension)].add(tally(row));
             }
 
@@ -173,7 +177,7 @@ impl Counter {
             let event =
                 Counted::read(&entry.text).map_err(|reason| chain.damaged(entry.seq, reason))?;
             let Some(event) = event else { continue };
-            if self.filters.iter().any(|(dimension, key)| event.key(*dimension) != key) {
+            if self.filters.iter().any(|(column, key)| event.key(*column) != key) {
                 continue;
             }
 
@@ -200,12 +204,12 @@ impl Counter {
         let mut rows = Cow::from(summary.rows_in(period, self.chain.state.head.seq));
         let counts = summary.counts();
 
-        for (dimension, expected) in &self.filters {
-            let index = summary.keys(*dimension).position(|key| key == expected)?;
+        for (column, expected) in &self.filters {
+            let index = summary.keys(*column).position(|key| key == expected)?;
             rows = rows
                 .iter()
-                .filter(|row| key_of(row, *dimension) == index)
-                .filter(|row| dimension.counts(counts[counts_of(row)]))
+                .filter(|row| key_of(row, *column) == index)
+                .filter(|row| column.counts(counts[counts_of(row)]))
                 .copied()
                 .collect();
         }

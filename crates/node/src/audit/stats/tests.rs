@@ -194,7 +194,19 @@ impl<'a> Node<'a> {
 fn whole(group_by: Option<Dimension>) -> StatsQuery {
     let (from, to, interval_ms) = (START_MS, START_MS + 61 * DAY_MS, DAY_MS);
     let (agent, target, policy, tool, ranking) = (None, None, None, None, Ranking::Issued);
-    StatsQuery { from, to, interval_ms, agent, target, policy, tool, group_by, ranking, limit: 8 }
+    StatsQuery {
+        from,
+        to,
+        interval_ms,
+        agent,
+        resource: None,
+        target,
+        policy,
+        tool,
+        group_by,
+        ranking,
+        limit: 8,
+    }
 }
 
 /// The reference implementation, event by event.
@@ -216,7 +228,7 @@ fn plain(events: &[Event], query: &StatsQuery) -> Statistics {
             None => BTreeSet::new(),
             Some(Dimension::Agent) => [event.agent.to_string()].into(),
             Some(Dimension::Scope) => event.scopes.iter().cloned().collect(),
-            Some(Dimension::Target) => event.target.iter().cloned().collect(),
+            Some(Dimension::Resource) => event.target.iter().cloned().collect(),
             Some(Dimension::Tool) => event.tool.iter().cloned().collect(),
             Some(Dimension::Policy) => event.policy.iter().map(ToString::to_string).collect(),
         };

@@ -4,7 +4,7 @@ use std::{borrow::Cow, ops::AddAssign};
 
 use authrai_core::{
     Millis,
-    id::{AgentId, ApprovalId, PersonId},
+    id::{AgentId, ApprovalId, PersonId, ResourceId},
     rfc3339,
 };
 use serde::{Deserialize, de::IgnoredAny};
@@ -106,8 +106,8 @@ pub enum Dimension {
     Agent,
     /// The key is the space-separated list of scopes.
     Scope,
-    /// The key is the `target_service`.
-    Target,
+    /// The key is the resource's id, as a string, or else the unregistered `target_service`.
+    Resource,
     /// The key is the id of the policy that denied the request or decided the call, as a string.
     Policy,
     /// The key is the name of the called tool.
@@ -116,14 +116,14 @@ pub enum Dimension {
 
 impl Dimension {
     /// All dimensions, in the order of their columns.
-    pub const ALL: [Self; 5] = [Self::Agent, Self::Scope, Self::Target, Self::Policy, Self::Tool];
+    pub const ALL: [Self; 5] = [Self::Agent, Self::Scope, Self::Resource, Self::Policy, Self::Tool];
 
     /// Returns the dimension's query parameter value.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Agent => "agent",
             Self::Scope => "scope",
-            Self::Target => "resource",
+            Self::Resource => "resource",
             Self::Policy => "policy",
             Self::Tool => "tool",
         }
@@ -133,12 +133,6 @@ impl Dimension {
     pub fn groups(self, key: &[u8]) -> impl Iterator<Item = &[u8]> {
         key.split(move |byte| self == Self::Scope && *byte == b' ')
             .filter(|group| !group.is_empty())
-    }
-
-    /// Returns whether statistics count an event under its key. A policy's statistics cover only
-    /// the requests that it stopped, so allowed calls are excluded even if they name the policy.
-    pub fn counts(self, event: Counts) -> bool {
-        self != Self::Policy || event.calls_allowed == 0
     }
 
     /// Formats a group key for the API.
@@ -159,11 +153,13 @@ pub enum Column {
     /// The key is the 16-byte id of an approval. It is set if a call opened or consumed the
     /// approval, or if a reviewer denied it.
     Approval,
+    /// The key is the `target_service`.
+    Target,
 }
 
 impl Column {
     /// The number of columns.
-    pub const COUNT: usize = Dimension::ALL.len() + 2;
+    pub const COUNT: usize = Dimension::ALL.len() + 3;
 
     /// Returns the column's index in [`Counted::keys`].
     pub const fn index(self) -> usize {
@@ -171,7 +167,14 @@ impl Column {
             Self::Dimension(dimension) => dimension as usize,
             Self::Person => Dimension::ALL.len(),
             Self::Approval => Dimension::ALL.len() + 1,
+            Self::Target => Dimension::ALL.len() + 2,
         }
+    }
+
+    /// Returns whether statistics count an event under its key. A policy's statistics cover only
+    /// the requests that it stopped, so allowed calls are excluded even if they name the policy.
+    pub fn counts(self, event: Counts) -> bool {
+        self != Self::Dimension(Dimension::Policy) || event.calls_allowed == 0
     }
 }
 
@@ -193,6 +196,7 @@ pub struct Counted<'a> {
     approval: Option<ApprovalId>,
     agent: Option<AgentId>,
     scopes: String,
+    resource: Cow<'a, str>,
     target: Cow<'a, str>,
     policy: &'a str,
     tool: &'a str,
@@ -215,6 +219,7 @@ struct Data<'a> {
     scope: Vec<String>,
     #[serde(borrow)]
     target_service: Cow<'a, str>,
+    resource_id: &'a str,
     /// Can be borrowed from the JSON, because tool names never contain escapes.
     tool: &'a str,
     subject: &'a str,
@@ -250,6 +255,9 @@ impl<'a> Counted<'a> {
             }));
         }
 
+        // An agent can use a resource's id as its target, which must not count for that resource.
+        let is_unregistered =
+            data.resource_id.is_empty() && data.target_service.parse::<ResourceId>().is_err();
         let is_call = counts.calls() > 0;
         Ok(Some(Self {
             at,
@@ -258,6 +266,11 @@ impl<'a> Counted<'a> {
             approval: if is_call { data.approval_id.parse().ok() } else { None },
             agent: Some(agent_id.parse().map_err(|_| "it has no agent")?),
             scopes: join_scopes(data.scope),
+            resource: if is_unregistered {
+                data.target_service.clone()
+            } else {
+                data.resource_id.into()
+            },
             target: data.target_service,
             policy: policy_id,
             tool: data.tool,
@@ -269,11 +282,12 @@ impl<'a> Counted<'a> {
         [
             self.agent.as_ref().map_or(&[], |id| id.0.as_slice()),
             self.scopes.as_bytes(),
-            self.target.as_bytes(),
+            self.resource.as_bytes(),
             self.policy.as_bytes(),
             self.tool.as_bytes(),
             self.person.as_ref().map_or(&[], |id| id.0.as_slice()),
             self.approval.as_ref().map_or(&[], |id| id.0.as_slice()),
+            self.target.as_bytes(),
         ]
     }
 

@@ -1,6 +1,6 @@
 //! Summaries: compact rollups of consecutive events, optimized for counting.
 //!
-//! Each counted event is a 22-byte row holding its time, its position, and a dictionary index per
+//! Each counted event is a 24-byte row holding its time, its position, and a dictionary index per
 //! column. The columns are the keys and the counts, so any filter, grouping and period can be
 //! counted exactly. The file format is:
 //!
@@ -24,7 +24,7 @@ use crate::{
 
 /// Included in the checksum. Bump it whenever the format or what is counted changes, so that nodes
 /// rebuild their summaries.
-const VERSION: u32 = 6;
+const VERSION: u32 = 7;
 /// The index of the counts column, which follows the key columns.
 const COUNTS: usize = Column::COUNT;
 const COLUMNS: usize = COUNTS + 1;

@@ -118,8 +118,7 @@ fn describe_approval(
         vec![format!("Expires {}", minute(&rfc3339::seconds(approval.expires_at / 1000)))];
     // Flag an unregistered target, because the agent could make it look like a registered
     // resource's name.
-    let target = &approval.target_service;
-    if target != ANY_TARGET && state.resources.at(approval.tenant, target).is_none() {
+    if approval.target_service != ANY_TARGET && approval.resource.is_none() {
         facts.push("Not a registered resource".to_owned());
     }
     if let Some(agent) = state.agents.get(&approval.agent) {

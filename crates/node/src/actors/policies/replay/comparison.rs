@@ -129,12 +129,6 @@ impl Comparison {
         sides: &[Side; 2],
         skipped: &mut Skipped,
     ) -> Result<Option<Compared>, Ineligible> {
-        // The resource has moved or was deleted, so rules that name a resource cannot be matched.
-        if self.resolved.request.to_ref().call().is_some() && self.resolved.resource.is_none() {
-            self.skip_candidates(sides, skipped, SkipReason::Resource);
-            return Err(Ineligible::AgentRestricted);
-        }
-
         let result = self.compare(sides, skipped);
         match &result {
             Err(_) => self.skip_candidates(sides, skipped, SkipReason::UnrecordedArgument),

@@ -9,7 +9,7 @@ use authrai_core::{
     Millis, State,
     agent::{Agent, check_active},
     call::{Call, CallRequest},
-    id::{AgentId, PersonId, TokenId},
+    id::{AgentId, PersonId, ResourceId, TokenId},
     person::PersonFacts,
     protected_resource::PATH_SEPARATOR,
     rfc3339,
@@ -40,6 +40,7 @@ struct Data {
     #[serde(default)]
     ttl: u64,
     target_service: String,
+    resource_id: Option<String>,
     intent: Option<String>,
     /// Not set for a call made with an access token.
     client_auth: Option<String>,
@@ -83,6 +84,7 @@ pub struct PastRequest {
     /// See [`RequestAttributes::is_target_shortened`].
     pub is_target_shortened: bool,
     person: Option<PersonId>,
+    resource: Option<ResourceId>,
     /// The agents in its delegation chain. Known only for a call.
     holders: Vec<AgentId>,
 }
@@ -103,7 +105,7 @@ pub enum Ineligible {
     /// The agent is paused, suspended or revoked.
     AgentInactive,
     /// The agent is no longer allowed these scopes, this tool or this resource, or must now sign
-    /// its requests.
+    /// its requests, or the resource was deleted.
     AgentRestricted,
     /// The person is suspended or erased, or has no role.
     PersonInactive,
@@ -138,6 +140,7 @@ impl PastRequest {
         let agent: AgentId = agent_id.parse().map_err(|_| "it has no agent")?;
         let source = data.source()?;
         let person = data.subject.parse().ok();
+        let resource = data.resource_id.as_ref().and_then(|id| id.parse().ok());
         let call = data.call().map(Arc::new);
         let holders = data.holders(agent);
 
@@ -185,7 +188,7 @@ impl PastRequest {
 
         let is_target_shortened = attributes.is_target_shortened;
         let at = rfc3339::parse_ms(&at).ok_or("it has no timestamp")?;
-        Ok(Self { seq, at, count, request, origin, is_target_shortened, person, holders })
+        Ok(Self { seq, at, count, request, origin, is_target_shortened, person, resource, holders })
     }
 
     /// Looks up the parties in `state`, and drops scopes that the agent is no longer allowed.
@@ -200,6 +203,7 @@ impl PastRequest {
             None => None,
         };
 
+        self.follow_resource(state)?;
         self.restrict(agent)?;
         if self.request.to_ref().rejected_by_resource(state, agent.tenant).is_some() {
             return Err(Ineligible::AgentRestricted);
@@ -213,6 +217,22 @@ impl PastRequest {
             on_approval: self.origin.on_approval.clone(),
             ..Parties::of_agent(Arc::clone(agent))
         })
+    }
+
+    /// Points the request at its resource's current identifier, since another resource may now have
+    /// the recorded one.
+    fn follow_resource(&mut self, state: &State) -> Result<(), Ineligible> {
+        let Some(id) = self.resource else { return Ok(()) };
+        let resource = state.resources.get(&id).ok_or(Ineligible::AgentRestricted)?;
+
+        let target = match &mut self.request {
+            Request::Token(request) => &mut Arc::make_mut(request).target_service,
+            Request::Call(request) => &mut Arc::make_mut(request).target_service,
+        };
+        if resource.moves > 0 {
+            *target = resource.identifier.to_string();
+        }
+        Ok(())
     }
 
     /// Applies the agent's current restrictions to the request. As with a live request, scopes

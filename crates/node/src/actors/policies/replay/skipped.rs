@@ -20,7 +20,7 @@ pub enum SkipReason {
     UnrecordedArgument,
     /// The outcome of a request depends on a part of its target that events do not record.
     ShortenedTarget,
-    /// The rule covers a resource that does not exist yet, is about to change, or has moved.
+    /// The rule covers a resource that does not exist yet, or is about to change.
     Resource,
     /// A request needs approval either way, but the approval requirements differ.
     Approvers,

@@ -1,0 +1,56 @@
+//! The `resource` filter, which all lists share.
+
+use authrai_api_base::{
+    extract::{FromQuery, Parameters},
+    objects::{Object, Reader},
+    problem::{ApiResult, Code, unknown_resource::similar},
+};
+use authrai_core::{State, id::ResourceId, limits::TARGET_SERVICE_MAX_CHARS};
+use authrai_text::untrusted::quoted;
+use utoipa::IntoParams;
+
+use crate::schema;
+
+/// Selects one resource.
+#[derive(Debug, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct ResourceFilter {
+    /// Only include this resource, given by ID, name or current identifier. A deleted resource
+    /// needs its ID. Fails with 404 `not_found` if no resource has the name or identifier.
+    #[param(value_type = Option<schema::TargetService>, nullable = false)]
+    pub resource: Option<String>,
+}
+
+impl FromQuery for ResourceFilter {
+    fn read(parameters: &mut Parameters) -> Self {
+        Self { resource: parameters.text("resource", 1..=TARGET_SERVICE_MAX_CHARS) }
+    }
+}
+
+impl ResourceFilter {
+    /// Returns the ID to filter by. As in every other filter, an ID need not exist any longer.
+    ///
+    /// # Errors
+    ///
+    /// [`Code::NOT_FOUND`] if the reader's tenant has no resource with the name or identifier.
+    pub fn resolve(&self, state: &State, reader: &Reader) -> ApiResult<Option<ResourceId>> {
+        let Some(given) = &self.resource else { return Ok(None) };
+        let id = given
+            .parse()
+            .ok()
+            .or_else(|| state.resources.id_at(reader.tenant, given))
+            .or_else(|| Some(state.resources.by_name(reader.tenant, given)?.id));
+        if id.is_some() {
+            return Ok(id);
+        }
+
+        let suggestion = similar(state, reader.tenant, given)
+            .filter(|resource| reader.can_read(Object::Resource(resource)))
+            .map(|resource| format!(" Did you mean {}?", quoted(&resource.name)));
+        Err(Code::NOT_FOUND.problem(format!(
+            "No resource in this environment has this name or identifier.{} Use the ID of a moved \
+             or deleted resource, or filter by `target_service` for an unregistered target.",
+            suggestion.unwrap_or_default()
+        )))
+    }
+}
