@@ -42,8 +42,6 @@ pub const REGISTRATION_MAX_BYTES: usize = 8 * 1024;
 /// JSON limits for a client registration body.
 pub const REGISTRATION_JSON: Limits = Limits { values: 512, depth: 8 };
 
-/// Maximum people examined per search page, which is as many as an organization can have.
-pub const PEOPLE_SEARCHED_MAX: usize = authrai_core::limits::PEOPLE_PER_ORGANIZATION_MAX;
 /// Maximum size of the audit data for a plan's changes. This bounds the plan's memory use and the
 /// size of the response.
 pub const PLAN_MAX_BYTES: usize = 12 * 1024 * 1024;

@@ -170,8 +170,8 @@ pub struct AgentTokensRevoked {
     pub agent: AgentId,
     /// The revocation time. If the agent was already revoked, the original time.
     pub at: Millis,
-    /// The number of live tokens that the command revoked.
-    pub tokens_invalidated: u64,
+    /// The number of live tokens that the command revoked, unless there were too many to check.
+    pub tokens_invalidated: Option<u64>,
 }
 
 /// The reply to revoking a token.

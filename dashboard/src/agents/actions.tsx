@@ -7,7 +7,7 @@ import { useGet } from "../api/hooks";
 import { useCan } from "../api/session";
 import { issueToken } from "../tokens/actions";
 import { ActionMenu, confirm, Guarantee, perform } from "../ui/actions";
-import { count, totalOf } from "../ui/format";
+import { totalOf } from "../ui/format";
 import { Loaded } from "../ui/loaded";
 import { Name, Qualifier } from "../ui/name";
 import { Untrusted } from "../ui/untrusted";
@@ -36,7 +36,7 @@ function Dependents({ agent: { id } }: { agent: Agent }) {
       <List.Item>
         {tokens.isEnabled ? (
           <Loaded query={tokens} what="its tokens" height={20}>
-            {({ own }) => <b>{totalOf(own, "active token")}</b>}
+            {({ own }) => <b>{totalOf(own.total, "active token")}</b>}
           </Loaded>
         ) : (
           "its active tokens"
@@ -54,7 +54,7 @@ function Dependents({ agent: { id } }: { agent: Agent }) {
       {enabled && (
         <List.Item>
           <Loaded query={grants} what="its grants" height={20}>
-            {(list) => `${totalOf(list, "grant")} that people gave it`}
+            {(list) => `${totalOf(list.total, "grant")} that people gave it`}
           </Loaded>
         </List.Item>
       )}
@@ -92,7 +92,7 @@ export const revokeAgent = (agent: Agent) =>
     action: REQUESTS.revoke(agent),
     report: ({ tokens_invalidated }) => (
       <Guarantee>
-        Revoked the agent, {count(tokens_invalidated, "token")}, and any tokens delegated from them.
+        Revoked the agent, {totalOf(tokens_invalidated, "token")}, and any tokens delegated from them.
       </Guarantee>
     ),
   });
@@ -123,7 +123,7 @@ const revokeTokens = (agent: Agent) =>
     label: "Revoke tokens",
     action: REQUESTS.revokeTokens(agent),
     report: ({ tokens_invalidated }) => (
-      <Guarantee>Revoked {count(tokens_invalidated, "token")} and any tokens delegated from them.</Guarantee>
+      <Guarantee>Revoked {totalOf(tokens_invalidated, "token")} and any tokens delegated from them.</Guarantee>
     ),
   });
 

@@ -43,7 +43,7 @@ export function LiveTokens({ id }: { id: string }) {
   const tokens = useTokensOf(id);
   if (!tokens.isEnabled) return null;
   const total = tokens.data?.own.total;
-  const all = total !== undefined && <span className="dimmed">{number(total)} active</span>;
+  const all = typeof total === "number" && <span className="dimmed">{number(total)} active</span>;
   return (
     <Panel title="Active and delegated tokens" action={all}>
       <Loaded query={tokens} what="the tokens">

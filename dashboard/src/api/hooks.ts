@@ -24,8 +24,18 @@ export type GetOptions = {
   extra?: string;
 };
 
-export const get = <Path extends GetPath>(path: Path, params?: Params<Path>) =>
-  send((api) => api.GET(path as never, { params } as never)) as Promise<ResponseBody<Path>>;
+type Scanned = { data?: unknown[]; next_starting_after?: string | number | null };
+
+/** Fetches data. Follows the cursor of an empty page, since each page searches only part of the audit log. */
+export async function get<Path extends GetPath>(path: Path, params?: Params<Path>): Promise<ResponseBody<Path>> {
+  const body: unknown = await send((api) => api.GET(path as never, { params } as never));
+  const { data, next_starting_after } = (body ?? {}) as Scanned;
+  if (data?.length !== 0 || !next_starting_after) return body as ResponseBody<Path>;
+
+  const own = (params as { query?: object } | undefined)?.query;
+  const query = { ...own, offset: undefined, starting_after: next_starting_after };
+  return get<Path>(path, { ...params, query } as never);
+}
 
 /** Fetches data and polls it while the tab is visible. Never returns data fetched for earlier parameters. */
 export function useGet<Path extends GetPath>(

@@ -6,7 +6,7 @@ import { Link } from "@tanstack/react-router";
 import { EVERY } from "../api/hooks";
 import { useCan } from "../api/session";
 import { curl, Empty } from "../ui/empty";
-import { count } from "../ui/format";
+import { totalOf } from "../ui/format";
 import { Loaded } from "../ui/loaded";
 import { useOldest } from "./waiting";
 
@@ -52,8 +52,8 @@ export function EmptyInbox() {
           <NonePending />
         ) : (
           <Empty icon={IconCircleCheck} title="Nothing is waiting for you" action={action}>
-            {count(total, "pending request needs", "pending requests need")} someone else. You cannot approve a request
-            that you are behind, or one that is for other reviewers.
+            {totalOf(total, "pending request needs", "pending requests need")} someone else. You cannot approve a
+            request that you are behind, or one that is for other reviewers.
           </Empty>
         )
       }

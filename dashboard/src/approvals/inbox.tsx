@@ -98,7 +98,7 @@ function Requests({ page, empty }: { page: Page; empty: ReactNode }) {
   const waiting = rows.filter(isWaiting).map(({ approval }) => approval);
   const approvable = waiting.filter(({ cannot_approve }) => cannot_approve === null);
   const batchSize = batchOf(approvable).length;
-  const unlisted = page.has_more ? page.total - page.data.length : 0;
+  const unlisted = page.has_more && page.total !== null ? page.total - page.data.length : 0;
 
   const openSheet = sheet.open;
   const open = useCallback(

@@ -25,7 +25,7 @@ export function PendingApprovals({ filter }: { filter: Filter }) {
     <Panel
       title="Pending approvals"
       tone="waiting"
-      badge={<Status status={number(total)} tone="waiting" />}
+      badge={total !== null && <Status status={number(total)} tone="waiting" />}
       action={
         <Link to="/approvals" search={{ ...filter, tab: "pending" }}>
           Review all

@@ -14,7 +14,7 @@ import type { Resource } from "../resources/form";
 import { variables } from "../resources/snippets";
 import { useStats } from "../stats/stats";
 import { Snippet } from "../ui/copy";
-import { count } from "../ui/format";
+import { count, totalOf } from "../ui/format";
 import { Loaded } from "../ui/loaded";
 import { Panel } from "../ui/page";
 import { Status } from "../ui/status";
@@ -114,7 +114,7 @@ export function Protect({ resource }: { resource?: Resource }) {
 export function SignIn() {
   const can = useCan();
   const people = useGet("/v1/people", { query: { status: "active", limit: 1 } }, { enabled: can("people:read") });
-  const isDone = can("person") || (people.data && people.data.total > 0);
+  const isDone = can("person") || (people.data && people.data.data.length > 0);
   return (
     <Step
       title="3. Let people sign in"
@@ -123,9 +123,9 @@ export function SignIn() {
     >
       <Evidence query={people} what="the people">
         {({ total }) =>
-          total ? (
+          total !== 0 ? (
             <>
-              <Link to="/people">{count(total, "person", "people")}</Link> can sign in.
+              <Link to="/people">{totalOf(total, "person", "people")}</Link> can sign in.
             </>
           ) : (
             "No one has an account yet."
@@ -155,7 +155,7 @@ export function Connect({ resource, hosts }: { resource?: Resource; hosts: Hosts
     { query: { ...query, limit: 1 } },
     { enabled: Boolean(resource) && can("grants:read"), every: EVERY.often },
   );
-  const isDone = resource ? grants.data && grants.data.total > 0 : false;
+  const isDone = resource ? grants.data && grants.data.data.length > 0 : false;
   const variants = Object.entries(hosts).map(([host, [text, code]]) => [
     host,
     <>
@@ -180,9 +180,9 @@ export function Connect({ resource, hosts }: { resource?: Resource; hosts: Hosts
         </Text>
       )}
       <Evidence query={grants} what="the grants">
-        {({ total }) =>
-          total
-            ? `The server has ${count(total, "grant")}. When you revoke one, the server rejects its tokens immediately.`
+        {({ data, total }) =>
+          data.length > 0
+            ? `The server has ${totalOf(total, "grant")}. When you revoke one, the server rejects its tokens at once.`
             : "Waiting for the first grant…"
         }
       </Evidence>

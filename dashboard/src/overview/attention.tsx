@@ -63,7 +63,7 @@ function approvals({ data: [oldest], total }: Schema<"ApprovalList">) {
   if (!oldest) return [];
   return [
     <Item key="approvals" icon={IconClock} verb="Review" link={{ to: "/approvals", search: { tab: "pending" } }}>
-      <b>{count(total, "request")}</b>{" "}
+      <b>{total === null ? "Requests" : count(total, "request")}</b>{" "}
       {total === 1 ? "has been awaiting approval" : "are awaiting approval, the oldest"} for{" "}
       <Time at={oldest.created_at} form="span" />
     </Item>,

@@ -32,7 +32,7 @@ export function AccessSummary({ id }: { id: string }) {
               <Name id={grant.resource_id} name={grant.resource_name} />
             </div>
           ))}
-          {total > data.length && `and ${count(total - data.length, "other")}`}
+          {total !== null && total > data.length && `and ${count(total - data.length, "other")}`}
           {total === 0 && "None"}
         </>
       )}
@@ -44,7 +44,7 @@ export function AccessSummary({ id }: { id: string }) {
         const holders = [...new Set(list.data.map(({ agent_id }) => agent_id))];
         return (
           <>
-            {totalOf(list, "active token")}
+            {totalOf(list.total, "active token")}
             {holders.slice(0, NAMED_MAX).map((agent) => (
               <div key={agent}>
                 held by <Name id={agent} />

@@ -7,14 +7,14 @@ import { createFileRoute, Link, Outlet, useParams } from "@tanstack/react-router
 import { useState } from "react";
 import { CallList, usePointedAt } from "../activity/calls";
 import { ActivityFilters, NO_FILTERS } from "../activity/filters";
-import { type CallQuery, type Calls, type Decision, useCalls } from "../activity/query";
+import { type CallQuery, type Decision, useCalls } from "../activity/query";
 import { Totals } from "../activity/totals";
 import { EVERY } from "../api/hooks";
 import { during, type Period, periodOf, startOf } from "../stats/stats";
 import { ActionMenu } from "../ui/actions";
 import { hasDialog } from "../ui/dialog";
-import { Empty, Nothing } from "../ui/empty";
-import { UNSEARCHED, useCursors } from "../ui/list";
+import { Empty } from "../ui/empty";
+import { useCursors } from "../ui/list";
 import { Loaded } from "../ui/loaded";
 import { Page } from "../ui/page";
 import { useSetParams } from "../ui/params";
@@ -94,7 +94,7 @@ function Activity() {
                         <CallList calls={page.data} search={search} />
                       </div>
                     ) : (
-                      <NoCalls page={page} period={period} isFiltered={isFiltered} />
+                      <NoCalls period={period} isFiltered={isFiltered} />
                     )}
                     {pagerOf(page, "calls")}
                   </div>
@@ -109,10 +109,8 @@ function Activity() {
   );
 }
 
-function NoCalls({ page, period, isFiltered }: { page: Calls; period?: Period; isFiltered: boolean }) {
+function NoCalls({ period, isFiltered }: { period?: Period; isFiltered: boolean }) {
   const setParams = useSetParams();
-  if (page.has_more) return <Nothing>{UNSEARCHED}</Nothing>;
-
   const when = period ? during(period) : "in this period";
   const action = (
     <Group gap="xs">

@@ -17,9 +17,6 @@ import { Time } from "../ui/time";
 
 type Token = Schema<"Token">;
 
-/** The API stops counting revoked descendants at this number. */
-const DELEGATED_COUNTED_MAX = 1_000;
-
 export function revokeToken({ token_id, agent_id, scope, target_service, grant_id, parent_token_id }: Token) {
   confirm({
     title: "Revoke this token?",
@@ -37,7 +34,7 @@ export function revokeToken({ token_id, agent_id, scope, target_service, grant_i
     report: ({ delegated_tokens: below }) => (
       <Guarantee>
         Revoked the token
-        {below > 0 && ` and ${below === DELEGATED_COUNTED_MAX ? "at least " : ""}${count(below, "delegated token")}`}.
+        {below !== 0 && ` and ${below === null ? "all its delegated tokens" : count(below, "delegated token")}`}.
       </Guarantee>
     ),
   });

@@ -6,7 +6,7 @@ import { Link } from "@tanstack/react-router";
 import type { Schema } from "../api/client";
 import { EVERY, get, PAGE_MAX, type Params } from "../api/hooks";
 import { Nothing } from "../ui/empty";
-import { number } from "../ui/format";
+import { totalOf } from "../ui/format";
 import { Loaded } from "../ui/loaded";
 import { Panel } from "../ui/page";
 import { distinct, subtree, TokenTree } from "./tree";
@@ -31,7 +31,7 @@ async function relativesOf(token: Token) {
   return {
     tokens: [...ancestors(token, all), ...subtree(token, all)],
     isPartial: below.has_more,
-    total: below.total + 1,
+    total: below.total === null ? null : below.total + 1,
   };
 }
 
@@ -49,9 +49,9 @@ export function DelegationTree({ token }: { token: Token }) {
       Full tree
     </Link>
   );
-  const remark = (total: number) => (
+  const remark = (total: number | null) => (
     <Text c="dimmed" mb="sm">
-      This tree has {number(total)} tokens, so some may not be shown. List{" "}
+      This tree has {totalOf(total, "token")}, so some may not be shown. List{" "}
       <Link to="/tokens" search={{ parent_id: token_id }}>
         this token's children
       </Link>

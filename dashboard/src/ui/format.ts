@@ -45,11 +45,9 @@ export function bytes(size: number): string {
   return `${number(Number((size / 1024 ** power).toFixed(1)))} ${["B", "KiB", "MiB", "GiB", "TiB"][power]}`;
 }
 
-/** Formats a list total as "14 tokens", marking it approximate if the server `searched` only part of the list. */
-export function totalOf({ total, searched }: { total: number; searched?: number }, one: string, many?: string) {
-  const bound = searched === undefined ? "" : total > searched ? "about " : "at least ";
-  return bound + count(total, one, many);
-}
+/** Like `count`, for a total that is null if the server had too many items to count. */
+export const totalOf = (total: number | null, one: string, many = `${one}s`) =>
+  total === null ? `an unknown number of ${many}` : count(total, one, many);
 
 /** Quotes a string as a single shell word. */
 export const word = (text: string) =>

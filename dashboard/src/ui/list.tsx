@@ -4,7 +4,7 @@ import { Button, Group, Table, Text, VisuallyHidden } from "@mantine/core";
 import type { AriaAttributes, MouseEvent, ReactNode } from "react";
 import { type ResponseBody, EVERY, type GetOptions, type GetPath, type Params, useGet } from "../api/hooks";
 import { Nothing } from "./empty";
-import { totalOf } from "./format";
+import { count } from "./format";
 import { Loaded } from "./loaded";
 import { CURSORS, useParam } from "./params";
 
@@ -91,7 +91,6 @@ export function DataTable<Item>({ label, items, columns, keyOf }: TableProps<Ite
 export type Paged<Item> = {
   data: Item[];
   total: number | null;
-  searched?: number;
   has_more: boolean;
   next_starting_after?: string | number | null;
 };
@@ -130,12 +129,12 @@ export function useCursors(list: string) {
     );
   };
 
-  const pagerOf = ({ total = null, searched, has_more, next_starting_after }: Partial<Paged<unknown>>, what: string) =>
+  const pagerOf = ({ total = null, has_more, next_starting_after }: Partial<Paged<unknown>>, what: string) =>
     (has_more || visited) && (
       <Group gap="xs" mt="sm">
         <Text c="dimmed" size="sm" mr="auto">
           Page {cursors.length + 1}
-          {total !== null && ` · ${totalOf({ total, searched }, what, what)}`}
+          {total !== null && ` · ${count(total, what, what)}`}
         </Text>
         {button("Previous", cursors.length > 0, cursors.slice(0, -1))}
         {button("Next", has_more, [...cursors, next_starting_after])}
@@ -167,8 +166,6 @@ export type PagesProps<Path extends ListPath> = PageOptions<Path> & {
   empty: ReactNode;
 };
 
-export const UNSEARCHED = "No matches on this page. Each page searches only part of the list, so try the next one.";
-
 /** Each list's last height. Its placeholder reserves as much, so Back can restore the scroll position. */
 const heights = new Map<string, number>();
 
@@ -181,15 +178,11 @@ export function Pages<Path extends ListPath>(
   return (
     <Loaded query={page} what={`the ${what}`} height={heights.get(list) ?? 160}>
       {(response) => {
-        const { data, has_more } = response as Paged<ItemOf<Path>>;
+        const { data } = response as Paged<ItemOf<Path>>;
         if (!data.length && !pager) return empty;
         return (
           <div className="paged" ref={(element) => void (element && heights.set(list, element.offsetHeight))}>
-            {data.length ? (
-              children(data, response as Paged<unknown>)
-            ) : (
-              <Nothing>{has_more ? UNSEARCHED : `There are no more ${what}.`}</Nothing>
-            )}
+            {data.length ? children(data, response as Paged<unknown>) : <Nothing>There are no more {what}.</Nothing>}
             {pager}
           </div>
         );

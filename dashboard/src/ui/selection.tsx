@@ -4,7 +4,7 @@ import { Button, Checkbox, Group } from "@mantine/core";
 import { type ReactNode, useState } from "react";
 import { get, PAGE_MAX } from "../api/hooks";
 import { type BulkAction, confirmBulk, type Named } from "./bulk";
-import { count, totalOf } from "./format";
+import { count } from "./format";
 import { type Column, DataTable, type ItemOf, type ListPath, type Paged, Pages, type PagesProps } from "./list";
 import { qualifierOf } from "./name";
 import "./table-controls.css";
@@ -86,11 +86,11 @@ export function SelectableList<Path extends ListPath>(props: Props<Path>) {
     ),
   });
 
-  const bar = (items: Item[], { total, searched }: Paged<unknown>) => {
+  const bar = (items: Item[], { total }: Paged<unknown>) => {
     const chosen = items.filter(isSelected);
     if (!isAll && !chosen.length) return null;
 
-    const all = totalOf({ total: total ?? 0, searched }, noun, what);
+    const all = total === null ? `matching ${what}` : count(total, noun, what);
     const load = async (signal: AbortSignal) =>
       isAll ? (await loadAll<Item>(props as PagesProps<ListPath>, signal)).filter(isSelected) : chosen;
     const run = (action: BulkAction<Item>) => confirmBulk({ action, noun, load, onDone: () => select(NOTHING) });
@@ -102,7 +102,7 @@ export function SelectableList<Path extends ListPath>(props: Props<Path>) {
             {isAll ? `All ${all}` : count(chosen.length, noun, what)} selected
             {isAll && ids.length > 0 && `, except ${ids.length}`}
           </b>
-          {!isAll && (total ?? 0) > chosen.length && (
+          {!isAll && (total === null || total > chosen.length) && (
             <Button size="xs" variant="subtle" ml={4} px={8} onClick={() => select({ isAll: true, ids: [] })}>
               Select all {all}
             </Button>

@@ -170,7 +170,8 @@ async fn revoking_any_ancestor_cascades_to_a_thousand_leaves_on_every_node() {
         let response = holder.revoke(at, token).await;
         signal(&info, paused, "-CONT");
         let derived = ANCESTORS - 1 - place + leaves[place].len();
-        assert_eq!(response.expect(200)["delegated_tokens"], derived.min(DERIVED_COUNTED_MAX));
+        let counted = (derived <= DERIVED_COUNTED_MAX).then_some(derived);
+        assert_eq!(response.expect(200)["delegated_tokens"], json!(counted));
         let below = leaves[place..].concat();
         for node in paused..paused + 3 {
             holder.assert_verdicts(node, &below, "origin_revoked").await;

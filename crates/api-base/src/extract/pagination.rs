@@ -58,24 +58,21 @@ pub struct List<T> {
     pub data: Vec<T>,
     /// Display names of the objects referenced in the results.
     pub names: Names,
-    /// The total number of results across all pages.
-    pub total: u64,
+    /// The total number of results across all pages. Null if counting them would mean examining
+    /// more than 100,000 items.
+    #[schema(required, nullable)]
+    pub total: Option<u64>,
     /// The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
     /// MiB.
     pub limit: u64,
     /// The `offset` that was applied.
     pub offset: u64,
-    /// Whether there may be more results after this page.
+    /// Whether there are more results after this page.
     pub has_more: bool,
     /// Pass this as `starting_after`, with the same filters and no `offset`, to get the next page.
     /// Null on the last page.
     #[schema(required, nullable)]
     pub next_starting_after: Option<String>,
-    /// The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-    /// Omitted if both are exact.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub searched: Option<u64>,
 }
 
 impl<T: Serialize> List<T> {
@@ -85,7 +82,7 @@ impl<T: Serialize> List<T> {
         found: Found<Id, R>,
         mut convert: impl FnMut(R) -> T,
     ) -> Self {
-        let Found { page, mut next, total, searched } = found;
+        let Found { page, mut next, total } = found;
         let mut data = Vec::new();
         let mut limit = span.limit;
         let mut bytes = 0;
@@ -111,7 +108,6 @@ impl<T: Serialize> List<T> {
             offset: span.offset as u64,
             has_more: next.is_some(),
             next_starting_after: next.map(|id| id.to_string()),
-            searched,
         }
     }
 

@@ -359,10 +359,10 @@ pub struct AgentRevoked {
     pub status: schema::AgentStatus,
     /// When the agent was first revoked.
     pub revoked_at: schema::Timestamp,
-    /// The number of active tokens revoked. May include tokens that were already invalid if the
-    /// agent's tokens derive from more than 1,000 parent tokens and grants, or if more than 64 were
-    /// issued before a resource was created, moved or deleted.
-    pub tokens_invalidated: u64,
+    /// The number of active tokens revoked. Null if they derive from more than 1,000 parent tokens
+    /// and grants, or if more than 64 may predate a resource's creation, move or deletion.
+    #[schema(required)]
+    pub tokens_invalidated: Option<u64>,
 }
 
 impl From<AgentTokensRevoked> for AgentRevoked {
@@ -383,10 +383,10 @@ pub struct TokensRevoked {
     pub id: schema::AgentId,
     /// When the tokens were revoked.
     pub revoked_at: schema::Timestamp,
-    /// The number of active tokens revoked. May include tokens that were already invalid if the
-    /// agent's tokens derive from more than 1,000 parent tokens and grants, or if more than 64 were
-    /// issued before a resource was created, moved or deleted.
-    pub tokens_invalidated: u64,
+    /// The number of active tokens revoked. Null if they derive from more than 1,000 parent tokens
+    /// and grants, or if more than 64 may predate a resource's creation, move or deletion.
+    #[schema(required)]
+    pub tokens_invalidated: Option<u64>,
 }
 
 impl From<AgentTokensRevoked> for TokensRevoked {

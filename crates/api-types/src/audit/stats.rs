@@ -142,7 +142,8 @@ pub struct Counts {
     /// The number of token requests denied by a policy, by a budget, or because no rule allowed them.
     pub denied: u64,
     /// The number of tokens revoked individually or together with all of their agent's tokens.
-    /// Tokens invalidated through their parent, grant or person are not counted.
+    /// Tokens invalidated through their parent, grant or person are not counted. Where an event
+    /// has only `tokens_invalidated_max`, that upper bound is counted.
     pub revoked: u64,
     /// The number of calls admitted, with or without an approval.
     pub calls_allowed: u64,
@@ -229,7 +230,8 @@ pub struct Stats {
     pub active_agents: u64,
     /// The number of currently active tokens for `agent_id` or, without it, for the environment.
     /// Equals the `total` of the token list, and ignores all other parameters.
-    pub live_tokens: u64,
+    #[schema(required)]
+    pub live_tokens: Option<u64>,
     /// Events before this time have been pruned and are not counted. Null if none were pruned.
     #[schema(required)]
     pub complete_from: Option<schema::Timestamp>,
@@ -239,7 +241,7 @@ pub struct Stats {
 
 impl Stats {
     /// Builds the response to `query`, without names.
-    pub fn new(query: &StatsQuery, statistics: Statistics, live_tokens: u64) -> Self {
+    pub fn new(query: &StatsQuery, statistics: Statistics, live_tokens: Option<u64>) -> Self {
         let mut totals = stats::Counts::default();
         for counts in &statistics.series {
             totals += *counts;

@@ -128,15 +128,19 @@ pub struct RevokedToken {
     pub revoked: bool,
     /// When the token was first revoked. For a grant, a time by which it had been revoked.
     pub revoked_at: schema::Timestamp,
-    /// The number of derived tokens that were invalidated with this one, up to 1,000. A grant's
-    /// tokens are not counted.
-    #[schema(maximum = 1000)]
-    pub delegated_tokens: usize,
+    /// The number of derived tokens that were invalidated with this one. Null if there are more
+    /// than 1,000, or too many to check. A grant's tokens are not counted.
+    #[schema(required, maximum = 1000)]
+    pub delegated_tokens: Option<usize>,
 }
 
 impl RevokedToken {
     /// Describes a revocation that invalidated `delegated_tokens` derived tokens.
-    pub fn new(revoked: &TokenRevoked, grant: Option<GrantId>, delegated_tokens: usize) -> Self {
+    pub fn new(
+        revoked: &TokenRevoked,
+        grant: Option<GrantId>,
+        delegated_tokens: Option<usize>,
+    ) -> Self {
         let token_id = Some(schema::TokenId(revoked.id.to_string()));
         let grant_id = grant.map(|id| schema::GrantId(id.to_string()));
         Self { token_id, grant_id, revoked: true, revoked_at: time(revoked.at), delegated_tokens }
@@ -145,7 +149,13 @@ impl RevokedToken {
     /// Returns the result of revoking a grant's refresh token or code.
     pub fn of_grant(grant: GrantId, at: Millis) -> Self {
         let grant_id = Some(schema::GrantId(grant.to_string()));
-        Self { token_id: None, grant_id, revoked: true, revoked_at: time(at), delegated_tokens: 0 }
+        Self {
+            token_id: None,
+            grant_id,
+            revoked: true,
+            revoked_at: time(at),
+            delegated_tokens: Some(0),
+        }
     }
 }
 

@@ -149,11 +149,10 @@ async fn list(
     Query((filter, span)): Query<(PolicyFilter, Span<PolicyId>)>,
 ) -> ApiResult<Response> {
     let tenant = caller.tenant();
-    let policies_max = limits::POLICIES_PER_TENANT_MAX + limits::EMERGENCY_POLICIES_MAX;
 
     caller
         .list(move |state| {
-            let page = state.policies.search(&[tenant], policies_max, span, |policy| {
+            let page = state.policies.search(&[tenant], span, |policy| {
                 filter.is_active.is_none_or(|is_active| policy.is_active == is_active)
             });
             let mut checker = Checker::new(state, tenant);

@@ -75,10 +75,11 @@ fn page(state: &State, provider: ProviderId, url: &str, search: &Search) -> Valu
         }
         (None, None) => {
             let all = users.page(&lists, Span::new(offset, search.count));
+            let total = lists.iter().map(|list| users.count(list) as u64).sum();
             return scim::list(
                 all.page.iter().map(|(_, user)| show(user)).collect(),
                 offset,
-                all.total,
+                total,
             );
         }
     };

@@ -8,7 +8,6 @@ use authrai_api_types::search::{SearchKind, SearchResult};
 use authrai_core::{
     GrantRejection, Hash,
     agent::AgentStatus,
-    limits::SEARCHED_MAX_ITEMS,
     token::TokenFingerprint,
     verify::{self, Reason, Verdict, VerifyRequest, View},
 };
@@ -33,8 +32,6 @@ pub enum SecretMatch {
     Gone(String),
     /// No object that the caller can read has this secret.
     Unknown,
-    /// Like `Unknown`, but there were too many agents to scan them all.
-    Uncertain,
 }
 
 /// Returns the owner of `secret`. `view` must hold the same state as `caller`.
@@ -78,24 +75,14 @@ fn find_key(caller: CallerView<'_>, kind: KeyKind, hash: &Hash) -> Option<Secret
 }
 
 fn find_agent(caller: CallerView<'_>, hash: &Hash) -> Option<SecretMatch> {
-    // Check the permission first. Otherwise `Uncertain` would tell a caller who cannot list agents
-    // that there are more of them than the scan limit.
     if !caller.can_list(SearchKind::Agent) {
         return None;
     }
 
-    let agents = &caller.state.agents;
     let lists = AgentStatus::ALL.map(|status| (caller.reader.tenant, status));
-    let owner = lists
-        .iter()
-        .flat_map(|list| agents.list(list).rev().take(SEARCHED_MAX_ITEMS))
-        .find(|agent| agent.secret_hash == Some(*hash));
-    if let Some(agent) = owner {
-        return caller.object(Object::Agent(agent)).map(SecretMatch::Found);
-    }
-
-    let is_truncated = lists.iter().any(|list| agents.count(list) > SEARCHED_MAX_ITEMS);
-    is_truncated.then_some(SecretMatch::Uncertain)
+    let mut agents = lists.iter().flat_map(|list| caller.state.agents.list(list));
+    let owner = agents.find(|agent| agent.secret_hash == Some(*hash))?;
+    caller.object(Object::Agent(owner)).map(SecretMatch::Found)
 }
 
 fn find_webhook(app: &App, caller: CallerView<'_>, text: &str) -> Option<SecretMatch> {

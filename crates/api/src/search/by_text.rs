@@ -1,7 +1,7 @@
 //! Finds objects by part of their name, address or ID, ranked by relevance.
 //!
-//! There is no index, since maintaining one would slow down every write. A search scans the newest
-//! [`SEARCHED_MAX_ITEMS`] objects in each list. Scanning 10,000 objects takes a few milliseconds.
+//! There is no index, since maintaining one would slow down every write. A search scans every
+//! object, which takes a few milliseconds per 10,000.
 //! Tokens have no searchable text, so a text search does not scan them.
 
 use std::cmp::Reverse;
@@ -15,7 +15,6 @@ use authrai_core::{
     collections::{Record, Span, Table},
     grant::Grant,
     id::{Tenant, TokenId},
-    limits::SEARCHED_MAX_ITEMS,
     person::PersonStatus,
     protected_resource::{ProtectedResource, Tool},
     token::TokenSearch,
@@ -87,7 +86,7 @@ pub fn find(
         resource: Object::with_url(caller.state, caller.reader.tenant, text),
         best: Vec::new(),
         limit,
-        scan_limit: if text.is_empty() { limit } else { SEARCHED_MAX_ITEMS },
+        scan_limit: if text.is_empty() { limit } else { usize::MAX },
         is_truncated: false,
     };
 
@@ -173,13 +172,8 @@ impl<'a> Matches<'a> {
                 self.examine(organization.into_iter());
             }
             SearchKind::Grant => {
-                let live = state
-                    .grants
-                    .list(&tenant)
-                    .rev()
-                    .take(SEARCHED_MAX_ITEMS)
-                    .filter(|grant| state.is_live(grant, at));
-                self.is_truncated |= state.grants.count(&tenant) > SEARCHED_MAX_ITEMS;
+                let live =
+                    state.grants.list(&tenant).rev().filter(|grant| state.is_live(grant, at));
                 self.examine(live.map(|grant| Candidate::Grant(grant)));
             }
             SearchKind::Approval => {
@@ -188,15 +182,14 @@ impl<'a> Matches<'a> {
                     self.examine(newest.map(|approval| Candidate::Approval(approval)));
                 }
             }
-            SearchKind::Token => {
+            SearchKind::Token if self.query.is_empty() => {
                 let all = TokenSearch::default();
-                let newest =
-                    state.tokens_page(tenant, &all, at / 1000, Span::new(0, self.scan_limit));
+                let newest = state.tokens_page(tenant, &all, at / 1000, Span::new(0, self.limit));
                 self.is_truncated |= newest.next.is_some();
                 self.examine(newest.page.iter().map(|(id, _)| Candidate::Token(*id)));
             }
-            // Events are not in the state.
-            SearchKind::Event => {}
+            // Tokens have no text, and events are not in the state.
+            SearchKind::Token | SearchKind::Event => {}
         }
     }
 

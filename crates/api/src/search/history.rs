@@ -11,7 +11,10 @@ use authrai_core::{
 };
 use authrai_node::{
     audit::{AuditError, AuditLog, Filter, Order, Page, QueryError},
-    limits::{AUDIT_CHUNK_MAX_RECORDS, AUDIT_EVENT_USUAL_BYTES, AUDIT_ISSUANCE_MAX_RECORDS},
+    limits::{
+        AUDIT_CHUNK_MAX_RECORDS, AUDIT_EVENT_USUAL_BYTES, AUDIT_ISSUANCE_MAX_RECORDS,
+        PAGE_MAX_BYTES,
+    },
 };
 use serde_json::Value;
 
@@ -213,6 +216,10 @@ impl<'a> History<'a> {
 
         let bytes: usize = page.events.iter().map(|event| event.text.len()).sum();
         self.budget = self.budget.saturating_sub(bytes as u64 / AUDIT_EVENT_USUAL_BYTES);
+        if page.next_seq.is_some() && page.events.len() < span.limit && bytes < PAGE_MAX_BYTES {
+            // The scan stopped early, so the search may miss something.
+            self.budget = 0;
+        }
         if page.events.is_empty() {
             return Ok((Vec::new(), page.next_seq));
         }

@@ -204,7 +204,6 @@ impl Search {
             SecretMatch::Found(result) => Ok(SearchResults { data: vec![result], ..empty }),
             SecretMatch::Gone(id) => self.by_keys(&[id]).await,
             SecretMatch::Unknown => Ok(empty),
-            SecretMatch::Uncertain => Ok(SearchResults { truncated: true, ..empty }),
         }
     }
 }

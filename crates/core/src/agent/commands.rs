@@ -477,8 +477,8 @@ impl Decide for RevokeAgentTokens {
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
         let Self(id) = *self;
         let old = find(state, caller, id)?;
-        let tokens_invalidated = state.count_revocable(old, at / 1000);
-        let reply = AgentTokensRevoked { agent: id, at, tokens_invalidated };
+        let tokens = state.count_revocable(old, at / 1000);
+        let reply = AgentTokensRevoked { agent: id, at, tokens_invalidated: tokens.exact() };
 
         let has_grants = state.grants.any_of_agent(id, old.token_epoch);
         if state.tokens.lists.live_of_agent(id) == 0 && !has_grants {
@@ -490,7 +490,7 @@ impl Decide for RevokeAgentTokens {
             updated_at: at,
             ..Agent::clone(old)
         });
-        let event = AgentEvent::TokensRevoked(agent, tokens_invalidated);
+        let event = AgentEvent::TokensRevoked(agent, tokens);
         Ok(Decision::one(old.tenant, event, reply))
     }
 }
@@ -507,11 +507,11 @@ impl Decide for RevokeAgent {
         let old = find(state, caller, id)?;
         if old.status == AgentStatus::Revoked {
             let at = old.revoked_at.unwrap_or(old.updated_at);
-            let reply = AgentTokensRevoked { agent: id, at, tokens_invalidated: 0 };
+            let reply = AgentTokensRevoked { agent: id, at, tokens_invalidated: Some(0) };
             return Ok(Decision::unchanged(reply));
         }
 
-        let tokens_invalidated = state.count_revocable(old, at / 1000);
+        let tokens = state.count_revocable(old, at / 1000);
         let agent = Arc::new(Agent {
             status: AgentStatus::Revoked,
             // Revocation is permanent, so a saturated epoch is harmless.
@@ -521,8 +521,8 @@ impl Decide for RevokeAgent {
             ..Agent::clone(old)
         });
 
-        let event = AgentEvent::Revoked(agent, tokens_invalidated);
-        let reply = AgentTokensRevoked { agent: id, at, tokens_invalidated };
+        let event = AgentEvent::Revoked(agent, tokens);
+        let reply = AgentTokensRevoked { agent: id, at, tokens_invalidated: tokens.exact() };
         Ok(Decision::one(old.tenant, event, reply))
     }
 }

@@ -10,6 +10,7 @@ use crate::{
     agent::{Agent, AgentStatus},
     audited::{change, events, object, only, without_secrets},
     capacity::stored::Size,
+    collections::Estimate,
     id::AgentId,
     jwk,
 };
@@ -30,10 +31,10 @@ events! {
         KeyRotated(agent: Arc<Agent>, old_key: [u8; 32]) = "agent.key_rotated" about agent.id,
             rotation_data(agent);
         /// The agent's live tokens were revoked. Carries their count.
-        TokensRevoked(agent: Arc<Agent>, tokens: u64) =
+        TokensRevoked(agent: Arc<Agent>, tokens: Estimate) =
             "agent.tokens_revoked" about agent.id, revocation_data(agent, *tokens);
         /// The agent was revoked along with its live tokens. Carries their count.
-        Revoked(agent: Arc<Agent>, tokens: u64) =
+        Revoked(agent: Arc<Agent>, tokens: Estimate) =
             "agent.revoked" about agent.id, revocation_data(agent, *tokens);
         /// An operator lifted the agent's suspension.
         SuspensionLifted(agent: Arc<Agent>) =
@@ -83,9 +84,12 @@ fn status_data(agent: &Agent) -> Data {
     object(json!({ "name": agent.name, "status": agent.status.as_str() }))
 }
 
-fn revocation_data(agent: &Agent, tokens: u64) -> Data {
+fn revocation_data(agent: &Agent, tokens: Estimate) -> Data {
     let mut data = status_data(agent);
-    data.insert("tokens_invalidated".into(), tokens.into());
+    data.insert("tokens_invalidated".into(), tokens.exact().into());
+    if let Estimate::AtMost(max) = tokens {
+        data.insert("tokens_invalidated_max".into(), max.into());
+    }
     data
 }
 

@@ -8,7 +8,6 @@ use crate::{
     codec::stored_tags,
     collections::{Found, Span},
     id::{AgentId, Tenant},
-    limits,
 };
 
 /// A filter for agents. All conditions must match, ignoring case except in metadata.
@@ -116,51 +115,46 @@ impl Agents {
         if conditions.only_status() {
             return self.page(&lists, span);
         }
-        (**self).search(&lists, limits::SEARCHED_MAX_ITEMS, span, conditions.matcher())
+        (**self).search(&lists, span, conditions.matcher())
     }
 
-    /// Returns a page of the tenant's matching agents.
-    ///
-    /// Unless sorted newest first, only the newest [`limits::SEARCHED_MAX_ITEMS`] agents are
-    /// considered, and the page is empty if the cursor's agent no longer exists.
+    /// Returns a page of the tenant's matching agents, or `None` if the order depends on the
+    /// cursor's agent and that agent no longer exists.
     pub fn search(
         &self,
         tenant: Tenant,
         conditions: &AgentConditions,
         (sort, is_descending): (AgentSort, bool),
         span: Span<AgentCursor>,
-    ) -> Found<AgentCursor, Arc<Agent>> {
+    ) -> Option<Found<AgentCursor, Arc<Agent>>> {
         if sort == AgentSort::CreatedAt && is_descending {
             let span = Span {
                 after: span.after.map(|cursor| cursor.id),
                 offset: span.offset,
                 limit: span.limit,
             };
-            let Found { page, next, total, searched } =
-                self.list_newest_first(tenant, conditions, span);
+            let Found { page, next, total } = self.list_newest_first(tenant, conditions, span);
             let page = page.into_iter().map(|(id, agent)| (id.into(), agent)).collect();
-            return Found { page, next: next.map(Into::into), total, searched };
+            return Some(Found { page, next: next.map(Into::into), total });
         }
 
-        let max = limits::SEARCHED_MAX_ITEMS;
-        let all = self.list_newest_first(tenant, conditions, Span::new(0, max));
+        let all = self.list_newest_first(tenant, conditions, Span::new(0, usize::MAX));
         let mut agents: Vec<_> =
             all.page.into_iter().map(|(_, agent)| (self.sort_key(sort, &agent), agent)).collect();
         let order = |a: &SortKey, b: &SortKey| if is_descending { b.cmp(a) } else { a.cmp(b) };
         agents.sort_unstable_by(|(a, _), (b, _)| order(a, b));
 
-        let start = span.after.map_or(0, |after| {
-            let Some(agent) = self.get(&after.id).filter(|agent| agent.tenant == tenant) else {
-                return agents.len();
-            };
+        let mut start = 0;
+        if let Some(after) = span.after {
+            let agent = self.get(&after.id).filter(|agent| agent.tenant == tenant)?;
             let (text, current) = self.sort_key(sort, agent);
             let cursor = (text, AgentCursor { rank: after.rank.or(current.rank), ..current });
-            agents.partition_point(|(key, _)| order(key, &cursor).is_le())
-        });
+            start = agents.partition_point(|(key, _)| order(key, &cursor).is_le());
+        }
 
         let total = agents.len() as u64;
         let rest = agents.into_iter().skip(start).map(|((_, cursor), agent)| (cursor, agent));
-        Found { searched: all.next.map(|_| max as u64), ..span.cut(rest, total) }
+        Some(span.cut(rest, Some(total)))
     }
 
     fn sort_key(&self, sort: AgentSort, agent: &Agent) -> SortKey {

@@ -4,9 +4,7 @@ use std::collections::BTreeMap;
 
 use proptest::{collection::vec, prelude::*, sample::select};
 
-use crate::{
-    agent::*, api_key::*, collections::Table, id::*, limits, reply::*, testing::world::*, *,
-};
+use crate::{agent::*, api_key::*, id::*, limits, reply::*, testing::world::*, *};
 
 const KIND: ResourceKind = ResourceKind::Agent(());
 
@@ -27,7 +25,11 @@ fn rotate(n: u128, public_key: u8) -> Action {
 /// The expected reply after revoking this many of agent 1's tokens.
 fn revoked(tokens_invalidated: u64) -> Outcome {
     let agent = agent(1);
-    Outcome::AgentTokensRevoked(AgentTokensRevoked { agent, at: T0, tokens_invalidated })
+    Outcome::AgentTokensRevoked(AgentTokensRevoked {
+        agent,
+        at: T0,
+        tokens_invalidated: Some(tokens_invalidated),
+    })
 }
 
 #[test]
@@ -184,7 +186,8 @@ fn agents_are_listed_newest_first_with_optional_status_filter() {
         let conditions = AgentConditions { status, ..AgentConditions::default() };
         let (order, span) = ((AgentSort::CreatedAt, true), collections::Span::new(offset, limit));
         let found = world.state.agents.search(ALICE_TENANT, &conditions, order, span);
-        (found.page.iter().map(|(_, agent)| agent.id).collect(), found.total)
+        let (cursors, total) = found.expect("a page").ids();
+        (cursors.iter().map(|cursor| cursor.to_string().parse().expect("an id")).collect(), total)
     };
     let ids = |ids: &[u128]| ids.iter().map(|n| agent(*n)).collect::<Vec<_>>();
     assert_eq!(page(None, 0, 4), (ids(&[15, 14, 13, 12]), 7));
@@ -193,29 +196,6 @@ fn agents_are_listed_newest_first_with_optional_status_filter() {
     assert_eq!(page(Some(AgentStatus::Paused), 0, 9), (ids(&[12]), 1));
     assert_eq!(page(Some(AgentStatus::Revoked), 0, 9), (ids(&[14]), 1));
     assert_eq!(page(None, 100, 9), (vec![], 7));
-}
-
-#[test]
-fn a_search_examines_only_the_newest_records() {
-    let mut world = World::new();
-    for n in 10..16 {
-        let owner = if n % 2 == 0 { "even" } else { "odd" }.into();
-        world.events(ALICE, Action::CreateAgent(CreateAgent { owner, ..new_agent(n) }));
-    }
-    let agents: &Table<Agent> = &world.state.agents;
-    let lists = [(ALICE_TENANT, AgentStatus::Active)];
-    for (most, place, page, total, searched) in [
-        (9, (0, 9), &[14, 12, 10][..], 3, None),
-        (7, (1, 1), &[12], 3, None),
-        (3, (0, 9), &[14], 1, Some(3)),
-        (4, (0, 1), &[14], 2, Some(4)),
-    ] {
-        let span = collections::Span::new(place.0, place.1);
-        let found = agents.search(&lists, most, span, |agent| agent.owner == "even");
-        let (ids, _) = found.ids();
-        assert_eq!(ids, page.iter().map(|n| agent(*n)).collect::<Vec<_>>(), "{most}");
-        assert_eq!((found.total, found.searched), (total, searched), "{most}");
-    }
 }
 
 #[test]
@@ -245,12 +225,12 @@ fn changing_the_credentials_of_an_agent_that_must_sign_needs_api_keys_write() {
 }
 
 #[test]
-fn a_cursor_from_another_tenant_ends_a_sorted_list() {
+fn a_sorted_list_rejects_a_cursor_that_is_unknown_or_from_another_tenant() {
     let (world, all) = (World::new(), AgentConditions::default());
-    for (after, count) in [(None, 1), (Some(agent(3)), 0), (Some(agent(99)), 0)] {
+    for (after, count) in [(None, Some(1)), (Some(agent(3)), None), (Some(agent(99)), None)] {
         let span = collections::Span { after: after.map(Into::into), offset: 0, limit: 9 };
         let found = world.state.agents.search(ALICE_TENANT, &all, (AgentSort::Name, true), span);
-        assert_eq!(found.page.len(), count, "{after:?}");
+        assert_eq!(found.map(|found| found.page.len()), count, "{after:?}");
     }
 }
 
@@ -295,7 +275,8 @@ proptest! {
         let (mut span, mut seen) = (collections::Span::new(0, limit), Vec::<AgentId>::new());
         loop {
             let found = world.state.agents.search(ALICE_TENANT, &fleet, (sort, is_descending), span);
-            prop_assert_eq!(found.total, expected.len() as u64);
+            let found = found.expect("a page");
+            prop_assert_eq!(found.total, Some(expected.len() as u64));
             seen.extend(found.page.iter().map(|(_, agent)| agent.id));
             prop_assert!(expected.starts_with(&seen), "{:?} instead of {:?}", seen, expected);
             let Some(next) = found.next else { break };

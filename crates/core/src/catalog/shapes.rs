@@ -127,8 +127,8 @@ shapes! {
     AgentStatus about AN_AGENT { name: Text, status: Text }
     /// An agent's new key.
     AgentKeyRotated about AN_AGENT { name: Text, key_thumbprint: Text, key_epoch: Integer }
-    /// An agent and the number of its live tokens that were revoked.
-    AgentRevoked about AN_AGENT extends AgentStatus { tokens_invalidated: Integer }
+    /// An agent and the number of its live tokens that were revoked. If there were too many to check, that is null, and `tokens_invalidated_max` is an upper bound.
+    AgentRevoked about AN_AGENT extends AgentStatus { tokens_invalidated: INTEGER_OR_NULL, tokens_invalidated_max: Optional(&Integer) }
     /// An agent's identity at a trusted issuer.
     AgentIdentity about AN_AGENT {
         identity_id: Text, trusted_issuer_id: Text, claims: Object,

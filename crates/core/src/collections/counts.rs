@@ -52,3 +52,17 @@ impl<K: Ord + Clone> Counts<K> {
         self.total = self.total.saturating_sub(old.unwrap_or(0)).saturating_add(number);
     }
 }
+
+/// The result of a count that may have stopped early.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Estimate {
+    Exact(u64),
+    AtMost(u64),
+}
+
+impl Estimate {
+    /// Returns the count if it is exact.
+    pub const fn exact(self) -> Option<u64> {
+        if let Self::Exact(count) = self { Some(count) } else { None }
+    }
+}

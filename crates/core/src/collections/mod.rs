@@ -8,7 +8,7 @@ mod span;
 mod table;
 mod tree;
 
-pub use counts::Counts;
+pub use counts::{Counts, Estimate};
 pub use expiring::{Expires, Expiring};
 pub(crate) use merge::merge;
 pub use span::{Found, Span};

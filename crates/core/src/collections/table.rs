@@ -9,6 +9,7 @@ use super::{Counts, Found, Span, merge};
 use crate::{
     Hash, Millis,
     id::{OrgId, RawId, Tenant},
+    limits,
 };
 
 /// A record in a [`Table`].
@@ -160,21 +161,19 @@ impl<R: Record> Table<R> {
     ) -> Found<R::Id, Arc<R>> {
         let total = lists.iter().map(|list| self.count(list) as u64).sum();
         let records = ids.skip(span.offset).filter_map(|id| Some((id, Arc::clone(self.get(&id)?))));
-        Span { offset: 0, ..span }.cut(records, total)
+        Span { offset: 0, ..span }.cut(records, Some(total))
     }
 
-    /// Returns a page of matching records from the union of `lists`, newest first. Examines up to
-    /// `max` records to fill the page, and up to `max` more to count the matches.
+    /// Returns a page of matching records from the union of `lists`, newest first.
     pub fn search(
         &self,
         lists: &[R::List],
-        max: usize,
         span: Span<R::Id>,
         is_match: impl Fn(&R) -> bool,
     ) -> Found<R::Id, Arc<R>> {
         span.search(
             |after| self.ids_newest_first(lists, after),
-            max,
+            limits::SEARCHED_MAX_ITEMS,
             |id| self.get(id).filter(|record| is_match(record)).cloned(),
         )
     }
@@ -183,13 +182,12 @@ impl<R: Record> Table<R> {
     pub fn search_from_oldest(
         &self,
         lists: &[R::List],
-        max: usize,
         span: Span<R::Id>,
         is_match: impl Fn(&R) -> bool,
     ) -> Found<R::Id, Arc<R>> {
         span.search(
             |after| self.ids_oldest_first(lists, after),
-            max,
+            limits::SEARCHED_MAX_ITEMS,
             |id| self.get(id).filter(|record| is_match(record)).cloned(),
         )
     }

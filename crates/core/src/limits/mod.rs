@@ -411,8 +411,8 @@ pub const CLIENT_RULES_MAX: usize = 50;
 /// Maximum host agents per environment, excluding revoked ones.
 pub const HOSTS_PER_TENANT_MAX: usize = 100;
 
-/// Maximum items that a filtered list examines to fill one page. The same limit applies when
-/// counting the total.
+/// Maximum items that a list examines to count its total, and that a plan examines to count what
+/// it revokes.
 pub const SEARCHED_MAX_ITEMS: usize = 100_000;
 
 /// How long a replaced log key keeps signing checkpoints alongside its successor: 90 days.

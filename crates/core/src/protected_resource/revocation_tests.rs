@@ -57,7 +57,7 @@ fn only_earlier_tokens_for_the_changed_urls_are_revoked() {
 
             let span = Span { after: None, offset: 0, limit: 100 };
             let page = world.state.tokens_page(ALICE_TENANT, &TokenSearch::default(), S0, span);
-            assert_eq!(page.total, page.page.len() as u64, "{change:?}");
+            assert_eq!(page.total, Some(page.page.len() as u64), "{change:?}");
         }
     }
 }

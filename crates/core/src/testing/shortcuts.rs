@@ -29,7 +29,7 @@ impl State {
 impl<Id: Clone, T> Found<Id, T> {
     /// Returns the ids on the page, and the total.
     pub(crate) fn ids(&self) -> (Vec<Id>, u64) {
-        (self.page.iter().map(|(id, _)| id.clone()).collect(), self.total)
+        (self.page.iter().map(|(id, _)| id.clone()).collect(), self.total.expect("an exact total"))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use crate::{
     agent::*,
-    collections::Span,
+    collections::{Estimate, Span},
     id::*,
     limits,
     protected_resource::*,
@@ -272,7 +272,7 @@ fn revocation_does_not_count_tokens_already_revoked_by_an_ancestor() {
     let mut world = world_with_chain();
     world.events(ALICE, RevokeToken(TokenRef::Id(tok(8))).into());
     let derived = |n| world.state.count_derived(tok(n), S0, 1_000);
-    assert_eq!([4, 8, 9].map(derived), [3, 3, 0]);
+    assert_eq!([4, 8, 9].map(derived), [3, 3, 0].map(Some));
 }
 
 #[test]
@@ -291,7 +291,8 @@ fn token_revoked_through_its_context_is_neither_listed_nor_counted() {
         assert_eq!(world.tokens(Some(agent(11)), 0, 9), (vec![tok(20)], 1));
         for revoke in [RevokeAgent(agent(11)).into(), RevokeAgentTokens(agent(11)).into()] {
             let reply = world.state.decide(T0, &command(ALICE, revoke)).expect("accepted").reply;
-            let revoked = AgentTokensRevoked { agent: agent(11), at: T0, tokens_invalidated: 1 };
+            let revoked =
+                AgentTokensRevoked { agent: agent(11), at: T0, tokens_invalidated: Some(1) };
             assert_eq!(reply, Ok(Outcome::AgentTokensRevoked(revoked)));
         }
     }
@@ -305,8 +306,8 @@ fn count_examines_a_limited_number_of_contexts_once_each() {
         (1..5).for_each(|n| issue(&mut world, parent + n, 5, 6, Some(parent)));
     }
     world.events(ALICE, RevokeAgent(agent(4)).into());
-    let ended = |most| world.state.count_ended(ALICE_TENANT, Some(agent(5)), S0, most, most);
-    assert_eq!([2, 3].map(ended), [(8, false), (12, true)]);
+    let live = |most| world.state.count_live(ALICE_TENANT, Some(agent(5)), S0, most, most);
+    assert_eq!([2, 3].map(live), [Estimate::AtMost(4), Estimate::Exact(0)]);
 }
 
 #[test]
@@ -315,7 +316,7 @@ fn tokens_are_found_by_their_relations() {
     issue(&mut world, 20, 4, 5, Some(4));
     let find = |search: TokenSearch| {
         let found = world.state.tokens_page(ALICE_TENANT, &search, S0, Span::new(0, 100));
-        assert_eq!((found.total, found.searched), (found.page.len() as u64, None));
+        assert_eq!(found.total, Some(found.page.len() as u64));
         found.ids().0
     };
     let any = TokenSearch::default;
@@ -332,6 +333,6 @@ fn tokens_are_found_by_their_relations() {
     let (page, total) =
         world.state.tokens_page(ALICE_TENANT, &by_parent, S0, Span::new(5, 1)).ids();
     assert_eq!((page.len(), total), (0, 2));
-    assert_eq!(world.state.count_derived(tok(4), S0, 1_000), 8);
-    assert_eq!(world.state.count_derived(tok(4), S0, 3), 3);
+    assert_eq!(world.state.count_derived(tok(4), S0, 8), Some(8));
+    assert_eq!(world.state.count_derived(tok(4), S0, 7), None);
 }

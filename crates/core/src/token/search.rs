@@ -8,7 +8,7 @@ use super::{EffectiveStatus, TokenDetails, TokenRecord, lists::Dependency};
 use crate::{
     Seconds, State,
     agent::Agent,
-    collections::{Found, Span},
+    collections::{Estimate, Found, Span},
     id::{AgentId, GrantId, PersonId, ResourceId, Tenant, TokenId},
     limits,
     token::relations::Relation,
@@ -69,7 +69,7 @@ impl State {
         let is_foreign = agent.is_some_and(|agent| self.agents.tenant_of(agent) != Some(tenant))
             || search.resource.is_some_and(|id| self.resources.find(tenant, id).is_none());
         if is_foreign {
-            return span.cut(std::iter::empty(), 0);
+            return span.cut(std::iter::empty(), Some(0));
         }
 
         let live = |id: &TokenId| self.token(tenant, *id).filter(|token| token.expires_at > now);
@@ -81,24 +81,21 @@ impl State {
             );
         }
 
-        let lists = &self.tokens.lists;
-        let listed = match agent {
-            Some(agent) => lists.live_of_agent(agent),
-            None => lists.live_of_tenant(tenant),
-        };
-        let (ended, is_exact) = self.count_ended(tenant, agent, now, max, max);
+        let total = self.count_live(tenant, agent, now, max, max).exact();
 
         // The lists can skip to an offset directly, but the result is only correct if no listed
         // token was revoked through its context.
-        let skipped = if ended == 0 && is_exact { span.offset } else { 0 };
-        let rest = lists.newest(tenant, agent, span.after, skipped);
+        let skipped = if total == Some(self.count_listed(tenant, agent)) { span.offset } else { 0 };
+        let rest = self.tokens.lists.newest(tenant, agent, span.after, skipped);
         let span = Span { offset: span.offset - skipped, ..span };
+        span.cut(rest.filter_map(|id| Some((id, live(&id)?))), total)
+    }
 
-        let mut page = span.scan(rest, max, live, listed.saturating_sub(ended));
-        if !is_exact {
-            page.searched.get_or_insert(max as u64);
+    fn count_listed(&self, tenant: Tenant, agent: Option<AgentId>) -> u64 {
+        match agent {
+            Some(agent) => self.tokens.lists.live_of_agent(agent),
+            None => self.tokens.lists.live_of_tenant(tenant),
         }
-        page
     }
 
     /// Returns the records of all of the tenant's tokens that are not revoked or expired at `now`.
@@ -112,30 +109,27 @@ impl State {
     /// Counts the agent's tokens that a revocation at `now` would invalidate.
     ///
     /// To bound the work, this examines at most [`limits::DERIVED_COUNTED_MAX`] distinct contexts,
-    /// and checks at most [`limits::TOKEN_TARGETS_CHECKED_MAX`] tokens for a revoked target. If
-    /// there are more, the count may include tokens that are already revoked.
-    pub(crate) fn count_revocable(&self, agent: &Agent, now: Seconds) -> u64 {
-        let (ended, _) = self.count_ended(
+    /// and checks at most [`limits::TOKEN_TARGETS_CHECKED_MAX`] tokens for a revoked target.
+    pub(crate) fn count_revocable(&self, agent: &Agent, now: Seconds) -> Estimate {
+        self.count_live(
             agent.tenant,
             Some(agent.id),
             now,
             limits::DERIVED_COUNTED_MAX,
             limits::TOKEN_TARGETS_CHECKED_MAX,
-        );
-        self.tokens.lists.live_of_agent(agent.id).saturating_sub(ended)
+        )
     }
 
-    /// Counts listed tokens that were invalidated through their context or target, and returns
-    /// whether the count is exact. This reads only data that snapshots contain, so all replicas get
-    /// the same result.
-    pub(super) fn count_ended(
+    /// Counts the listed tokens that were not invalidated through their context or target. This
+    /// reads only data that snapshots contain, so all replicas get the same result.
+    pub(super) fn count_live(
         &self,
         tenant: Tenant,
         agent: Option<AgentId>,
         now: Seconds,
         max_contexts: usize,
         max_targets: usize,
-    ) -> (u64, bool) {
+    ) -> Estimate {
         let mut dependencies = self.tokens.lists.dependencies(tenant, agent);
         let mut ended = 0;
         for (dependency, tokens) in dependencies.by_ref().take(max_contexts) {
@@ -153,7 +147,9 @@ impl State {
             }
         }
 
-        (ended, dependencies.next().is_none() && earlier.next().is_none())
+        let live = self.count_listed(tenant, agent).saturating_sub(ended);
+        let is_exact = dependencies.next().is_none() && earlier.next().is_none();
+        if is_exact { Estimate::Exact(live) } else { Estimate::AtMost(live) }
     }
 
     fn has_dependency_ended(&self, dependency: &Dependency, now: Seconds) -> bool {
@@ -190,39 +186,11 @@ impl State {
             (None, Some(root), ..) => Relation::Root(root),
             (None, None, Some(grant), _) => Relation::Grant(grant),
             (None, None, None, Some(TokenSubject::Person(id))) => Relation::Person(tenant, id),
-            (None, None, None, Some(TokenSubject::Agent(subject))) if search.agent.is_none() => {
-                let Some(ids) = self.chains_of(tenant, subject) else {
-                    return Box::new(self.tokens.lists.newest(tenant, None, after, 0));
-                };
-                let older =
-                    ids.into_iter().rev().filter(move |id| after.is_none_or(|after| *id < after));
-                return Box::new(older);
-            }
             (None, None, None, Some(TokenSubject::Agent(_)) | None) => {
                 return Box::new(self.tokens.lists.newest(tenant, search.agent, after, 0));
             }
         };
         Box::new(self.tokens.relations.newest(relation, after))
-    }
-
-    /// Returns an agent's tokens and the chains rooted at them, oldest first, or `None` if there
-    /// are more than the search limit.
-    fn chains_of(&self, tenant: Tenant, agent: AgentId) -> Option<Vec<TokenId>> {
-        if self.agents.tenant_of(agent) != Some(tenant) {
-            return Some(Vec::new());
-        }
-
-        let roots = self.tokens.lists.newest(tenant, Some(agent), None, 0);
-        let mut chains =
-            roots.flat_map(|id| self.tokens.relations.newest(Relation::Root(id), None).chain([id]));
-        let mut ids: Vec<TokenId> = chains.by_ref().take(limits::SEARCHED_MAX_ITEMS).collect();
-        if chains.next().is_some() {
-            return None;
-        }
-
-        ids.sort_unstable();
-        ids.dedup();
-        Some(ids)
     }
 
     fn token_matches_search(&self, id: &TokenId, search: &TokenSearch) -> bool {
@@ -263,20 +231,20 @@ impl State {
             && search.root.is_none_or(|root| delegation_chain.ancestors.first() == Some(&root))
     }
 
-    /// Counts the token's live descendants, up to `max`. Zero if the token was itself revoked
-    /// through its context.
-    pub fn count_derived(&self, id: TokenId, now: Seconds, max: usize) -> usize {
-        let Some(token) = self.tokens.get(&id) else { return 0 };
+    /// Counts the token's live descendants, or returns `None` if there are more than `max` or too
+    /// many to examine. Zero if the token was itself revoked through its context.
+    pub fn count_derived(&self, id: TokenId, now: Seconds, max: usize) -> Option<usize> {
+        let Some(token) = self.tokens.get(&id) else { return Some(0) };
         if self.context_status(token) == EffectiveStatus::Ended {
-            return 0;
+            return Some(0);
         }
 
         let mut pending = vec![id];
         let mut count = 0;
         let mut budget = limits::SEARCHED_MAX_ITEMS;
         while let Some(parent) = pending.pop() {
-            for id in self.tokens.relations.newest(Relation::Parent(parent), None).take(budget) {
-                budget -= 1;
+            for id in self.tokens.relations.newest(Relation::Parent(parent), None) {
+                budget = budget.checked_sub(1)?;
                 let is_live = self.tokens.get(&id).is_some_and(|token| {
                     u64::from(token.live.expires_at) > now
                         && self.own_status(&token.live) != EffectiveStatus::Ended
@@ -287,12 +255,12 @@ impl State {
                 }
 
                 count += 1;
-                if count >= max {
-                    return count;
+                if count > max {
+                    return None;
                 }
                 pending.push(id);
             }
         }
-        count
+        Some(count)
     }
 }

@@ -1,12 +1,16 @@
 //! A response never claims that something was done, checked or counted when it was not.
 
 use authrai_api::route_table;
+use authrai_core::limits::TOKEN_TARGETS_CHECKED_MAX;
 use reqwest::Method;
 use serde_json::json;
 
 use crate::{
     cli::remote::User,
-    testkit::harness::{Caller, TestNode, TestResponse, text},
+    testkit::{
+        harness::{Caller, TestNode, TestResponse, text},
+        tool_caller::payments,
+    },
 };
 
 /// Sends a form to an OAuth endpoint of the caller's tenant.
@@ -151,5 +155,30 @@ async fn inactive_descendants_and_revoked_agents_are_not_counted() {
     let found = (&page["data"][0]["token_id"], &page["total"], &page["has_more"]);
     assert_eq!(found, (&json!(kept), &json!(1), &json!(false)));
     assert_eq!(api.delete(&format!("/v1/agents/{id}")).await.expect(200)["tokens_invalidated"], 1);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_count_that_may_be_wrong_is_null_and_a_quiet_list_says_that_more_follow() {
+    let node = TestNode::start().await;
+    let api = &node.api;
+    let agent = api.agent("a").await;
+    let issued = TOKEN_TARGETS_CHECKED_MAX + 1;
+    for _ in 0..issued {
+        api.token(&agent, &["a"]).await;
+    }
+
+    let user = User::log_in(&api.url, api.key.as_deref().expect("a key")).await;
+    let listed = user.run(&["token", "list", "-q"]).await;
+    assert_eq!(String::from_utf8_lossy(&listed.stdout).lines().count(), 20);
+    assert!(String::from_utf8_lossy(&listed.stderr).contains("add --all"), "{listed:?}");
+
+    // Any of the tokens might have been for this resource's URL.
+    payments(api).await;
+    let revoked = api.delete(&format!("/v1/agents/{agent}")).await.expect(200);
+    assert_eq!(revoked.get("tokens_invalidated"), Some(&json!(null)));
+    let event = api.newest("agent.revoked").await;
+    assert_eq!(event["data"]["tokens_invalidated_max"], issued);
+    assert_eq!(api.get("/v1/stats").await.expect(200)["totals"]["revoked"], issued);
     node.stop().await;
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use authrai_api_base::{
     auth::{Caller, perm},
     extract::{Id, Json, List, Page, Query, Reply, WriteResult},
-    problem::ApiResult,
+    problem::{ApiResult, Problem},
     schema,
 };
 use authrai_api_types::{
@@ -66,9 +66,7 @@ async fn create(
 /// List agents
 ///
 /// Returns the environment's agents that match all filters, newest first unless you set `sort` or
-/// `order`. Revoked agents are included unless you filter by `status`. Other filters scan up to 100,000 agents per page. If
-/// there are more, `searched` is set, and a page may be short or empty even though more results
-/// follow. Sorting covers only the newest 100,000.
+/// `order`. Revoked agents are included unless you filter by `status`.
 #[utoipa::path(
     get, path = "/v1/agents", tag = "Agents", operation_id = "listAgents",
     params(Page, AgentFilter),
@@ -81,10 +79,18 @@ async fn list(
 ) -> ApiResult<Response> {
     let (AgentQuery { conditions, sort }, span) = query;
     let tenant = caller.tenant();
-    caller
-        .list(move |state| {
-            let page = state.agents.search(tenant, &conditions, sort, span);
-            List::of(&span, page, |agent| Agent::of(&agent, state))
+    let permit = caller.app.pages.permit(caller.org()).await?;
+    let view = caller.view();
+    let reader = caller.reader();
+
+    permit
+        .render(move || {
+            let state = &view.state;
+            let page = state.agents.search(tenant, &conditions, sort, span).ok_or_else(|| {
+                let message = "must be an existing agent in this order; start at the first page";
+                Problem::invalid_field("starting_after", message)
+            })?;
+            Ok(List::of(&span, page, |agent| Agent::of(&agent, state)).named(state, &reader))
         })
         .await
 }

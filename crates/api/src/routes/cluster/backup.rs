@@ -146,7 +146,7 @@ async fn list(operator: Operator, Query(span): Query<Span<SuspendedId>>) -> ApiR
         .list(move |state| {
             let (api_keys, agents) = state.suspended();
             let total = api_keys + agents + state.suspended_anchors.len() as u64;
-            let page = span.cut(Suspended::after(state, span.after), total);
+            let page = span.cut(Suspended::after(state, span.after), Some(total));
             List::of(&span, page, |suspended| suspended)
         })
         .await

@@ -60,7 +60,8 @@ async fn list_plans(
             let plans = state.plans.all_offered();
             let cursor = plans.iter().position(|plan| span.after.as_ref() == Some(&plan.name));
             let rest = plans.iter().skip(cursor.map_or(0, |index| index + 1));
-            let page = span.cut(rest.map(|plan| (plan.name.clone(), plan)), plans.len() as u64);
+            let page =
+                span.cut(rest.map(|plan| (plan.name.clone(), plan)), Some(plans.len() as u64));
             List::of(&span, page, |plan| Plan::new(plan))
         })
         .await

@@ -31,11 +31,8 @@ use authrai_node::{actors::Completed, requests::WithSecret};
 use axum::response::Response;
 
 use super::containment::Scope;
+use crate::endpoint::{Endpoint, Retry, Routes, Urgency, routes};
 use crate::footprint::{Footprint, Suspensions};
-use crate::{
-    endpoint::{Endpoint, Retry, Routes, Urgency, routes},
-    limits::PEOPLE_SEARCHED_MAX,
-};
 
 pub(crate) fn router() -> Routes {
     Routes::new()
@@ -97,7 +94,7 @@ async fn list(
     caller
         .list(move |state| {
             let page = if filter.role.is_some() || filter.q.is_some() {
-                state.people.search(&lists, PEOPLE_SEARCHED_MAX, span, filter.matcher(state))
+                state.people.search(&lists, span, filter.matcher(state))
             } else {
                 state.people.page(&lists, span)
             };

@@ -14,21 +14,11 @@ use authrai_api_types::{
     resource::ResourceFilter,
     review::{ApproveApproval, DenyApproval},
 };
-use authrai_core::{
-    Action, Decide, Party,
-    approval::Approve,
-    collections::Span,
-    id::ApprovalId,
-    limits::{APPROVALS_PER_TENANT_MAX, SEARCHED_MAX_ITEMS},
-};
+use authrai_core::{Action, Decide, Party, approval::Approve, collections::Span, id::ApprovalId};
 use authrai_node::audit::Order;
 use axum::response::Response;
 
 use crate::endpoint::{Endpoint, Retry, Routes, Urgency, routes};
-
-// A search must be able to cover all of a tenant's approvals. If it stopped early, it would return
-// the ID of the last approval that it examined, which the caller may not be allowed to see.
-const _: () = assert!(SEARCHED_MAX_ITEMS >= APPROVALS_PER_TENANT_MAX);
 
 pub(crate) fn router() -> Routes {
     Routes::new()
@@ -96,11 +86,9 @@ async fn list(
                 (None, Order::Ascending) => state.approvals.page_from_oldest(&lists, span),
                 (None, Order::Descending) => state.approvals.page(&lists, span),
                 (Some(matcher), Order::Ascending) => {
-                    state.approvals.search_from_oldest(&lists, SEARCHED_MAX_ITEMS, span, matcher)
+                    state.approvals.search_from_oldest(&lists, span, matcher)
                 }
-                (Some(matcher), Order::Descending) => {
-                    state.approvals.search(&lists, SEARCHED_MAX_ITEMS, span, matcher)
-                }
+                (Some(matcher), Order::Descending) => state.approvals.search(&lists, span, matcher),
             };
 
             // For up to a second after an approval expires, `total` may still count it as open.

@@ -17,7 +17,6 @@ use authrai_core::{
     collections::Span,
     grant::{self, EndGrant},
     id::GrantId,
-    limits,
 };
 use axum::response::Response;
 
@@ -58,7 +57,7 @@ async fn list(
             };
 
             let results = match filter.person_id {
-                None => state.grants.search(&[tenant], limits::SEARCHED_MAX_ITEMS, span, matches),
+                None => state.grants.search(&[tenant], span, matches),
                 Some(person) => {
                     let grants = state.grants.of_person(person).filter(|grant| matches(grant));
                     span.sort(grants.map(|grant| (grant.id, Arc::clone(grant))))

@@ -228,8 +228,7 @@ fn pending(value: PendingApproval, index: u64) -> Response {
 /// includes each token's details, but not the token itself.
 ///
 /// A token invalidated through an ancestor, or through the person it acts for, is neither listed
-/// nor counted. If the tokens derive from more than 100,000 parent tokens and grants, `total` may
-/// include such tokens, and the response includes `searched`.
+/// nor counted.
 #[utoipa::path(
     get, path = "/v1/tokens", tag = "Tokens", operation_id = "listTokens",
     params(Page, TokenFilter, ResourceFilter),
@@ -318,7 +317,7 @@ async fn revoke(
     Ok(Reply::ok(completed.map(|revoked| RevokedToken::new(&revoked, ended, derived))))
 }
 
-fn count_derived<P>(caller: &Caller<P>, id: TokenId) -> usize {
+fn count_derived<P>(caller: &Caller<P>, id: TokenId) -> Option<usize> {
     let state = &caller.view().state;
     state.count_derived(id, now_s(&caller.app, state), limits::DERIVED_COUNTED_MAX)
 }

@@ -24,6 +24,8 @@ use crate::{
 
 /// The largest page size that all list endpoints accept.
 const PAGE_MAX: usize = 100;
+/// The API's default page size.
+const PAGE_DEFAULT: usize = 20;
 
 /// The result of a request that may require confirmation.
 pub enum Outcome {
@@ -269,14 +271,16 @@ impl Client {
         Ok(Some(page))
     }
 
-    /// Fetches as many pages as the request's `limit` needs, and merges them into one.
+    /// Fetches as many pages as the request's `limit` needs, and merges them into one. A page can
+    /// be short or empty although more follow.
     ///
     /// # Errors
     /// As [`Client::open`].
     pub async fn up_to_limit(&self, request: &Request) -> Result<Value, Failure> {
         let limit = match request.parameter("limit").map(str::parse::<usize>) {
-            Some(Ok(limit)) if limit > PAGE_MAX => limit,
-            _ => return self.send(request).await,
+            None => PAGE_DEFAULT,
+            Some(Ok(limit)) if limit > 0 => limit,
+            Some(_) => return self.send(request).await,
         };
 
         let mut next = Some(request.clone());

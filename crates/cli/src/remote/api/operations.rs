@@ -37,10 +37,10 @@ impl Preset {
 }
 
 impl Operation {
-    /// Returns whether the response is paginated. Searches and the budget list are not, because
-    /// they return only the top results.
+    /// Returns whether the response is paginated. Some lists are short, or only the top results.
     pub fn has_pages(&self) -> bool {
-        !self.columns.is_empty() && !["search", "listBudgets"].contains(&self.id)
+        let unpaged = ["search", "listBudgets", "listAgentRules", "listAgentAuthFailures"];
+        !self.columns.is_empty() && !unpaged.contains(&self.id)
     }
 }
 

@@ -94,6 +94,13 @@ pub async fn run(operation: &Operation, flags: &ArgMatches) -> Result<(), Failur
         Format::Table => show::response(&client, operation, &request, &response).await?,
         format => render::print_response(&response, !operation.columns.is_empty(), format)?,
     }
+    // Bare IDs would otherwise look like the whole list.
+    if format == Format::Quiet
+        && request.parameter("limit").is_none()
+        && let Some(hint) = show::list::next_page_hint(&response)
+    {
+        output::note(&hint);
+    }
     require_positive(operation, &response)
 }
 

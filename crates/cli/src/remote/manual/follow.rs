@@ -70,7 +70,8 @@ impl Filter {
 
     /// Builds the request for the latest matching events. The node rejects unknown event names.
     fn newest(&self, limit: u8) -> Request {
-        let mut request = Request::get(&format!("/v1/audit?order=desc&limit={limit}"));
+        let mut request =
+            Request::get("/v1/audit?order=desc").or_query("limit", &limit.to_string());
         if !self.events.is_empty() {
             request = request.or_query("event", &self.events.join(","));
         }
@@ -107,7 +108,7 @@ pub async fn tail(flags: &ArgMatches) -> Result<(), Failure> {
 
     // Open the stream before fetching past events, so that no event is missed between the two.
     let mut stream = Stream::open(&client, after).await?;
-    let page: AuditPage = client.fetch(&filter.newest(earlier.max(1))).await?;
+    let page: AuditPage = model::parse(&client.up_to_limit(&filter.newest(earlier.max(1))).await?)?;
     if format == Format::Table && io::stderr().is_terminal() {
         output::note("following the audit log. Press Ctrl-C to stop");
     }

@@ -1,6 +1,5 @@
 //! Success messages: what changed, what was revoked along with it, and any new secret.
 
-use authrai_core::limits::DERIVED_COUNTED_MAX;
 use authrai_text::untrusted::word;
 use serde_json::Value;
 
@@ -162,8 +161,12 @@ fn complete_sentence(operation: &str, response: &Value, reader: &Reader<'_>) -> 
     Some(sentence.to_owned())
 }
 
+fn active_tokens(count: Option<u64>) -> String {
+    count.map_or("active tokens".into(), |count| counted(units::number(count), "active token"))
+}
+
 fn agent_revoked(response: &AgentRevoked) -> String {
-    if response.tokens_invalidated == 0 {
+    if response.tokens_invalidated == Some(0) {
         return "Revoked the agent {}, which had no active tokens. Every node now rejects it."
             .into();
     }
@@ -171,7 +174,7 @@ fn agent_revoked(response: &AgentRevoked) -> String {
     format!(
         "Revoked the agent {{}} and its {}. Every node now rejects the agent, its tokens, and all \
          tokens derived from them.",
-        counted(units::number(response.tokens_invalidated), "active token")
+        active_tokens(response.tokens_invalidated)
     )
 }
 
@@ -179,7 +182,7 @@ fn tokens_revoked(response: &TokensRevoked) -> String {
     format!(
         "Revoked {} of the agent {{}}. Every node now rejects its earlier tokens, all tokens \
          derived from them, and its refresh tokens. It can get new ones.",
-        counted(units::number(response.tokens_invalidated), "active token")
+        active_tokens(response.tokens_invalidated)
     )
 }
 
@@ -195,14 +198,12 @@ fn token_revoked(response: &RevokedToken) -> String {
         );
     }
 
-    let count = response.delegated_tokens;
-    if count == 0 {
-        return "Revoked the token {}. Every node now rejects it.".into();
-    }
-
-    let bound = if count >= DERIVED_COUNTED_MAX as u64 { "at least " } else { "" };
-    let delegated = counted(units::number(count), "delegated token");
-    format!("Revoked the token {{}} and {bound}{delegated}. Every node now rejects them.")
+    let delegated = match response.delegated_tokens {
+        Some(0) => return "Revoked the token {}. Every node now rejects it.".into(),
+        Some(count) => counted(units::number(count), "delegated token"),
+        None => "all its delegated tokens".into(),
+    };
+    format!("Revoked the token {{}} and {delegated}. Every node now rejects them.")
 }
 
 fn approved(approval: &Approval, reader: &Reader<'_>) -> String {

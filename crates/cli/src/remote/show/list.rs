@@ -50,7 +50,7 @@ pub fn page(
 }
 
 /// Returns a hint on how to get the next page, if there is one.
-fn next_page_hint(page: &Value) -> Option<String> {
+pub fn next_page_hint(page: &Value) -> Option<String> {
     if page["truncated"] == true {
         return Some(
             "There may be more matches. Use a longer query, --kind, or a higher --limit".into(),
@@ -59,9 +59,8 @@ fn next_page_hint(page: &Value) -> Option<String> {
 
     let next = page.get("next_starting_after").filter(|next| !next.is_null()).map(text)?;
     let shown = items(&page["data"]).len();
-    let bound = if page["searched"].is_null() { "" } else { "at least " };
     let total = match page["total"].as_u64() {
-        Some(total) => format!(" of {bound}{}", units::number(total)),
+        Some(total) => format!(" of {}", units::number(total)),
         None => String::new(),
     };
     Some(format!("Showing {shown}{total}. For more, add --all or --starting-after={next}"))

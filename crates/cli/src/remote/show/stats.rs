@@ -116,8 +116,10 @@ fn chart(sums: &[u64], look: Look) -> Text {
 
 fn summary(stats: &Stats) -> String {
     let agents = counted(number(stats.active_agents), "agent");
-    let tokens = counted(number(stats.live_tokens), "live token");
-    let mut summary = format!("{agents} made requests in this period. {tokens} now.");
+    let mut summary = format!("{agents} made requests in this period.");
+    if let Some(tokens) = stats.live_tokens {
+        summary += &format!(" {} now.", counted(number(tokens), "live token"));
+    }
     if let Some(from) = &stats.complete_from {
         summary += &format!(" Events before {} were pruned and are not counted.", minute(from));
     }

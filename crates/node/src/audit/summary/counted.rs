@@ -18,7 +18,7 @@ pub struct Counts {
     /// The sum of `count` over `token.denied` events.
     pub denied: u64,
     /// The number of `token.revoked` events, plus the `tokens_invalidated` count of each event that
-    /// revoked all of an agent's tokens.
+    /// revoked all of an agent's tokens, or else its `tokens_invalidated_max`.
     pub revoked: u64,
     /// The number of admitted calls.
     pub calls_allowed: u64,
@@ -226,7 +226,8 @@ struct Data<'a> {
     approval_id: &'a str,
     reason: Option<String>,
     evaluation_error: Option<IgnoredAny>,
-    tokens_invalidated: u64,
+    tokens_invalidated: Option<u64>,
+    tokens_invalidated_max: u64,
     count: Option<u64>,
 }
 
@@ -299,7 +300,7 @@ impl<'a> Counted<'a> {
 
 /// Returns whether `text` is a type of event that adds nothing to statistics, whatever its data.
 fn is_never_counted(text: &str) -> bool {
-    let full = Data { tool: "any", tokens_invalidated: 1, ..Data::default() };
+    let full = Data { tool: "any", tokens_invalidated: Some(1), ..Data::default() };
     from_str::<Event<IgnoredAny>>(text)
         .is_ok_and(|parsed| counts_of(parsed.event, &full) == Counts::default())
 }
@@ -312,7 +313,9 @@ fn counts_of(event: &str, data: &Data) -> Counts {
         "token.issued" => counts.issued = 1,
         "token.denied" => counts.denied = count,
         "token.revoked" => counts.revoked = 1,
-        "agent.revoked" | "agent.tokens_revoked" => counts.revoked = data.tokens_invalidated,
+        "agent.revoked" | "agent.tokens_revoked" => {
+            counts.revoked = data.tokens_invalidated.unwrap_or(data.tokens_invalidated_max);
+        }
         _ => {}
     }
     if matches!(event, "token.denied" | "call.denied" | "approval.requested")
