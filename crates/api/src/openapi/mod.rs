@@ -413,11 +413,12 @@ fn add_example(operation: &mut Value) {
 fn error_statuses(path: &str, endpoint: &Endpoint, access: &Access, operation: &Value) -> Vec<u16> {
     let mut statuses = vec![405, 500, 503];
     let has_body = !operation["requestBody"].is_null();
+    let has_input = has_body || has_query(operation);
     if path.starts_with("/v1/") {
         // AuthRAI-Min-Index may be malformed or beyond the log.
         statuses.extend([400, 422]);
     }
-    if has_body || has_query(operation) {
+    if has_input {
         statuses.extend([400, 422]);
     }
     if has_body {
@@ -428,12 +429,13 @@ fn error_statuses(path: &str, endpoint: &Endpoint, access: &Access, operation: &
     }
 
     let is_write = is_write(endpoint, access);
-    // A request body can also refer to a missing object, such as the agent in a simulation.
-    if path.contains('{') || is_write || has_body && !access.is_public() {
+    // A body or a query can also refer to a missing object, such as the agent in a simulation.
+    if path.contains('{') || is_write || has_input && !access.is_public() {
         statuses.push(404);
     }
     if is_write {
-        statuses.extend([409, 413, 415, 429]);
+        // Whatever a write stores counts toward a quota.
+        statuses.extend([402, 409, 413, 415, 429]);
     }
     statuses.extend(endpoint.extra_errors);
 

@@ -13,3 +13,4 @@ pub mod pagination;
 mod resource_filter;
 mod responses;
 mod search;
+mod statuses;

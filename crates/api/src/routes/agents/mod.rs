@@ -26,10 +26,7 @@ use crate::endpoint::{Endpoint, Retry, Routes, Urgency, routes};
 
 pub(crate) fn router() -> Routes {
     Routes::new()
-        .route(
-            routes!(create),
-            Endpoint::write(Urgency::Ordinary, Retry::WithKey).with_extra_errors(&[402]),
-        )
+        .route(routes!(create), Endpoint::write(Urgency::Ordinary, Retry::WithKey))
         .route(routes!(list), Endpoint::READ)
         .route(routes!(get), Endpoint::READ)
         .route(routes!(update), Endpoint::write(Urgency::IfRestricting, Retry::Safe))

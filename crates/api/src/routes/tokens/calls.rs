@@ -47,8 +47,7 @@ pub(crate) fn router() -> Routes {
             Endpoint::write(Urgency::Ordinary, Retry::Safe)
                 .with_purpose(Purpose::Call)
                 .with_forwarding(Forwarding::AsCall)
-                .with_body_limit(BodyLimit::bytes(authrai_node::limits::CALL_BODY_MAX_BYTES))
-                .with_extra_errors(&[402]),
+                .with_body_limit(BodyLimit::bytes(authrai_node::limits::CALL_BODY_MAX_BYTES)),
         )
         .route(routes!(get), Endpoint::READ.with_purpose(Purpose::Call))
 }

@@ -60,10 +60,7 @@ use crate::{
 
 pub(crate) fn router() -> Routes {
     Routes::new()
-        .route(
-            routes!(issue),
-            Endpoint::write(Urgency::Ordinary, Retry::WithKey).with_extra_errors(&[402]),
-        )
+        .route(routes!(issue), Endpoint::write(Urgency::Ordinary, Retry::WithKey))
         .route(routes!(list), Endpoint::READ)
         .route(routes!(get), Endpoint::READ)
         .route(routes!(revoke), Endpoint::write(Urgency::Urgent, Retry::Safe))
@@ -237,8 +234,9 @@ fn pending(value: PendingApproval, index: u64) -> Response {
 )]
 async fn list(
     caller: Caller<perm::TokensRead>,
-    Query(((filter, resource), span)): Query<((TokenFilter, ResourceFilter), Span<TokenId>)>,
+    Query((filters, span)): Query<((TokenFilter, ResourceFilter), Span<TokenId>)>,
 ) -> ApiResult<Response> {
+    let (filter, resource) = filters;
     let app = caller.app.clone();
     let tenant = caller.tenant();
     let issuer = caller.issuer();
