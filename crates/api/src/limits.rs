@@ -87,9 +87,6 @@ pub const ADMINISTRATORS_NAMED_MAX: usize = 3;
 pub const ADMINISTRATORS_SEARCHED_MAX: usize = 1_000;
 /// Maximum people with no SCIM user listed by a provider check.
 pub const UNLINKED_PEOPLE_NAMED_MAX: usize = 100;
-/// Maximum approvals per status, newest first, that the approval page scans to count earlier
-/// decisions.
-pub const DECISIONS_SEARCHED_MAX: usize = 250;
 
 /// How long a provider check waits for the other voters' failure logs.
 pub const FAILURES_WAIT_MS: u64 = 2_000;

@@ -12,7 +12,6 @@ import { Name } from "../ui/name";
 import { Scopes } from "../ui/status";
 import { Time } from "../ui/time";
 import { Untrusted } from "../ui/untrusted";
-import { type Recent, todaysDecisions } from "./recent";
 import type { Approval } from "./request";
 
 type Requirement = Approval["requirements"][number];
@@ -120,10 +119,9 @@ function Charge({ budget }: { budget: Budget }) {
   );
 }
 
-export function Grounds({ of, recent }: { of: Approval; recent?: Recent }) {
-  const { status, tool, request, requirements, budgets, evaluation_error } = of;
+export function Grounds({ of }: { of: Approval }) {
+  const { tool, request, requirements, budgets, evaluation_error } = of;
   const rules = requirements.flatMap((requirement) => requirement.rules);
-  const today = status === "pending" && recent && todaysDecisions(of, recent);
   return (
     <div className="grounds">
       <Ground title="Why it needs approval">
@@ -154,7 +152,6 @@ export function Grounds({ of, recent }: { of: Approval; recent?: Recent }) {
           <Scopes scopes={request.scope} most={request.scope.length} />
         </Ground>
       )}
-      {today && <Ground title="Today">{today}</Ground>}
     </div>
   );
 }

@@ -20,7 +20,6 @@ import { type Entry, initialState, isWaiting, needsAttention, reduce, rowsOf, ty
 import "./inbox.css";
 import { useShortcuts } from "./keys";
 import { RequestPane } from "./pane";
-import { type Recent, useRecent } from "./recent";
 import { Synopsis } from "./request";
 import { Key } from "./review";
 import { InboxRow } from "./rows";
@@ -90,7 +89,6 @@ function Requests({ page, empty }: { page: Page; empty: ReactNode }) {
   const root = useRef<HTMLElement>(null);
   const isNarrow = useMediaQuery(NARROW, undefined, { getInitialValueInEffect: false });
   const sheet = useSheet();
-  const recent = useRecent();
   useEffect(() => dispatch({ type: "listed", approvals: page.data }), [page.data]);
 
   const rows = rowsOf(state);
@@ -150,7 +148,6 @@ function Requests({ page, empty }: { page: Page; empty: ReactNode }) {
     <OpenRequest
       key={current.approval.id}
       entry={current}
-      recent={recent}
       takesFocus={state.isInUse}
       onDecide={(decision) => decide(current.approval.id, decision)}
     />
@@ -223,7 +220,7 @@ function notifyOf({ needsAttention, sentence, tone }: Report) {
   });
 }
 
-type OpenProps = { entry: Entry; recent?: Recent; takesFocus: boolean; onDecide: (decision: Decision) => void };
+type OpenProps = { entry: Entry; takesFocus: boolean; onDecide: (decision: Decision) => void };
 
 const GONE: Report = {
   label: "closed",

@@ -8,7 +8,6 @@ import { Quote, visible } from "../ui/untrusted";
 import type { Decision, Report } from "./decisions";
 import { Grounds } from "./grounds";
 import { ApprovalMenu } from "./menu";
-import type { Recent } from "./recent";
 import { type Approval, Asks, Headline, Requested, requesterLabelOf } from "./request";
 import { Review } from "./review";
 import { useReadProgress } from "./read-progress";
@@ -18,14 +17,13 @@ type Props = {
   /** Whether the request can still be decided. */
   isOpen: boolean;
   report?: Report;
-  recent?: Recent;
   /** Set if the user opened it, so it takes the focus and scrolls into view. */
   takesFocus?: boolean;
   onDecide: (decision: Decision) => void;
 };
 
 /** Must be keyed by the approval's ID, since it tracks how much of that request has been on screen. */
-export function RequestPane({ approval, isOpen, report, recent, takesFocus = false, onDecide }: Props) {
+export function RequestPane({ approval, isOpen, report, takesFocus = false, onDecide }: Props) {
   const { id, summary, request, created_at, expires_at } = approval;
   const progress = useReadProgress();
   const { scroller, content } = progress;
@@ -66,7 +64,7 @@ export function RequestPane({ approval, isOpen, report, recent, takesFocus = fal
           <Requested of={approval} title={isOpen ? offer : "What it requested"} />
           {request.intent && <Quote text={request.intent} />}
         </div>
-        <Grounds of={approval} recent={recent} />
+        <Grounds of={approval} />
       </div>
       <Review of={approval} progress={progress} isOpen={isOpen} report={report} onDecide={onDecide} />
     </article>

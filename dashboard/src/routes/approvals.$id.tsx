@@ -7,7 +7,6 @@ import { cache } from "../api/cache";
 import { EVERY, useGet } from "../api/hooks";
 import { type Decision, type Outcome, reportOf, reportOfOutcome, sendDecisions } from "../approvals/decisions";
 import { RequestPane } from "../approvals/pane";
-import { useRecent } from "../approvals/recent";
 import { type Approval, requesterOf } from "../approvals/request";
 import { ApprovalStatus } from "../approvals/status";
 import { useWaiting } from "../approvals/waiting";
@@ -37,7 +36,6 @@ function LoadedApproval() {
 function Request({ approval }: { approval: Approval }) {
   const { id, status, stale } = approval;
   const [outcome, setOutcome] = useState<Outcome>();
-  const recent = useRecent();
 
   function settle(_: string, settled: Outcome) {
     if (settled.state === "done") cache.setQueryData(["/v1/approvals/{id}", { path: { id } }], settled.approval);
@@ -58,7 +56,6 @@ function Request({ approval }: { approval: Approval }) {
         approval={approval}
         isOpen={status === "pending" && outcome?.state !== "sending"}
         report={outcome && outcome.state !== "done" ? reportOfOutcome(outcome) : ending}
-        recent={recent}
         onDecide={decide}
       />
     </div>

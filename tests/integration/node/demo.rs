@@ -104,14 +104,6 @@ async fn the_demonstration_fills_every_list_and_survives_visitors_and_a_crash() 
     let dana = Browser::new(&node.url());
     assert_eq!(dana.open_link(link.expect("a link")).await.status, 303);
     for approval in list(&api, "approvals?status=pending").await {
-        let page = dana.get(&format!("/approvals/{}", text(&approval, "id"))).await.text;
-        let earlier = match approval["request"]["scope"][0].as_str() {
-            Some("wiki.delete" | "refunds.create") => Some("1 approval and 0 denials"),
-            Some("db.delete") => Some("0 approvals and 1 denial"),
-            _ => None,
-        };
-        let told = page.split("This agent had ").nth(1).and_then(|rest| rest.split(" for ").next());
-        assert_eq!(told, earlier);
         let path = format!("/v1/approvals/{}/approve", text(&approval, "id"));
         dana.post(&path, &json!({})).await.expect(200);
     }

@@ -87,12 +87,10 @@ async fn a_reviewer_sees_the_action_its_caller_and_all_arguments() {
     press(&dana.browser, &deny, &[("reason", "Name a recipient")]).await;
     assert_shows(&text(&call(&host, "share", &arguments).await, "message"), &["Name a recipient"]);
 
-    // Earlier decisions count only if they were about the same tool.
+    // An agent's clients share its history, so the page must not present that as this client's.
     let auditor = Person::new(root, "Aud", &["auditor"]).await.browser;
-    for (tool, is_similar) in [("share", true), ("list", false)] {
-        let page = shown(&auditor.get(&page_of(&call(&host, tool, &json!({})).await)).await);
-        assert_eq!(page.contains("1 denial for this tool"), is_similar, "{page}");
-    }
+    let page = shown(&auditor.get(&page_of(&call(&host, "share", &json!({})).await)).await);
+    assert!(!page.contains("This agent had"), "{page}");
     node.stop().await;
 }
 

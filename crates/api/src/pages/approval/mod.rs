@@ -9,7 +9,6 @@
 //! request's outcome from the current state, so a forged `after` cannot fake an outcome.
 
 mod arguments;
-mod earlier;
 mod headline;
 mod outcome;
 mod queue;
@@ -124,12 +123,9 @@ impl<'a> ApprovalViewer<'a> {
         Party::Person(self.signed_in.person.id)
     }
 
-    fn can_read(&self) -> bool {
-        self.permissions.contains(Permission::ApprovalsRead)
-    }
-
     fn can_see(&self, state: &State, approval: &Approval) -> bool {
-        self.can_read() || state.is_named_in(approval, self.party())
+        self.permissions.contains(Permission::ApprovalsRead)
+            || state.is_named_in(approval, self.party())
     }
 
     /// Returns the approval that the query's `after` names, if the person can see it.
@@ -254,7 +250,6 @@ async fn show(Node(app): Node<App>, Path(id): Path<String>, parts: Parts) -> Api
     let choices = view::AvailableActions {
         approve: if can_approve { Some(viewer.form_token(APPROVE)?) } else { None },
         can_deny: matches!(viewer.offer_denial(state), Ok(Some(_))),
-        can_read: viewer.can_read(),
         queue,
     };
 

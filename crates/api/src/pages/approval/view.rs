@@ -18,7 +18,7 @@ use authrai_text::untrusted::line;
 use maud::{Markup, html};
 
 use super::{
-    arguments, earlier,
+    arguments,
     headline::{format_exact_duration, headline, quote_untrusted},
     outcome,
     queue::Queue,
@@ -34,8 +34,6 @@ pub struct AvailableActions {
     /// The CSRF token for the approve form. `None` if the person's review would not count.
     pub approve: Option<String>,
     pub can_deny: bool,
-    /// Whether the person can read other approvals, and so may see how they were decided.
-    pub can_read: bool,
     /// `None` if the node was too busy to scan the pending approvals.
     pub queue: Option<Queue>,
 }
@@ -51,8 +49,6 @@ pub fn request(
 ) -> Page {
     let Viewed { approval, shown, status, .. } = viewed;
     let is_pending = *status == ApprovalStatus::Pending;
-    let earlier =
-        if choices.can_read && is_pending { earlier::decisions(state, at, approval) } else { None };
 
     let body = html! {
         (outcome::notice(state, viewed))
@@ -72,7 +68,6 @@ pub fn request(
                 p { (name(name_of(state, review.by), &review.by)) " commented: " (quote_untrusted(comment)) }
             }
         }
-        @if let Some(earlier) = earlier { p.muted { (earlier) } }
         (buttons(viewed, choices))
     };
 
