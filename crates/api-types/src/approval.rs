@@ -267,6 +267,7 @@ pub struct Approval {
     /// The approval's unique identifier.
     pub id: schema::ApprovalId,
     /// The approval's status. `consumed` means that the token was issued or the call was admitted.
+    /// `stale` means that a retry would not use the approval, and `obstacle` says why.
     pub status: schema::ApprovalStatus,
     /// The name of the tool, or null if the request has no call.
     #[schema(required, examples("refund"))]
@@ -293,10 +294,6 @@ pub struct Approval {
     /// The agent's current details, or null if it no longer exists.
     #[schema(required)]
     pub agent: Option<ApprovalAgent>,
-    /// Whether the approval is void, so the request must be made again. This happens if an agent
-    /// field that policies can use changes, the tool's `input_schema` or `units` change, an open
-    /// request loses the access it relies on, or an approved request loses a required review.
-    pub stale: bool,
     /// The ID of the first policy that requires the approval. `requirements` lists all.
     pub policy_id: schema::PolicyId,
     /// The zero-based index of the rule in that policy.
@@ -320,8 +317,8 @@ pub struct Approval {
     /// `pending` or `approved`, and its rules are unchanged.
     pub budgets: Vec<ApprovalBudget>,
     /// Why the request would fail now even if fully approved, or a note that it could not be
-    /// checked. Null if nothing blocks it, or if the approval is neither `pending` nor `approved`.
-    /// This check has a lower time limit in list responses.
+    /// checked. Null if nothing blocks it, or if the approval is not `pending`, `approved` or
+    /// `stale`. This check has a lower time limit in list responses.
     #[schema(required, examples("A policy now denies this request, even with approval."))]
     pub obstacle: Option<String>,
     /// The reviews that count, oldest first.
@@ -361,7 +358,7 @@ impl Approval {
         let requesters: BTreeSet<_> =
             approval.requesters.parties(approval.allows_local()).collect();
 
-        let status = approval.status_at(at);
+        let status = forecast.status(state, approval, at);
         let progress = state.approval_progress(approval, at);
         let waiting_for = waiting_for(&progress);
         let reviews = approval
@@ -390,16 +387,15 @@ impl Approval {
             request: ApprovalRequest::new(state, approval),
             client: grant_of(state, approval).map(Into::into),
             agent: agent.map(|agent| agent.as_ref().into()),
-            stale: state.is_approval_stale(approval, at),
             policy_id: schema::PolicyId(approval.rule.policy.to_string()),
             rule: approval.rule.rule,
             approval_url: approval.url.clone(),
-            requirements: requirement::all(viewer, approval, &progress, forecast),
+            requirements: requirement::all(viewer, approval, &progress),
             evaluation_error: approval.error.as_deref().map(Into::into),
             waiting_for,
-            cannot_approve: viewer.cannot_approve(approval),
+            cannot_approve: viewer.cannot_approve(approval, status),
             budgets: outlook::budgets(viewer, approval, forecast),
-            obstacle: outlook::obstacle(viewer, approval, forecast),
+            obstacle: outlook::obstacle(viewer, approval, forecast, status),
             reviews: reviews.collect(),
             requested_by: requesters.into_iter().map(party_id).collect(),
             decided_by: approval.decided_by.map(party_id),

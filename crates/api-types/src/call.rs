@@ -1,7 +1,5 @@
 //! DTOs for tool calls.
 
-use std::sync::Arc;
-
 use authrai_api_base::{
     extract::{
         fields::{Fields, FromFields},
@@ -12,7 +10,7 @@ use authrai_api_base::{
 };
 use authrai_call::ToolCall;
 use authrai_core::{
-    Hash, Millis, State,
+    Hash, State,
     approval::{Approval, ApprovalStatus},
     call::Call,
     id::{ApprovalId, Environment, OrgId},
@@ -283,7 +281,7 @@ impl<'a> CallDecision<'a> {
 pub struct HeldCall {
     /// The approval's ID.
     approval_id: schema::ApprovalId,
-    /// The approval's status. `consumed` means that the call was admitted.
+    /// The approval's status: `consumed` once the call was admitted, `stale` if it is unusable.
     status: schema::ApprovalStatus,
     /// The name of the tool.
     tool: String,
@@ -306,11 +304,10 @@ pub struct HeldCall {
 }
 
 impl HeldCall {
-    /// Describes the approval's call at `at`, if it has one.
-    pub fn new(approval: &Arc<Approval>, at: Millis) -> Option<Self> {
+    /// Describes the approval's call, if it has one.
+    pub fn new(approval: &Approval, status: ApprovalStatus) -> Option<Self> {
         let Call { tool, call_id, arguments, .. } = approval.call.as_deref()?;
         let arguments = RawValue::from_string(arguments.as_deref()?.to_owned()).ok()?;
-        let status = approval.status_at(at);
 
         Some(Self {
             approval_id: schema::ApprovalId(approval.id.to_string()),

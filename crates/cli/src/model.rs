@@ -107,7 +107,7 @@ mod tests {
     fn required_fields() -> Value {
         json!({
             "agent_id": "a", "scope": [], "target_service": "t", "single_use": false,
-            "ttl": null, "intent": null,
+            "ttl": null, "intent": null, "resource_id": null,
         })
     }
 

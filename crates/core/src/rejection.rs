@@ -151,9 +151,6 @@ stored_enum! {
         15 => SignatureOutsideWindow(Seconds),
         /// The nonce was already used.
         16 => NonceUsed(()),
-        /// The policies, agent or tool changed since the approval was requested, or a reviewer is
-        /// no longer eligible.
-        17 => ApprovalStale(()),
         /// The approval has this status.
         18 => ApprovalWrongStatus(ApprovalStatus),
         /// The approval belongs to another request.

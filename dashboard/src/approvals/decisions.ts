@@ -85,11 +85,7 @@ const caveat = (label: string, tone: Tone, sentence: string): Report => ({
 
 /** Describes the state of a request that someone has reviewed, or that can no longer be reviewed. */
 export function reportOf(approval: Approval): Report {
-  const { status, stale, tool, waiting_for, obstacle } = approval;
-  if (stale && (status === "pending" || status === "approved")) {
-    return caveat("stale", "neutral", "This request is stale, so the agent must send a new one.");
-  }
-
+  const { status, tool, waiting_for, obstacle } = approval;
   switch (status) {
     case "pending":
       return caveat("needs others", "waiting", `Your review is recorded. It is still waiting for ${waiting_for}.`);
@@ -97,6 +93,8 @@ export function reportOf(approval: Approval): Report {
       if (obstacle)
         return caveat(isOverBudget(approval) ? "over budget" : "may not run", "waiting", `Approved. ${obstacle}`);
       return plain("approved", "good", `Approved. The agent can now retry its ${tool ? "call" : "request"}.`);
+    case "stale":
+      return caveat("stale", "neutral", `This request is stale. ${obstacle}`);
     case "consumed":
       return plain(
         "approved",

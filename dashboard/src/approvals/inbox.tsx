@@ -237,7 +237,7 @@ function OpenRequest({ entry, ...props }: OpenProps) {
 
   let report = outcome && reportOfOutcome(outcome);
   if (isGone) {
-    const ending = latest && (latest.status !== "pending" || latest.stale) ? reportOf(latest).sentence : "";
+    const ending = latest && latest.status !== "pending" ? reportOf(latest).sentence : "";
     report = { ...GONE, sentence: `${GONE.sentence} ${ending}` };
   }
   return <RequestPane approval={(isGone && latest) || approval} isOpen={isWaiting(entry)} report={report} {...props} />;

@@ -37,7 +37,9 @@ function WithdrawalForm({ of }: { of: Approval }) {
 export function ApprovalMenu({ of, inRow = false }: { of: Approval; inRow?: boolean }) {
   const { id, status, approval_url } = of;
   const canDeny = useCanDeny(of);
-  const canWithdraw = status === "approved" || (of.token_id !== null && status === "consumed" && of.request.single_use);
+  // A stale approval becomes usable again if the change is reverted.
+  const isUnused = status === "approved" || (status === "stale" && of.decided_at !== null);
+  const canWithdraw = isUnused || (of.token_id !== null && status === "consumed" && of.request.single_use);
   const items = [
     status === "pending" && {
       label: "Copy reviewer link",

@@ -15,7 +15,7 @@ function Badge({ entry: { approval, isListed, isNew, outcome } }: { entry: Entry
     return <Status status={label} tone={tone} />;
   }
   if (!isListed) return <Status status="closed" tone="neutral" />;
-  if (approval.stale) return <Status status="stale" tone="neutral" />;
+  if (approval.status === "stale") return <Status status="stale" tone="neutral" />;
   if (isOverBudget(approval)) return <Status status="over budget" tone="waiting" />;
   return isNew && <Status status="new" tone="good" />;
 }

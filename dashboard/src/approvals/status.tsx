@@ -10,9 +10,9 @@ const TONES: Record<Approval["status"], Tone> = {
   denied: "bad",
   canceled: "neutral",
   expired: "neutral",
+  stale: "neutral",
 };
 
-export function ApprovalStatus({ of: { status, stale } }: { of: Approval }) {
-  if (stale && (status === "pending" || status === "approved")) return <Status status="stale" tone="neutral" />;
+export function ApprovalStatus({ of: { status } }: { of: Approval }) {
   return <Status status={status} tone={TONES[status]} />;
 }

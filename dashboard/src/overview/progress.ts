@@ -25,7 +25,7 @@ export const SAMPLE = { resource: "Sample store", agent: "sample-bot", policy: "
 
 export type Progress = NonNullable<ReturnType<typeof useProgress>>;
 
-const isUsable = ({ status, stale }: Schema<"Approval">) => (status === "pending" || status === "approved") && !stale;
+const isUsable = ({ status }: Schema<"Approval">) => status === "pending" || status === "approved";
 
 /** Returns which steps are done, or `undefined` if the checklist does not apply, is finished, or has not loaded. */
 export function useProgress() {

@@ -34,7 +34,7 @@ function LoadedApproval() {
 }
 
 function Request({ approval }: { approval: Approval }) {
-  const { id, status, stale } = approval;
+  const { id, status } = approval;
   const [outcome, setOutcome] = useState<Outcome>();
 
   function settle(_: string, settled: Outcome) {
@@ -48,8 +48,7 @@ function Request({ approval }: { approval: Approval }) {
   }
 
   // After a decision, the polled approval says what became of it.
-  const isPending = status === "pending" && !stale;
-  const ending = isPending && !outcome ? undefined : reportOf(approval);
+  const ending = status === "pending" && !outcome ? undefined : reportOf(approval);
   return (
     <div className="request-page">
       <RequestPane

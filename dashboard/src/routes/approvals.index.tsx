@@ -67,6 +67,7 @@ const STATUSES = [
   { value: "pending", label: "Pending" },
   { value: "approved", label: "Approved, not yet consumed" },
   { value: "consumed", label: "Consumed" },
+  { value: "stale", label: "Stale" },
   { value: "denied", label: "Denied" },
   { value: "canceled", label: "Canceled" },
   { value: "expired", label: "Expired" },

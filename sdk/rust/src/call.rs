@@ -143,4 +143,6 @@ pub enum ApprovalStatus {
     Consumed,
     /// The approval was withdrawn, or canceled by a revocation.
     Canceled,
+    /// The rules, the agent, the tool or someone's access have changed. Make the call again.
+    Stale,
 }

@@ -54,7 +54,7 @@ export interface PendingCall {
 export interface HeldCall {
   approvalId: string;
   /** `consumed` means that the call was admitted. */
-  status: "pending" | "approved" | "denied" | "expired" | "canceled" | "consumed";
+  status: "pending" | "approved" | "denied" | "expired" | "canceled" | "consumed" | "stale";
   tool: string;
   arguments: Record<string, unknown>;
   callId: string | undefined;

@@ -169,11 +169,6 @@ impl From<Rejection> for Problem {
                 "This nonce was already used, and each nonce is valid only once. Sign the request \
                  again with a new nonce.",
             ),
-            Rejection::ApprovalStale(()) => Code::APPROVAL_STALE.problem(
-                "This approval is no longer valid: the agent, the tool or the rules that require \
-                 approval have changed, a reviewer has lost permission to approve, or the access \
-                 behind the request has ended.",
-            ),
             Rejection::ApprovalWrongStatus(status) => wrong_approval_status(status),
             Rejection::ApprovalDenied(reason) => {
                 Code::APPROVAL_DENIED.problem(reviewer_message(reason.as_deref()))
@@ -384,6 +379,10 @@ fn agent_not_active(status: AgentStatus) -> Problem {
     }
 }
 
+/// Says why an approval is stale.
+pub const STALE_APPROVAL: &str = "The approval is no longer valid, because the rules, the agent, \
+                                  the tool or someone's access have changed.";
+
 fn wrong_approval_status(status: ApprovalStatus) -> Problem {
     let (code, detail) = match status {
         ApprovalStatus::Pending => {
@@ -394,6 +393,7 @@ fn wrong_approval_status(status: ApprovalStatus) -> Problem {
         ApprovalStatus::Expired => (Code::APPROVAL_EXPIRED, "The approval has expired."),
         ApprovalStatus::Canceled => (Code::APPROVAL_STALE, "A revocation canceled this approval."),
         ApprovalStatus::Consumed => (Code::APPROVAL_CONSUMED, "This approval was already used."),
+        ApprovalStatus::Stale => (Code::APPROVAL_STALE, STALE_APPROVAL),
     };
     code.problem(detail)
 }

@@ -40,7 +40,7 @@ pub struct Call {
     /// When the call was recorded, with millisecond precision.
     pub at: schema::Timestamp,
     /// The call's outcome. A held call is `pending` until it is retried and `allowed`. It becomes
-    /// `denied` if its approval is denied, expires or is canceled.
+    /// `denied` if its approval is denied, expires, is canceled or becomes stale.
     pub decision: schema::ActivityDecision,
     /// The number of identical calls in this entry. Only retries of a denied or throttled call are
     /// grouped.

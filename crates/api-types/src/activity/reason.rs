@@ -3,7 +3,10 @@
 //! Rules are quoted as they were at that time. When people view their own calls, conditions, limits
 //! and policies are omitted, just as they were from the original response.
 
-use authrai_api_base::problem::denial::{NO_SUBJECT, not_allowed};
+use authrai_api_base::problem::{
+    denial::{NO_SUBJECT, not_allowed},
+    error::STALE_APPROVAL,
+};
 use authrai_core::{
     approval::ApprovalStatus,
     limits::THROTTLES_PER_EVALUATION_MAX,
@@ -43,11 +46,14 @@ impl Explanation<'_> {
 
         Some(match (event.decision, approval) {
             (Decision::Throttled, _) => self.explain_throttling(),
-            (Decision::Denied, Some(ApprovalOutcome::Ended(end))) => explain_denied_retry(end),
-            (Decision::Denied, _) => self.explain_denial(),
+            (
+                Decision::Denied,
+                Some(ApprovalOutcome::Ended(ApprovalEnd::Denied { reason, .. })),
+            ) => with_reason("The call was repeated after a reviewer denied it", reason.as_deref()),
             (_, Some(ApprovalOutcome::Ended(end))) => explain_approval_end(end),
+            (Decision::Denied, _) => self.explain_denial(),
             (_, Some(ApprovalOutcome::Open(ApprovalStatus::Approved))) => {
-                "The call is approved, and runs when the agent repeats it.".to_owned()
+                "The call is approved, but has not run yet.".to_owned()
             }
             (_, Some(ApprovalOutcome::Open(_)) | None) => self.explain_hold(),
         })
@@ -195,6 +201,7 @@ fn explain_approval_end(end: &ApprovalEnd) -> String {
             with_reason("A reviewer denied this call", reason.as_deref())
         }
         ApprovalEnd::Canceled => "A revocation canceled the approval for this call.".to_owned(),
+        ApprovalEnd::Stale => STALE_APPROVAL.to_owned(),
         ApprovalEnd::Expired { was_approved: true } => {
             "The call was approved, but the approval expired before the agent used it.".to_owned()
         }
@@ -202,18 +209,6 @@ fn explain_approval_end(end: &ApprovalEnd) -> String {
             "The request expired before it was approved.".to_owned()
         }
         ApprovalEnd::Consumed(_) => "The approval for this call was already used.".to_owned(),
-    }
-}
-
-/// Explains why the retry of a held call was denied.
-fn explain_denied_retry(end: &ApprovalEnd) -> String {
-    match end {
-        ApprovalEnd::Denied { reason, .. } => {
-            with_reason("The call was repeated after a reviewer denied it", reason.as_deref())
-        }
-        ApprovalEnd::Canceled | ApprovalEnd::Expired { .. } | ApprovalEnd::Consumed(_) => {
-            explain_approval_end(end)
-        }
     }
 }
 

@@ -7,7 +7,7 @@ use authrai_core::{
     id::{AgentId, PersonId, ResourceId},
     limits,
 };
-use authrai_node::audit::Order;
+use authrai_node::{actors::Forecaster, audit::Order};
 use authrai_token::target::is_same;
 use utoipa::IntoParams;
 
@@ -49,24 +49,29 @@ pub struct ApprovalFilter {
 impl ApprovalFilter {
     /// Returns the stored statuses that can match.
     pub fn statuses(&self) -> Vec<ApprovalStatus> {
-        let mut statuses = self.status.map_or(ApprovalStatus::ALL.to_vec(), |status| vec![status]);
-        if self.decidable == Some(true) {
-            statuses.retain(|status| *status == ApprovalStatus::Pending);
+        match self.status {
+            _ if self.decidable == Some(true) => vec![ApprovalStatus::Pending],
+            Some(ApprovalStatus::Stale) => vec![ApprovalStatus::Pending, ApprovalStatus::Approved],
+            Some(status) => vec![status],
+            None => ApprovalStatus::ALL.to_vec(),
         }
-        statuses
     }
 
-    /// Returns a predicate for all filters except `status`, or `None` if none of them is set. If
+    /// Returns a predicate for the filters, or `None` if all in [`Self::statuses`] match. If
     /// `limited_to` is given, the predicate matches only approvals that name that person.
     pub fn matcher(
         &self,
         viewer: &Viewer<'_>,
+        forecaster: &Forecaster,
         resource: Option<ResourceId>,
         limited_to: Option<Party>,
     ) -> Option<impl Fn(&Approval) -> bool> {
-        let state = viewer.state;
+        let Viewer { state, at, .. } = *viewer;
         let terms = self.q.as_deref().map(SearchTerms::new);
         let is_set = self.agent_id.is_some()
+            || self
+                .status
+                .is_some_and(|status| status.is_open() || status == ApprovalStatus::Stale)
             || self.person_id.is_some()
             || self.decidable.is_some()
             || resource.is_some()
@@ -90,7 +95,8 @@ impl ApprovalFilter {
                     .is_none_or(|target| is_same(target, &approval.target_service))
                 && self.tool.as_ref().is_none_or(|name| tool == Some(name))
                 && terms.as_ref().is_none_or(|terms| has_terms(state, approval, terms))
-                && self.decidable.is_none_or(|decidable| viewer.can_approve(approval) == decidable)
+                && self.status.is_none_or(|status| forecaster.status(state, approval, at) == status)
+                && self.decidable.is_none_or(|can| viewer.can_approve(approval, forecaster) == can)
         })
     }
 }

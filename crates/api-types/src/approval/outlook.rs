@@ -1,7 +1,12 @@
 //! Predicts the outcome of an approval's request if the agent were to retry it now.
 
+use authrai_api_base::problem::error::STALE_APPROVAL;
 use authrai_core::{
-    Millis, agent::check_active, approval::Approval, policy::BudgetCharge, protected_resource::Unit,
+    Millis,
+    agent::check_active,
+    approval::{Approval, ApprovalStatus},
+    policy::BudgetCharge,
+    protected_resource::Unit,
 };
 use authrai_node::actors::Forecast;
 use authrai_text::{units, untrusted::line};
@@ -85,7 +90,7 @@ pub(super) fn budgets(
     approval: &Approval,
     forecast: &Forecast,
 ) -> Vec<ApprovalBudget> {
-    let Forecast::Unchanged { charges, .. } = forecast else { return Vec::new() };
+    let Forecast::Unchanged(charges) = forecast else { return Vec::new() };
 
     let mut budgets: Vec<_> =
         charges.iter().map(|charge| ApprovalBudget::new(viewer, approval, charge)).collect();
@@ -98,17 +103,11 @@ pub(super) fn obstacle(
     viewer: &Viewer<'_>,
     approval: &Approval,
     forecast: &Forecast,
+    status: ApprovalStatus,
 ) -> Option<String> {
     let state = viewer.state;
     if !approval.status_at(viewer.at).is_open() {
         return None;
-    }
-    if state.is_approval_stale(approval, viewer.at) {
-        return Some(
-            "The agent, the tool, a reviewer or the access behind this request has changed, so \
-             the agent must ask again."
-                .into(),
-        );
     }
     if state.agents.get(&approval.agent).is_none_or(|agent| check_active(state, agent).is_err()) {
         return Some("The agent is paused or suspended, so the request would be rejected.".into());
@@ -126,17 +125,16 @@ pub(super) fn obstacle(
     }
 
     match forecast {
-        Forecast::Unchanged { charges, .. } => throttling(charges, approval.expires_at),
-        Forecast::RulesChanged => Some(
-            "The rules that required this approval have changed, so the agent must ask again."
-                .into(),
-        ),
         Forecast::Denied => Some("A policy now denies this request, even with approval.".into()),
-        Forecast::Unknown => Some(
+        Forecast::Unchanged(charges) if status.is_open() => {
+            throttling(charges, approval.expires_at)
+        }
+        Forecast::Unknown if status.is_open() => Some(
             "This request could not be checked against the current rules and budgets, so it may \
              still be denied or throttled."
                 .into(),
         ),
+        _ => Some(format!("{STALE_APPROVAL} The agent must ask again.")),
     }
 }
 

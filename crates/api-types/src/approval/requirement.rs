@@ -1,7 +1,6 @@
 //! DTOs for who must approve a request, and why.
 
 use authrai_core::approval::{Approval, Progress, Requirement};
-use authrai_node::actors::Forecast;
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -52,15 +51,9 @@ pub(super) fn all(
     viewer: &Viewer<'_>,
     approval: &Approval,
     progress: &[Progress<'_>],
-    forecast: &Forecast,
 ) -> Vec<ApprovalRequirement> {
     // After a policy edit, a stored index may point to a different rule.
-    let current = match forecast {
-        Forecast::Unchanged { requirements, .. } => requirements.clone(),
-        Forecast::RulesChanged | Forecast::Denied | Forecast::Unknown => {
-            viewer.state.unmoved_requirements(approval).unwrap_or_default()
-        }
-    };
+    let current = viewer.state.current_requirements(approval).unwrap_or_default();
 
     let mut requirements = Vec::new();
     for progress in progress {

@@ -3,13 +3,13 @@
 //! A person without permissions sees the approvals that name them, and the conditions of the rules
 //! that require their review. They do not see other conditions, or other people's spending.
 
-use authrai_api_base::problem::Problem;
+use authrai_api_base::problem::{Problem, error::STALE_APPROVAL};
 use authrai_core::{
     Millis, Permission, Permissions, State,
     approval::{Approval, ApprovalStatus, Reviewer},
     policy::{Approvers, Counted},
 };
-use authrai_node::actors::{CommandError, RequestContext};
+use authrai_node::actors::{CommandError, Forecaster, RequestContext};
 
 /// Any of these permissions reveals all of an approval's conditions and budgets.
 const OVERSEEING: [Permission; 3] =
@@ -37,15 +37,21 @@ impl<'a> Viewer<'a> {
     }
 
     /// Whether the caller's review would count now.
-    pub fn can_approve(&self, approval: &Approval) -> bool {
+    pub fn can_approve(&self, approval: &Approval, forecaster: &Forecaster) -> bool {
         self.reviewer.would_count(approval) == Ok(true)
+            && forecaster.status(self.state, approval, self.at) == ApprovalStatus::Pending
     }
 
     /// Explains why the caller's review would not count. Returns `None` if it would.
-    pub(super) fn cannot_approve(&self, approval: &Approval) -> Option<String> {
+    pub(super) fn cannot_approve(
+        &self,
+        approval: &Approval,
+        status: ApprovalStatus,
+    ) -> Option<String> {
         match self.reviewer.would_count(approval) {
+            _ if status == ApprovalStatus::Stale => Some(STALE_APPROVAL.into()),
             Ok(true) => None,
-            Ok(false) if approval.status == ApprovalStatus::Pending => {
+            Ok(false) if status == ApprovalStatus::Pending => {
                 Some("You have already approved this request.".into())
             }
             Ok(false) => Some("This request is already approved.".into()),

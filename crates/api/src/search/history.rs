@@ -270,7 +270,8 @@ mod tests {
     #[test]
     fn a_pruned_approval_has_expired_only_if_it_was_left_open() {
         for last in ApprovalStatus::ALL {
-            let expected = if last.is_open() { ApprovalStatus::Expired } else { last };
+            let is_open = last.is_open() || last == ApprovalStatus::Stale;
+            let expected = if is_open { ApprovalStatus::Expired } else { last };
             assert_eq!(final_status(SearchKind::Approval, last.as_str()), expected.as_str());
         }
     }

@@ -154,7 +154,7 @@ impl<'a> CallerView<'a> {
 
         Some(SearchResult {
             detail: Some(self.access(&approval.scope, &approval.target_service, approval.resource)),
-            status: Some(approval.status_at(self.at).as_str()),
+            status: Some(self.state.approval_status(approval, self.at).as_str()),
             ..self.of_agent(SearchKind::Approval, approval.id, approval.agent)
         })
     }

@@ -77,17 +77,11 @@ fn find_invalidated<'a>(state: &'a State, at: Millis, events: &[Event]) -> Vec<&
 }
 
 impl State {
-    /// Whether the approval's target is unchanged, meaning that no resource with that identifier
-    /// has been created, moved or deleted since the request.
-    pub(super) fn target_holds(&self, approval: &Approval) -> bool {
-        let Approval { tenant, target_service, policy_epoch, .. } = approval;
-        !self.revoked_targets.revokes(*tenant, target_service, *policy_epoch)
-    }
-
     /// Whether the target, the person, the grant and the subject token behind `approval` are still
     /// valid.
     pub(super) fn source_holds(&self, approval: &Approval, at: Millis) -> bool {
-        if !self.target_holds(approval) {
+        let Approval { tenant, target_service, policy_epoch, .. } = approval;
+        if self.revoked_targets.revokes(*tenant, target_service, *policy_epoch) {
             return false;
         }
         let Some(source) = &approval.source else { return true };

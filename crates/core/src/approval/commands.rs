@@ -59,23 +59,11 @@ pub(super) fn review(
     by: Party,
     comment: Option<&str>,
 ) -> Result<Option<Vec<Review>>, Rejection> {
-    match approval.status_at(at) {
-        ApprovalStatus::Pending => {}
-        ApprovalStatus::Approved if state.are_requirements_met(approval, at) => return Ok(None),
-        ApprovalStatus::Approved => return Err(Rejection::ApprovalStale(())),
-        other @ (ApprovalStatus::Denied
-        | ApprovalStatus::Expired
-        | ApprovalStatus::Canceled
-        | ApprovalStatus::Consumed) => {
-            return Err(Rejection::ApprovalWrongStatus(other));
-        }
+    match state.approval_status(approval, at) {
+        ApprovalStatus::Pending => with_review_by(state, at, approval, caller, by, comment),
+        ApprovalStatus::Approved => Ok(None),
+        other => Err(Rejection::ApprovalWrongStatus(other)),
     }
-
-    let reviews = with_review_by(state, at, approval, caller, by, comment)?;
-    if reviews.is_some() && state.is_approval_stale(approval, at) {
-        return Err(Rejection::ApprovalStale(()));
-    }
-    Ok(reviews)
 }
 
 /// Denies a request. A single denial is final.
@@ -101,11 +89,7 @@ impl Decide for DenyApproval {
             ApprovalStatus::Pending | ApprovalStatus::Approved => {}
             ApprovalStatus::Consumed if unconsumed.is_some() => {}
             ApprovalStatus::Denied => return Ok(Decision::unchanged(Arc::clone(old))),
-            other @ (ApprovalStatus::Expired
-            | ApprovalStatus::Canceled
-            | ApprovalStatus::Consumed) => {
-                return Err(Rejection::ApprovalWrongStatus(other));
-            }
+            other => return Err(Rejection::ApprovalWrongStatus(other)),
         }
 
         let approval = Approval {

@@ -23,7 +23,7 @@ mod tests;
 pub(crate) use cancellation::{cancel, canceled_by};
 pub use commands::{Approve, DenyApproval};
 pub use events::ApprovalEvent;
-pub use records::{Approval, ApprovalSource, Approvals, Requirement, Review};
+pub use records::{Approval, ApprovalSource, Approvals, Requirement, Review, RuleDigests};
 pub(crate) use requester::Requester;
 pub(crate) use requests::{Collected, collect, find_settled, request};
 pub(crate) use requirements::Terms;

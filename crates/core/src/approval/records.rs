@@ -8,15 +8,14 @@ use serde::{Deserialize, Serialize};
 
 use super::{ApprovalStatus, Requester};
 use crate::{
-    Hash, Millis, Party, Rejection, Seconds, SecretHolders, Sponsor, State,
+    Hash, Millis, Party, Rejection, Seconds, SecretHolders, Sponsor,
     call::Call,
     codec,
     collections::{Counts, Record, Table, deref_to_table},
-    id::{AgentId, ApprovalId, OrgId, ResourceId, Tenant, TokenId},
+    id::{AgentId, ApprovalId, OrgId, PolicyId, ResourceId, Tenant, TokenId},
     limits,
     person::OnBehalfOf,
     policy::{Approvers, EvaluationError, RuleRef},
-    protected_resource::ProtectedResource,
     token::TokenFingerprint,
 };
 
@@ -28,6 +27,14 @@ pub struct Requirement {
     /// The rules that impose this requirement, identified by their positions in their policies when
     /// the request was made. Never empty.
     pub rules: Vec<RuleRef>,
+}
+
+/// Identifies a set of approval rules by policy and content, regardless of their order.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RuleDigests {
+    pub rules: BTreeSet<(PolicyId, Hash)>,
+    /// See [`crate::policy::ApprovalRules::is_truncated`].
+    pub is_truncated: bool,
 }
 
 /// One reviewer's approval, or the subject's confirmation.
@@ -82,9 +89,8 @@ pub struct Approval {
     /// The first rule that requires the approval. The approval's audit events refer to this rule's
     /// policy.
     pub rule: RuleRef,
-    /// A digest of all rules that require the approval. It must be unchanged when the approval is
-    /// used.
-    pub rules_digest: Hash,
+    /// All rules that require the approval. They must be unchanged when the approval is used.
+    pub rule_digests: RuleDigests,
     /// The call to approve, with all its arguments.
     pub call: Option<Arc<Call>>,
     /// Whether the token is single-use.
@@ -99,7 +105,7 @@ pub struct Approval {
     pub reviews: Vec<Review>,
     /// The URL of the review page.
     pub url: String,
-    /// The status. After [`Approval::expires_at`], use [`Approval::status_at`].
+    /// The stored status. [`crate::State::approval_status`] returns the effective one.
     pub status: ApprovalStatus,
     /// When the request was made.
     pub created_at: Millis,
@@ -125,13 +131,8 @@ pub struct Approval {
 }
 
 impl Approval {
-    /// Returns the request's resource, even if it has moved since.
-    pub fn resource_in<'a>(&self, state: &'a State) -> Option<&'a ProtectedResource> {
-        state.resources.get(&self.resource?).map(Arc::as_ref)
-    }
-
-    /// Returns the effective status at `at`. An open approval counts as expired as soon as its
-    /// deadline passes, even if no tick has recorded the expiry yet.
+    /// Returns the status at `at`, ignoring staleness. An open approval counts as expired as soon
+    /// as its deadline passes, even if no tick has recorded the expiry yet.
     pub fn status_at(&self, at: Millis) -> ApprovalStatus {
         if self.status.is_open() && at >= self.expires_at {
             ApprovalStatus::Expired
@@ -194,7 +195,7 @@ impl Approval {
             tenant: _,
             policy_epoch: _,
             rule: _,
-            rules_digest: _,
+            rule_digests: _,
             requirements: _,
             error: _,
             requesters: _,
@@ -218,7 +219,7 @@ impl Approval {
 
     /// Hashes the request, rules and context. Identical requests have the same digest.
     fn digest(&self) -> Hash {
-        let all = (self.request(), self.rules_digest, self.context_digest);
+        let all = (self.request(), &self.rule_digests, self.context_digest);
         Sha256::digest(codec::encode(&all))
     }
 
@@ -305,7 +306,7 @@ impl Approvals {
     }
 
     /// Returns the open approvals with the same digest as `new`, oldest first. There is at most one
-    /// per status, not counting approvals whose expiry no tick has recorded yet.
+    /// per status, not counting those that are stale or have just expired.
     pub(super) fn open_like(
         &self,
         new: &Approval,

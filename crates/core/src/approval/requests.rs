@@ -12,6 +12,7 @@ use crate::{
     codec,
     id::{ApprovalId, TokenId},
     limits,
+    protected_resource::ProtectedResource,
     reply::TokenReply,
     token::{EffectiveStatus, Provenance, TokenEvent, TokenFingerprint},
 };
@@ -41,19 +42,13 @@ pub(crate) fn request(
     // If it was approved, reply that it is pending, and the client's next attempt collects the
     // token.
     if let Some(existing) = find_settled(state, at, &new).and_then(|id| state.approvals.get(&id)) {
-        return match existing.status_at(at) {
-            ApprovalStatus::Denied | ApprovalStatus::Expired | ApprovalStatus::Canceled => {
-                Err(existing.rejection(at))
-            }
-            ApprovalStatus::Pending | ApprovalStatus::Approved | ApprovalStatus::Consumed => {
-                Ok(Decision::unchanged(pending_reply(existing)))
-            }
-        };
+        if matches!(existing.status_at(at), ApprovalStatus::Denied | ApprovalStatus::Expired) {
+            return Err(existing.rejection(at));
+        }
+        return Ok(Decision::unchanged(pending_reply(existing)));
     }
 
-    let identical =
-        state.approvals.open_like(&new).find(|open| open.status_at(at) == ApprovalStatus::Pending);
-    if let Some(existing) = identical {
+    if let Some(existing) = find_open(state, at, &new, ApprovalStatus::Pending) {
         let requesters = new.requesters.and(&existing.requesters);
         if requesters == existing.requesters {
             return Ok(Decision::unchanged(pending_reply(existing)));
@@ -76,6 +71,16 @@ fn pending_reply(approval: &Arc<Approval>) -> TokenReply {
     TokenReply::Pending(Arc::clone(approval))
 }
 
+/// Finds the open approval of a request identical to `new` that has this effective status.
+fn find_open<'a>(
+    state: &'a State,
+    at: Millis,
+    new: &Approval,
+    status: ApprovalStatus,
+) -> Option<&'a Arc<Approval>> {
+    state.approvals.open_like(new).find(|open| state.approval_status(open, at) == status)
+}
+
 /// Returns the token of a single-use approval if that token can still be replaced. The response
 /// that carried the token may have been lost, so a client that collects the approval again gets a
 /// new token in place of the unconsumed one.
@@ -96,15 +101,10 @@ fn find_replaceable_token(
 /// approved and can still be collected, or was recently denied or expired. Reusing the outcome
 /// tells a retrying client about a denial, and spares reviewers an immediate second request.
 pub(crate) fn find_settled(state: &State, at: Millis, new: &Approval) -> Option<ApprovalId> {
-    let open_with =
-        |status| state.approvals.open_like(new).filter(move |open| open.status_at(at) == status);
-
-    let approved = open_with(ApprovalStatus::Approved)
-        .find(|approval| state.are_requirements_met(approval, at));
-    if let Some(approved) = approved {
+    if let Some(approved) = find_open(state, at, new, ApprovalStatus::Approved) {
         return Some(approved.id);
     }
-    if open_with(ApprovalStatus::Pending).next().is_some() {
+    if find_open(state, at, new, ApprovalStatus::Pending).is_some() {
         return None;
     }
 
@@ -118,7 +118,7 @@ pub(crate) fn find_settled(state: &State, at: Millis, new: &Approval) -> Option<
     let rejected = ended
         .filter(|ended| matches!(ended.status, ApprovalStatus::Denied | ApprovalStatus::Expired));
     // An expired approval stays open until the next tick.
-    let rejected = open_with(ApprovalStatus::Expired).next().or(rejected)?;
+    let rejected = find_open(state, at, new, ApprovalStatus::Expired).or(rejected)?;
     (at < cooldown_end(rejected)).then_some(rejected.id)
 }
 
@@ -145,7 +145,13 @@ pub(crate) fn collect(
     }
 
     let replaced = find_replaceable_token(state, at, approval);
-    if approval.status_at(at) != ApprovalStatus::Approved && replaced.is_none() {
+    if !approval.status_at(at).is_open() && replaced.is_none() {
+        return Err(approval.rejection(at));
+    }
+    if approval.rule_digests != requested.rule_digests || state.is_approval_stale(approval, at) {
+        return Err(Rejection::ApprovalWrongStatus(ApprovalStatus::Stale));
+    }
+    if approval.status == ApprovalStatus::Pending {
         return Err(approval.rejection(at));
     }
 
@@ -161,16 +167,6 @@ pub(crate) fn collect(
     }
 
     let reviews = state.valid_reviews(approval, at);
-    let are_rules_same = approval.rules_digest == requested.rules_digest;
-    let is_context_same = approval.context_digest == requested.context_digest;
-    if !are_rules_same
-        || !is_context_same
-        || !state.target_holds(approval)
-        || !approval.is_met_by(&reviews)
-    {
-        return Err(Rejection::ApprovalStale(()));
-    }
-
     let status = ApprovalStatus::Consumed;
     let mut new = Approval { status, token, reviews, ..Approval::clone(approval) };
     let mut facts = Vec::new();
@@ -182,6 +178,13 @@ pub(crate) fn collect(
     let new = Arc::new(new);
     facts.push(ApprovalEvent::Consumed(Arc::clone(&new)).into());
     Ok((new, facts))
+}
+
+impl Approval {
+    /// Returns the request's resource, even if it has moved since.
+    pub fn resource_in<'a>(&self, state: &'a State) -> Option<&'a ProtectedResource> {
+        state.resources.get(&self.resource?).map(Arc::as_ref)
+    }
 }
 
 impl State {
@@ -209,20 +212,29 @@ impl State {
         Sha256::digest(codec::encode(&(digest, identities, declaration)))
     }
 
-    /// Whether the approval is void because its agent or tool has changed. An open approval is also
-    /// void if the underlying access was revoked or a required review is no longer valid.
-    pub fn is_approval_stale(&self, approval: &Approval, at: Millis) -> bool {
+    /// Returns the approval's effective status. The core evaluates no rules, so it notices a newly
+    /// matching rule only when the request is retried.
+    pub fn approval_status(&self, approval: &Approval, at: Millis) -> ApprovalStatus {
         let status = approval.status_at(at);
-        !self.is_approval_context_same(approval)
-            || status.is_open() && !self.source_holds(approval, at)
-            || status == ApprovalStatus::Approved && !self.are_requirements_met(approval, at)
+        let is_stale = status.is_open() && self.is_approval_stale(approval, at);
+        if is_stale { ApprovalStatus::Stale } else { status }
     }
 
-    /// Whether the agent and the called tool are unchanged since the approval was requested.
-    pub fn is_approval_context_same(&self, approval: &Approval) -> bool {
-        let Some(agent) = self.agents.get(&approval.agent) else { return false };
-        let digest =
-            self.approval_digest(agent, &approval.target_service, approval.call.as_deref());
-        digest == approval.context_digest
+    /// Whether the approval's rules, agent or tool have changed, the underlying access was revoked,
+    /// or it was approved with a review that no longer counts.
+    fn is_approval_stale(&self, approval: &Approval, at: Millis) -> bool {
+        let Approval { agent, target_service, call, rule_digests, .. } = approval;
+        let Some(agent) = self.agents.get(agent) else { return true };
+
+        let are_rules_in_force = rule_digests.rules.iter().all(|(id, digest)| {
+            self.policies.get(id).is_some_and(|policy| policy.is_active)
+                && self.policies.place_of(*id, digest).is_some()
+        });
+        !are_rules_in_force
+            || self.approval_digest(agent, target_service, call.as_deref())
+                != approval.context_digest
+            || !self.source_holds(approval, at)
+            || approval.status != ApprovalStatus::Pending
+                && !self.are_requirements_met(approval, at)
     }
 }

@@ -2,11 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use authrai_codec::Sha256;
-
-use super::{Approval, Requirement, Review};
+use super::{Approval, Requirement, Review, RuleDigests};
 use crate::{
-    Hash, Party, Rejection, Seconds, State, codec,
+    Party, Rejection, Seconds, State,
     id::Tenant,
     policy::{ApprovalRules, Approvers, Effect},
 };
@@ -16,9 +14,7 @@ pub(crate) struct Terms {
     pub(crate) requirements: Vec<Requirement>,
     /// The shortest `approval_ttl`.
     pub(crate) ttl_s: Seconds,
-    /// Identifies the set of rules by policy and content. Reordering the rules does not change the
-    /// digest.
-    pub(crate) digest: Hash,
+    pub(crate) digests: RuleDigests,
 }
 
 impl Terms {
@@ -34,7 +30,7 @@ impl Terms {
     ) -> Result<Self, Rejection> {
         let mut requirements: Vec<Requirement> = Vec::new();
         let mut ttl_s = Seconds::MAX;
-        let mut contents = BTreeSet::new();
+        let mut digests = RuleDigests { is_truncated: rules.is_truncated(), ..Default::default() };
 
         for &place in rules.as_slice() {
             let (rule, digest) = state.policies.rule(tenant, place).ok_or(Rejection::Stale(()))?;
@@ -43,7 +39,7 @@ impl Terms {
             };
 
             ttl_s = ttl_s.min(effect.approval_ttl_s);
-            contents.insert((place.policy, digest));
+            digests.rules.insert((place.policy, digest));
             match requirements.iter_mut().find(|existing| existing.approvers == effect.approvers) {
                 Some(existing) => existing.rules.push(place),
                 None => requirements
@@ -51,27 +47,25 @@ impl Terms {
             }
         }
 
-        let digest = Sha256::digest(codec::encode(&(contents, rules.is_truncated())));
-        Ok(Self { requirements, ttl_s, digest })
+        Ok(Self { requirements, ttl_s, digests })
     }
 }
 
 impl State {
-    /// Returns the requirements of `rules` if they are the same rules that required `approval`,
-    /// even if they have since been reordered.
-    pub fn requirements_under(
-        &self,
-        approval: &Approval,
-        rules: &ApprovalRules,
-    ) -> Option<Vec<Requirement>> {
-        let terms = Terms::of(self, approval.tenant, rules).ok()?;
-        (terms.digest == approval.rules_digest).then_some(terms.requirements)
+    /// Whether `rules` are the ones that required `approval`, even if they have been reordered.
+    pub fn are_rules_of(&self, approval: &Approval, rules: &ApprovalRules) -> bool {
+        let terms = Terms::of(self, approval.tenant, rules);
+        terms.is_ok_and(|terms| terms.digests == approval.rule_digests)
     }
 
-    /// Returns the approval's requirements if its rules are still at their recorded positions.
-    pub fn unmoved_requirements(&self, approval: &Approval) -> Option<Vec<Requirement>> {
-        let places = approval.requirements.iter().flat_map(|requirement| &requirement.rules);
-        self.requirements_under(approval, &ApprovalRules::of(places.copied())?)
+    /// Returns the approval's requirements, with its rules at their current positions. Returns
+    /// `None` if one of the rules has changed.
+    pub fn current_requirements(&self, approval: &Approval) -> Option<Vec<Requirement>> {
+        let digests = approval.rule_digests.rules.iter();
+        let places: Option<BTreeSet<_>> =
+            digests.map(|(policy, digest)| self.policies.place_of(*policy, digest)).collect();
+        let terms = Terms::of(self, approval.tenant, &ApprovalRules::of(places?)?).ok()?;
+        Some(terms.requirements)
     }
 }
 

@@ -16,6 +16,9 @@ stored_tags! {
         5 => Consumed = "consumed",
         /// A revocation canceled the approval before it was used.
         6 => Canceled = "canceled",
+        /// Retrying the request would not use the approval. Derived from an open status, and never
+        /// stored in an approval.
+        7 => Stale = "stale",
     }
 }
 

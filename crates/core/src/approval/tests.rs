@@ -269,7 +269,10 @@ fn the_review_of_a_suspended_person_no_longer_counts() {
     assert_eq!(world.accepts(&approve(4)), ["approval.approved"]);
     world.events(ALICE, suspend_person(3, true));
     let token = by_key(1, collect(&world, world.service_token(2, 1)));
-    assert_eq!(world.rejection(&token), Some(Rejection::ApprovalStale(())));
+    assert_eq!(
+        world.rejection(&token),
+        Some(Rejection::ApprovalWrongStatus(ApprovalStatus::Stale))
+    );
 }
 
 #[test]
@@ -283,7 +286,10 @@ fn revoking_a_reviewers_sessions_permanently_voids_the_review() {
             world.events(ALICE, action);
         }
         let token = by_key(1, collect(&world, world.service_token(2, 1)));
-        assert_eq!(world.rejection(&token), Some(Rejection::ApprovalStale(())));
+        assert_eq!(
+            world.rejection(&token),
+            Some(Rejection::ApprovalWrongStatus(ApprovalStatus::Stale))
+        );
     }
 }
 

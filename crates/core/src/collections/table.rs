@@ -144,21 +144,7 @@ impl<R: Record> Table<R> {
 
     /// Returns a page from the union of `lists`, newest first.
     pub fn page(&self, lists: &[R::List], span: Span<R::Id>) -> Found<R::Id, Arc<R>> {
-        self.page_in(self.ids_newest_first(lists, span.after), lists, span)
-    }
-
-    /// Returns a page from the union of `lists`, oldest first.
-    pub fn page_from_oldest(&self, lists: &[R::List], span: Span<R::Id>) -> Found<R::Id, Arc<R>> {
-        self.page_in(self.ids_oldest_first(lists, span.after), lists, span)
-    }
-
-    /// Returns a page from `lists`, given the ordered `ids` that follow [`Span::after`].
-    fn page_in(
-        &self,
-        ids: impl Iterator<Item = R::Id>,
-        lists: &[R::List],
-        span: Span<R::Id>,
-    ) -> Found<R::Id, Arc<R>> {
+        let ids = self.ids_newest_first(lists, span.after);
         let total = lists.iter().map(|list| self.count(list) as u64).sum();
         let records = ids.skip(span.offset).filter_map(|id| Some((id, Arc::clone(self.get(&id)?))));
         Span { offset: 0, ..span }.cut(records, Some(total))

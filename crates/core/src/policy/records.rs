@@ -128,6 +128,12 @@ impl Policies {
         Some((rule, *self.rule_digests.get(&place.policy)?.get(index)?))
     }
 
+    /// Finds the policy's throttle or approval rule with this digest.
+    pub(crate) fn place_of(&self, policy: PolicyId, digest: &Hash) -> Option<RuleRef> {
+        let index = self.rule_digests.get(&policy)?.iter().position(|other| other == digest)?;
+        Some(RuleRef { policy, rule: u16::try_from(index).ok()? })
+    }
+
     /// Returns the rule at `place`.
     pub fn rule_at(&self, place: RuleRef) -> Option<&Rule> {
         self.get(&place.policy)?.rules.get(usize::from(place.rule))

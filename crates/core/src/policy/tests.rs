@@ -209,7 +209,7 @@ fn an_approval_needs_another_key_and_is_collected_once() {
             "no approval required",
             ALICE,
             Action::IssueToken(not_required),
-            Rejection::ApprovalStale(()),
+            Rejection::ApprovalWrongStatus(ApprovalStatus::Stale),
         ),
     ]);
     let own = Action::IssueToken(collect(&world, 15, id));
@@ -292,7 +292,12 @@ fn an_approval_ends_when_it_expires_is_denied_or_its_rule_changes() {
     let update = UpdatePolicy { rules, ..update_policy(1) };
     changed.events(ALICE, Action::UpdatePolicy(update));
     let collected = Action::IssueToken(collect(&changed, 11, id));
-    changed.rejects("another rule", ALICE, collected, Rejection::ApprovalStale(()));
+    changed.rejects(
+        "another rule",
+        ALICE,
+        collected,
+        Rejection::ApprovalWrongStatus(ApprovalStatus::Stale),
+    );
 }
 
 /// Returns one update for each of agent 1's fields that an approver sees.
@@ -322,7 +327,7 @@ fn signed_with_present_key(world: &World) -> SignedRequest {
 
 #[test]
 fn an_approval_is_valid_only_while_the_agent_stays_as_the_approver_saw_it() {
-    let stale = Rejection::ApprovalStale(());
+    let stale = Rejection::ApprovalWrongStatus(ApprovalStatus::Stale);
     for change in agent_changes() {
         let (mut pending, id) = with_pending_approval();
         pending.events(ALICE, change.clone());

@@ -113,6 +113,7 @@ fn pending(n: u128, of: AgentId) -> Arc<Approval> {
         decided_by: None,
         decided_at: None,
         token: None,
+        rule_digests: RuleDigests::default(),
         ..an_approval()
     })
 }

@@ -169,7 +169,7 @@ impl Granting<'_> {
             target_service: self.request.target_service().to_owned(),
             intent: self.request.intent().map(str::to_owned),
             rule: rules.first(),
-            rules_digest: terms.digest,
+            rule_digests: terms.digests,
             call: self.request.call().cloned(),
             single_use: checked.single_use,
             requirements: terms.requirements,
@@ -278,7 +278,9 @@ impl Granting<'_> {
             )),
             (PolicyDecision::Allow(_), None) => Ok(None),
             // The rule that required the approval no longer applies.
-            (PolicyDecision::Allow(_), Some(_)) => Err(Rejection::ApprovalStale(())),
+            (PolicyDecision::Allow(_), Some(_)) => {
+                Err(Rejection::ApprovalWrongStatus(ApprovalStatus::Stale))
+            }
             (PolicyDecision::RequireApproval(rules), Some(id)) => {
                 let requested = self.approval(state, at, id, rules, checked)?;
                 approval::collect(state, at, id, &requested, token).map(Some)

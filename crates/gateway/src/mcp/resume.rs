@@ -56,7 +56,8 @@ pub fn definition() -> Value {
     })
 }
 
-/// Returns the held call if it was already approved when this request arrived.
+/// Returns the held call if it was already approved when this request arrived. Also returns a
+/// stale one, whose decision then tells the model what has changed.
 ///
 /// # Errors
 /// If the call was not yet approved. For a pending call, this first waits for a reviewer, but fails
@@ -65,7 +66,7 @@ pub fn definition() -> Value {
 pub async fn approved_call(exchange: &Exchange, id: &str) -> Result<HeldCall, Rejection> {
     let deadline = Instant::now() + limits::APPROVAL_WAIT;
     let mut held = look_up(exchange, id).await?;
-    if held.status == ApprovalStatus::Approved {
+    if matches!(held.status, ApprovalStatus::Approved | ApprovalStatus::Stale) {
         return Ok(held);
     }
 
@@ -104,6 +105,7 @@ fn explain_status(held: &HeldCall) -> Rejection {
         }),
         ApprovalStatus::Expired => results::denied("The approval for this call has expired."),
         ApprovalStatus::Canceled => results::denied("The approval for this call was canceled."),
+        ApprovalStatus::Stale => results::denied("The approval for this call is no longer valid."),
         ApprovalStatus::Consumed => {
             let text = "This approval was already used by an earlier request, so nothing was sent \
                         now. Only that request's result says whether the call ran. If you did not \

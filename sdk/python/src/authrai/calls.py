@@ -110,7 +110,7 @@ class HeldCall:
     """A call that was held for approval. To run it, pass it to `Verifier.decide` with its `approval_id`.
 
     Attributes:
-        status: The approval's status: `pending`, `approved`, `denied`, `expired`, `canceled` or `consumed`.
+        status: The approval's status: `pending`, `approved`, `denied`, `expired`, `canceled`, `consumed` or `stale`.
         reason: The reviewer's reason for denying the call.
     """
 

@@ -43,7 +43,7 @@ async fn each_object_has_its_own_history() {
     for (id, expected) in [
         (&dana.id, of_dana),
         (&grant, "grant.created token.issued"),
-        (&service, "resource.created grant.created"),
+        (&service, "resource.created grant.created token.issued"),
         (&policy, "policy.created token.denied policy.deactivated policy.deleted"),
         (&token, "token.issued token.revoked"),
         (&agent, of_agent),

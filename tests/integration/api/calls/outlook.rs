@@ -72,6 +72,71 @@ async fn the_reason_follows_its_rule_and_is_never_taken_from_another() {
     shop.stop().await;
 }
 
+/// Asserts that the API reports this status wherever it shows the only approval.
+async fn assert_status(shop: &Shop, pending: &Value, expected: &str) {
+    let id = text(pending, "approval_id");
+    assert_eq!(read(shop, pending).await["status"], expected);
+    assert_eq!(
+        shop.caller.http.get(&format!("/v1/calls/{id}")).await.expect(200)["status"],
+        expected
+    );
+
+    for status in ["pending", "approved", "stale"] {
+        let list = shop.api.get(&format!("/v1/approvals?status={status}")).await.expect(200);
+        assert_eq!(list["total"], u64::from(status == expected), "{status}");
+    }
+    let reviewer = shop.node.key("live", &["approvals:read", "approvals:write"]).await;
+    let inbox = reviewer.get("/v1/approvals?decidable=true").await.expect(200);
+    assert_eq!(inbox["total"], u64::from(expected == "pending"));
+
+    let activity = shop.api.get("/v1/activity").await.expect(200);
+    let decision = if expected == "stale" { "denied" } else { "pending" };
+    assert_fields(&activity["data"][0], json!({"decision": decision, "approval_status": expected}));
+    assert_eq!(activity["totals"][decision], 1);
+}
+
+#[tokio::test]
+async fn an_approval_is_stale_everywhere_while_other_rules_decide_its_call() {
+    let rule = approval_above(100);
+    let shop = Shop::with(std::slice::from_ref(&rule)).await;
+    let pending = shop.caller.refund(400).await;
+
+    for status in ["pending", "approved"] {
+        for (patch, expected) in [
+            (json!({"rules": [approval_above(200)]}), "stale"),
+            (json!({"rules": [rule, approval_above(200)]}), "stale"),
+            (json!({"rules": [rule, deny_if("call.arguments.cents > 300")]}), "stale"),
+            (json!({"rules": [rule], "is_active": false}), "stale"),
+            (json!({"rules": [approval_above(9_000), rule], "is_active": true}), status),
+        ] {
+            shop.api.patch(&shop.policy, &patch).await.expect(200);
+            assert_status(&shop, &pending, expected).await;
+        }
+        shop.approve(&pending).await;
+    }
+
+    shop.api.delete(&shop.policy).await.expect(200);
+    assert_status(&shop, &pending, "stale").await;
+    approve(&shop.reviewer, &pending).await.expect_problem(409, "approval_stale");
+    shop.stop().await;
+}
+
+#[tokio::test]
+async fn an_added_rule_makes_the_approval_of_a_token_stale() {
+    let shop = Shop::with(&[approval_above(100)]).await;
+    let pending = shop.token_for("refund", &json!({"cents": 400})).await.expect(202);
+
+    shop.set_rules(&[approval_above(100), approval_above(200)]).await;
+
+    assert_eq!(read(&shop, &pending).await["status"], "stale");
+    let named = json!({
+        "authorization_details": [{"type": "refund", "arguments": {"cents": 400}}],
+        "approval_id": pending["approval_id"],
+    });
+    shop.issue(&named).await.expect_problem(409, "approval_stale");
+    shop.stop().await;
+}
+
 #[tokio::test]
 async fn a_list_admits_that_it_did_not_evaluate_an_expensive_call() {
     let mut rule = approval_above(0);

@@ -290,7 +290,7 @@ async fn a_second_providers_groups_approve_only_while_an_administrator_allows_it
     assert_eq!(decide(&database.dana, &pending, "approve").await.expect(200)["status"], "approved");
 
     root.patch(&partner.path(), &json!({"groups_can_approve": false})).await.expect(200);
-    let lost = json!({"stale": true, "waiting_for": "1 reviewer in dba"});
+    let lost = json!({"status": "stale", "waiting_for": "1 reviewer in dba"});
     assert_fields(&database.approval(&pending).await, lost);
     assert_shows(&shown(&database.dana.get(&page_of(&pending)).await), &["no longer valid"]);
     assert_ne!(page_of(&database.execute("DELETE FROM a").await), page_of(&pending));

@@ -276,13 +276,13 @@ async fn approvals_show_the_current_agent_and_go_stale_when_it_changes() {
     let seen = json!({
         "name": "payer", "owner": "sales", "model_provider": "anthropic", "model_name": null,
     });
-    assert_fields(&shown, json!({"agent": seen, "stale": false}));
+    assert_fields(&shown, json!({"agent": seen, "status": "pending"}));
 
     let renamed = json!({"name": "helper"});
     node.api.patch(&format!("/v1/agents/{agent}"), &renamed).await.expect(200);
     let list = approver.get("/v1/approvals").await.expect(200);
     assert_eq!(list["data"][0]["agent"]["name"], "helper");
-    assert_eq!(list["data"][0]["stale"], true);
+    assert_eq!(list["data"][0]["status"], "stale");
     let approve = format!("{path}/approve");
     approver.post(&approve, &json!({})).await.expect_problem(409, "approval_stale");
 

@@ -46,7 +46,7 @@ fn every_rejection_has_a_status() {
         (Rejection::PolicyChanged(PolicyId::from_ulid(1)), 409, "policy_changed"),
         (Rejection::ConfigurationChanged(()), 409, "configuration_changed"),
         (Rejection::NonceUsed(()), 401, "nonce_used"),
-        (Rejection::ApprovalStale(()), 409, "approval_stale"),
+        (Rejection::ApprovalWrongStatus(ApprovalStatus::Stale), 409, "approval_stale"),
         (Rejection::ApprovalWrongStatus(ApprovalStatus::Pending), 409, "approval_pending"),
         (Rejection::ApprovalWrongStatus(ApprovalStatus::Approved), 409, "approval_approved"),
         (Rejection::ApprovalWrongStatus(ApprovalStatus::Denied), 409, "approval_denied"),

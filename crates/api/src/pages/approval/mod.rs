@@ -146,7 +146,7 @@ impl<'a> ApprovalViewer<'a> {
         let has_reviewed =
             progress.iter().any(|requirement| requirement.approved_by.contains(&self.party()));
         let shown = authrai_api_types::approval::Approval::new(&viewer, &approval, &forecast);
-        Viewed { status: approval.status_at(at), approval, shown, has_reviewed }
+        Viewed { status: forecast.status(state, &approval, at), approval, shown, has_reviewed }
     }
 
     /// Finds the other requests that the person can approve. This scans all pending approvals, so
@@ -158,12 +158,13 @@ impl<'a> ApprovalViewer<'a> {
         let permissions = self.permissions;
         let party = self.party();
         let current = Arc::clone(&self.approval);
+        let forecaster = self.app.policies.forecaster(current.tenant, at).await;
 
         self.app
             .pages
             .run(self.approval.tenant.org, move || {
                 let viewer = Viewer::new(&view.state, at, &context, permissions);
-                Queue::after(&viewer, party, &current)
+                Queue::after(&viewer, &forecaster, party, &current)
             })
             .await
     }

@@ -37,7 +37,7 @@ pub fn title(viewed: &Viewed) -> &'static str {
     match viewed.status {
         ApprovalStatus::Pending if viewed.approval.call.is_some() => "Approve this action?",
         ApprovalStatus::Pending => "Approve this access?",
-        ApprovalStatus::Approved if viewed.shown.stale => "This approval is no longer valid",
+        ApprovalStatus::Stale => "This approval is no longer valid",
         ApprovalStatus::Approved if viewed.shown.obstacle.is_some() => "Approved, with a warning",
         ApprovalStatus::Approved | ApprovalStatus::Consumed => "Approved",
         ApprovalStatus::Denied => "Denied",
@@ -64,6 +64,7 @@ pub fn previous(state: &State, viewed: &Viewed, path: &str) -> Markup {
         ApprovalStatus::Denied => "Denied",
         ApprovalStatus::Canceled => "Canceled",
         ApprovalStatus::Expired => "Expired",
+        ApprovalStatus::Stale => "No longer valid",
     };
 
     html! {
@@ -83,7 +84,7 @@ fn describe(state: &State, viewed: &Viewed) -> Option<(Tone, Markup)> {
     let (tone, sentence) = match (viewed.status, &shown.obstacle) {
         (ApprovalStatus::Pending, _) => return pending(viewed),
         (ApprovalStatus::Denied, _) => return Some((Tone::Danger, denial(state, approval))),
-        (ApprovalStatus::Approved, Some(obstacle)) => (Tone::Warn, obstacle.as_str()),
+        (_, Some(obstacle)) => (Tone::Warn, obstacle.as_str()),
         (ApprovalStatus::Approved, None) if is_call => {
             (Tone::Good, "The agent can now do this, once.")
         }
@@ -93,7 +94,7 @@ fn describe(state: &State, viewed: &Viewed) -> Option<(Tone, Markup)> {
         }
         (ApprovalStatus::Consumed, _) => (Tone::Good, "The agent has collected its token."),
         (ApprovalStatus::Canceled, _) => (Tone::Warn, "The access behind the request was revoked."),
-        (ApprovalStatus::Expired, _) => {
+        (ApprovalStatus::Expired | ApprovalStatus::Stale, _) => {
             (Tone::Warn, "Nothing was allowed. The agent must ask again.")
         }
     };

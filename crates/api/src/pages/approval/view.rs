@@ -48,12 +48,11 @@ pub fn request(
     choices: &AvailableActions,
 ) -> Page {
     let Viewed { approval, shown, status, .. } = viewed;
-    let is_pending = *status == ApprovalStatus::Pending;
 
     let body = html! {
         (outcome::notice(state, viewed))
         (facts(state, approval))
-        @if is_pending { (cannot_approve(viewed, choices)) }
+        @if *status == ApprovalStatus::Pending { (cannot_approve(viewed)) }
         (requirements::list(state, shown, &state.approval_progress(approval, at), *status))
         @if let Some(error) = &approval.error {
             p.notice.warn { "A rule applies only because it could not be evaluated: " (line(&error.detail)) "." }
@@ -219,12 +218,9 @@ fn service(state: &State, approval: &Approval) -> Markup {
 }
 
 /// Explains why the person cannot approve a pending request, unless the notice above already does.
-fn cannot_approve(viewed: &Viewed, choices: &AvailableActions) -> Markup {
-    let needs_explanation =
-        choices.approve.is_none() && !viewed.has_reviewed && !viewed.shown.stale;
-
+fn cannot_approve(viewed: &Viewed) -> Markup {
     html! {
-        @if needs_explanation && let Some(reason) = &viewed.shown.cannot_approve {
+        @if !viewed.has_reviewed && let Some(reason) = &viewed.shown.cannot_approve {
             p.notice.warn {
                 strong { "You cannot approve this. " } (line(reason))
                 " Send this page's link to someone who can approve it."
@@ -235,7 +231,7 @@ fn cannot_approve(viewed: &Viewed, choices: &AvailableActions) -> Markup {
 
 fn buttons(viewed: &Viewed, choices: &AvailableActions) -> Markup {
     let path = path_of(viewed.approval.id);
-    let is_pending = viewed.status == ApprovalStatus::Pending;
+    let is_undecided = viewed.approval.decided_at.is_none();
 
     html! {
         @if choices.approve.is_some() {
@@ -255,7 +251,7 @@ fn buttons(viewed: &Viewed, choices: &AvailableActions) -> Markup {
             div.actions {
                 @if choices.can_deny {
                     a.button href={ (path) "/deny" } aria-keyshortcuts="d" {
-                        @if is_pending { "Deny…" } @else { "Withdraw the approval…" }
+                        @if is_undecided { "Deny…" } @else { "Withdraw the approval…" }
                         (key("D"))
                     }
                 }

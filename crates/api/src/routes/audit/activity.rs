@@ -1,7 +1,7 @@
 //! Routes that list tool calls. An auditor can list all calls, and any person can list the calls
 //! made on their behalf.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use authrai_api_base::{
     auth::{Caller, perm},
@@ -22,7 +22,7 @@ use authrai_core::{
     collections::Span,
     id::{EventId, PersonId},
 };
-use authrai_node::audit::activity::{ActivityError, CallFilter};
+use authrai_node::audit::activity::{ActivityError, CallFilter, StatusOf};
 use axum::{
     extract::{Path, rejection::PathRejection},
     response::Response,
@@ -96,8 +96,9 @@ async fn get(
 )]
 async fn list_own(
     caller: Caller<perm::AnyPerson>,
-    Query((span, (filter, resource))): Query<(Span<EventId>, Filters)>,
+    Query((span, filters)): Query<(Span<EventId>, Filters)>,
 ) -> ApiResult<Response> {
+    let (filter, resource) = filters;
     let filter = CallFilter { person: Some(caller.signed_in().person.id), ..filter.into() };
     render_page(&caller, Audience::Caller, filter, &resource, span).await
 }
@@ -129,8 +130,7 @@ async fn render_page<P>(
     catch_up(app, caller.client()).await?;
 
     filter.resource = resource.resolve(&caller.view().state, &caller.reader())?;
-    let now = now_ms(app, &caller.view().state);
-    let listing = app.audit.activity(caller.tenant(), &filter, span, now);
+    let listing = app.audit.activity(caller.tenant(), &filter, span, status_of(caller).await);
     let calls = match timeout(Duration::from_millis(STATS_MAX_MS), listing).await {
         Ok(Ok(calls)) => calls,
         Ok(Err(ActivityError::Query(error))) => return Err(error.into()),
@@ -153,10 +153,9 @@ async fn render_call<P>(
     let app = &caller.app;
     catch_up(app, caller.client()).await?;
 
-    let now = now_ms(app, &caller.view().state);
     let call = app
         .audit
-        .call(caller.tenant(), id, now)
+        .call(caller.tenant(), id, status_of(caller).await)
         .await?
         .filter(|call| person.is_none() || call.event.person == person)
         .ok_or_else(no_such_call)?;
@@ -165,6 +164,12 @@ async fn render_call<P>(
     let view = caller.view();
     let reader = caller.reader();
     app.pages.render(caller.org(), move || Call::named(&view.state, &reader, audience, &call)).await
+}
+
+async fn status_of<P>(caller: &Caller<P>) -> StatusOf {
+    let now = now_ms(&caller.app, &caller.view().state);
+    let forecaster = caller.app.policies.forecaster(caller.tenant(), now).await;
+    Arc::new(move |state, approval| forecaster.status(state, approval, now))
 }
 
 fn event_id(path: Result<Path<String>, PathRejection>) -> ApiResult<EventId> {

@@ -59,8 +59,9 @@ async fn admit<P: Requires>(caller: &Caller<perm::OrNamed<P>>, id: ApprovalId) -
 )]
 async fn list(
     caller: Caller<perm::OrNamed<perm::ApprovalsRead>>,
-    Query(((filter, resource), span)): Query<((ApprovalFilter, ResourceFilter), Span<ApprovalId>)>,
+    Query((filters, span)): Query<((ApprovalFilter, ResourceFilter), Span<ApprovalId>)>,
 ) -> ApiResult<Response> {
+    let (filter, resource) = filters;
     let app = caller.app.clone();
     let tenant = caller.tenant();
     // A person who lacks the permission is limited to the approvals that name them.
@@ -82,19 +83,13 @@ async fn list(
             let lists: Vec<_> =
                 filter.statuses().into_iter().map(|status| (tenant, status)).collect();
 
-            let mut results = match (filter.matcher(&viewer, resource, limited_to), filter.order) {
-                (None, Order::Ascending) => state.approvals.page_from_oldest(&lists, span),
-                (None, Order::Descending) => state.approvals.page(&lists, span),
-                (Some(matcher), Order::Ascending) => {
-                    state.approvals.search_from_oldest(&lists, span, matcher)
-                }
-                (Some(matcher), Order::Descending) => state.approvals.search(&lists, span, matcher),
+            let matcher = filter.matcher(&viewer, &forecaster, resource, limited_to);
+            let is_match = |approval: &_| matcher.as_ref().is_none_or(|matcher| matcher(approval));
+            let results = match filter.order {
+                Order::Descending if matcher.is_none() => state.approvals.page(&lists, span),
+                Order::Descending => state.approvals.search(&lists, span, is_match),
+                Order::Ascending => state.approvals.search_from_oldest(&lists, span, is_match),
             };
-
-            // For up to a second after an approval expires, `total` may still count it as open.
-            if let Some(status) = filter.status {
-                results.page.retain(|(_, approval)| approval.status_at(at) == status);
-            }
 
             let names =
                 results.page.iter().map(|(_, approval)| names_of(state, approval)).collect();
@@ -138,9 +133,9 @@ async fn get(
 /// required group whose identity provider has `groups_can_approve`.
 ///
 /// Fails with 403 `forbidden` if the review would count for no open requirement, for example because
-/// the caller is not independent of the requester or of another
-/// reviewer. Reviewers also cannot collect the token. Fails with 409 `approval_stale` if the agent
-/// has changed since the request, or with another 409 if the approval is no longer pending.
+/// the caller is not independent of the requester or of another reviewer. Reviewers also cannot
+/// collect the token. Fails with 409 `approval_stale` if the request's rules or agent have changed,
+/// or with another 409 if the approval is no longer pending.
 #[utoipa::path(
     post, path = "/v1/approvals/{id}/approve", tag = "Approvals", operation_id = "approveApproval",
     request_body = Option<ApproveApproval>,

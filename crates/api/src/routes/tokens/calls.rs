@@ -11,7 +11,7 @@ use authrai_api_base::{
     problem::{
         ApiResult, Code, Problem,
         denial::{call_message, hidden_tool, not_allowed},
-        error::reviewer_message,
+        error::{STALE_APPROVAL, reviewer_message},
         unknown_resource,
     },
     request::client::Client,
@@ -23,7 +23,7 @@ use authrai_api_types::{
 };
 use authrai_core::{
     Rejection, State,
-    approval::ApprovalStatus,
+    approval::{Approval, ApprovalStatus},
     call::{Call, CallRequest},
     id::ApprovalId,
     token::{ANY_TARGET, DenialReason, Rejected, RequestRef},
@@ -222,7 +222,7 @@ async fn handle_rejection<'a>(
         Rejection::ApprovalWrongStatus(ApprovalStatus::Pending)
             if let Some(id) = request.approval =>
         {
-            return find(app, token, id, |approval, _| Some(CallDecision::pending(approval))).await;
+            return Ok(CallDecision::pending(&*find(app, token, id).await?));
         }
         Rejection::CallerUnknown(())
         | Rejection::OrganizationSuspended(())
@@ -256,11 +256,7 @@ pub(super) fn approval_denial(why: &Rejection) -> Option<String> {
         Rejection::ApprovalWrongStatus(ApprovalStatus::Expired) => {
             "The approval for this call has expired.".to_owned()
         }
-        Rejection::ApprovalWrongStatus(_) | Rejection::ApprovalStale(()) => {
-            "The approval for this call is void, because the rules, the agent, the tool or \
-             someone's access has changed."
-                .to_owned()
-        }
+        Rejection::ApprovalWrongStatus(_) => STALE_APPROVAL.to_owned(),
         Rejection::ApprovalMismatch(()) | Rejection::NotFound(ApprovalId::KIND) => {
             "There is no approval with this ID for this call and caller.".to_owned()
         }
@@ -287,34 +283,33 @@ async fn get(
     token: AccessToken,
     Id(id): Id<ApprovalId>,
 ) -> ApiResult<Json<HeldCall>> {
-    find(&app, &token, id, |approval, state| HeldCall::new(approval, now_ms(&app, state)))
-        .await
-        .map(Json)
+    let approval = find(&app, &token, id).await?;
+    let at = now_ms(&app, &token.view(&app).state);
+    let forecast = app.policies.forecast(&approval, at).await;
+
+    let status = forecast.status(&token.view(&app).state, &approval, at);
+    HeldCall::new(&approval, status).map(Json).ok_or_else(no_held_call)
 }
 
-/// Renders an approval that `token` could use. If the approval is not found, catches up and looks
+/// Returns an approval that `token` could use. If the approval is not found, catches up and looks
 /// again, because it may be newer than this node's view.
-async fn find<T>(
-    app: &App,
-    token: &AccessToken,
-    id: ApprovalId,
-    render: impl Fn(&Arc<authrai_core::approval::Approval>, &State) -> Option<T>,
-) -> ApiResult<T> {
+async fn find(app: &App, token: &AccessToken, id: ApprovalId) -> ApiResult<Arc<Approval>> {
     let look_up = || {
         let view = token.view(app);
         let conditions =
             VerifyRequest { is_for_any_target: true, ..VerifyRequest::of(&token.text) };
         let valid = AccessToken::check(&view, &conditions)?;
-        let approval = view.state.approval_for(valid.token_id, id);
-        ApiResult::Ok(approval.and_then(|approval| render(approval, &view.state)))
+        ApiResult::Ok(view.state.approval_for(valid.token_id, id).cloned())
     };
 
-    if let Some(rendered) = look_up()? {
-        return Ok(rendered);
+    if let Some(approval) = look_up()? {
+        return Ok(approval);
     }
 
     catch_up(app, Client::Calls(token.tenant.org)).await?;
-    look_up()?.ok_or_else(|| {
-        Code::NOT_FOUND.problem("This token's caller has no held call with this ID.")
-    })
+    look_up()?.ok_or_else(no_held_call)
+}
+
+fn no_held_call() -> Problem {
+    Code::NOT_FOUND.problem("This token's caller has no held call with this ID.")
 }

@@ -216,6 +216,9 @@ fn approved(approval: &Approval, reader: &Reader<'_>) -> String {
     }
 
     match &approval.obstacle {
+        Some(obstacle) if approval.status != ApprovalStatus::Approved => {
+            format!("Added your review of {{}}, but it has no effect. {}", word(obstacle))
+        }
         Some(obstacle) => format!("Approved {{}}. {}", word(obstacle)),
         None if approval.tool.is_some() => {
             "Approved {}. The agent can now make this call once.".into()

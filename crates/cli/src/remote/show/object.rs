@@ -52,8 +52,8 @@ const FIRST: [&str; 34] = [
 ];
 
 /// Rarely set fields that are hidden when unset.
-const RARE: [&str; 7] =
-    ["adopted", "depth", "has_more", "is_host", "public_client", "stale", "suspended_by_scim"];
+const RARE: [&str; 6] =
+    ["adopted", "depth", "has_more", "is_host", "public_client", "suspended_by_scim"];
 
 /// Pairs of fields in which the first usually duplicates the second.
 const REPEATING: [[&str; 2]; 4] = [

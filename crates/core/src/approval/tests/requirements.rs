@@ -177,8 +177,14 @@ fn a_review_stops_counting_when_its_author_stops_qualifying() {
 
         approved.accepts(&approve(1));
         approved.accepts(&loss);
-        assert_eq!(use_approval(&approved), Some(Rejection::ApprovalStale(())));
-        assert_eq!(approved.rejection(&approve(5)), Some(Rejection::ApprovalStale(())));
+        assert_eq!(
+            use_approval(&approved),
+            Some(Rejection::ApprovalWrongStatus(ApprovalStatus::Stale))
+        );
+        assert_eq!(
+            approved.rejection(&approve(5)),
+            Some(Rejection::ApprovalWrongStatus(ApprovalStatus::Stale))
+        );
     }
 }
 
@@ -232,7 +238,7 @@ fn groups_replace_the_role_only_at_the_first_provider_by_default() {
 fn an_approval_is_stale_unless_its_set_of_rules_is_unchanged() {
     let confirms = requiring(SUBJECT);
     let reviews = requiring(group("dba", 1));
-    let stale = Some(Rejection::ApprovalStale(()));
+    let stale = Some(Rejection::ApprovalWrongStatus(ApprovalStatus::Stale));
     for (rules, expected) in [
         (vec![reviews.clone(), confirms.clone()], None),
         (vec![confirms.clone()], stale.clone()),

@@ -174,7 +174,7 @@ fn a_call_that_names_an_approval_is_admitted_only_by_consuming_it() {
     assert_eq!(late.redeem(OWN, id), wrong_status(ApprovalStatus::Expired));
     let mut relaxed = node.clone();
     relaxed.set_rules(vec![budget("b", 100, Per::Agent)]);
-    assert_eq!(relaxed.redeem(OWN, id), Err(Rejection::ApprovalStale(())));
+    assert_eq!(relaxed.redeem(OWN, id), Err(Rejection::ApprovalWrongStatus(ApprovalStatus::Stale)));
     let mut tightened = node.clone();
     tightened.set_rules(vec![review_rule(), call_rule(Effect::Deny(()))]);
     assert_eq!(tightened.redeem(OWN, id), Ok(Outcome::TokenDenied(Some(nth_rule(1)))));
@@ -182,6 +182,24 @@ fn a_call_that_names_an_approval_is_admitted_only_by_consuming_it() {
     assert_eq!(kind(node.redeem(OWN, id)), ALLOWED);
     node.approved(OWN, 5);
     assert_eq!(node.redeem(OWN, id), wrong_status(ApprovalStatus::Consumed));
+}
+
+#[test]
+fn a_pending_approval_is_stale_while_its_rule_is_not_in_force() {
+    let stricter = call_rule(Effect::RequireApproval(require_approval(30)));
+    let mut node = reviewed();
+    let id = held(node.call_with(OWN, 5, |_| {}));
+    let rules = node.world.state.policies[&pol(1)].rules.to_vec();
+
+    for (rules, expected) in
+        [(vec![stricter], ApprovalStatus::Stale), (rules, ApprovalStatus::Pending)]
+    {
+        node.set_rules(rules);
+
+        let state = &node.world.state;
+        assert_eq!(state.approval_status(&state.approvals[&id], state.clock), expected);
+        assert_eq!(node.redeem(OWN, id), wrong_status(expected));
+    }
 }
 
 #[test]
@@ -202,7 +220,11 @@ fn an_approval_is_void_once_its_rule_agent_or_reviewer_has_changed() {
         let id = node.approved(OWN, 5);
         node.world.events(ALICE, change.clone());
         node.issue(30, 1, |_| {});
-        assert_eq!(node.redeem(30, id), Err(Rejection::ApprovalStale(())), "{change:?}");
+        assert_eq!(
+            node.redeem(30, id),
+            Err(Rejection::ApprovalWrongStatus(ApprovalStatus::Stale)),
+            "{change:?}"
+        );
         assert_ne!(held(node.call_with(30, 5, |_| {})), id, "{change:?}");
     }
 }
@@ -301,7 +323,7 @@ fn an_approval_does_not_survive_a_change_to_the_defaults_that_its_reviewer_saw()
 
     node.set_tools(vec![refund_in(&node, "EUR")]);
 
-    let stale = Rejection::ApprovalStale(());
+    let stale = Rejection::ApprovalWrongStatus(ApprovalStatus::Stale);
     assert_eq!(node.redeem(OWN, approved), Err(stale.clone()));
     assert_ne!(held(node.call_with(OWN, 5, |_| {})), approved);
     assert_eq!(node.world.rejection(&by_person(2, Approve::new(pending))), Some(stale));

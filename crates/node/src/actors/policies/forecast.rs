@@ -9,7 +9,7 @@ use std::sync::{Arc, PoisonError};
 use authrai_call::visible::Visible;
 use authrai_core::{
     Millis, State,
-    approval::{Approval, ApprovalStatus, Requirement},
+    approval::{Approval, ApprovalStatus},
     call::{Call, CallRequest},
     id::Tenant,
     policy::{BudgetCharge, PolicyDecision, PolicyResult},
@@ -21,22 +21,33 @@ use authrai_core::{
 use authrai_policy::calendar;
 
 use super::{LatestPolicies, Policies, ResolvedRequest, scheduling::attempt};
-use crate::limits::LISTED_FORECAST_STEPS_MAX;
+use crate::limits::{INLINE_CALL_STEPS_MAX, LISTED_FORECAST_STEPS_MAX};
 
 /// The result of evaluating an open approval's request under the current policies.
 #[derive(Debug, Clone)]
 pub enum Forecast {
-    /// The same rules still require the approval.
-    Unchanged {
-        /// The requirements, with the rules at their current positions.
-        requirements: Vec<Requirement>,
-        charges: Vec<BudgetCharge>,
-    },
+    /// The same rules still require the approval, and the request would cause these charges.
+    Unchanged(Vec<BudgetCharge>),
     /// The request now needs approval under different rules, or no longer needs approval.
     RulesChanged,
     Denied,
     /// The request was not evaluated, or could not be rebuilt exactly.
     Unknown,
+}
+
+impl Forecast {
+    /// Returns the status to show for the approval: the core's, or stale if the policies have
+    /// changed so that other rules now decide the request.
+    pub fn status(&self, state: &State, approval: &Approval, at: Millis) -> ApprovalStatus {
+        let status = state.approval_status(approval, at);
+        let is_overruled =
+            matches!(self, Self::RulesChanged | Self::Denied) && predates_policies(state, approval);
+        if status.is_open() && is_overruled { ApprovalStatus::Stale } else { status }
+    }
+}
+
+fn predates_policies(state: &State, approval: &Approval) -> bool {
+    approval.policy_epoch < state.policies.epoch(approval.tenant)
 }
 
 /// Forecasts a page of approvals, with a small step budget for each.
@@ -75,7 +86,7 @@ impl Policies {
             let open_approval = lists
                 .iter()
                 .flat_map(|list| view.state.approvals.list(list).rev())
-                .find(|approval| approval.status_at(at).is_open())
+                .find(|approval| resolve(Arc::clone(&view), approval, at).is_some())
                 .cloned();
             if let Some(approval) = open_approval {
                 self.forecast(&approval, at).await;
@@ -90,30 +101,28 @@ impl Policies {
 impl Forecaster {
     /// Forecasts an approval, unless that takes too many steps. Blocks while policies are compiled.
     pub fn forecast(&self, approval: &Approval, at: Millis) -> Forecast {
-        let Some(resolved) = resolve(Arc::clone(&self.view), approval, at) else {
-            return Forecast::Unknown;
-        };
-        if !self.view.state.policies.list(&approval.tenant).any(|policy| policy.is_active) {
-            return Forecast::RulesChanged;
-        }
-
-        match self.evaluate(&resolved) {
-            Some(result) => to_forecast(&resolved, approval, &result, at),
-            None => Forecast::Unknown,
-        }
+        self.evaluate(approval, at, LISTED_FORECAST_STEPS_MAX).unwrap_or(Forecast::Unknown)
     }
 
-    fn evaluate(&self, resolved: &ResolvedRequest) -> Option<PolicyResult> {
+    /// Returns [`Forecast::status`], within a budget that suits a scan of all open approvals.
+    pub fn status(&self, state: &State, approval: &Approval, at: Millis) -> ApprovalStatus {
+        let is_older = predates_policies(&self.view.state, approval);
+        let forecast = is_older.then(|| self.evaluate(approval, at, INLINE_CALL_STEPS_MAX));
+        forecast.flatten().unwrap_or(Forecast::Unknown).status(state, approval, at)
+    }
+
+    fn evaluate(&self, approval: &Approval, at: Millis, steps: u64) -> Option<Forecast> {
+        let resolved = resolve(Arc::clone(&self.view), approval, at)?;
         let policies =
             self.latest.as_ref()?.lock().unwrap_or_else(PoisonError::into_inner).clone()?;
         let is_current = policies.epoch == self.view.state.policies.epoch(resolved.tenant);
-        if !is_current || policies.set.token_steps(&resolved.input()) > LISTED_FORECAST_STEPS_MAX {
+        if !is_current || policies.set.token_steps(&resolved.input()) > steps {
             return None;
         }
 
         let lists_rules = false;
-        let explanation = attempt(&policies.set, resolved, lists_rules, LISTED_FORECAST_STEPS_MAX)?;
-        Some(explanation.result)
+        let explanation = attempt(&policies.set, &resolved, lists_rules, steps)?;
+        Some(to_forecast(&resolved, approval, &explanation.result, at))
     }
 }
 
@@ -125,26 +134,37 @@ fn to_forecast(
 ) -> Forecast {
     let state = &resolved.view.state;
     if let PolicyDecision::RequireApproval(rules) = &result.decision
-        && let Some(requirements) = state.requirements_under(approval, rules)
+        && state.are_rules_of(approval, rules)
     {
         let mut result = result.clone();
         calendar::add_periods(state, &mut result, at);
 
         let person = resolved.parties.person.as_ref().map(|person| person.id);
         let charges = state.budget_charges(at, approval.tenant, person, &result.throttles);
-        return Forecast::Unchanged { requirements, charges };
+        return Forecast::Unchanged(charges);
     }
 
-    // Token rules can depend on how the client authenticated, which the rebuilt request only
-    // guesses. If the approval's rules are still in place, a wrong guess may explain the different
-    // result.
-    if approval.is_for_token() && state.unmoved_requirements(approval).is_some() {
-        return Forecast::Unknown;
-    }
     match result.decision {
+        // A wrong guess about a token request could also have selected another default.
+        PolicyDecision::Allow(_) | PolicyDecision::Deny(None) if approval.is_for_token() => {
+            Forecast::Unknown
+        }
+        _ if approval.is_for_token() && reads_guesses(state, approval.tenant) => Forecast::Unknown,
         PolicyDecision::Deny(_) => Forecast::Denied,
         PolicyDecision::Allow(_) | PolicyDecision::RequireApproval(_) => Forecast::RulesChanged,
     }
+}
+
+/// Whether a token rule depends on a part of the request that [`rebuild_request`] only guesses.
+fn reads_guesses(state: &State, tenant: Tenant) -> bool {
+    const GUESSED: [&str; 6] =
+        ["client_auth", "delegation", "grant_type", "signed", "single_use", "trusted_issuer"];
+
+    let active = state.policies.list(&tenant).filter(|policy| policy.is_active);
+    active.flat_map(|policy| policy.rules.iter()).filter(|rule| rule.tools.is_none()).any(|rule| {
+        let condition = rule.condition.as_deref().unwrap_or_default();
+        rule.signed.is_some() || GUESSED.iter().any(|name| condition.contains(name))
+    })
 }
 
 /// Rebuilds the request of an open approval.

@@ -29,6 +29,8 @@ pub enum ApprovalEnd {
         reason: Option<String>,
     },
     Canceled,
+    /// It is still open, but a retry would not use it.
+    Stale,
     /// No event is written when an approval expires. A closed approval is therefore assumed to have
     /// expired if no event says otherwise.
     Expired {
@@ -44,6 +46,7 @@ impl ApprovalOutcome {
             Self::Ended(ApprovalEnd::Consumed(_)) => ApprovalStatus::Consumed,
             Self::Ended(ApprovalEnd::Denied { .. }) => ApprovalStatus::Denied,
             Self::Ended(ApprovalEnd::Canceled) => ApprovalStatus::Canceled,
+            Self::Ended(ApprovalEnd::Stale) => ApprovalStatus::Stale,
             Self::Ended(ApprovalEnd::Expired { .. }) => ApprovalStatus::Expired,
         }
     }

@@ -12,7 +12,6 @@ mod rules;
 mod scan;
 
 use authrai_core::{
-    Millis,
     collections::Span,
     id::{EventId, Tenant},
 };
@@ -24,7 +23,7 @@ use scan::{Progress, Scan};
 
 pub use approval::{ApprovalEnd, ApprovalOutcome};
 pub use event::{CallData, CallEvent, Decision};
-pub use reader::RecordedCall;
+pub use reader::{RecordedCall, StatusOf};
 pub use rules::{DecidingRule, RuleText};
 pub use scan::{Activity, ActivityError, CallFilter, Totals};
 
@@ -33,13 +32,13 @@ pub use scan::{Activity, ActivityError, CallFilter, Totals};
 const READ_COST: u64 = 1 + AUDIT_SCAN_MAX_RECORDS / AUDIT_CHUNK_MAX_RECORDS as u64;
 
 impl AuditLog {
-    /// Lists `tenant`'s calls as of `now`. Dropping the future cancels the work.
+    /// Lists `tenant`'s calls. Dropping the future cancels the work.
     pub async fn activity(
         &self,
         tenant: Tenant,
         filter: &CallFilter,
         span: Span<EventId>,
-        now: Millis,
+        status_of: StatusOf,
     ) -> Result<Activity, ActivityError> {
         if span.offset > ACTIVITY_OFFSET_MAX {
             return Err(QueryError::OffsetTooDeep.into());
@@ -49,7 +48,7 @@ impl AuditLog {
         let _memory = self.counting.take(tenant.org, 1).await;
 
         loop {
-            let reader = CallReader::new(self, tenant, now);
+            let reader = CallReader::new(self, tenant, status_of.clone());
             let chain = reader.chain().clone();
             match self.scan(reader, filter.clone(), span).await {
                 // Restart if the events were pruned during the scan.
@@ -85,16 +84,19 @@ impl AuditLog {
         }
     }
 
-    /// Returns the call with this ID as of `now`. A held call that has since been allowed has a new
-    /// ID, but is still found by its old one.
+    /// Returns the call with this ID. A held call that has since been allowed has a new ID, but
+    /// is still found by its old one.
     pub async fn call(
         &self,
         tenant: Tenant,
         id: EventId,
-        now: Millis,
+        status_of: StatusOf,
     ) -> Result<Option<RecordedCall>, AuditError> {
         let _permit = self.waiting_permit(tenant)?;
         let log = self.clone();
-        self.read(tenant, READ_COST, move |_| CallReader::new(&log, tenant, now).find(id)).await
+        self.read(tenant, READ_COST, move |_| {
+            CallReader::new(&log, tenant, status_of.clone()).find(id)
+        })
+        .await
     }
 }

@@ -1,12 +1,15 @@
 //! Reads calls from the journal, along with their approvals and deciding rules.
 
+use std::sync::Arc;
+
 use authrai_audit::record::Entry;
 use authrai_core::{
-    Millis,
-    approval::{ApprovalStatus, Approvals},
+    Millis, State,
+    approval::{Approval, ApprovalStatus},
     audit::tags::name_tag,
     id::{ApprovalId, EventId, Tenant},
     limits::DENIAL_DELAY_S,
+    verify::View,
 };
 
 use super::{
@@ -27,6 +30,9 @@ use crate::{
 /// The maximum delay before coalesced denials are written, plus a one-minute margin.
 const REPEATS_WRITTEN_WITHIN_MS: u64 = (*DENIAL_DELAY_S.end() + 60) * 1000;
 
+/// Returns the status to show for an approval in a state.
+pub type StatusOf = Arc<dyn Fn(&State, &Approval) -> ApprovalStatus + Send + Sync>;
+
 /// A call, with its outcome, approval and deciding rule.
 #[derive(Debug)]
 pub struct RecordedCall {
@@ -42,20 +48,20 @@ pub struct RecordedCall {
 /// Reads one tenant's calls as of one view. All methods block.
 pub(super) struct CallReader {
     events: EventReader,
-    approvals: Approvals,
+    view: Arc<View>,
     rules: RuleHistory,
-    now: Millis,
+    status_of: StatusOf,
 }
 
 impl CallReader {
-    pub fn new(log: &AuditLog, tenant: Tenant, now: Millis) -> Self {
+    pub fn new(log: &AuditLog, tenant: Tenant, status_of: StatusOf) -> Self {
         let view = log.view();
         let chain = log.chain_in(&view.state, tenant);
         Self {
             events: EventReader::new(chain.clone()),
-            approvals: view.state.approvals.clone(),
             rules: RuleHistory::new(chain, view.state.policies.clone()),
-            now,
+            view,
+            status_of,
         }
     }
 
@@ -65,7 +71,8 @@ impl CallReader {
 
     /// Returns an approval's status, or `None` if it is no longer in the state.
     pub fn status_of(&self, id: ApprovalId) -> Option<ApprovalStatus> {
-        self.approvals.get(&id).map(|approval| approval.status_at(self.now))
+        let state = &self.view.state;
+        state.approvals.get(&id).map(|approval| (self.status_of)(state, approval))
     }
 
     /// Returns the call that event `seq` records.
@@ -179,6 +186,7 @@ impl CallReader {
                 Decision::Pending,
                 Some(status @ (ApprovalStatus::Pending | ApprovalStatus::Approved)),
             ) => return Ok(Some(ApprovalOutcome::Open(status))),
+            (Decision::Pending, Some(ApprovalStatus::Stale)) => Some(ApprovalEnd::Stale),
             (Decision::Pending | Decision::Allowed, _) => {
                 end_of(&mut self.events, id, event.seq..end)?
             }

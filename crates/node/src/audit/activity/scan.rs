@@ -296,7 +296,7 @@ impl Scan {
             Some(ApprovalStatus::Pending | ApprovalStatus::Approved) => {
                 self.listing.add(place, Decision::Pending, 1);
             }
-            Some(ApprovalStatus::Expired | ApprovalStatus::Canceled) => {
+            Some(ApprovalStatus::Expired | ApprovalStatus::Canceled | ApprovalStatus::Stale) => {
                 self.listing.add(place, Decision::Denied, 1);
             }
             // The call is listed under the later event that consumed the approval.

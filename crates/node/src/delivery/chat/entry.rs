@@ -3,7 +3,7 @@
 use authrai_audit::sentence;
 use authrai_core::{
     State,
-    approval::Approval,
+    approval::{Approval, ApprovalStatus},
     catalog::event_type,
     limits::DESCRIPTION_MAX_CHARS,
     rfc3339,
@@ -116,6 +116,9 @@ fn describe_approval(
 ) -> Vec<String> {
     let mut facts =
         vec![format!("Expires {}", minute(&rfc3339::seconds(approval.expires_at / 1000)))];
+    if state.approval_status(approval, state.clock) == ApprovalStatus::Stale {
+        facts.push("No longer valid".to_owned());
+    }
     // Flag an unregistered target, because the agent could make it look like a registered
     // resource's name.
     if approval.target_service != ANY_TARGET && approval.resource.is_none() {
