@@ -11,7 +11,7 @@ test("three clicks at most show who changed a policy and what it was before", as
   const change = page.getByRole("region", { name: "History" }).getByRole("listitem").first();
   await expect(change).toContainText("Dana Example changed rules");
   await expect(change.getByRole("definition")).toHaveText([
-    /db\.write is denied/,
+    /db\.write are denied/,
     /db\.write, db\.delete or wiki\.write/,
   ]);
   expect(clicks()).toBeLessThanOrEqual(3);
@@ -58,8 +58,30 @@ test("What would this new rule have changed? The editor replays both form and YA
   await expect(replay).toContainText(/1 of [\d,]+ requests would have been denied/);
   await page.getByRole("button", { name: "Create policy" }).click();
   await expect(page.getByRole("region", { name: "Rules" })).toContainText(
-    "shelf.sort is denied if the token's lifetime is below 10 minutes",
+    "New tokens with shelf.sort are denied if the token's lifetime is below 10 minutes",
   );
+});
+
+test("the editor offers the call rule that stops existing tokens", async ({ page, api, visit }) => {
+  const key = await api.newOrganization("Committers");
+  await api.as(key).post("/resources", {
+    name: "Git",
+    identifier: "https://git.example",
+    scopes: [{ name: "git.read" }, { name: "git.write" }],
+    tools: [
+      { name: "log", scope: "git.read" },
+      { name: "commit", scope: "git.write" },
+    ],
+  });
+  await visit("/policies/new?template=deny-scope", { key });
+  await page.getByLabel("Scopes", { exact: true }).first().fill("git.write");
+  await page.keyboard.press("Enter");
+  await expect(region(page, "Rule 1")).toContainText("New tokens with git.write are denied");
+
+  const offer = page.getByRole("button", { name: "Add the call rule" });
+  await offer.click();
+  await expect(region(page, "Rule 2")).toContainText("Calls to any tool outside git.read at Git are denied");
+  await expect(offer).toBeHidden();
 });
 
 test("the editor overwrites someone else's change only after showing it", async ({ page, api, visit }) => {
@@ -86,7 +108,7 @@ test("a new policy can share its name with saved ones, and replaces none of them
   await page.getByRole("textbox", { name: "Name", exact: true }).fill(saved.name);
   await expect(region(page, "What this would have changed")).toContainText("No requests could be replayed.");
   await page.getByRole("button", { name: "Create policy" }).click();
-  await expect(region(page, "Rules")).toContainText("new is denied");
+  await expect(region(page, "Rules")).toContainText("with new are denied");
   expect((await api.as(key).get("/policies")).data).toMatchObject([{ name: saved.name }, saved, saved]);
 });
 
@@ -125,13 +147,13 @@ test("the editor saves an emergency denial at the event quota", async ({ page, a
 
   await priority.fill("100");
   await page.getByRole("button", { name: "Save changes" }).click();
-  await expect(region(page, "Rules")).toContainText("db.write is denied");
+  await expect(region(page, "Rules")).toContainText("db.write are denied");
 
   await visit("/policies/new?template=stop", { key });
   await page.getByRole("button", { name: "Create policy" }).click();
   await expect(page.getByRole("dialog")).toContainText(/denies every token request.*denies every tool call/);
   await page.getByRole("button", { name: "Save anyway" }).click();
-  await expect(region(page, "Rules")).toContainText("Every request is denied");
+  await expect(region(page, "Rules")).toContainText("All new tokens are denied");
 });
 
 test("condition completions match the documented variables", () => {

@@ -26,7 +26,8 @@ pub use agents::rules_for;
 pub use budgets::{BudgetMatcher, Calls};
 pub use check::{RuleDraft, RuleError, ValidationCost, check};
 pub use checker::{
-    Checker, Finding, Known, Level, Subject, check_all, check_change, check_known, check_policies,
+    Checker, Duty, Finding, Known, Level, Subject, check_all, check_change, check_known,
+    check_policies,
 };
 pub use condition::{Condition, ConditionError, Failure, Session, Stage, on_parser_stack};
 pub use defaults::{Baseline, RequestSource};

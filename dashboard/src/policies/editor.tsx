@@ -137,7 +137,7 @@ export function Editor({ policy, initial }: { policy?: Policy; initial: Draft })
     setSent(snapshot);
     save.mutate(action, {
       onSuccess({ id, is_active }) {
-        notify(is_active ? "Policy saved. It now applies on every node." : "Policy saved as inactive.");
+        notify(is_active ? "Policy saved. It applies to new tokens and calls." : "Policy saved as inactive.");
         void navigate({ to: "/policies/$id", params: { id }, ignoreBlocker: true });
       },
     });

@@ -4,10 +4,12 @@ import type { Schema } from "../api/client";
 import { Message } from "../ui/untrusted";
 import type { FieldError } from "./draft";
 import { DRAFT_PATH } from "./queries";
+import type { Rule } from "./rules";
 
 export type Finding = FieldError & { level: "error" | "warning" | "note" };
 
 const POSITION = /^(?:At )?line (\d+), column (\d+): /;
+const OFFER = /^This rule applies only to new tokens[^{]* add: (\{.*\})$/;
 
 /** Combines errors, whose fields are relative to the draft, with its plan's warnings about rules. */
 export function findingsOf(errors: FieldError[], warnings: Schema<"PlanWarning">[] = []): Finding[] {
@@ -25,6 +27,12 @@ export function findingsOf(errors: FieldError[], warnings: Schema<"PlanWarning">
 
 /** Returns whether a finding is about the field `name`, or a part of it. */
 export const isAbout = ({ field }: Finding, name: string) => field.split(/[.[]/)[0] === name;
+
+/** Returns the call rule that a note about a token rule offers, if it is such a note. */
+export function offerOf({ level, message }: Finding): Rule | undefined {
+  const json = level === "note" && message.match(OFFER)?.[1];
+  return json ? JSON.parse(json) : undefined;
+}
 
 /** Returns a finding's message without its position. */
 export const textOf = ({ message }: Finding) => message.replace(POSITION, "");

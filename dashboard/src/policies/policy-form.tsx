@@ -51,6 +51,7 @@ export function PolicyForm({ draft, onChange, findings, marksGaps }: Props) {
           index={index}
           rule={rule}
           onChange={(changed) => splice(index, 1, changed)}
+          onAdd={(added) => splice(index + 1, 0, added)}
           findings={findingsAbout(index, findings)}
           marksGaps={marksGaps}
           fold={

@@ -8,7 +8,7 @@ import { ConditionField } from "./conditions/field";
 import { coverageOf } from "./conditions/subjects";
 import { OWN_FIELDS } from "./effects";
 import { type Fields, StageField } from "./fields";
-import { type Finding, FindingList, isAbout, textOf } from "./findings";
+import { type Finding, FindingList, isAbout, offerOf, textOf } from "./findings";
 import { gapsOf } from "./gaps";
 import { useResources } from "./resources";
 import { EFFECT_OF, type Effect, type Rule, ruleName, STAGE_OF, type Stage, stageOf } from "./rules";
@@ -66,6 +66,8 @@ type Props = {
   index: number;
   rule: Rule;
   onChange: (rule: Rule) => void;
+  /** Adds a rule after this one. */
+  onAdd: (rule: Rule) => void;
   /** Their fields are relative to the rule. */
   findings: Finding[];
   /** Set once the user has tried to save. */
@@ -75,7 +77,7 @@ type Props = {
   fold?: { isOpen: boolean; toggle: () => void };
 };
 
-export function RuleForm({ index, rule, onChange, findings: checked, marksGaps, menu, fold }: Props) {
+export function RuleForm({ index, rule, onChange, onAdd, findings: checked, marksGaps, menu, fold }: Props) {
   const resources = useResources();
   const gaps = marksGaps ? gapsOf(rule).map((gap) => ({ ...gap, level: "error" as const })) : [];
   const findings = [...gaps, ...checked];
@@ -91,6 +93,7 @@ export function RuleForm({ index, rule, onChange, findings: checked, marksGaps, 
   const Own = OWN_FIELDS[rule.effect];
   const isOpen = !fold || fold.isOpen || findings.some(({ level }) => level === "error");
   const unplaced = findings.filter((finding) => !isOpen || !hasField(rule, fieldOf(finding)));
+  const offered = findings.map(offerOf).find(Boolean);
 
   const toggle = fold && (
     <Button variant="subtle" size="compact-sm" aria-expanded={isOpen} onClick={fold.toggle}>
@@ -112,6 +115,11 @@ export function RuleForm({ index, rule, onChange, findings: checked, marksGaps, 
     >
       <Stack gap="sm">
         <FindingList findings={unplaced.map(withFieldName)} />
+        {offered && (
+          <Button variant="default" size="xs" mr="auto" onClick={() => onAdd(offered)}>
+            Add the call rule
+          </Button>
+        )}
         {isOpen && (
           <>
             <StageField label="Applies to" value={stage} onChange={(chosen) => onChange(withStage(rule, chosen))} />

@@ -148,7 +148,7 @@ function Confirmation({ doubt, broad, change, save }: ConfirmationProps) {
 
   return (
     <Stack gap="md">
-      <Text>{doubt} It takes effect on every node as soon as you save it.</Text>
+      <Text>{doubt} Once saved, token rules apply to new tokens, and call rules to every call.</Text>
       <Impact broad={broad} change={change} />
       <Group justify="end" gap="xs">
         <Button variant="default" onClick={dismissDialog} data-autofocus>

@@ -21,29 +21,29 @@ const forTokens = (title: string, example: string, rule: Rule): Template => ({
 });
 
 const TOKEN_TEMPLATES: Record<string, Template> = {
-  approval: forTokens("Approve a scope", "Every token for payments waits for a reviewer, and works once.", {
+  approval: forTokens("Approve a scope", "Every new token for payments waits for a reviewer, and works once.", {
     effect: "require_approval",
     scopes: [],
     single_use: true,
   }),
-  "deny-scope": forTokens("Deny a scope", "No agent gets a token that can write to the database.", {
+  "deny-scope": forTokens("Deny a scope", "No agent gets a new token that can write to the database.", {
     effect: "deny",
     scopes: [],
   }),
-  throttle: forTokens("Fair use", "Each agent gets at most 600 tokens an hour.", {
+  throttle: forTokens("Fair use", "Each agent gets at most 600 new tokens an hour.", {
     effect: "throttle",
     limit: 600,
     window_seconds: 3_600,
   }),
-  lifetime: forTokens("Short-lived tokens", "No token lasts more than an hour.", {
+  lifetime: forTokens("Short-lived tokens", "No new token lasts more than an hour.", {
     effect: "deny",
     condition: "request.ttl > 3600",
   }),
-  chains: forTokens("Short delegation chains", "A token is delegated at most twice.", {
+  chains: forTokens("Short delegation chains", "A new token is delegated at most twice.", {
     effect: "deny",
     condition: "request.delegation.depth > 2",
   }),
-  resource: forTokens("Require a resource", "No token works at every resource.", {
+  resource: forTokens("Require a resource", "No new token works at every resource.", {
     effect: "deny",
     condition: "request.target_service == 'any'",
   }),

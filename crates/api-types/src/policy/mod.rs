@@ -17,7 +17,7 @@ use authrai_core::{
     limits,
     policy::{self, Effect, Period},
 };
-use authrai_policy::{Checker, RuleDraft, RuleError, ValidationCost};
+use authrai_policy::{Finding, RuleDraft, RuleError, ValidationCost};
 use serde::{Serialize, Serializer};
 use serde_json::Value;
 use utoipa::{IntoParams, ToSchema};
@@ -30,9 +30,9 @@ use self::{
 use super::{bool_name, description, name, schema, time};
 
 request_body! {
-    /// A policy rule. It applies to calls if it has `tools`, and to token requests otherwise. It
-    /// matches if all of its fields match; an omitted field matches everything. In lists, `*`
-    /// matches any sequence of characters.
+    /// A policy rule. With `tools`, it applies to calls. Otherwise it applies only to new tokens,
+    /// and existing ones work until they expire. It matches if all of its fields match; an omitted
+    /// field matches everything. In lists, `*` matches any sequence of characters.
     #[derive(Clone, Serialize)]
     pub struct Rule {
         /// What the rule does to matching requests.
@@ -305,10 +305,10 @@ request_body! {
         /// The priority of the policy's rules. The matching rule with the highest priority wins.
         /// Defaults to 100.
         optional priority: u16 as schema::Priority = priority,
-        /// The rules to evaluate token requests against. All have the policy's `priority`.
+        /// The rules for new tokens and for calls. All have the policy's `priority`.
         #[schema(min_items = 1, max_items = 100)]
         required rules: Vec<Rule> as Vec<Rule> = rule_list,
-        /// Whether the policy applies to token requests. Defaults to true.
+        /// Whether the policy's rules apply. Defaults to true.
         optional is_active: bool,
     }
 }
@@ -351,7 +351,7 @@ request_body! {
         /// The new rules, which replace all existing ones.
         #[schema(min_items = 1, max_items = 100)]
         changeable rules: Vec<Rule> as Vec<Rule> = rule_list,
-        /// Whether the policy applies to token requests.
+        /// Whether the policy's rules apply.
         changeable is_active: bool,
         /// The policy's `revision` when you read it. The request fails if it has changed since.
         changeable revision: u64 as schema::Revision = rules::integer(1..=limits::JSON_INTEGER_MAX, ""),
@@ -391,9 +391,9 @@ pub struct Policy {
     /// The priority of the policy's rules. The matching rule with the highest priority wins. Ties
     /// go to `deny`, then `require_approval`, `throttle` and `allow`.
     pub priority: schema::Priority,
-    /// The rules to evaluate token requests against. All have the policy's `priority`.
+    /// The rules for new tokens and for calls. All have the policy's `priority`.
     pub rules: Vec<Rule>,
-    /// Whether the policy applies to token requests.
+    /// Whether the policy's rules apply.
     pub is_active: bool,
     /// The environment that the policy belongs to.
     pub environment: schema::Environment,
@@ -403,17 +403,16 @@ pub struct Policy {
     pub updated_at: schema::Timestamp,
     /// A number that increases with each change to the policy.
     pub revision: schema::Revision,
-    /// Up to 20 selectors that currently match no known agent, owner, scope, resource or group. Null only in the
-    /// response to a write, if the node was too busy to check.
+    /// Up to 20 selectors that currently match no known agent, owner, scope, resource or group.
+    /// After a write, also offers call rules, and is null if the node was too busy to check.
     #[schema(required)]
     pub warnings: Option<Vec<PolicyWarning>>,
 }
 
 impl Policy {
     /// Describes a policy with its warnings.
-    pub fn linted(policy: &policy::Policy, state: &State, checker: &mut Checker<'_>) -> Self {
-        let warnings = checker
-            .policy(policy)
+    pub fn linted(policy: &policy::Policy, state: &State, findings: Vec<Finding>) -> Self {
+        let warnings = findings
             .into_iter()
             .filter_map(|finding| PolicyWarning::new(finding, Some(&policy.name)))
             .collect();

@@ -35,10 +35,10 @@ const OWN_FIELDS: [(&str, &[&str], bool); 14] = [
     ("approvers", &["require_approval"], false),
 ];
 
-/// Template parts: the requests or calls that a rule matches, a throttle's window, the agents and
+/// Template parts: the tokens or calls that a rule matches, a throttle's window, the agents and
 /// conditions that any rule can name, and who has to approve.
-const REQUESTS: &str =
-    "[{scopes:patterns}|Every request][ at {resources:either}][ at {target_services:either}]";
+const TOKENS: &str = "[New tokens with {scopes:patterns}|All new tokens]\
+    [ at {resources:either}][ at {target_services:either}]";
 const CALLS: &str = "\
     Calls to [{tools:is *}any tool|{tools:patterns}][ other than {except_tools:patterns}]\
     [ outside {except_scopes:patterns}][ at {resources:either}]";
@@ -61,20 +61,20 @@ const APPROVERS: &str = "\
 /// token rule, and its `call_text` a call rule.
 fn sentences() -> [Value; Effect::NAMES.len()] {
     let approvers = APPROVERS.replace('{', "{approvers.");
-    let tokens = "[At most {limit:count token}|A limited number of tokens]";
+    let tokens = "[At most {limit:count new token}|A limited number of new tokens]";
     let matched = "[ with {scopes:patterns}][ at {resources:either}][ at {target_services:either}]";
     let budget = "[ so that {cost:cel} totals at most {limit:number}| to {limit:number}]";
 
     [
         sentence(
             ("allow", Tone::Good),
-            &format!("{REQUESTS} is allowed"),
+            &format!("{TOKENS} are allowed"),
             None,
-            "[, for tokens of at most {max_ttl:seconds}]",
+            "[, with a lifetime of at most {max_ttl:seconds}]",
         ),
         sentence(
             ("deny", Tone::Bad),
-            &format!("{REQUESTS} is denied"),
+            &format!("{TOKENS} are denied"),
             Some(format!("{CALLS} are denied")),
             "",
         ),
@@ -86,7 +86,7 @@ fn sentences() -> [Value; Effect::NAMES.len()] {
         ),
         sentence(
             ("approval", Tone::Waiting),
-            &format!("{REQUESTS} needs {approvers}"),
+            &format!("{TOKENS} need {approvers}"),
             Some(format!("{CALLS} need [{{approvers.subject:if}}|approval by ]{approvers}")),
             "[{single_use:if}; the token works once]\
              [; the request expires after {approval_ttl:seconds}]",

@@ -31,7 +31,7 @@ use authrai_core::{
     policy::{self, CheckedRules},
 };
 use authrai_node::actors::{CheckError, Completed, Explained};
-use authrai_policy::{Checker, RuleError, ValidationCost};
+use authrai_policy::{Checker, Duty, RuleError, ValidationCost};
 use authrai_sys::{clock, log_limit::log_limited, mint};
 use axum::{
     Extension,
@@ -82,12 +82,13 @@ async fn check<P, T: Send + 'static>(
 async fn describe_with_warnings<P>(
     caller: &Caller<P>,
     policy: Arc<policy::Policy>,
+    duty: Duty,
 ) -> ApiResult<Policy> {
     let view = caller.view();
     caller
         .scan(move || {
             let mut checker = Checker::new(&view.state, policy.tenant);
-            Policy::linted(&policy, &view.state, &mut checker)
+            Policy::linted(&policy, &view.state, checker.policy(&policy, duty))
         })
         .await
 }
@@ -98,14 +99,14 @@ async fn describe_after_write<P>(
     caller: &Caller<P>,
     completed: Completed<Arc<policy::Policy>>,
 ) -> Completed<Policy> {
-    let linted = describe_with_warnings(caller, Arc::clone(&completed.value)).await;
+    let linted = describe_with_warnings(caller, Arc::clone(&completed.value), Duty::Written).await;
     completed.map(|policy| linted.unwrap_or_else(|_| Policy::new(&policy, &caller.view().state)))
 }
 
 /// Create a policy
 ///
-/// Creates a policy whose rules allow or deny requests, set budgets, or require approval. Once
-/// this request has succeeded, the policy applies to every new token. Existing tokens remain valid.
+/// Creates a policy whose rules allow or deny requests, set budgets, or require approval. Its call
+/// rules apply immediately, and its other rules only to new tokens. Existing tokens remain valid.
 ///
 /// Fails with 422 `validation_failed` if a rule is invalid; `errors` lists each invalid field.
 /// That includes a resource, tool or argument that does not exist, and a comparison of the wrong
@@ -156,7 +157,9 @@ async fn list(
                 filter.is_active.is_none_or(|is_active| policy.is_active == is_active)
             });
             let mut checker = Checker::new(state, tenant);
-            List::of(&span, page, |policy| Policy::linted(&policy, state, &mut checker))
+            List::of(&span, page, |policy| {
+                Policy::linted(&policy, state, checker.policy(&policy, Duty::Shown))
+            })
         })
         .await
 }
@@ -200,7 +203,7 @@ async fn get(caller: Caller<perm::PoliciesRead>, Id(id): Id<PolicyId>) -> ApiRes
     let policy = caller
         .find(PolicyId::KIND, |state| state.policies.find(caller.tenant(), id).cloned())
         .await?;
-    describe_with_warnings(&caller, policy).await.map(Json)
+    describe_with_warnings(&caller, policy, Duty::Shown).await.map(Json)
 }
 
 /// Update a policy

@@ -8,6 +8,7 @@
 mod advice;
 mod arguments;
 mod budget;
+mod call_rule;
 mod catalog;
 mod change;
 mod contradictions;
@@ -43,19 +44,14 @@ use std::collections::BTreeSet;
 use authrai_core::{State, id::Tenant, limits, policy::Policy};
 
 use self::{
-    budget::Budget,
-    catalog::Catalog,
-    inventory::Inventory,
-    issue::Issue,
-    outlines::Outlines,
-    report::Report,
-    shadow::Allows,
-    task::{Duty, Task},
+    budget::Budget, catalog::Catalog, inventory::Inventory, issue::Issue, outlines::Outlines,
+    report::Report, shadow::Allows, task::Task,
 };
 pub use self::{
     change::check_change,
     finding::{Finding, Level, Subject},
     known::Known,
+    task::Duty,
 };
 
 /// Checks a tenant's whole configuration. The findings are sorted with errors first.
@@ -114,8 +110,8 @@ impl<'a> Checker<'a> {
     }
 
     /// Returns the findings about a policy, with at most [`limits::WARNINGS_MAX`] warnings.
-    pub fn policy(&mut self, policy: &Policy) -> Vec<Finding> {
-        let tasks: Vec<_> = Task::all_of(policy, Duty::Shown).collect();
+    pub fn policy(&mut self, policy: &Policy, duty: Duty) -> Vec<Finding> {
+        let tasks: Vec<_> = Task::all_of(policy, duty).collect();
         self.check(&tasks)
     }
 
@@ -179,6 +175,10 @@ impl<'a> Checker<'a> {
             let Self { outlines, catalog, allows, .. } = self;
             let checked =
                 advice::check(task.policy, task.rule, outlines, catalog, allows, &mut issues);
+            // A rule with a warning may not select what its author meant, so do not copy it.
+            if task.duty == Duty::Written && issues.is_empty() {
+                issues.extend(call_rule::offer(task, &mut self.inventory));
+            }
             for issue in issues {
                 report.add_unless_explained(task.finding(issue));
             }

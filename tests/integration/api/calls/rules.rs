@@ -9,7 +9,7 @@ use crate::{
         browser::Browser,
         harness::{assert_fields, text},
         identity_provider::Provider,
-        tool_caller::{PAY, approval_above, approve, budget, decided},
+        tool_caller::{PAY, ToolCaller, approval_above, approve, budget, decided},
     },
 };
 
@@ -237,4 +237,28 @@ async fn another_spelling_of_a_tool_evades_no_rule() {
         shop.assert_both(decision, tool, &none).await;
     }
     shop.stop().await;
+}
+
+#[tokio::test]
+async fn the_call_rule_offered_for_a_token_rule_restricts_existing_tokens() {
+    for (effect, decision) in [("deny", "denied"), ("require_approval", "pending")] {
+        let shop = Shop::with(&[json!({"effect": "allow"})]).await;
+        let tools =
+            json!([{"name": "refund", "scope": "refund"}, {"name": "list", "scope": "read"}]);
+        shop.register(&tools).await;
+        let reader = shop.holder(&json!({"scope": ["read"]})).await;
+        let reader = ToolCaller { scope: "read", ..reader };
+
+        let rule = json!({"effect": effect, "resources": ["Payments"], "scopes": ["refund"]});
+        let saved = shop.api.patch(&shop.policy, &json!({"rules": [rule]})).await.expect(200);
+        decided("allowed", shop.caller.refund(5).await);
+
+        let note = text(&saved["warnings"][0], "message");
+        let (_, offered) = note.split_once("add: ").expect("a rule");
+        shop.set_rules(&[rule, serde_json::from_str(offered).expect("JSON")]).await;
+        decided(decision, shop.caller.refund(5).await);
+        decided("allowed", reader.call("list", &json!({})).await);
+        assert_eq!(shop.api.get(&shop.policy).await.expect(200)["warnings"], json!([]));
+        shop.stop().await;
+    }
 }

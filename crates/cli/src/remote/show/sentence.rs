@@ -16,7 +16,7 @@ pub fn of(event: &Value, reader: &Reader<'_>) -> (Text, Text) {
     describe_variant("AuditEvent", event, reader, ["event", "{actor} caused {event}"])
 }
 
-/// Describes a rule: `deny: *.delete is denied for agents of search`.
+/// Describes a rule: `deny: New tokens with *.delete are denied for agents of search`.
 pub fn rule(rule: &Value, reader: &Reader<'_>) -> Text {
     let (label, text) = describe_variant("Rule", rule, reader, ["rule", "{effect}"]);
     label + ": " + text
@@ -117,22 +117,22 @@ mod tests {
     #[test]
     fn a_rule_gets_the_sentence_of_its_effect() {
         for (value, text) in [
-            (json!({"effect": "allow"}), "allow: Every request is allowed"),
+            (json!({"effect": "allow"}), "allow: All new tokens are allowed"),
             (
                 json!({"effect": "deny", "scopes": ["a", "b.*"], "owners": ["x"], "signed": false, "condition": "c"}),
-                "deny: a or b.* is denied for agents of x if the request is not signed and c",
+                "deny: New tokens with a or b.* are denied for agents of x if the request is not signed and c",
             ),
             (
                 json!({"effect": "throttle", "limit": 5, "window_seconds": 7200, "per": "organization"}),
-                "budget: At most 5 tokens in 2 hours in total",
+                "budget: At most 5 new tokens in 2 hours in total",
             ),
             (
                 json!({"effect": "throttle", "limit": 5, "period": "week", "time_zone": "Asia/Tokyo"}),
-                "budget: At most 5 tokens each calendar week (Asia/Tokyo) per agent",
+                "budget: At most 5 new tokens each calendar week (Asia/Tokyo) per agent",
             ),
             (
                 json!({"effect": "require_approval", "agents": ["agent_1"], "approvers": {"count": 2}}),
-                "approval: Every request needs 2 reviewers for researcher",
+                "approval: All new tokens need 2 reviewers for researcher",
             ),
             (
                 json!({"effect": "require_approval", "tools": ["refund"], "resources": ["Wiki"],

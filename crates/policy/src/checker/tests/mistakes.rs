@@ -233,7 +233,7 @@ fn only_an_allow_that_comes_first_and_covers_everything_shadows_a_rule() {
         if shadows {
             assert_first(&findings, Level::Warning, "a priority of at least 101");
         } else {
-            assert_eq!(findings, [], "{allow}");
+            assert_eq!(without_offers(findings), [], "{allow}");
         }
     }
 }

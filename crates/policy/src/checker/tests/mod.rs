@@ -1,6 +1,7 @@
 //! A tenant with realistic resources, and helpers to change it.
 
 mod bounds;
+mod call_rules;
 mod changes;
 mod correct;
 mod mistakes;
@@ -208,6 +209,12 @@ impl Tenant {
     fn check_rule(&self, rule: &Value) -> Vec<Finding> {
         self.check([policy(7, std::slice::from_ref(rule)).into()])
     }
+}
+
+/// Drops the notes that offer a call rule for a new token rule.
+fn without_offers(mut findings: Vec<Finding>) -> Vec<Finding> {
+    findings.retain(|finding| !finding.message.contains("only to new tokens"));
+    findings
 }
 
 fn levels(findings: &[Finding]) -> Vec<Level> {

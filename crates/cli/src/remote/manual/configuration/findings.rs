@@ -59,10 +59,13 @@ pub(super) fn line(files: &Files, warning: &PlanWarning) -> Text {
 /// # Errors
 /// If a warning is malformed, or standard output cannot be written.
 pub fn show(files: &Files, warnings: &[Value]) -> Result<(), Failure> {
-    let room = styled::columns();
-    let wrapped: Vec<_> =
-        parse(warnings)?.iter().flat_map(|warning| line(files, warning).wrapped(room)).collect();
-    styled::show(&wrapped)
+    let mut lines = Vec::new();
+    for warning in parse(warnings)? {
+        // A note may offer a rule, which must be copied in one piece.
+        let room = if is_note(&warning) { styled::UNLIMITED } else { styled::columns() };
+        lines.extend(line(files, &warning).wrapped(room));
+    }
+    styled::show(&lines)
 }
 
 /// Enforces `--strict`.
