@@ -299,7 +299,10 @@ impl Approvals {
 
     /// Returns a requester's open approvals. Approvals with an [`ApprovalSource`] come before the
     /// rest, and each group is sorted newest first.
-    pub(super) fn open_of(&self, requester: Requester) -> impl Iterator<Item = &Arc<Approval>> {
+    pub(super) fn open_of(
+        &self,
+        requester: Requester,
+    ) -> impl DoubleEndedIterator<Item = &Arc<Approval>> {
         let first = (requester, false, ApprovalId([0; 16]));
         let last = (requester, true, ApprovalId([u8::MAX; 16]));
         self.open.range(first..=last).rev().filter_map(|(.., id)| self.get(id))

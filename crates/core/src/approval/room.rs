@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use super::{Approval, ApprovalEvent, Requester};
+use super::{Approval, ApprovalEvent, ApprovalStatus, Requester};
 use crate::{
     Event, LimitReached, Millis, Rejection, State, collections::Record, expiry::wait_s, limits,
 };
@@ -43,7 +43,7 @@ fn eviction_candidates(
     oldest.filter(move |old| state.unconsumed_token(old, at).is_none())
 }
 
-/// Picks closed approvals to evict so that `new` fits in `requester`'s share of the storage quota.
+/// Picks approvals to evict so that `new` fits in `requester`'s limits.
 fn evict_for_share<'a>(
     state: &'a State,
     at: Millis,
@@ -60,9 +60,15 @@ fn evict_for_share<'a>(
         Requester::Tenant(_) => quota / 4,
     };
 
+    let mut evicted = Vec::new();
     let open_max = requester.open_max();
     if state.approvals.open_counts.get(&requester) >= open_max {
-        return Err(backlog_full(state, at, requester, open_max, "open approvals"));
+        // Nobody can decide a stale approval, so it gives way. The oldest is the likeliest.
+        let oldest = state.approvals.open_of(requester).next_back();
+        let stale = oldest.filter(|old| state.approval_status(old, at) == ApprovalStatus::Stale);
+        evicted.push(
+            stale.ok_or_else(|| backlog_full(state, at, requester, open_max, "open approvals"))?,
+        );
     }
 
     // A requester may already be over its share, for example after a plan downgrade. In that case,
@@ -70,7 +76,6 @@ fn evict_for_share<'a>(
     let mut missing =
         (state.approvals.bytes.get(&requester) + bytes).saturating_sub(share).min(bytes);
     let mut candidates = eviction_candidates(state, at, requester);
-    let mut evicted = Vec::new();
     while missing > 0 {
         let old = candidates
             .next()

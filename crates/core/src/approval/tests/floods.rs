@@ -100,6 +100,20 @@ fn one_person_cannot_fill_the_approvals_of_a_shared_agent() {
 }
 
 #[test]
+fn approvals_that_a_rule_change_made_stale_give_way_to_new_ones() {
+    let mut world = small_world();
+    for n in 1..=100 {
+        world.accepts(&for_person(&world, n, 2));
+    }
+
+    let rules =
+        Some(new_policy(1, vec![rule(Effect::RequireApproval(require_approval(900)))]).rules);
+    world.events(ALICE, UpdatePolicy { rules, ..update_policy(1) }.into());
+    assert_eq!(world.accepts(&for_person(&world, 101, 2)), ["-", "approval.requested"]);
+    assert!(!world.state.approvals.contains(&apr(1)));
+}
+
+#[test]
 fn a_revocation_cancels_exactly_the_approvals_that_depend_on_it() {
     let mut world = small_world();
     world.accepts(&for_person(&world, 1, 2));
