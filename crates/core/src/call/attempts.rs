@@ -8,9 +8,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Millis,
-    capacity::{Writer, WriterCounts},
-    collections::{Counts, Expires, Expiring},
+    capacity::{RequestMemory, Writer},
+    collections::{Expires, Expiring},
     id::Tenant,
+    limits::SMALL_RECORD_MEMORY_BYTES,
 };
 
 /// The first half of the SHA-256 of a tenant and an `attempt_id`.
@@ -45,8 +46,7 @@ impl Expires for Attempt {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Attempts {
     pub(crate) admitted: Expiring<AttemptId, Attempt>,
-    pub(crate) of_tenant: Counts<Tenant>,
-    pub(crate) of_writer: WriterCounts,
+    pub(crate) memory: RequestMemory,
 }
 
 impl Attempts {
@@ -56,18 +56,15 @@ impl Attempts {
     }
 
     pub(crate) fn insert(&mut self, id: AttemptId, attempt: Attempt) {
-        self.of_tenant.add(attempt.tenant, 1);
-        self.of_writer.add(attempt.writer, 1);
+        self.memory.add(attempt.tenant.org, attempt.writer, SMALL_RECORD_MEMORY_BYTES);
         if let Some(old) = self.admitted.insert(id, attempt) {
-            self.of_tenant.subtract(old.tenant, 1);
-            self.of_writer.subtract(old.writer, 1);
+            self.memory.subtract(old.tenant.org, old.writer, SMALL_RECORD_MEMORY_BYTES);
         }
     }
 
     pub(super) fn remove(&mut self, id: &AttemptId) {
         if let Some(old) = self.admitted.remove(id) {
-            self.of_tenant.subtract(old.tenant, 1);
-            self.of_writer.subtract(old.writer, 1);
+            self.memory.subtract(old.tenant.org, old.writer, SMALL_RECORD_MEMORY_BYTES);
         }
     }
 }

@@ -4,7 +4,7 @@
 //! measured. The capacity leaves a margin for estimation errors, and
 //! `scripts/bench --only capacity` checks that margin against real processes.
 
-use super::Writer;
+use super::{RequestMemory, Writer};
 use crate::{
     State,
     collections::Counts,
@@ -42,10 +42,6 @@ impl State {
             + self.memory_of(Within::Cluster)
     }
 
-    pub(super) fn memory_of(&self, within: Within) -> u64 {
-        self.object_memory(within) + self.request_memory(within)
-    }
-
     /// Returns the memory of agents, policies, people and other long-lived objects.
     pub(super) fn object_memory(&self, within: Within) -> u64 {
         let tables = [
@@ -73,32 +69,31 @@ impl State {
             + within.sum_tenants(&self.revoked_targets.counts) * limits::REVOKED_TARGET_MEMORY_BYTES
     }
 
-    /// Returns the memory used by records that requests create.
-    fn request_memory(&self, within: Within) -> u64 {
-        let small_records = within.sum_tenants(&self.denials.of_tenant)
-            + within.sum_tenants(&self.attempts.of_tenant)
-            + within.sum_tenants(&self.policies.windows.of_tenant)
+    /// Returns the memory of objects, and of the records that requests create.
+    pub(super) fn memory_of(&self, within: Within) -> u64 {
+        let of_writers = self.request_memories().map(|memory| within.sum_orgs(&memory.of_org));
+        let small_records = within.sum_tenants(&self.policies.windows.of_tenant)
             + within.sum_orgs(&self.retired_secrets.of_org);
 
-        small_records * limits::SMALL_RECORD_MEMORY_BYTES
-            + within.sum_orgs(&self.tokens.memory.of_org)
-            + within.sum_orgs(&self.denials.series_memory)
-            + within.sum_orgs(&self.replies.request_memory)
+        self.object_memory(within)
+            + of_writers.into_iter().sum::<u64>()
+            + small_records * limits::SMALL_RECORD_MEMORY_BYTES
             + within.sum_orgs(self.approvals.bytes_per_org()) * limits::MEMORY_PER_STORED_BYTE
     }
 
     /// Returns the memory used by `writer`'s requests. Excludes approvals, which have a separate,
     /// smaller limit.
     pub(super) fn writer_memory(&self, writer: Writer) -> u64 {
-        self.small_records_of(writer) * limits::SMALL_RECORD_MEMORY_BYTES
-            + self.tokens.memory.of_writer.get(writer)
-            + self.denials.writer_series_memory.get(writer)
-            + self.replies.writer_memory.get(writer)
+        self.request_memories().into_iter().map(|memory| memory.of_writer.get(&writer)).sum()
     }
 
-    /// Counts `writer`'s recent calls and denials.
-    pub(super) fn small_records_of(&self, writer: Writer) -> u64 {
-        self.denials.of_writer.get(writer) + self.attempts.of_writer.get(writer)
+    const fn request_memories(&self) -> [&RequestMemory; 4] {
+        [
+            &self.tokens.memory,
+            &self.replies.request_memory,
+            &self.attempts.memory,
+            &self.denials.memory,
+        ]
     }
 
     pub(super) fn nonce_memory(&self, within: Within) -> u64 {

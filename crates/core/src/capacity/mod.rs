@@ -25,5 +25,5 @@ pub use events::CapacityEvent;
 pub use exceeded::{CapacityExceeded, CapacityKind, ShareOwner};
 pub use headroom::LimitUsage;
 pub use records::{Capacity, CapacityOverrides, DiskLevel, Hardware};
+pub(crate) use writer::RequestMemory;
 pub use writer::Writer;
-pub(crate) use writer::WriterCounts;

@@ -27,9 +27,10 @@ impl Write {
             CapacityKind::Nonces => self.nonce_removal(state),
         };
 
-        // Everything else that requests leave behind is gone within a minute.
+        // Calls and denials are gone within a minute.
         let soon = at.saturating_add(limits::CALL_ATTEMPT_MEMORY_S * 1000);
-        let has_calls = self.writer.is_some_and(|writer| state.small_records_of(writer) > 0);
+        let has_calls =
+            self.writer.is_some_and(|writer| state.attempts.memory.of_writer.get(&writer) > 0);
         let removed_at = removed_at.filter(|removed_at| !has_calls || *removed_at < soon);
         Some(wait_s(at, removed_at.unwrap_or(soon)))
     }
@@ -51,7 +52,7 @@ impl Write {
         };
 
         let oldest = agent.into_iter().flat_map(|agent| tokens.lists.oldest_of(agent));
-        let sample = tokens.in_expiry_order().take(SAMPLE).chain(oldest);
+        let sample = tokens.in_expiry_order().map(|(_, id)| id).take(SAMPLE).chain(oldest);
         let owned = sample.filter_map(|id| tokens.get(&id)).filter(is_owners);
         let expires_at = owned.map(|token| u64::from(token.live.expires_at)).min()?;
         Some((expires_at + limits::EXPIRY_MARGIN_S) * 1000)

@@ -3,7 +3,7 @@
 use crate::{
     codec::stored_enum,
     collections::Counts,
-    id::{AgentId, PersonId},
+    id::{AgentId, OrgId, PersonId},
 };
 
 stored_enum! {
@@ -53,24 +53,26 @@ impl Writer {
     }
 }
 
-/// A counter per writer. On-behalf-of usage also counts toward both the agent and the person.
+/// The memory that one kind of record takes, in bytes. On-behalf-of usage also counts toward both
+/// the agent and the person.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct WriterCounts(Counts<Writer>);
+pub(crate) struct RequestMemory {
+    pub(crate) of_org: Counts<OrgId>,
+    pub(super) of_writer: Counts<Writer>,
+}
 
-impl WriterCounts {
-    pub(crate) fn get(&self, writer: Writer) -> u64 {
-        self.0.get(&writer)
-    }
-
-    pub(crate) fn add(&mut self, writer: Writer, amount: u64) {
+impl RequestMemory {
+    pub(crate) fn add(&mut self, org: OrgId, writer: Writer, bytes: u64) {
+        self.of_org.add(org, bytes);
         for member in writer.with_members() {
-            self.0.add(member, amount);
+            self.of_writer.add(member, bytes);
         }
     }
 
-    pub(crate) fn subtract(&mut self, writer: Writer, amount: u64) {
+    pub(crate) fn subtract(&mut self, org: OrgId, writer: Writer, bytes: u64) {
+        self.of_org.subtract(org, bytes);
         for member in writer.with_members() {
-            self.0.subtract(member, amount);
+            self.of_writer.subtract(member, bytes);
         }
     }
 }

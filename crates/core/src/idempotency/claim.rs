@@ -47,7 +47,7 @@ pub(crate) fn decide_once(
     let charge = match decision.events.iter().find_map(|event| event.fact.requester()) {
         Some(writer) => ReplyCharge::Writer(writer),
         None if command.action.is_urgent() && !has_room(state, at, tenant) => {
-            ReplyCharge::Reserve(command.actor)
+            ReplyCharge::Reserve(caller.party())
         }
         None => ReplyCharge::Objects(()),
     };

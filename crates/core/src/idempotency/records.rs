@@ -6,8 +6,8 @@ use imbl::OrdSet;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Actor, Hash, Millis,
-    capacity::{Writer, WriterCounts},
+    Hash, Millis, Party,
+    capacity::{RequestMemory, Writer},
     codec::stored_enum,
     collections::{Counts, Tree},
     id::OrgId,
@@ -43,7 +43,8 @@ stored_enum! {
         /// The organization's objects.
         2 => Objects(()),
         /// The organization's reserve, because this caller's urgent command found no other room.
-        3 => Reserve(Actor),
+        /// All operators count as one caller.
+        3 => Reserve(Option<Party>),
     }
 }
 
@@ -95,8 +96,7 @@ pub struct IdempotencyRecords {
     /// Estimated memory of the replies that are charged to objects.
     pub(crate) object_memory: Counts<OrgId>,
     /// Estimated memory of the replies that are charged to writers.
-    pub(crate) request_memory: Counts<OrgId>,
-    pub(crate) writer_memory: WriterCounts,
+    pub(crate) request_memory: RequestMemory,
 }
 
 impl IdempotencyRecords {
@@ -128,8 +128,7 @@ impl IdempotencyRecords {
         match record.charge {
             ReplyCharge::Writer(writer) => {
                 self.bytes.add(org, record.quota_bytes());
-                self.request_memory.add(org, record.memory_bytes());
-                self.writer_memory.add(writer, record.memory_bytes());
+                self.request_memory.add(org, writer, record.memory_bytes());
             }
             ReplyCharge::Objects(()) => {
                 self.bytes.add(org, record.quota_bytes());
@@ -151,8 +150,7 @@ impl IdempotencyRecords {
         match old.charge {
             ReplyCharge::Writer(writer) => {
                 self.bytes.subtract(old.org, old.quota_bytes());
-                self.request_memory.subtract(old.org, old.memory_bytes());
-                self.writer_memory.subtract(writer, old.memory_bytes());
+                self.request_memory.subtract(old.org, writer, old.memory_bytes());
             }
             ReplyCharge::Objects(()) => {
                 self.bytes.subtract(old.org, old.quota_bytes());

@@ -104,7 +104,7 @@ fn a_denial_is_remembered_only_while_its_command_can_be_retried() {
     let action = deny(&world, 10, denied);
     assert_eq!(world.events(ALICE, action.clone()), ["token.denied"]);
     assert_eq!(world.events(ALICE, action), [""; 0], "the same command again");
-    assert_eq!(world.state.denials.of_tenant.get(&ALICE_TENANT), 1);
+    assert_eq!(world.state.denials.reasons.iter().count(), 1);
     let mut world = world.at(T0 + limits::DENIAL_MEMORY_S * 1000);
     world.events(NODE, Tick.into());
     assert!(world.state.denials.reasons.is_empty());

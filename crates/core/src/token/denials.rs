@@ -9,10 +9,10 @@ use std::sync::Arc;
 use super::{DenialSeries, Rejected};
 use crate::{
     Hash, Millis,
-    capacity::{Writer, WriterCounts},
+    capacity::{RequestMemory, Writer},
     codec::stored_enum,
-    collections::{Counts, Expiring},
-    id::{OrgId, Tenant},
+    collections::Expiring,
+    id::Tenant,
     limits,
     policy::RuleRef,
     reply::{Throttled, TokenReply},
@@ -60,13 +60,10 @@ impl From<DenialReason> for TokenReply {
 pub struct Denials {
     /// Each denial's reason, tenant, writer and expiry.
     pub(crate) reasons: Expiring<RequestId, ((DenialReason, Tenant, Writer), Millis)>,
-    pub(crate) of_tenant: Counts<Tenant>,
-    pub(crate) of_writer: WriterCounts,
     /// Open series by [`DenialSeries::key`].
     pub(crate) series: Expiring<(Tenant, Hash), Arc<DenialSeries>>,
-    /// The memory used by open series, in bytes.
-    pub(crate) series_memory: Counts<OrgId>,
-    pub(crate) writer_series_memory: WriterCounts,
+    /// The memory of `reasons` and `series`.
+    pub(crate) memory: RequestMemory,
     /// When each writer's budget for detailed denials will have fully refilled.
     pub(crate) budgets: Expiring<Writer, Millis>,
 }
@@ -91,15 +88,14 @@ impl Denials {
     pub(crate) fn insert_series(&mut self, series: Arc<DenialSeries>) {
         self.remove_series(series.tenant, series.key);
 
-        self.series_memory.add(series.tenant.org, memory_of(&series));
-        self.writer_series_memory.add(Writer::new(series.agent, series.person), memory_of(&series));
+        let writer = Writer::new(series.agent, series.person);
+        self.memory.add(series.tenant.org, writer, memory_of(&series));
         self.series.insert((series.tenant, series.key), series);
     }
 
     pub(super) fn remove_series(&mut self, tenant: Tenant, key: Hash) {
         if let Some(old) = self.series.remove(&(tenant, key)) {
-            self.series_memory.subtract(tenant.org, memory_of(&old));
-            self.writer_series_memory.subtract(Writer::new(old.agent, old.person), memory_of(&old));
+            self.memory.subtract(tenant.org, Writer::new(old.agent, old.person), memory_of(&old));
         }
     }
 
@@ -118,14 +114,12 @@ impl Denials {
     ) {
         self.remove(&id);
         self.reasons.insert(id, ((reason, tenant, writer), until));
-        self.of_writer.add(writer, 1);
-        self.of_tenant.add(tenant, 1);
+        self.memory.add(tenant.org, writer, limits::SMALL_RECORD_MEMORY_BYTES);
     }
 
     pub(super) fn remove(&mut self, request: &RequestId) {
         if let Some(((_, tenant, writer), _)) = self.reasons.remove(request) {
-            self.of_writer.subtract(writer, 1);
-            self.of_tenant.subtract(tenant, 1);
+            self.memory.subtract(tenant.org, writer, limits::SMALL_RECORD_MEMORY_BYTES);
         }
     }
 }

@@ -8,11 +8,11 @@ use imbl::OrdMap;
 
 use super::{
     LiveToken, TokenAccess, TokenCharge, TokenContext, TokenDetails, TokenFingerprint, TokenLists,
-    TokenRecord, memory::TokenMemory,
+    TokenRecord,
 };
 use crate::{
     Hash, Millis,
-    capacity::Writer,
+    capacity::{RequestMemory, Writer},
     codec,
     collections::{Counts, Tree},
     id::{Tenant, TokenId},
@@ -43,7 +43,7 @@ pub struct Tokens {
     pub expired_through: (u32, TokenId),
     /// Record counts per tenant, including revoked and expired tokens.
     pub(crate) counts: Counts<Tenant>,
-    pub(crate) memory: TokenMemory,
+    pub(crate) memory: RequestMemory,
     /// Derived and on-behalf-of tokens.
     pub(super) relations: RelationIndex,
     /// Each agent's live tokens.
@@ -82,9 +82,9 @@ impl Tokens {
         self.records.iter().map(|(_, record)| record)
     }
 
-    /// Iterates over all records' ids, the earliest to expire first.
-    pub(crate) fn in_expiry_order(&self) -> impl Iterator<Item = TokenId> {
-        self.by_expiry.iter().map(|((_, id), ())| *id)
+    /// Iterates over each record's expiry and id, earliest first.
+    pub(crate) fn in_expiry_order(&self) -> impl Iterator<Item = (u32, TokenId)> {
+        self.by_expiry.iter().map(|(key, ())| *key)
     }
 
     /// Returns expired tokens that are still listed, earliest first.
@@ -105,9 +105,7 @@ impl Tokens {
         // No record expires at second 0, so saturating to 0 selects nothing.
         let until = to_seconds(at.saturating_sub(limits::EXPIRY_MARGIN_S * 1000));
 
-        self.by_expiry
-            .iter()
-            .map(|(key, ())| *key)
+        self.in_expiry_order()
             .take_while(move |(expires_at, _)| *expires_at <= until)
             .map(|(_, id)| id)
     }

@@ -3,32 +3,7 @@
 //! A token is charged from its issuance until its record is removed. Revoking it frees nothing.
 
 use super::{TokenAccess, TokenCharge, TokenContext};
-use crate::{
-    capacity::{Writer, WriterCounts},
-    codec,
-    collections::Counts,
-    id::OrgId,
-    limits,
-};
-
-/// Memory used by tokens, in bytes.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct TokenMemory {
-    pub(crate) of_org: Counts<OrgId>,
-    pub(crate) of_writer: WriterCounts,
-}
-
-impl TokenMemory {
-    pub(super) fn add(&mut self, org: OrgId, writer: Writer, bytes: u64) {
-        self.of_org.add(org, bytes);
-        self.of_writer.add(writer, bytes);
-    }
-
-    pub(super) fn subtract(&mut self, org: OrgId, writer: Writer, bytes: u64) {
-        self.of_org.subtract(org, bytes);
-        self.of_writer.subtract(writer, bytes);
-    }
-}
+use crate::{codec, limits};
 
 impl TokenCharge {
     /// Estimates a token's memory use. Its `TokenAccess` is counted in full even if other tokens

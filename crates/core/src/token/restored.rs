@@ -11,11 +11,10 @@ use super::{
     blocks::{Listed, StoredToken},
     index::bytes_of,
     lists::ListsBuilder,
-    memory::TokenMemory,
 };
 use crate::{
     State,
-    capacity::Writer,
+    capacity::{RequestMemory, Writer},
     collections::{Tree, TreeBuilder},
     id::{AgentId, Tenant, TokenId},
     limits::SNAPSHOT_BLOCK_TOKENS,
@@ -30,7 +29,7 @@ pub(crate) struct RestoredTokens<I> {
     records: TreeBuilder<TokenId, TokenRecord>,
     /// Memory used by on-behalf-of tokens. For speed, other tokens are summed per agent and added
     /// at the end.
-    memory: TokenMemory,
+    memory: RequestMemory,
     /// Whether the last block was partial, so no more may follow.
     has_ended: bool,
     indexer: I,
@@ -120,7 +119,7 @@ impl<I: Indexer> RestoredTokens<I> {
             agents: agents.collect(),
             accesses: Vec::new(),
             records: TreeBuilder::default(),
-            memory: TokenMemory::default(),
+            memory: RequestMemory::default(),
             has_ended: false,
             indexer: I::start()?,
         })
