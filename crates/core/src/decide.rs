@@ -2,13 +2,13 @@
 //! enforces limits on the result.
 
 use super::{
-    Action, Command, Decided, Event, EventsSpent, Millis, Rejection, State, Visible,
+    Action, Command, Decided, Event, Millis, Rejection, State, Visible,
     api_key::RotateApiKey,
     approval,
     authority::caller::{self, Caller},
     billing::{self, Allowance, Quota},
     capacity::{
-        CapacityKind,
+        CapacityKind, Writer,
         admission::{self, Write},
         sizes,
     },
@@ -105,7 +105,8 @@ fn run(state: &State, at: Millis, caller: Caller<'_>, command: &Command) -> Deci
     Ok(decision)
 }
 
-/// Checks the command's `events` against size limits, quotas and capacity.
+/// Checks the command's `events` against size limits, quotas and capacity. A retried command
+/// changes nothing, so a full quota does not block it.
 fn check_limits(
     state: &State,
     at: Millis,
@@ -116,30 +117,46 @@ fn check_limits(
     let grows = sizes::check(state, events)?;
 
     let Some(tenant) = charged_tenant(caller, &command.action, events) else { return Ok(()) };
+    let limited = command.action.rules().limited;
+    let Some(allowance) = allowance(tenant.environment, limited) else { return Ok(()) };
+    if grows {
+        billing::check(state, at, tenant.org, Quota::StateBytes, allowance)?;
+    }
+
     let is_audited = events.iter().any(|event| event.fact.name().is_some());
-    check_quotas(state, at, tenant, &command.action, grows, is_audited)?;
-    check_sign_in(state, at, tenant, events)?;
-    check_capacity(state, at, tenant, command, events, grows)
-}
-
-/// Checks a sign-in against the person's daily share for sign-ins.
-fn check_sign_in(
-    state: &State,
-    at: Millis,
-    tenant: Tenant,
-    events: &[Event],
-) -> Result<(), Rejection> {
-    let Some(writer) = events.iter().find_map(|event| event.fact.sign_in()) else { return Ok(()) };
-
-    // A sign-in that changes a person's groups can revoke access, so never block it. Only the
-    // provider can trigger such a change.
-    if events.iter().any(|event| matches!(event.fact, Fact::Person(PersonEvent::Updated(..)))) {
+    if command.action.is_urgent() {
+        if is_audited {
+            let write =
+                Write { org: tenant.org, writer: limited_sign_in(events), allowance, grows };
+            write.check(CapacityKind::EventQuota, state, at)?;
+        }
+        if grows && limited == Limited::AtDouble {
+            admission::check_urgent(state, tenant.org)?;
+        }
         return Ok(());
     }
 
-    let write =
-        Write { org: tenant.org, writer: Some(writer), allowance: Allowance::WHOLE, grows: false };
-    write.check(CapacityKind::EventQuota, state, at)
+    let requester = events.iter().find_map(|event| event.fact.requester());
+    let writer = requester.or(command.actor.writer());
+    let write = Write { org: tenant.org, writer, allowance, grows };
+    if requester.is_some() {
+        write.check_request(state, at)?;
+    } else if grows {
+        write.check_object(state, at)?;
+    }
+    if is_audited {
+        write.check_event(state, at)?;
+    }
+    Ok(())
+}
+
+/// Returns the writer of the sign-in among `events`. A sign-in that changes a person's groups can
+/// revoke access, so it is not limited. Only the provider can trigger such a change.
+fn limited_sign_in(events: &[Event]) -> Option<Writer> {
+    if events.iter().any(|event| matches!(event.fact, Fact::Person(PersonEvent::Updated(..)))) {
+        return None;
+    }
+    events.iter().find_map(|event| event.fact.sign_in())
 }
 
 /// Returns the tenant whose quotas apply to the command, if any.
@@ -168,80 +185,10 @@ fn sets_upstream(event: &Event) -> bool {
     matches!(event, ProtectedResourceEvent::Created(new) if new.upstream.is_some())
 }
 
-/// Checks the storage and daily audit event quotas. A retried command changes nothing, so a full
-/// quota does not block it.
-///
-/// # Errors
-///
-/// [`Rejection::PlanLimitReached`] for records, [`Rejection::EventsSpent`] for events.
-fn check_quotas(
-    state: &State,
-    at: Millis,
-    tenant: Tenant,
-    action: &Action,
-    grows: bool,
-    is_audited: bool,
-) -> Result<(), Rejection> {
-    let Some(allowance) = allowance(tenant.environment, action) else { return Ok(()) };
-    let org = tenant.org;
-    if grows {
-        billing::check(state, at, org, Quota::StateBytes, allowance)?;
-    }
-    if !is_audited {
-        return Ok(());
-    }
-
-    let Some(plan) = state.plan_of(org) else { return Ok(()) };
-    let Some(plan_limit) = plan.limits.event_bytes_per_day() else { return Ok(()) };
-    let usage = state.usage.events_of_org(org, at).bytes;
-    if usage < allowance.max(plan_limit) {
-        return Ok(());
-    }
-
-    Err(Rejection::EventsSpent(EventsSpent {
-        limit: allowance.limit(plan_limit),
-        usage,
-        plan: plan.name.clone(),
-        retry_after_s: billing::rest_of_day_s(at),
-    }))
-}
-
-/// Checks the cluster's capacity, and the shares of the organization and the writer.
-fn check_capacity(
-    state: &State,
-    at: Millis,
-    tenant: Tenant,
-    command: &Command,
-    events: &[Event],
-    grows: bool,
-) -> Result<(), Rejection> {
-    let Some(allowance) = allowance(tenant.environment, &command.action) else { return Ok(()) };
-
-    match command.action.rules().limited {
-        Limited::AtDouble if grows => admission::check_urgent(state, tenant.org),
-        Limited::Never | Limited::AtReserve | Limited::AtDouble => Ok(()),
-        Limited::AtQuota => {
-            let requester = events.iter().find_map(|event| event.fact.requester());
-            let writer = requester.or(command.actor.writer());
-            let write = Write { org: tenant.org, writer, allowance, grows };
-
-            if requester.is_some() {
-                write.check_request(state, at)?;
-            } else if grows {
-                write.check_object(state, at)?;
-            }
-            if events.iter().any(|event| event.fact.name().is_some()) {
-                write.check_event(state, at)?;
-            }
-            Ok(())
-        }
-    }
-}
-
 /// Returns the fraction of a quota that an API key in `environment` may use for this command, or
 /// `None` if it is unlimited. Test keys leave headroom for live keys.
-fn allowance(environment: Environment, action: &Action) -> Option<Allowance> {
-    let factor = match action.rules().limited {
+fn allowance(environment: Environment, limited: Limited) -> Option<Allowance> {
+    let factor = match limited {
         Limited::Never => return None,
         Limited::AtReserve => 4,
         Limited::AtDouble => 2,

@@ -73,8 +73,7 @@ pub use crate::authority::permission::{Permission, Permissions};
 pub use crate::authority::role::{Role, Roles};
 pub use crate::authority::secret_holders::{Leak, Party, SecretHolders, Sponsor};
 pub use crate::rejection::{
-    EventsSpent, GrantRejection, LimitReached, PersonRejection, Rejection, ResourceKind,
-    UpstreamRejection,
+    GrantRejection, LimitReached, PersonRejection, Rejection, ResourceKind, UpstreamRejection,
 };
 pub(crate) use audited::Text;
 pub use audited::{Data, Subject, origin_only, without_secrets};

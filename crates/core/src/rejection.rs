@@ -102,19 +102,6 @@ pub struct LimitReached {
     pub retry_after_s: Option<Seconds>,
 }
 
-/// The daily audit event quota is exhausted.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct EventsSpent {
-    /// The limit in bytes.
-    pub limit: u64,
-    /// The usage in bytes.
-    pub usage: u64,
-    /// The plan's name.
-    pub plan: String,
-    /// Seconds until the next day begins.
-    pub retry_after_s: Seconds,
-}
-
 stored_enum! {
     /// Why a command was rejected.
     #[derive(Debug, Clone, PartialEq, Eq)]
@@ -205,8 +192,6 @@ stored_enum! {
         62 => PersonRejected(PersonRejection),
         63 => GrantRejected(GrantRejection),
         65 => UpstreamRejected(UpstreamRejection),
-        /// The organization has reached its daily audit event quota.
-        200 => EventsSpent(EventsSpent),
         203 => CapacityExceeded(CapacityExceeded),
         /// At least half of the voters are almost out of disk space.
         204 => DisksFull(()),

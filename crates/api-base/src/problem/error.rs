@@ -17,7 +17,7 @@ use authrai_node::actors::CommandError;
 use authrai_sys::log_limit::log_limited;
 
 use super::{Code, Extension, Problem};
-use quotas::{events_spent, plan_limit_reached, plan_too_small};
+use quotas::{plan_limit_reached, plan_too_small};
 
 impl From<CommandError> for Problem {
     fn from(error: CommandError) -> Self {
@@ -252,7 +252,6 @@ impl From<Rejection> for Problem {
                  operator lifts the suspension (authrai backup lift --agent ID).",
             ),
             Rejection::PlanLimitReached(reached) => plan_limit_reached(reached),
-            Rejection::EventsSpent(spent) => events_spent(&spent),
             Rejection::CapacityExceeded(exceeded) => capacity::exceeded(exceeded),
             Rejection::DisksFull(()) => capacity::disks_full(),
             Rejection::PlanTooSmall(too_small) => plan_too_small(&too_small),

@@ -67,6 +67,7 @@ impl Write {
         let org = Within::Organization(self.org);
         let memory = state.capacity.memory_bytes();
         let plan = state.plan_of(self.org).map(|plan| &plan.limits);
+        let of_cluster = |used, limit| Share { owner: ShareOwner::Cluster, used, limit };
         let events_of = |writer| state.usage.events_of_writer(writer, at);
 
         match kind {
@@ -108,7 +109,10 @@ impl Write {
                     return Vec::new();
                 };
                 let used = state.usage.events_of_org(self.org, at).bytes;
-                self.divide_quota(used, quota, |writer| events_of(writer).bytes)
+                let limit = self.allowance.max(quota);
+                let mut shares = vec![Share { owner: ShareOwner::Organization, used, limit }];
+                shares.extend(self.divide_quota(used, quota, |writer| events_of(writer).bytes));
+                shares
             }
         }
     }
@@ -120,16 +124,12 @@ impl Write {
         [cluster, org].into_iter().chain(of_writer.into_iter().flatten()).collect()
     }
 
-    /// Returns the writer's shares of a plan's quota. The quota itself is checked by `billing`.
+    /// Returns the writer's shares of a plan's quota.
     fn divide_quota(self, used: u64, quota: u64, held: impl Fn(Writer) -> u64) -> Vec<Share> {
         let limit = self.allowance.limit(quota);
         let org = Share { owner: ShareOwner::Organization, used, limit };
         self.writer.map_or_else(Vec::new, |writer| org.of_writer(writer, held))
     }
-}
-
-const fn of_cluster(used: u64, limit: u64) -> Share {
-    Share { owner: ShareOwner::Cluster, used, limit }
 }
 
 const fn rejection(kind: CapacityKind, share: Share, retry_after_s: Option<Seconds>) -> Rejection {

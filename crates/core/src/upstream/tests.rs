@@ -260,7 +260,7 @@ fn a_refresh_result_outlasts_quotas_key_rotation_and_the_callers_credentials() {
     world.events(OPERATOR, crate::billing::SetPlans(vec![new_plan("big", 2, Some(9))]).into());
     world.state.usage.count_event(org(1), None, T0, limits::EVENT_BYTES_PER_DAY_MAX, 0);
     let spent = release(&world, world.release_request(CONNECTED));
-    assert!(matches!(spent, Some(Rejection::EventsSpent(_))), "{spent:?}");
+    assert!(matches!(spent, Some(Rejection::CapacityExceeded(_))), "{spent:?}");
 
     let resealed = world.state.stored_secrets().map(|secret| Resealed {
         location: secret.location,

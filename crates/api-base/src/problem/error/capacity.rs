@@ -30,6 +30,9 @@ pub(super) fn exceeded(exceeded: CapacityExceeded) -> Problem {
     };
     let (code, cause) = match owner {
         ShareOwner::Cluster => (Code::CLUSTER_FULL, format!("There is no room left in {what}")),
+        ShareOwner::Organization if kind == CapacityKind::EventQuota => {
+            (Code::EVENT_QUOTA_REACHED, "The plan's daily audit quota is exhausted".to_owned())
+        }
         ShareOwner::Agent | ShareOwner::Person | ShareOwner::Organization => {
             (Code::LIMIT_REACHED, format!("This {}'s share of {what} is exhausted", owner.as_str()))
         }

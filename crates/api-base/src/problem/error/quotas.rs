@@ -1,7 +1,6 @@
 //! Errors for exhausted quotas.
 
 use authrai_core::{
-    EventsSpent,
     billing::{Excess, PlanLimitReached, PlanTooSmall, Quota},
     rfc3339,
 };
@@ -33,20 +32,6 @@ pub(super) fn plan_limit_reached(reached: PlanLimitReached) -> Problem {
     let detail = format!("The plan {plan} limits {what} to {limit}, with {usage} in use. {advice}");
     let reached = PlanLimit { quota: quota.as_str(), limit, usage, plan, upgrade_to };
     Code::PLAN_LIMIT_REACHED.problem(detail).with(Extension::PlanLimit(reached))
-}
-
-pub(super) fn events_spent(spent: &EventsSpent) -> Problem {
-    let EventsSpent { limit, usage, plan, retry_after_s } = spent;
-    Code::EVENT_QUOTA_REACHED
-        .unchanged(
-            &format!(
-                "The plan {plan} allows {limit} bytes of audit events per day (UTC), and \
-                 today's events total {usage}."
-            ),
-            "Wait until the next day, or upgrade to a larger plan. You can still revoke, \
-             delete, disable and pause.",
-        )
-        .retry_after(*retry_after_s)
 }
 
 pub(super) fn plan_too_small(too_small: &PlanTooSmall) -> Problem {

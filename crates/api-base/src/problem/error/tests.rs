@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use authrai_core::{
-    EventsSpent,
     billing::{Excess, PlanLimitReached, PlanTooSmall, Quota},
     capacity::{CapacityExceeded, CapacityKind, ShareOwner},
     id::{DomainId, PolicyId},
@@ -19,7 +18,13 @@ fn every_rejection_has_a_status() {
         remedy: "Delete one.".into(),
         retry_after_s: None,
     };
-    let spent = EventsSpent { limit: 5, usage: 5, plan: "free".into(), retry_after_s: 9 };
+    let spent = CapacityExceeded {
+        kind: CapacityKind::EventQuota,
+        owner: ShareOwner::Organization,
+        used_bytes: 6,
+        limit_bytes: 5,
+        retry_after_s: Some(9),
+    };
     let mut tested = BTreeSet::new();
     for (refusal, status, name) in [
         (Rejection::CallerUnknown(()), 401, "invalid_api_key"),
@@ -71,7 +76,7 @@ fn every_rejection_has_a_status() {
         (Rejection::OrganizationSuspended(()), 403, "organization_suspended"),
         (Rejection::OrganizationDeleted(()), 409, "organization_deleted"),
         (Rejection::AgentSuspended(()), 409, "agent_suspended"),
-        (Rejection::EventsSpent(spent), 429, "event_quota_reached"),
+        (Rejection::CapacityExceeded(spent), 429, "event_quota_reached"),
         (Rejection::Exists(ResourceKind::TrustedIssuer(())), 409, "already_exists"),
         (Rejection::ProofRejected(()), 401, "assertion_rejected"),
         (Rejection::PersonRejected(PersonRejection::ProviderChanged), 409, "provider_changed"),

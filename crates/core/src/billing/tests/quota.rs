@@ -181,12 +181,26 @@ fn revoked_agents_count_beyond_an_allowance_as_large_as_the_quota() {
     assert!((5_000..6_000).contains(&(world.state.state_bytes(org(1)) - before)));
 }
 
-/// Builds a world in which organization 1 has used this many event bytes today.
+fn events_spent(limit_bytes: u64) -> Rejection {
+    Rejection::CapacityExceeded(capacity::CapacityExceeded {
+        kind: capacity::CapacityKind::EventQuota,
+        owner: capacity::ShareOwner::Organization,
+        used_bytes: limit_bytes + 1,
+        limit_bytes,
+        retry_after_s: Some((DAY_MS - T0 % DAY_MS) / 1000),
+    })
+}
+
+/// Builds a world in which organization 1 has used just over this many event bytes today.
 fn with_event_bytes(bytes: u64) -> World {
     let mut world = on_tiny();
     world.events(ALICE, Action::CreateWebhook(new_webhook(1)));
     world.events(ALICE, large_policy(1));
-    world.state.usage.events.insert(org(1), EventDay { day: T0 / DAY_MS, bytes, disk_bytes: 0 });
+    world
+        .state
+        .usage
+        .events
+        .insert(org(1), EventDay { day: T0 / DAY_MS, bytes: bytes + 1, disk_bytes: 0 });
     world
 }
 
@@ -194,10 +208,6 @@ fn with_event_bytes(bytes: u64) -> World {
 fn full_event_quota_rejects_audited_commands_but_not_revocations() {
     let limit = limits_of(&on_tiny()).event_bytes_per_day().expect("a quota");
     let world = with_event_bytes(limit);
-    let retry_after_s = (DAY_MS - T0 % DAY_MS) / 1000;
-    let rejection = |usage| {
-        Rejection::EventsSpent(EventsSpent { limit, usage, plan: "tiny".into(), retry_after_s })
-    };
     let audited = [
         Action::IssueToken(issue(&world, 20)),
         rename(),
@@ -205,7 +215,7 @@ fn full_event_quota_rejects_audited_commands_but_not_revocations() {
         update_key(4, Some("n"), None),
     ];
     for action in audited {
-        world.rejects("the quota is full", ALICE, action, rejection(limit));
+        world.rejects("the quota is full", ALICE, action, events_spent(limit));
     }
     let repeated = Action::CreateAgent(new_agent(1));
     let decision = world.state.decide(T0, &command(ALICE, repeated)).expect("no event");
@@ -215,7 +225,7 @@ fn full_event_quota_rejects_audited_commands_but_not_revocations() {
     for action in [rotate_key(4, 77, 0), plan.clone()] {
         world.clone().events(ALICE, action.clone());
         let world = with_event_bytes(2 * limit);
-        world.rejects("twice the quota", ALICE, action, rejection(2 * limit));
+        world.rejects("twice the quota", ALICE, action, events_spent(2 * limit));
     }
     world.clone().run_as(OPERATOR, plan).expect("an operator");
     let mut far_above = with_event_bytes(100 * limit);
@@ -238,20 +248,13 @@ fn test_keys_can_use_only_half_of_each_quota() {
         limits.event_bytes_per_day().expect("a quota") / 2,
     );
     let world = with_event_bytes(day);
-    let retry_after_s = (DAY_MS - T0 % DAY_MS) / 1000;
-    let rejection = Rejection::EventsSpent(EventsSpent {
-        limit: day,
-        usage: day,
-        plan: "tiny".into(),
-        retry_after_s,
-    });
     let rotate = Action::RotateAgentKey(RotateAgentKey {
         id: agent(2),
         public_key: [9; 32],
         secret_hash: [9; 32],
     });
     for action in [large_policy(2), rotate] {
-        world.rejects("half of the quota is used", ALICE_TEST, action, rejection.clone());
+        world.rejects("half of the quota is used", ALICE_TEST, action, events_spent(day));
     }
     let revoke = RevokeAgent(agent(2)).into();
     assert_eq!(world.clone().events(ALICE_TEST, revoke), ["agent.revoked"]);
@@ -296,7 +299,7 @@ fn signed_request_rejected_by_a_quota_consumes_its_nonce() {
     let issue = issue(&world, 20).with(|it| it.signed = Some(signed(1, S0)));
     let issue = Action::IssueToken(issue);
     let (outcome, events) = world.run_as(ALICE, issue.clone()).expect("decided");
-    assert!(matches!(outcome, Outcome::Rejected(Rejection::EventsSpent(_))), "{outcome:?}");
+    assert_eq!(outcome, Outcome::Rejected(events_spent(limit)));
     assert_eq!(events, ["-"]);
     world.state.usage.events.clear();
     assert_eq!(world.run_as(ALICE, issue), Err(Rejection::NonceUsed(())), "a replayed request");

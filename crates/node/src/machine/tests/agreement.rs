@@ -381,14 +381,8 @@ const OTHER_EVENTS: [&str; 8] = [
 
 /// Rejections that need a full state or the delivery of a pruned event. The core's tests cover
 /// them.
-const OTHER_REFUSALS: [&str; 6] = [
-    "CapacityExceeded",
-    "DisksFull",
-    "EventPruned",
-    "EventsSpent",
-    "PoliciesTooExpensive",
-    "TooMany",
-];
+const OTHER_REFUSALS: [&str; 5] =
+    ["CapacityExceeded", "DisksFull", "EventPruned", "PoliciesTooExpensive", "TooMany"];
 
 /// Without this coverage, the test above would prove little.
 #[tier::nightly]
