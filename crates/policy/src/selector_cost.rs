@@ -11,38 +11,10 @@ const TOOL_SEARCHES_PER_STEP: u64 = 4;
 /// Each piece between two stars requires a search and costs as much as a star-free pattern. Scope
 /// patterns repeat this for every requested scope, and a person's groups are charged the same way.
 pub fn selector_steps(rule: &Rule) -> u64 {
-    // List every field, so that a new selector cannot go uncharged.
-    let Rule {
-        tools,
-        except_tools,
-        except_scopes,
-        scopes,
-        agents,
-        owners,
-        target_services,
-        model_providers,
-        model_names,
-        frameworks,
-        groups,
-        resources,
-        condition: _,
-        message: _,
-        effect: _,
-        signed: _,
-    } = rule;
+    let Rule { scopes, groups, resources, .. } = rule;
 
-    let plain_lists = [
-        tools,
-        except_tools,
-        except_scopes,
-        agents,
-        owners,
-        target_services,
-        model_providers,
-        model_names,
-        frameworks,
-    ];
-    let plain: u64 = plain_lists.into_iter().map(|list| count_searches(list.as_deref(), 1)).sum();
+    let plain_lists = rule.plain_patterns().into_iter();
+    let plain: u64 = plain_lists.map(|list| count_searches(list.as_deref(), 1)).sum();
     let scopes = count_searches(scopes.as_deref(), limits::SCOPE_SEARCHES);
     let groups = count_searches(groups.as_deref(), limits::SCOPE_SEARCHES)
         * limits::GROUPS_PER_PERSON_MAX.div_ceil(limits::SCOPES_MAX) as u64;

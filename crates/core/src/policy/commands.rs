@@ -130,40 +130,10 @@ fn check_rules(rules: &[Rule]) -> Result<(), Rejection> {
 }
 
 fn is_bounded(rule: &Rule) -> bool {
-    // List every field, so that a new one cannot go unbounded.
-    let Rule {
-        tools,
-        except_tools,
-        except_scopes,
-        scopes,
-        agents,
-        owners,
-        target_services,
-        model_providers,
-        model_names,
-        frameworks,
-        groups,
-        resources,
-        condition,
-        message,
-        effect: _,
-        signed: _,
-    } = rule;
+    let Rule { scopes, groups, resources, condition, message, .. } = rule;
 
-    let lists = [
-        tools,
-        except_tools,
-        except_scopes,
-        scopes,
-        agents,
-        owners,
-        target_services,
-        model_providers,
-        model_names,
-        frameworks,
-        groups,
-    ];
-    let lists_fit = lists.into_iter().flatten().all(|list| {
+    let lists = rule.plain_patterns().into_iter().chain([scopes, groups]);
+    let lists_fit = lists.flatten().all(|list| {
         list.len() <= limits::PATTERNS_MAX
             && list.iter().all(|pattern| pattern.len() <= limits::PATTERN_MAX_BYTES)
     });

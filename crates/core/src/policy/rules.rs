@@ -281,6 +281,41 @@ impl CheckedRules {
 }
 
 impl Rule {
+    /// Returns the lists of patterns that are matched against a single name.
+    pub const fn plain_patterns(&self) -> [&Option<Vec<String>>; 9] {
+        // List every field, so that a new one cannot escape `is_bounded` and `selector_steps`.
+        let Self {
+            tools,
+            except_tools,
+            except_scopes,
+            agents,
+            owners,
+            target_services,
+            model_providers,
+            model_names,
+            frameworks,
+            scopes: _,
+            groups: _,
+            resources: _,
+            condition: _,
+            message: _,
+            effect: _,
+            signed: _,
+        } = self;
+
+        [
+            tools,
+            except_tools,
+            except_scopes,
+            agents,
+            owners,
+            target_services,
+            model_providers,
+            model_names,
+            frameworks,
+        ]
+    }
+
     /// Returns whether the rule can depend on a person's groups.
     pub fn reads_groups(&self) -> bool {
         self.groups.is_some() || self.condition.as_ref().is_some_and(|text| text.contains("groups"))
