@@ -255,7 +255,7 @@ export interface components {
         AgentIdentityList: {
             /** @description The results, newest first. */
             data: components["schemas"]["AgentIdentity"][];
-            /** @description Whether there may be more results after this page. */
+            /** @description Whether there are more results after this page. */
             has_more: boolean;
             /**
              * @description The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -272,12 +272,10 @@ export interface components {
             /** @description The `offset` that was applied. */
             offset: number;
             /**
-             * @description The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-             *     Omitted if both are exact.
+             * @description The total number of results across all pages. Null if counting them would mean examining
+             *     more than 100,000 items.
              */
-            searched?: number;
-            /** @description The total number of results across all pages. */
-            total: number;
+            total: number | null;
         };
         /** @description The body of a webhook request. */
         AgentIdentityMessage: components["schemas"]["WebhookMessageBase"] & {
@@ -344,7 +342,7 @@ export interface components {
         AgentList: {
             /** @description The results, newest first. */
             data: components["schemas"]["Agent"][];
-            /** @description Whether there may be more results after this page. */
+            /** @description Whether there are more results after this page. */
             has_more: boolean;
             /**
              * @description The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -361,12 +359,10 @@ export interface components {
             /** @description The `offset` that was applied. */
             offset: number;
             /**
-             * @description The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-             *     Omitted if both are exact.
+             * @description The total number of results across all pages. Null if counting them would mean examining
+             *     more than 100,000 items.
              */
-            searched?: number;
-            /** @description The total number of results across all pages. */
-            total: number;
+            total: number | null;
         };
         /** @description An audit log event. */
         AgentPausedEvent: components["schemas"]["AuditEventBase"] & {
@@ -389,17 +385,17 @@ export interface components {
             /** @description Always `revoked`. */
             status: components["schemas"]["AgentStatus"];
             /**
-             * @description The number of active tokens revoked. May include tokens that were already invalid if the
-             *     agent's tokens derive from more than 1,000 parent tokens and grants, or if more than 64 were
-             *     issued before a resource was created, moved or deleted.
+             * @description The number of active tokens revoked. Null if they derive from more than 1,000 parent tokens
+             *     and grants, or if more than 64 may predate a resource's creation, move or deletion.
              */
-            tokens_invalidated: number;
+            tokens_invalidated: number | null;
         };
-        /** @description An agent and the number of its live tokens that were revoked. */
+        /** @description An agent and the number of its live tokens that were revoked. If there were too many to check, that is null, and `tokens_invalidated_max` is an upper bound. */
         AgentRevokedData: {
             name: string;
             status: string;
-            tokens_invalidated: number;
+            tokens_invalidated: number | null;
+            tokens_invalidated_max?: number;
         };
         /** @description An audit log event. */
         AgentRevokedEvent: components["schemas"]["AuditEventBase"] & {
@@ -419,12 +415,13 @@ export interface components {
              */
             type: "agent.tokens_revoked" | "agent.revoked";
         };
-        /** @description An agent and the number of its live tokens that were revoked. */
+        /** @description An agent and the number of its live tokens that were revoked. If there were too many to check, that is null, and `tokens_invalidated_max` is an upper bound. */
         AgentRevokedMessageData: {
             agent_id: string;
             name: string;
             status: string;
-            tokens_invalidated: number;
+            tokens_invalidated: number | null;
+            tokens_invalidated_max?: number;
         };
         /** @description A rule and its position in a policy. */
         AgentRule: {
@@ -532,9 +529,9 @@ export interface components {
         };
         Algorithms: ("RS256" | "ES256" | "PS256" | "EdDSA" | "RS384" | "RS512" | "PS384" | "PS512" | "ES384")[];
         /**
-         * @description A policy rule. It applies to calls if it has `tools`, and to token requests otherwise. It
-         *     matches if all of its fields match; an omitted field matches everything. In lists, `*`
-         *     matches any sequence of characters.
+         * @description A policy rule. With `tools`, it applies to calls. Otherwise it applies only to new tokens,
+         *     and existing ones work until they expire. It matches if all of its fields match; an omitted
+         *     field matches everything. In lists, `*` matches any sequence of characters.
          */
         AllowRule: {
             /** @description The agent IDs or names to match. */
@@ -677,7 +674,7 @@ export interface components {
         ApiKeyList: {
             /** @description The results, newest first. */
             data: components["schemas"]["ApiKey"][];
-            /** @description Whether there may be more results after this page. */
+            /** @description Whether there are more results after this page. */
             has_more: boolean;
             /**
              * @description The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -694,12 +691,10 @@ export interface components {
             /** @description The `offset` that was applied. */
             offset: number;
             /**
-             * @description The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-             *     Omitted if both are exact.
+             * @description The total number of results across all pages. Null if counting them would mean examining
+             *     more than 100,000 items.
              */
-            searched?: number;
-            /** @description The total number of results across all pages. */
-            total: number;
+            total: number | null;
         };
         /** @description The body of a webhook request. */
         ApiKeyMessage: components["schemas"]["WebhookMessageBase"] & {
@@ -833,8 +828,8 @@ export interface components {
             id: string;
             /**
              * @description Why the request would fail now even if fully approved, or a note that it could not be
-             *     checked. Null if nothing blocks it, or if the approval is neither `pending` nor `approved`.
-             *     This check has a lower time limit in list responses.
+             *     checked. Null if nothing blocks it, or if the approval is not `pending`, `approved` or
+             *     `stale`. This check has a lower time limit in list responses.
              */
             obstacle: string | null;
             /** @description The ID of the first policy that requires the approval. `requirements` lists all. */
@@ -852,12 +847,9 @@ export interface components {
             /** @description The zero-based index of the rule in that policy. */
             rule: number;
             /**
-             * @description Whether the approval is void, so the request must be made again. This happens if an agent
-             *     field that policies can use changes, the tool's `input_schema` or `units` change, an open
-             *     request loses the access it relies on, or an approved request loses a required review.
+             * @description The approval's status. `consumed` means that the token was issued or the call was admitted.
+             *     `stale` means that a retry would not use the approval, and `obstacle` says why.
              */
-            stale: boolean;
-            /** @description The approval's status. `consumed` means that the token was issued or the call was admitted. */
             status: components["schemas"]["ApprovalStatus"];
             /**
              * @description The call's headline, or null if the request has no call. Join the parts without a separator.
@@ -923,7 +915,9 @@ export interface components {
         /** @description An approval canceled by a revocation. */
         ApprovalCanceledData: {
             approval_id: string;
+            resource_id?: string;
             status: string;
+            target_service: string;
         };
         /** @description An audit log event. */
         ApprovalCanceledEvent: components["schemas"]["AuditEventBase"] & {
@@ -948,7 +942,9 @@ export interface components {
             agent_id: string;
             approval_id: string;
             policy_id: string;
+            resource_id?: string;
             status: string;
+            target_service: string;
             token_id?: string;
         };
         /** @description The client that a person connected, such as an MCP host. */
@@ -983,6 +979,7 @@ export interface components {
             intent: string | null;
             is_client_unverified?: boolean;
             requirements: components["schemas"]["RequirementProgressData"][];
+            resource_id?: string;
             rule: number;
             scope: string[];
             single_use: boolean;
@@ -1008,6 +1005,7 @@ export interface components {
             is_client_unverified?: boolean;
             reason: string | null;
             requirements: components["schemas"]["RequirementProgressData"][];
+            resource_id?: string;
             rule: number;
             scope: string[];
             single_use: boolean;
@@ -1053,6 +1051,7 @@ export interface components {
             policy_id: string;
             reason: string | null;
             requirements: components["schemas"]["RequirementProgressData"][];
+            resource_id?: string;
             rule: number;
             scope: string[];
             single_use: boolean;
@@ -1068,7 +1067,7 @@ export interface components {
         ApprovalList: {
             /** @description The results, newest first. */
             data: components["schemas"]["Approval"][];
-            /** @description Whether there may be more results after this page. */
+            /** @description Whether there are more results after this page. */
             has_more: boolean;
             /**
              * @description The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -1085,12 +1084,10 @@ export interface components {
             /** @description The `offset` that was applied. */
             offset: number;
             /**
-             * @description The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-             *     Omitted if both are exact.
+             * @description The total number of results across all pages. Null if counting them would mean examining
+             *     more than 100,000 items.
              */
-            searched?: number;
-            /** @description The total number of results across all pages. */
-            total: number;
+            total: number | null;
         };
         /** @description The body of a webhook request. */
         ApprovalMessage: components["schemas"]["WebhookMessageBase"] & {
@@ -1117,6 +1114,7 @@ export interface components {
             is_client_unverified?: boolean;
             policy_id: string;
             requirements: components["schemas"]["RequirementProgressData"][];
+            resource_id?: string;
             rule: number;
             scope: string[];
             single_use: boolean;
@@ -1143,6 +1141,8 @@ export interface components {
              *     is unexpired, and if it did not come directly from a grant.
              */
             parent_token_id?: string;
+            /** @description The ID of the resource that had this identifier when the request was made, or null. */
+            resource_id: string | null;
             /** @description The requested scopes. */
             scope: string[];
             /** @description Whether the approval can be used only once: for a call, or for a single-use token. */
@@ -1183,6 +1183,7 @@ export interface components {
             may_act: string | null;
             request?: components["schemas"]["RequestAttributesData"];
             requirements: components["schemas"]["RequirementProgressData"][];
+            resource_id?: string;
             rule: number;
             scope: string[];
             single_use: boolean;
@@ -1235,6 +1236,7 @@ export interface components {
             policy_id: string;
             request?: components["schemas"]["RequestAttributesData"];
             requirements: components["schemas"]["RequirementProgressData"][];
+            resource_id?: string;
             rule: number;
             scope: string[];
             single_use: boolean;
@@ -1273,6 +1275,7 @@ export interface components {
             intent: string | null;
             is_client_unverified?: boolean;
             requirements: components["schemas"]["RequirementProgressData"][];
+            resource_id?: string;
             rule: number;
             scope: string[];
             single_use: boolean;
@@ -1318,6 +1321,7 @@ export interface components {
             is_client_unverified?: boolean;
             policy_id: string;
             requirements: components["schemas"]["RequirementProgressData"][];
+            resource_id?: string;
             rule: number;
             scope: string[];
             single_use: boolean;
@@ -1354,7 +1358,7 @@ export interface components {
             rule: number;
         };
         /** @enum {string} */
-        ApprovalStatus: "pending" | "approved" | "denied" | "expired" | "consumed" | "canceled";
+        ApprovalStatus: "pending" | "approved" | "denied" | "expired" | "consumed" | "canceled" | "stale";
         ApproveApprovalParams: {
             /** @description A note for other reviewers and auditors. Shown in the approval and in the audit log. */
             comment?: string | null;
@@ -1756,7 +1760,7 @@ export interface components {
             count: number;
             /**
              * @description The call's outcome. A held call is `pending` until it is retried and `allowed`. It becomes
-             *     `denied` if its approval is denied, expires or is canceled.
+             *     `denied` if its approval is denied, expires, is canceled or becomes stale.
              */
             decision: components["schemas"]["ActivityDecision"];
             /** @description When the first retry in the group was made. Null if the entry is not a group. */
@@ -1784,7 +1788,7 @@ export interface components {
              *     time. Null if the call was allowed.
              */
             reason: string | null;
-            /** @description The ID of the resource that has this identifier now, or null. */
+            /** @description The ID of the resource that runs the tool, even if it was deleted. Null if `tool` is empty. */
             resource_id: string | null;
             /**
              * @description The IDs of the people or API keys that approved or denied the call. Empty when you list your
@@ -1803,7 +1807,7 @@ export interface components {
              *     exist yet, or when you list your own calls.
              */
             seq: number | null;
-            /** @description The identifier of the resource that runs the tool. Empty if `tool` is empty. */
+            /** @description The identifier that the resource had at the time of the call. Empty if `tool` is empty. */
             target_service: string;
             /** @description The name of the tool. Empty if the agent had too many denials to record their details. */
             tool: string;
@@ -1823,6 +1827,7 @@ export interface components {
             grant_id?: string;
             is_client_unverified?: boolean;
             request?: components["schemas"]["RequestAttributesData"];
+            resource_id?: string;
             rule: number | null;
             scope: string[];
             subject: string;
@@ -1863,6 +1868,7 @@ export interface components {
             is_client_unverified?: boolean;
             policy_id?: string;
             request?: components["schemas"]["RequestAttributesData"];
+            resource_id?: string;
             rule: number | null;
             scope: string[];
             subject: string;
@@ -1891,6 +1897,7 @@ export interface components {
             rejected?: string;
             repeat_of?: number;
             request?: components["schemas"]["RequestAttributesData"];
+            resource_id?: string;
             retry_after?: number;
             rule: number | null;
             scope: string[];
@@ -1939,6 +1946,7 @@ export interface components {
             rejected?: string;
             repeat_of?: number;
             request?: components["schemas"]["RequestAttributesData"];
+            resource_id?: string;
             retry_after?: number;
             rule: number | null;
             scope: string[];
@@ -2173,18 +2181,20 @@ export interface components {
         /** @description The cluster's capacity. Near it, new tokens and calls fail with 503 `cluster_full`. */
         ClusterCapacity: {
             /**
-             * @description The disk space that audit events may take per day (UTC), in bytes, or null until a voter has
-             *     reported its hardware.
+             * @description The disk space that audit events may take per day (UTC), in bytes, or null until a voter's
+             *     disk is half full.
              */
             disk_bytes_per_day: number | null;
-            /** @description The estimated disk space of today's audit events, in bytes. */
+            /** @description The estimated disk space of today's audit events since then, in bytes. */
             disk_bytes_today: number;
             /** @description Whether at least half of the voters are almost out of disk space. */
             disks_full: boolean;
-            /** @description The memory available for records, in bytes, or null until a voter has reported its hardware. */
-            memory_bytes: number | null;
+            /** @description The memory available for records, in bytes. */
+            memory_bytes: number;
             /** @description The estimated memory of all records, including revoked ones, in bytes. */
             memory_used_bytes: number;
+            /** @description The limits of which someone uses more than 80%. */
+            near_limits: components["schemas"]["NearLimit"][];
             /** @description Each voter's latest report, ordered by ID. */
             voters: components["schemas"]["VoterHardware"][];
         };
@@ -2286,7 +2296,7 @@ export interface components {
             applied_index: number;
             /** @description The audit events that this node lost to disk damage, and that no other voter has supplied. */
             audit_gaps: components["schemas"]["AuditGap"][];
-            /** @description The node's own certificates. */
+            /** @description The certificates that the node presents. Replaced files count once the node has loaded them. */
             certificates: components["schemas"]["NodeCertificate"][];
             /** @description The projected disk usage of the audit log, or null if the node has not measured it yet. */
             disk_forecast: components["schemas"]["DiskForecast"] | null;
@@ -2454,6 +2464,8 @@ export interface components {
         };
         /** @description The active state machine version. */
         ClusterVersion: {
+            /** @description False if there was nothing to raise, because no node supports a newer version. */
+            raised: boolean;
             /** @description The active state machine version, which determines rules and limits. */
             version: number;
         };
@@ -2659,7 +2671,7 @@ export interface components {
             description?: string | null;
             /** @description The policy's ID. Needed only to rename it, or if several policies have its name. */
             id?: string | null;
-            /** @description Whether the policy applies to token requests. Defaults to true. */
+            /** @description Whether the policy's rules apply. Defaults to true. */
             is_active?: boolean | null;
             /** @description The policy's display name. */
             name: string;
@@ -2668,7 +2680,7 @@ export interface components {
              *     Defaults to 100.
              */
             priority?: number | null;
-            /** @description The rules to evaluate token requests against. All have the policy's `priority`. */
+            /** @description The rules for new tokens and for calls. All have the policy's `priority`. */
             rules: components["schemas"]["Rule"][];
         };
         /** @description A resource in a configuration. */
@@ -2882,7 +2894,8 @@ export interface components {
             issued: number;
             /**
              * @description The number of tokens revoked individually or together with all of their agent's tokens.
-             *     Tokens invalidated through their parent, grant or person are not counted.
+             *     Tokens invalidated through their parent, grant or person are not counted. Where an event
+             *     has only `tokens_invalidated_max`, that upper bound is counted.
              */
             revoked: number;
         };
@@ -3067,7 +3080,7 @@ export interface components {
         CreatePolicy: {
             /** @description What the policy is for. */
             description?: string | null;
-            /** @description Whether the policy applies to token requests. Defaults to true. */
+            /** @description Whether the policy's rules apply. Defaults to true. */
             is_active?: boolean | null;
             /** @description The policy's display name. */
             name: string;
@@ -3076,13 +3089,13 @@ export interface components {
              *     Defaults to 100.
              */
             priority?: number | null;
-            /** @description The rules to evaluate token requests against. All have the policy's `priority`. */
+            /** @description The rules for new tokens and for calls. All have the policy's `priority`. */
             rules: components["schemas"]["Rule"][];
         };
         CreatePolicyParams: {
             /** @description What the policy is for. */
             description?: string | null;
-            /** @description Whether the policy applies to token requests. Defaults to true. */
+            /** @description Whether the policy's rules apply. Defaults to true. */
             is_active?: boolean | null;
             /** @description The policy's display name. */
             name: string;
@@ -3091,7 +3104,7 @@ export interface components {
              *     Defaults to 100.
              */
             priority?: number | null;
-            /** @description The rules to evaluate token requests against. All have the policy's `priority`. */
+            /** @description The rules for new tokens and for calls. All have the policy's `priority`. */
             rules: components["schemas"]["Rule"][];
         };
         CreateResourceParams: {
@@ -3268,7 +3281,7 @@ export interface components {
         DeliveryList: {
             /** @description The results, newest first. */
             data: components["schemas"]["Delivery"][];
-            /** @description Whether there may be more results after this page. */
+            /** @description Whether there are more results after this page. */
             has_more: boolean;
             /**
              * @description The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -3285,12 +3298,10 @@ export interface components {
             /** @description The `offset` that was applied. */
             offset: number;
             /**
-             * @description The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-             *     Omitted if both are exact.
+             * @description The total number of results across all pages. Null if counting them would mean examining
+             *     more than 100,000 items.
              */
-            searched?: number;
-            /** @description The total number of results across all pages. */
-            total: number;
+            total: number | null;
         };
         /** @enum {string} */
         DeliveryStatus: "pending" | "delivered" | "failed";
@@ -3299,9 +3310,9 @@ export interface components {
             reason?: string | null;
         };
         /**
-         * @description A policy rule. It applies to calls if it has `tools`, and to token requests otherwise. It
-         *     matches if all of its fields match; an omitted field matches everything. In lists, `*`
-         *     matches any sequence of characters.
+         * @description A policy rule. With `tools`, it applies to calls. Otherwise it applies only to new tokens,
+         *     and existing ones work until they expire. It matches if all of its fields match; an omitted
+         *     field matches everything. In lists, `*` matches any sequence of characters.
          */
         DenyRule: {
             /** @description The agent IDs or names to match. */
@@ -3472,7 +3483,7 @@ export interface components {
         DomainList: {
             /** @description The results, newest first. */
             data: components["schemas"]["Domain"][];
-            /** @description Whether there may be more results after this page. */
+            /** @description Whether there are more results after this page. */
             has_more: boolean;
             /**
              * @description The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -3489,12 +3500,10 @@ export interface components {
             /** @description The `offset` that was applied. */
             offset: number;
             /**
-             * @description The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-             *     Omitted if both are exact.
+             * @description The total number of results across all pages. Null if counting them would mean examining
+             *     more than 100,000 items.
              */
-            searched?: number;
-            /** @description The total number of results across all pages. */
-            total: number;
+            total: number | null;
         };
         /** @description An audit log event. */
         DomainLostEvent: components["schemas"]["AuditEventBase"] & {
@@ -3601,11 +3610,10 @@ export interface components {
              */
             actor?: string;
             /**
-             * @description Only return events for this resource: token requests, calls, approvals, grants and
-             *     changes. Accepts a resource ID, its identifier in any equivalent form, or any other
-             *     `target_service`. Use `any` for tokens without a resource.
+             * @description Only return token requests, calls and approvals with this target, whether or not it is a
+             *     registered resource. Use `any` for tokens without a resource.
              */
-            resource?: string;
+            target_service?: string;
             /**
              * @description Only return token requests, calls, approvals and grants whose scopes cover this one.
              *     `db.read` also matches those with `db.*` or `*`, but `db.*` does not match those with only
@@ -3628,6 +3636,11 @@ export interface components {
             to?: string;
             /** @description Only return events with a larger `seq`. Fails with 410 if any of them was pruned. */
             after_seq?: number;
+            /**
+             * @description Only include this resource, given by ID, name or current identifier. A deleted resource
+             *     needs its ID. Fails with 404 `not_found` if no resource has the name or identifier.
+             */
+            resource?: string;
             /**
              * @description Return this organization's events instead of the cluster's, even if it was deleted. Requires
              *     an operator key.
@@ -3753,7 +3766,7 @@ export interface components {
             group_by?: components["schemas"]["StatsDimension"];
             /** @description Only count this agent's events. */
             agent_id?: string;
-            /** @description Only count token requests and calls for this resource, as spelled in their `target_service`. */
+            /** @description Only count token requests and calls with this target, exactly as they spelled it. */
             target_service?: string;
             /** @description Only count requests that this policy denied, and calls that it held for approval. */
             policy_id?: string;
@@ -3766,6 +3779,11 @@ export interface components {
              *     Defaults to `issued`.
              */
             order_by?: components["schemas"]["StatsRanking"];
+            /**
+             * @description Only include this resource, given by ID, name or current identifier. A deleted resource
+             *     needs its ID. Fails with 404 `not_found` if no resource has the name or identifier.
+             */
+            resource?: string;
         };
         /** @description A person's consent for a client to get tokens for one resource. */
         Grant: {
@@ -3886,7 +3904,7 @@ export interface components {
         GrantList: {
             /** @description The results, newest first. */
             data: components["schemas"]["Grant"][];
-            /** @description Whether there may be more results after this page. */
+            /** @description Whether there are more results after this page. */
             has_more: boolean;
             /**
              * @description The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -3903,12 +3921,10 @@ export interface components {
             /** @description The `offset` that was applied. */
             offset: number;
             /**
-             * @description The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-             *     Omitted if both are exact.
+             * @description The total number of results across all pages. Null if counting them would mean examining
+             *     more than 100,000 items.
              */
-            searched?: number;
-            /** @description The total number of results across all pages. */
-            total: number;
+            total: number | null;
         };
         /** @description An audit log event. */
         GrantReuseDetectedEvent: components["schemas"]["AuditEventBase"] & {
@@ -4082,7 +4098,7 @@ export interface components {
         IdentityProviderList: {
             /** @description The results, newest first. */
             data: components["schemas"]["IdentityProvider"][];
-            /** @description Whether there may be more results after this page. */
+            /** @description Whether there are more results after this page. */
             has_more: boolean;
             /**
              * @description The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -4099,12 +4115,10 @@ export interface components {
             /** @description The `offset` that was applied. */
             offset: number;
             /**
-             * @description The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-             *     Omitted if both are exact.
+             * @description The total number of results across all pages. Null if counting them would mean examining
+             *     more than 100,000 items.
              */
-            searched?: number;
-            /** @description The total number of results across all pages. */
-            total: number;
+            total: number | null;
         };
         /** @description The body of a webhook request. */
         IdentityProviderMessage: components["schemas"]["WebhookMessageBase"] & {
@@ -4273,8 +4287,6 @@ export interface components {
         ListActivityParams: {
             /** @description Only return this agent's calls. */
             agent_id?: string;
-            /** @description Only return calls to this resource. Accepts its ID or its identifier. */
-            resource?: string;
             /** @description Only return calls to this tool. Case-sensitive. */
             tool?: string;
             /** @description Only return calls with this decision. Does not affect `totals`. */
@@ -4289,6 +4301,11 @@ export interface components {
              * @description Only return calls before this time.
              */
             to?: string;
+            /**
+             * @description Only include this resource, given by ID, name or current identifier. A deleted resource
+             *     needs its ID. Fails with 404 `not_found` if no resource has the name or identifier.
+             */
+            resource?: string;
             /** @description Only return calls made for this person. */
             person_id?: string;
             /**
@@ -4392,8 +4409,8 @@ export interface components {
             agent_id?: string;
             /** @description Only return requests that an agent made for this person. */
             person_id?: string;
-            /** @description Only return requests for this resource: its ID, its URL, or any other `target_service`. */
-            resource?: string;
+            /** @description Only return requests with this target, whether or not it is a registered resource. */
+            target_service?: string;
             /** @description Only return calls to this tool. */
             tool?: string;
             /**
@@ -4403,6 +4420,11 @@ export interface components {
             q?: string;
             /** @description `asc` for oldest first. Defaults to `desc`, newest first. */
             order?: components["schemas"]["OrderName"];
+            /**
+             * @description Only include this resource, given by ID, name or current identifier. A deleted resource
+             *     needs its ID. Fails with 404 `not_found` if no resource has the name or identifier.
+             */
+            resource?: string;
         };
         ListAuditLogParams: {
             /** @description The maximum number of results to return. */
@@ -4443,11 +4465,10 @@ export interface components {
              */
             actor?: string;
             /**
-             * @description Only return events for this resource: token requests, calls, approvals, grants and
-             *     changes. Accepts a resource ID, its identifier in any equivalent form, or any other
-             *     `target_service`. Use `any` for tokens without a resource.
+             * @description Only return token requests, calls and approvals with this target, whether or not it is a
+             *     registered resource. Use `any` for tokens without a resource.
              */
-            resource?: string;
+            target_service?: string;
             /**
              * @description Only return token requests, calls, approvals and grants whose scopes cover this one.
              *     `db.read` also matches those with `db.*` or `*`, but `db.*` does not match those with only
@@ -4471,6 +4492,11 @@ export interface components {
             /** @description Only return events with a larger `seq`. Fails with 410 if any of them was pruned. */
             after_seq?: number;
             /**
+             * @description Only include this resource, given by ID, name or current identifier. A deleted resource
+             *     needs its ID. Fails with 404 `not_found` if no resource has the name or identifier.
+             */
+            resource?: string;
+            /**
              * @description Return this organization's events instead of the cluster's, even if it was deleted. Requires
              *     an operator key.
              */
@@ -4489,17 +4515,17 @@ export interface components {
              *     agents that they have connected.
              */
             person_id?: string;
-            /**
-             * @description Only return budgets that cover this resource, given by ID or identifier. Excludes budgets
-             *     that apply to all token requests.
-             */
-            resource?: string;
             /** @description Only return budgets that cover this tool. */
             tool?: string;
             /** @description Only return this policy's budgets, even if it is inactive. */
             policy_id?: string;
             /** @description The maximum number of results to return. */
             limit?: number;
+            /**
+             * @description Only include this resource, given by ID, name or current identifier. A deleted resource
+             *     needs its ID. Fails with 404 `not_found` if no resource has the name or identifier.
+             */
+            resource?: string;
         };
         ListDeliveriesParams: {
             /** @description The maximum number of results to return. */
@@ -4566,8 +4592,6 @@ export interface components {
         ListMyActivityParams: {
             /** @description Only return this agent's calls. */
             agent_id?: string;
-            /** @description Only return calls to this resource. Accepts its ID or its identifier. */
-            resource?: string;
             /** @description Only return calls to this tool. Case-sensitive. */
             tool?: string;
             /** @description Only return calls with this decision. Does not affect `totals`. */
@@ -4582,6 +4606,11 @@ export interface components {
              * @description Only return calls before this time.
              */
             to?: string;
+            /**
+             * @description Only include this resource, given by ID, name or current identifier. A deleted resource
+             *     needs its ID. Fails with 404 `not_found` if no resource has the name or identifier.
+             */
+            resource?: string;
             /** @description The maximum number of results to return. */
             limit?: number;
             /**
@@ -4784,12 +4813,17 @@ export interface components {
             /** @description Only return tokens derived from the grant with this ID. */
             grant_id?: string;
             /**
-             * @description Only return tokens for this resource: its ID, its URL, or any other `target_service`. Tokens
-             *     that are valid anywhere match only `any`.
+             * @description Only return tokens with this target, whether or not it is a registered resource. Tokens that
+             *     are valid anywhere match only `any`.
              */
-            resource?: string;
+            target_service?: string;
             /** @description Only return tokens whose scopes cover this one. `db.read` also matches those with `db.*` or `*`. */
             scope?: string;
+            /**
+             * @description Only include this resource, given by ID, name or current identifier. A deleted resource
+             *     needs its ID. Fails with 404 `not_found` if no resource has the name or identifier.
+             */
+            resource?: string;
         };
         ListTrustedIssuersParams: {
             /** @description The maximum number of results to return. */
@@ -4922,7 +4956,7 @@ export interface components {
         MyResourceList: {
             /** @description The results, newest first. */
             data: components["schemas"]["MyResource"][];
-            /** @description Whether there may be more results after this page. */
+            /** @description Whether there are more results after this page. */
             has_more: boolean;
             /**
              * @description The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -4939,12 +4973,10 @@ export interface components {
             /** @description The `offset` that was applied. */
             offset: number;
             /**
-             * @description The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-             *     Omitted if both are exact.
+             * @description The total number of results across all pages. Null if counting them would mean examining
+             *     more than 100,000 items.
              */
-            searched?: number;
-            /** @description The total number of results across all pages. */
-            total: number;
+            total: number | null;
         };
         /**
          * @description The current name of each referenced object, keyed by ID or, for registered resources, also by
@@ -4952,6 +4984,15 @@ export interface components {
          */
         Names: {
             [key: string]: string;
+        };
+        /** @description A limit that is almost reached. */
+        NearLimit: {
+            /** @description The ID of the agent, person or organization that is closest to it, or null for the cluster. */
+            holder_id: string | null;
+            /** @description The limit's name, such as `memory` or `webhooks`. */
+            limit: string;
+            /** @description How much of it is in use. */
+            used_percent: number;
         };
         /** @description A node's peer address. */
         NodeAddressData: {
@@ -5016,7 +5057,7 @@ export interface components {
             agent_inactive: number;
             /**
              * @description Requests that the agent's `allowed_scope` or `require_signature`, or the resource's `tools`,
-             *     now reject, and calls to a resource that has since moved or been deleted.
+             *     now reject, and requests for a resource that has since been deleted.
              */
             agent_restricted: number;
             /** @description Requests on behalf of a person who is erased or suspended, or has no role. */
@@ -5088,7 +5129,7 @@ export interface components {
         OperatorKeyList: {
             /** @description The results, newest first. */
             data: components["schemas"]["OperatorKey"][];
-            /** @description Whether there may be more results after this page. */
+            /** @description Whether there are more results after this page. */
             has_more: boolean;
             /**
              * @description The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -5105,12 +5146,10 @@ export interface components {
             /** @description The `offset` that was applied. */
             offset: number;
             /**
-             * @description The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-             *     Omitted if both are exact.
+             * @description The total number of results across all pages. Null if counting them would mean examining
+             *     more than 100,000 items.
              */
-            searched?: number;
-            /** @description The total number of results across all pages. */
-            total: number;
+            total: number | null;
         };
         /** @description The body of a webhook request. */
         OperatorKeyMessage: components["schemas"]["WebhookMessageBase"] & {
@@ -5202,7 +5241,7 @@ export interface components {
         OrganizationList: {
             /** @description The results, newest first. */
             data: components["schemas"]["Organization"][];
-            /** @description Whether there may be more results after this page. */
+            /** @description Whether there are more results after this page. */
             has_more: boolean;
             /**
              * @description The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -5219,12 +5258,10 @@ export interface components {
             /** @description The `offset` that was applied. */
             offset: number;
             /**
-             * @description The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-             *     Omitted if both are exact.
+             * @description The total number of results across all pages. Null if counting them would mean examining
+             *     more than 100,000 items.
              */
-            searched?: number;
-            /** @description The total number of results across all pages. */
-            total: number;
+            total: number | null;
         };
         /** @description The body of a webhook request. */
         OrganizationMessage: components["schemas"]["WebhookMessageBase"] & {
@@ -5323,7 +5360,7 @@ export interface components {
         PatchPolicy: {
             /** @description What the policy is for. */
             description?: string | null;
-            /** @description Whether the policy applies to token requests. */
+            /** @description Whether the policy's rules apply. */
             is_active?: boolean;
             /** @description The policy's display name. */
             name?: string;
@@ -5459,7 +5496,7 @@ export interface components {
         PersonList: {
             /** @description The results, newest first. */
             data: components["schemas"]["Person"][];
-            /** @description Whether there may be more results after this page. */
+            /** @description Whether there are more results after this page. */
             has_more: boolean;
             /**
              * @description The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -5476,12 +5513,10 @@ export interface components {
             /** @description The `offset` that was applied. */
             offset: number;
             /**
-             * @description The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-             *     Omitted if both are exact.
+             * @description The total number of results across all pages. Null if counting them would mean examining
+             *     more than 100,000 items.
              */
-            searched?: number;
-            /** @description The total number of results across all pages. */
-            total: number;
+            total: number | null;
         };
         /** @description The body of a webhook request. */
         PersonMessage: components["schemas"]["WebhookMessageBase"] & {
@@ -5684,14 +5719,14 @@ export interface components {
             /** @description The maximum number of agents, excluding revoked ones. */
             agents: number | null;
             /** @description The maximum size of audit events per day (UTC), in bytes. Derived from the other limits. */
-            event_bytes_per_day: number;
+            event_bytes_per_day: number | null;
             /**
              * @description The maximum requests per second per node. Applies to each API key, and to all of an
              *     environment's keys combined.
              */
             requests_per_second: number;
             /** @description The maximum size of all stored data, in bytes. Derived from the other limits. */
-            state_bytes: number;
+            state_bytes: number | null;
             /** @description The maximum number of tokens issued per calendar month (UTC). */
             tokens_per_month: number | null;
             /** @description The maximum number of webhooks. */
@@ -5701,7 +5736,7 @@ export interface components {
         PlanList: {
             /** @description The results, newest first. */
             data: components["schemas"]["Plan"][];
-            /** @description Whether there may be more results after this page. */
+            /** @description Whether there are more results after this page. */
             has_more: boolean;
             /**
              * @description The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -5718,12 +5753,10 @@ export interface components {
             /** @description The `offset` that was applied. */
             offset: number;
             /**
-             * @description The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-             *     Omitted if both are exact.
+             * @description The total number of results across all pages. Null if counting them would mean examining
+             *     more than 100,000 items.
              */
-            searched?: number;
-            /** @description The total number of results across all pages. */
-            total: number;
+            total: number | null;
         };
         /** @description A part of a configuration that is probably not intended. */
         PlanWarning: {
@@ -5799,7 +5832,7 @@ export interface components {
             environment: components["schemas"]["Environment"];
             /** @description The policy's unique identifier. */
             id: string;
-            /** @description Whether the policy applies to token requests. */
+            /** @description Whether the policy's rules apply. */
             is_active: boolean;
             /** @description The policy's display name. */
             name: string;
@@ -5810,7 +5843,7 @@ export interface components {
             priority: number;
             /** @description A number that increases with each change to the policy. */
             revision: number;
-            /** @description The rules to evaluate token requests against. All have the policy's `priority`. */
+            /** @description The rules for new tokens and for calls. All have the policy's `priority`. */
             rules: components["schemas"]["Rule"][];
             /**
              * Format: date-time
@@ -5818,8 +5851,8 @@ export interface components {
              */
             updated_at: string;
             /**
-             * @description Up to 20 selectors that currently match no known agent, owner, scope, resource or group. Null only in the
-             *     response to a write, if the node was too busy to check.
+             * @description Up to 20 selectors that currently match no known agent, owner, scope, resource or group.
+             *     After a write, also offers call rules, and is null if the node was too busy to check.
              */
             warnings: components["schemas"]["PolicyWarning"][] | null;
         };
@@ -5890,7 +5923,7 @@ export interface components {
         PolicyList: {
             /** @description The results, newest first. */
             data: components["schemas"]["Policy"][];
-            /** @description Whether there may be more results after this page. */
+            /** @description Whether there are more results after this page. */
             has_more: boolean;
             /**
              * @description The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -5907,12 +5940,10 @@ export interface components {
             /** @description The `offset` that was applied. */
             offset: number;
             /**
-             * @description The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-             *     Omitted if both are exact.
+             * @description The total number of results across all pages. Null if counting them would mean examining
+             *     more than 100,000 items.
              */
-            searched?: number;
-            /** @description The total number of results across all pages. */
-            total: number;
+            total: number | null;
         };
         /** @description The body of a webhook request. */
         PolicyMessage: components["schemas"]["WebhookMessageBase"] & {
@@ -6228,9 +6259,9 @@ export interface components {
         /** @enum {string} */
         RequestSource: "api_key" | "agent" | "consent" | "assertion" | "exchange" | "exchange_to_new_target";
         /**
-         * @description A policy rule. It applies to calls if it has `tools`, and to token requests otherwise. It
-         *     matches if all of its fields match; an omitted field matches everything. In lists, `*`
-         *     matches any sequence of characters.
+         * @description A policy rule. With `tools`, it applies to calls. Otherwise it applies only to new tokens,
+         *     and existing ones work until they expire. It matches if all of its fields match; an omitted
+         *     field matches everything. In lists, `*` matches any sequence of characters.
          */
         RequireApprovalRule: {
             /** @description The agent IDs or names to match. */
@@ -6406,7 +6437,7 @@ export interface components {
         ResourceList: {
             /** @description The results, newest first. */
             data: components["schemas"]["Resource"][];
-            /** @description Whether there may be more results after this page. */
+            /** @description Whether there are more results after this page. */
             has_more: boolean;
             /**
              * @description The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -6423,12 +6454,10 @@ export interface components {
             /** @description The `offset` that was applied. */
             offset: number;
             /**
-             * @description The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-             *     Omitted if both are exact.
+             * @description The total number of results across all pages. Null if counting them would mean examining
+             *     more than 100,000 items.
              */
-            searched?: number;
-            /** @description The total number of results across all pages. */
-            total: number;
+            total: number | null;
         };
         /** @description The body of a webhook request. */
         ResourceMessage: components["schemas"]["WebhookMessageBase"] & {
@@ -6591,10 +6620,10 @@ export interface components {
         /** @description The result of revoking a token. */
         RevokedToken: {
             /**
-             * @description The number of derived tokens that were invalidated with this one, up to 1,000. A grant's
-             *     tokens are not counted.
+             * @description The number of derived tokens that were invalidated with this one. Null if there are more
+             *     than 1,000, or too many to check. A grant's tokens are not counted.
              */
-            delegated_tokens: number;
+            delegated_tokens: number | null;
             /** @description The grant that was revoked with the token, if any. */
             grant_id?: string;
             /** @description Always true. */
@@ -6634,9 +6663,9 @@ export interface components {
             to: number;
         };
         /**
-         * @description A policy rule. It applies to calls if it has `tools`, and to token requests otherwise. It
-         *     matches if all of its fields match; an omitted field matches everything. In lists, `*`
-         *     matches any sequence of characters.
+         * @description A policy rule. With `tools`, it applies to calls. Otherwise it applies only to new tokens,
+         *     and existing ones work until they expire. It matches if all of its fields match; an omitted
+         *     field matches everything. In lists, `*` matches any sequence of characters.
          */
         Rule: components["schemas"]["AllowRule"] | components["schemas"]["DenyRule"] | components["schemas"]["ThrottleRule"] | components["schemas"]["RequireApprovalRule"];
         /** @description The two settings that an identity provider needs for SCIM. */
@@ -6839,7 +6868,7 @@ export interface components {
         SessionList: {
             /** @description The results, newest first. */
             data: components["schemas"]["Session"][];
-            /** @description Whether there may be more results after this page. */
+            /** @description Whether there are more results after this page. */
             has_more: boolean;
             /**
              * @description The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -6856,12 +6885,10 @@ export interface components {
             /** @description The `offset` that was applied. */
             offset: number;
             /**
-             * @description The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-             *     Omitted if both are exact.
+             * @description The total number of results across all pages. Null if counting them would mean examining
+             *     more than 100,000 items.
              */
-            searched?: number;
-            /** @description The total number of results across all pages. */
-            total: number;
+            total: number | null;
         };
         /** @description The body of a webhook request. */
         SessionMessage: components["schemas"]["WebhookMessageBase"] & {
@@ -6968,7 +6995,7 @@ export interface components {
         SigningKeyList: {
             /** @description The results, newest first. */
             data: components["schemas"]["SigningKey"][];
-            /** @description Whether there may be more results after this page. */
+            /** @description Whether there are more results after this page. */
             has_more: boolean;
             /**
              * @description The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -6985,12 +7012,10 @@ export interface components {
             /** @description The `offset` that was applied. */
             offset: number;
             /**
-             * @description The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-             *     Omitted if both are exact.
+             * @description The total number of results across all pages. Null if counting them would mean examining
+             *     more than 100,000 items.
              */
-            searched?: number;
-            /** @description The total number of results across all pages. */
-            total: number;
+            total: number | null;
         };
         /** @description The body of a webhook request. */
         SigningKeyMessage: components["schemas"]["WebhookMessageBase"] & {
@@ -7172,7 +7197,7 @@ export interface components {
              * @description The number of currently active tokens for `agent_id` or, without it, for the environment.
              *     Equals the `total` of the token list, and ignores all other parameters.
              */
-            live_tokens: number;
+            live_tokens: number | null;
             /** @description Display names of the objects referenced in the groups. */
             names: components["schemas"]["Names"];
             /** @description All buckets starting at `from`, oldest first, including empty ones. */
@@ -7202,7 +7227,7 @@ export interface components {
              * @description When the first of these events occurred.
              */
             first_at: string;
-            /** @description The agent ID, policy ID, scope, `target_service` or tool name. */
+            /** @description The agent ID, policy ID, resource ID, unregistered `target_service`, scope or tool name. */
             key: string;
             /**
              * Format: date-time
@@ -7254,7 +7279,7 @@ export interface components {
         SuspendedList: {
             /** @description The results, newest first. */
             data: components["schemas"]["Suspended"][];
-            /** @description Whether there may be more results after this page. */
+            /** @description Whether there are more results after this page. */
             has_more: boolean;
             /**
              * @description The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -7271,12 +7296,10 @@ export interface components {
             /** @description The `offset` that was applied. */
             offset: number;
             /**
-             * @description The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-             *     Omitted if both are exact.
+             * @description The total number of results across all pages. Null if counting them would mean examining
+             *     more than 100,000 items.
              */
-            searched?: number;
-            /** @description The total number of results across all pages. */
-            total: number;
+            total: number | null;
         };
         /** @description The number of suspensions lifted and remaining. */
         SuspensionsLifted: {
@@ -7337,9 +7360,9 @@ export interface components {
             response_status: number;
         };
         /**
-         * @description A policy rule. It applies to calls if it has `tools`, and to token requests otherwise. It
-         *     matches if all of its fields match; an omitted field matches everything. In lists, `*`
-         *     matches any sequence of characters.
+         * @description A policy rule. With `tools`, it applies to calls. Otherwise it applies only to new tokens,
+         *     and existing ones work until they expire. It matches if all of its fields match; an omitted
+         *     field matches everything. In lists, `*` matches any sequence of characters.
          */
         ThrottleRule: {
             /** @description The agent IDs or names to match. */
@@ -7524,6 +7547,7 @@ export interface components {
             rejected?: string;
             repeat_of?: number;
             request?: components["schemas"]["RequestAttributesData"];
+            resource_id?: string;
             retry_after?: number;
             rule: number | null;
             scope: string[];
@@ -7576,6 +7600,7 @@ export interface components {
             rejected?: string;
             repeat_of?: number;
             request?: components["schemas"]["RequestAttributesData"];
+            resource_id?: string;
             retry_after?: number;
             rule: number | null;
             scope: string[];
@@ -7611,6 +7636,7 @@ export interface components {
             may_act: string | null;
             parent_token_id: string | null;
             request?: components["schemas"]["RequestAttributesData"];
+            resource_id?: string;
             root_token_id: string | null;
             rule?: number | null;
             scope: string[];
@@ -7666,6 +7692,7 @@ export interface components {
             parent_token_id: string | null;
             policy_id?: string;
             request?: components["schemas"]["RequestAttributesData"];
+            resource_id?: string;
             root_token_id: string | null;
             rule?: number | null;
             scope: string[];
@@ -7682,7 +7709,7 @@ export interface components {
         TokenList: {
             /** @description The results, newest first. */
             data: components["schemas"]["Token"][];
-            /** @description Whether there may be more results after this page. */
+            /** @description Whether there are more results after this page. */
             has_more: boolean;
             /**
              * @description The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -7699,12 +7726,10 @@ export interface components {
             /** @description The `offset` that was applied. */
             offset: number;
             /**
-             * @description The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-             *     Omitted if both are exact.
+             * @description The total number of results across all pages. Null if counting them would mean examining
+             *     more than 100,000 items.
              */
-            searched?: number;
-            /** @description The total number of results across all pages. */
-            total: number;
+            total: number | null;
         };
         /** @description A revoked token. */
         TokenRevokedData: {
@@ -7746,11 +7771,10 @@ export interface components {
              */
             revoked_at: string;
             /**
-             * @description The number of active tokens revoked. May include tokens that were already invalid if the
-             *     agent's tokens derive from more than 1,000 parent tokens and grants, or if more than 64 were
-             *     issued before a resource was created, moved or deleted.
+             * @description The number of active tokens revoked. Null if they derive from more than 1,000 parent tokens
+             *     and grants, or if more than 64 may predate a resource's creation, move or deletion.
              */
-            tokens_invalidated: number;
+            tokens_invalidated: number | null;
         };
         /** @description A tool that a resource offers. */
         Tool: {
@@ -7887,7 +7911,7 @@ export interface components {
         TrustedIssuerList: {
             /** @description The results, newest first. */
             data: components["schemas"]["TrustedIssuer"][];
-            /** @description Whether there may be more results after this page. */
+            /** @description Whether there are more results after this page. */
             has_more: boolean;
             /**
              * @description The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -7904,12 +7928,10 @@ export interface components {
             /** @description The `offset` that was applied. */
             offset: number;
             /**
-             * @description The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-             *     Omitted if both are exact.
+             * @description The total number of results across all pages. Null if counting them would mean examining
+             *     more than 100,000 items.
              */
-            searched?: number;
-            /** @description The total number of results across all pages. */
-            total: number;
+            total: number | null;
         };
         /** @description The body of a webhook request. */
         TrustedIssuerMessage: components["schemas"]["WebhookMessageBase"] & {
@@ -8120,7 +8142,7 @@ export interface components {
         UpdatePolicyParams: {
             /** @description What the policy is for. */
             description?: string | null;
-            /** @description Whether the policy applies to token requests. */
+            /** @description Whether the policy's rules apply. */
             is_active?: boolean;
             /** @description The policy's display name. */
             name?: string;
@@ -8675,7 +8697,7 @@ export interface components {
         WebhookList: {
             /** @description The results, newest first. */
             data: components["schemas"]["Webhook"][];
-            /** @description Whether there may be more results after this page. */
+            /** @description Whether there are more results after this page. */
             has_more: boolean;
             /**
              * @description The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -8692,12 +8714,10 @@ export interface components {
             /** @description The `offset` that was applied. */
             offset: number;
             /**
-             * @description The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-             *     Omitted if both are exact.
+             * @description The total number of results across all pages. Null if counting them would mean examining
+             *     more than 100,000 items.
              */
-            searched?: number;
-            /** @description The total number of results across all pages. */
-            total: number;
+            total: number | null;
         };
         /** @description The body of a webhook request. */
         WebhookMessage: components["schemas"]["AgentCreatedMessage"] | components["schemas"]["AgentUpdatedMessage"] | components["schemas"]["AgentStatusMessage"] | components["schemas"]["AgentKeyRotatedMessage"] | components["schemas"]["AgentRevokedMessage"] | components["schemas"]["AgentIdentityMessage"] | components["schemas"]["CallAllowedMessage"] | components["schemas"]["CallDeniedMessage"] | components["schemas"]["TokenIssuedMessage"] | components["schemas"]["TokenDeniedMessage"] | components["schemas"]["TokenRevokedMessage"] | components["schemas"]["TokenConsumedMessage"] | components["schemas"]["ApprovalMessage"] | components["schemas"]["ApprovalRequestedMessage"] | components["schemas"]["ApprovalCanceledMessage"] | components["schemas"]["ApprovalReviewedMessage"] | components["schemas"]["ApprovalDeniedMessage"] | components["schemas"]["PolicyMessage"] | components["schemas"]["PolicyUpdatedMessage"] | components["schemas"]["PolicyStatusMessage"] | components["schemas"]["SettingsUpdatedMessage"] | components["schemas"]["ApiKeyMessage"] | components["schemas"]["ApiKeyUpdatedMessage"] | components["schemas"]["ApiKeyRotatedMessage"] | components["schemas"]["WebhookEndpointMessage"] | components["schemas"]["WebhookUpdatedMessage"] | components["schemas"]["WebhookStatusMessage"] | components["schemas"]["WebhookSecretRotatedMessage"] | components["schemas"]["DomainMessage"] | components["schemas"]["DomainUnverifiedMessage"] | components["schemas"]["ResourceMessage"] | components["schemas"]["ResourceUpdatedMessage"] | components["schemas"]["TrustedIssuerMessage"] | components["schemas"]["TrustedIssuerUpdatedMessage"] | components["schemas"]["IdentityProviderMessage"] | components["schemas"]["IdentityProviderUpdatedMessage"] | components["schemas"]["PersonMessage"] | components["schemas"]["PersonRolesMessage"] | components["schemas"]["PersonUpdatedMessage"] | components["schemas"]["SessionMessage"] | components["schemas"]["ScimUserMessage"] | components["schemas"]["ScimUserUpdatedMessage"] | components["schemas"]["GrantCreatedMessage"] | components["schemas"]["GrantEndedMessage"] | components["schemas"]["AccountLinkedMessage"] | components["schemas"]["UpstreamTokenReleasedMessage"] | components["schemas"]["OrganizationCreatedMessage"] | components["schemas"]["OrganizationUpdatedMessage"] | components["schemas"]["OrganizationMessage"] | components["schemas"]["OrganizationRemovedMessage"] | components["schemas"]["PlanChangedMessage"] | components["schemas"]["PlansUpdatedMessage"] | components["schemas"]["OperatorKeyMessage"] | components["schemas"]["SigningKeyMessage"] | components["schemas"]["NodeMessage"] | components["schemas"]["NodeAdmittedMessage"] | components["schemas"]["NodeAddressMessage"] | components["schemas"]["VersionRaiseOrderedMessage"] | components["schemas"]["CapacityChangedMessage"] | components["schemas"]["VersionRaisedMessage"] | components["schemas"]["EntrySkippedMessage"] | components["schemas"]["KeyFileRotatedMessage"] | components["schemas"]["LogKeyMessage"] | components["schemas"]["AuditSettingsChangedMessage"] | components["schemas"]["AuditRetentionMessage"] | components["schemas"]["AuditPrunedMessage"] | components["schemas"]["ClusterRestoredMessage"] | components["schemas"]["SuspensionsLiftedMessage"] | components["schemas"]["TrustAnchorMessage"] | components["schemas"]["TestMessage"] | components["schemas"]["CheckpointMessage"];
@@ -9129,6 +9149,7 @@ export type MissedEvents = components['schemas']['MissedEvents'];
 export type MyResource = components['schemas']['MyResource'];
 export type MyResourceList = components['schemas']['MyResourceList'];
 export type Names = components['schemas']['Names'];
+export type NearLimit = components['schemas']['NearLimit'];
 export type NodeAddressData = components['schemas']['NodeAddressData'];
 export type NodeAddressMessage = components['schemas']['NodeAddressMessage'];
 export type NodeAdmittedData = components['schemas']['NodeAdmittedData'];

@@ -78,9 +78,7 @@ export class Agents extends Resource {
    * List agents.
    *
    * Returns the environment's agents that match all filters, newest first unless you set `sort` or
-   * `order`. Revoked agents are included unless you filter by `status`. Other filters scan up to 100,000 agents per page. If
-   * there are more, `searched` is set, and a page may be short or empty even though more results
-   * follow. Sorting covers only the newest 100,000.
+   * `order`. Revoked agents are included unless you filter by `status`.
    */
   list(params: m.ListAgentsParams = {}, options?: RequestOptions): Listing<m.AgentList> {
     return this.api.list({ method: "GET", path: "/v1/agents", retry: "always", params }, options);
@@ -318,9 +316,9 @@ export class Approvals extends Resource {
    * required group whose identity provider has `groups_can_approve`.
    *
    * Fails with 403 `forbidden` if the review would count for no open requirement, for example because
-   * the caller is not independent of the requester or of another
-   * reviewer. Reviewers also cannot collect the token. Fails with 409 `approval_stale` if the agent
-   * has changed since the request, or with another 409 if the approval is no longer pending.
+   * the caller is not independent of the requester or of another reviewer. Reviewers also cannot
+   * collect the token. Fails with 409 `approval_stale` if the request's rules or agent have changed,
+   * or with another 409 if the approval is no longer pending.
    */
   approve(id: string, params: m.ApproveApprovalParams = {}, options?: RequestOptions): Promise<m.Approval> {
     return this.api.call({ method: "POST", path: "/v1/approvals/{id}/approve", retry: "always", ids: [id], params }, options);
@@ -532,7 +530,7 @@ export class Budgets extends Resource {
    *
    * Returns what each agent, person, owner or organization has spent of the budgets in active
    * policies, closest to the limit first. The filters ignore conditions, which depend on the call.
-   * Fails with 404 `not_found` if a filter names an object that does not exist.
+   * Filtering by `resource` excludes budgets that apply to all token requests.
    */
   list(params: m.ListBudgetsParams = {}, options?: RequestOptions): Promise<m.BudgetList> {
     return this.api.call({ method: "GET", path: "/v1/budgets", retry: "always", params }, options);
@@ -689,7 +687,8 @@ export class Cluster extends Resource {
    * Until you do this, you can still roll back to the previous release. Afterward, nodes running the
    * previous release will not start.
    *
-   * Fails with 409 `conflict` if a member does not respond.
+   * Fails with 409 `conflict` if a member does not respond, or still runs the previous release while
+   * others are upgraded. `detail` names each such node.
    */
   raiseVersion(options?: RequestOptions): Promise<m.ClusterVersion> {
     return this.api.call({ method: "POST", path: "/v1/cluster/version", retry: "always" }, options);
@@ -1340,8 +1339,8 @@ export class Policies extends Resource {
   /**
    * Create a policy.
    *
-   * Creates a policy whose rules allow or deny requests, set budgets, or require approval. Once
-   * this request has succeeded, the policy applies to every new token. Existing tokens remain valid.
+   * Creates a policy whose rules allow or deny requests, set budgets, or require approval. Its call
+   * rules apply immediately, and its other rules only to new tokens. Existing tokens remain valid.
    *
    * Fails with 422 `validation_failed` if a rule is invalid; `errors` lists each invalid field.
    * That includes a resource, tool or argument that does not exist, and a comparison of the wrong
@@ -1631,7 +1630,7 @@ export class Stats extends Resource {
    *
    * A request with several scopes counts toward each scope's group. Only denials by a rule and held
    * calls have a policy. Revocations have only an agent, so `revoked` is 0 in other groupings and
-   * when you filter by `target_service`, `policy_id` or `tool`.
+   * when you filter by `resource`, `target_service`, `policy_id` or `tool`.
    */
   get(params: m.GetStatsParams = {}, options?: RequestOptions): Promise<m.Stats> {
     return this.api.call({ method: "GET", path: "/v1/stats", retry: "always", params }, options);
@@ -1723,8 +1722,7 @@ export class Tokens extends Resource {
    * includes each token's details, but not the token itself.
    *
    * A token invalidated through an ancestor, or through the person it acts for, is neither listed
-   * nor counted. If the tokens derive from more than 100,000 parent tokens and grants, `total` may
-   * include such tokens, and the response includes `searched`.
+   * nor counted.
    */
   list(params: m.ListTokensParams = {}, options?: RequestOptions): Listing<m.TokenList> {
     return this.api.list({ method: "GET", path: "/v1/tokens", retry: "always", params }, options);

@@ -42,11 +42,12 @@ class AsyncActivity(_Resource):
 
         Args:
             agent_id: Only return this agent's calls.
-            resource: Only return calls to this resource. Accepts its ID or its identifier.
             tool: Only return calls to this tool. Case-sensitive.
             decision: Only return calls with this decision. Does not affect `totals`.
             from_: Only return calls at or after this time.
             to: Only return calls before this time.
+            resource: Only include this resource, given by ID, name or current identifier. A deleted resource needs its
+                ID. Fails with 404 `not_found` if no resource has the name or identifier.
             person_id: Only return calls made for this person.
             policy_id: Only return calls that this policy decided or held. Does not match allowed calls that were only
                 charged to its budgets.
@@ -135,9 +136,7 @@ class AsyncAgents(_Resource):
         """List agents.
 
         Returns the environment's agents that match all filters, newest first unless you set `sort` or
-        `order`. Revoked agents are included unless you filter by `status`. Other filters scan up to 100,000 agents per page. If
-        there are more, `searched` is set, and a page may be short or empty even though more results
-        follow. Sorting covers only the newest 100,000.
+        `order`. Revoked agents are included unless you filter by `status`.
 
         Args:
             limit: The maximum number of results to return.
@@ -465,9 +464,9 @@ class AsyncApprovals(_Resource):
         required group whose identity provider has `groups_can_approve`.
 
         Fails with 403 `forbidden` if the review would count for no open requirement, for example because
-        the caller is not independent of the requester or of another
-        reviewer. Reviewers also cannot collect the token. Fails with 409 `approval_stale` if the agent
-        has changed since the request, or with another 409 if the approval is no longer pending.
+        the caller is not independent of the requester or of another reviewer. Reviewers also cannot
+        collect the token. Fails with 409 `approval_stale` if the request's rules or agent have changed,
+        or with another 409 if the approval is no longer pending.
 
         Args:
             id: The approval's ID.
@@ -526,11 +525,13 @@ class AsyncApprovals(_Resource):
             decidable: `true` returns only the pending approvals that you can approve now, and `false` only the others.
             agent_id: Only return this agent's requests.
             person_id: Only return requests that an agent made for this person.
-            resource: Only return requests for this resource: its ID, its URL, or any other `target_service`.
+            target_service: Only return requests with this target, whether or not it is a registered resource.
             tool: Only return calls to this tool.
             q: Only return requests that match all of these words. Searches the agent's name and owner, the tool, the
                 scopes, and the resource's name and URL. Case-insensitive.
             order: `asc` for oldest first. Defaults to `desc`, newest first.
+            resource: Only include this resource, given by ID, name or current identifier. A deleted resource needs its
+                ID. Fails with 404 `not_found` if no resource has the name or identifier.
             timeout: Replaces the client's deadline, in seconds.
         """
         return self._api.list(Operation("GET", "/v1/approvals", "always", timeout, params=params), m.ApprovalList)
@@ -563,9 +564,8 @@ class AsyncAudit(_Resource):
             token_id: Only return events about this token, including the calls made with it.
             actor: Only return events caused by this actor: the ID of an API key, operator key, agent, person, identity
                 provider or node, or `setup`.
-            resource: Only return events for this resource: token requests, calls, approvals, grants and changes.
-                Accepts a resource ID, its identifier in any equivalent form, or any other `target_service`. Use `any`
-                for tokens without a resource.
+            target_service: Only return token requests, calls and approvals with this target, whether or not it is a
+                registered resource. Use `any` for tokens without a resource.
             scope: Only return token requests, calls, approvals and grants whose scopes cover this one. `db.read` also
                 matches those with `db.*` or `*`, but `db.*` does not match those with only `db.read`.
             tool: Only return calls to this tool, and their token requests and approvals. Case-sensitive.
@@ -573,6 +573,8 @@ class AsyncAudit(_Resource):
             from_: Only return events at or after this time.
             to: Only return events before this time.
             after_seq: Only return events with a larger `seq`. Fails with 410 if any of them was pruned.
+            resource: Only include this resource, given by ID, name or current identifier. A deleted resource needs its
+                ID. Fails with 404 `not_found` if no resource has the name or identifier.
             organization_id: Return this organization's events instead of the cluster's, even if it was deleted.
                 Requires an operator key.
             environment: That organization's environment. Defaults to `live`.
@@ -681,9 +683,8 @@ class AsyncAudit(_Resource):
             token_id: Only return events about this token, including the calls made with it.
             actor: Only return events caused by this actor: the ID of an API key, operator key, agent, person, identity
                 provider or node, or `setup`.
-            resource: Only return events for this resource: token requests, calls, approvals, grants and changes.
-                Accepts a resource ID, its identifier in any equivalent form, or any other `target_service`. Use `any`
-                for tokens without a resource.
+            target_service: Only return token requests, calls and approvals with this target, whether or not it is a
+                registered resource. Use `any` for tokens without a resource.
             scope: Only return token requests, calls, approvals and grants whose scopes cover this one. `db.read` also
                 matches those with `db.*` or `*`, but `db.*` does not match those with only `db.read`.
             tool: Only return calls to this tool, and their token requests and approvals. Case-sensitive.
@@ -691,6 +692,8 @@ class AsyncAudit(_Resource):
             from_: Only return events at or after this time.
             to: Only return events before this time.
             after_seq: Only return events with a larger `seq`. Fails with 410 if any of them was pruned.
+            resource: Only include this resource, given by ID, name or current identifier. A deleted resource needs its
+                ID. Fails with 404 `not_found` if no resource has the name or identifier.
             organization_id: Return this organization's events instead of the cluster's, even if it was deleted.
                 Requires an operator key.
             environment: That organization's environment. Defaults to `live`.
@@ -790,18 +793,18 @@ class AsyncBudgets(_Resource):
 
         Returns what each agent, person, owner or organization has spent of the budgets in active
         policies, closest to the limit first. The filters ignore conditions, which depend on the call.
-        Fails with 404 `not_found` if a filter names an object that does not exist.
+        Filtering by `resource` excludes budgets that apply to all token requests.
 
         Args:
             agent_id: Only return the counters that this agent's calls may be charged to, including those of the people
                 who have connected it.
             person_id: Only return the counters that calls for this person may be charged to, including those of the
                 agents that they have connected.
-            resource: Only return budgets that cover this resource, given by ID or identifier. Excludes budgets that
-                apply to all token requests.
             tool: Only return budgets that cover this tool.
             policy_id: Only return this policy's budgets, even if it is inactive.
             limit: The maximum number of results to return.
+            resource: Only include this resource, given by ID, name or current identifier. A deleted resource needs its
+                ID. Fails with 404 `not_found` if no resource has the name or identifier.
             timeout: Replaces the client's deadline, in seconds.
         """
         return await self._api.call(Operation("GET", "/v1/budgets", "always", timeout, params=params), m.BudgetList)
@@ -997,7 +1000,8 @@ class AsyncCluster(_Resource):
         Until you do this, you can still roll back to the previous release. Afterward, nodes running the
         previous release will not start.
 
-        Fails with 409 `conflict` if a member does not respond.
+        Fails with 409 `conflict` if a member does not respond, or still runs the previous release while
+        others are upgraded. `detail` names each such node.
 
         Args:
             timeout: Replaces the client's deadline, in seconds.
@@ -1534,11 +1538,12 @@ class AsyncMe(_Resource):
 
         Args:
             agent_id: Only return this agent's calls.
-            resource: Only return calls to this resource. Accepts its ID or its identifier.
             tool: Only return calls to this tool. Case-sensitive.
             decision: Only return calls with this decision. Does not affect `totals`.
             from_: Only return calls at or after this time.
             to: Only return calls before this time.
+            resource: Only include this resource, given by ID, name or current identifier. A deleted resource needs its
+                ID. Fails with 404 `not_found` if no resource has the name or identifier.
             limit: The maximum number of results to return.
             starting_after: A cursor: returns results after the item with this ID (or this `seq`, in the audit log),
                 even if that item has been deleted. To read a whole list, pass each page's `next_starting_after` until
@@ -1886,8 +1891,8 @@ class AsyncPolicies(_Resource):
     async def create(self, *, idempotency_key: str | None = None, timeout: float | None = None, **params: Unpack[p.CreatePolicyParams]) -> m.Policy:
         """Create a policy.
 
-        Creates a policy whose rules allow or deny requests, set budgets, or require approval. Once
-        this request has succeeded, the policy applies to every new token. Existing tokens remain valid.
+        Creates a policy whose rules allow or deny requests, set budgets, or require approval. Its call
+        rules apply immediately, and its other rules only to new tokens. Existing tokens remain valid.
 
         Fails with 422 `validation_failed` if a rule is invalid; `errors` lists each invalid field.
         That includes a resource, tool or argument that does not exist, and a comparison of the wrong
@@ -1895,11 +1900,11 @@ class AsyncPolicies(_Resource):
 
         Args:
             description: What the policy is for.
-            is_active: Whether the policy applies to token requests. Defaults to true.
+            is_active: Whether the policy's rules apply. Defaults to true.
             name: The policy's display name.
             priority: The priority of the policy's rules. The matching rule with the highest priority wins. Defaults to
                 100.
-            rules: The rules to evaluate token requests against. All have the policy's `priority`.
+            rules: The rules for new tokens and for calls. All have the policy's `priority`.
             idempotency_key: Makes the call safe to retry for 24 hours. Defaults to a random key.
             timeout: Replaces the client's deadline, in seconds.
         """
@@ -2023,7 +2028,7 @@ class AsyncPolicies(_Resource):
         Args:
             id: The policy's ID.
             description: What the policy is for.
-            is_active: Whether the policy applies to token requests.
+            is_active: Whether the policy's rules apply.
             name: The policy's display name.
             priority: The priority of the policy's rules. The matching rule with the highest priority wins.
             revision: The policy's `revision` when you read it. The request fails if it has changed since.
@@ -2307,7 +2312,7 @@ class AsyncStats(_Resource):
 
         A request with several scopes counts toward each scope's group. Only denials by a rule and held
         calls have a policy. Revocations have only an agent, so `revoked` is 0 in other groupings and
-        when you filter by `target_service`, `policy_id` or `tool`.
+        when you filter by `resource`, `target_service`, `policy_id` or `tool`.
 
         Args:
             from_: Count events at or after this time. Defaults to 24 hours before `to`.
@@ -2316,12 +2321,14 @@ class AsyncStats(_Resource):
                 Defaults to a round length that gives at most 100.
             group_by: Also group the counts by this property, in `groups`.
             agent_id: Only count this agent's events.
-            target_service: Only count token requests and calls for this resource, as spelled in their `target_service`.
+            target_service: Only count token requests and calls with this target, exactly as they spelled it.
             policy_id: Only count requests that this policy denied, and calls that it held for approval.
             tool: Only count calls to this tool. Case-sensitive.
             limit: The number of groups to return. Defaults to 20.
             order_by: The count to sort groups by, largest first. `calls` is the sum of the four call counts. Defaults
                 to `issued`.
+            resource: Only include this resource, given by ID, name or current identifier. A deleted resource needs its
+                ID. Fails with 404 `not_found` if no resource has the name or identifier.
             timeout: Replaces the client's deadline, in seconds.
         """
         return await self._api.call(Operation("GET", "/v1/stats", "always", timeout, params=params), m.Stats)
@@ -2457,8 +2464,7 @@ class AsyncTokens(_Resource):
         includes each token's details, but not the token itself.
 
         A token invalidated through an ancestor, or through the person it acts for, is neither listed
-        nor counted. If the tokens derive from more than 100,000 parent tokens and grants, `total` may
-        include such tokens, and the response includes `searched`.
+        nor counted.
 
         Args:
             limit: The maximum number of results to return.
@@ -2471,9 +2477,11 @@ class AsyncTokens(_Resource):
             root_id: Only return tokens in delegation chains that start with the token with this ID.
             subject: Only return tokens that act on behalf of this agent or person.
             grant_id: Only return tokens derived from the grant with this ID.
-            resource: Only return tokens for this resource: its ID, its URL, or any other `target_service`. Tokens that
+            target_service: Only return tokens with this target, whether or not it is a registered resource. Tokens that
                 are valid anywhere match only `any`.
             scope: Only return tokens whose scopes cover this one. `db.read` also matches those with `db.*` or `*`.
+            resource: Only include this resource, given by ID, name or current identifier. A deleted resource needs its
+                ID. Fails with 404 `not_found` if no resource has the name or identifier.
             timeout: Replaces the client's deadline, in seconds.
         """
         return self._api.list(Operation("GET", "/v1/tokens", "always", timeout, params=params), m.TokenList)

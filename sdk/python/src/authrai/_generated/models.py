@@ -105,20 +105,22 @@ class AgentKeyRotatedMessageData(Model):
 
 
 class AgentRevokedData(Model):
-    """An agent and the number of its live tokens that were revoked."""
+    """An agent and the number of its live tokens that were revoked. If there were too many to check, that is null, and `tokens_invalidated_max` is an upper bound."""
 
     name: str
     status: str
-    tokens_invalidated: int
+    tokens_invalidated: int | None
+    tokens_invalidated_max: int | None = None
 
 
 class AgentRevokedMessageData(Model):
-    """An agent and the number of its live tokens that were revoked."""
+    """An agent and the number of its live tokens that were revoked. If there were too many to check, that is null, and `tokens_invalidated_max` is an upper bound."""
 
     agent_id: str
     name: str
     status: str
-    tokens_invalidated: int
+    tokens_invalidated: int | None
+    tokens_invalidated_max: int | None = None
 
 
 AgentStatus = TypeAliasType("AgentStatus", Literal["active", "paused", "revoked"] | str)
@@ -236,7 +238,9 @@ class ApprovalCanceledData(Model):
     """An approval canceled by a revocation."""
 
     approval_id: str
+    resource_id: str | None = None
     status: str
+    target_service: str
 
 
 class ApprovalCanceledMessageData(Model):
@@ -245,7 +249,9 @@ class ApprovalCanceledMessageData(Model):
     agent_id: str
     approval_id: str
     policy_id: str
+    resource_id: str | None = None
     status: str
+    target_service: str
     token_id: str | None = None
 
 
@@ -288,7 +294,8 @@ class ApprovalRule(Model):
 
 ApprovalStatus = TypeAliasType(
     "ApprovalStatus",
-    Literal["pending", "approved", "denied", "expired", "consumed", "canceled"] | str,
+    Literal["pending", "approved", "denied", "expired", "consumed", "canceled", "stale"]
+    | str,
 )
 
 
@@ -576,6 +583,8 @@ class ClusterSettings(Model):
 class ClusterVersion(Model):
     """The active state machine version."""
 
+    raised: bool
+    """False if there was nothing to raise, because no node supports a newer version."""
     version: int
     """The active state machine version, which determines rules and limits."""
 
@@ -670,7 +679,8 @@ class Counts(Model):
     revoked: int
     """
     The number of tokens revoked individually or together with all of their agent's tokens.
-    Tokens invalidated through their parent, grant or person are not counted.
+    Tokens invalidated through their parent, grant or person are not counted. Where an event
+    has only `tokens_invalidated_max`, that upper bound is counted.
     """
 
 
@@ -1168,6 +1178,17 @@ URL. Objects that were deleted or that you cannot read are omitted.
 """
 
 
+class NearLimit(Model):
+    """A limit that is almost reached."""
+
+    holder_id: str | None
+    """The ID of the agent, person or organization that is closest to it, or null for the cluster."""
+    limit: str
+    """The limit's name, such as `memory` or `webhooks`."""
+    used_percent: int
+    """How much of it is in use."""
+
+
 class NodeAddressData(Model):
     """A node's peer address."""
 
@@ -1241,7 +1262,7 @@ class NotReplayed(Model):
     agent_restricted: int
     """
     Requests that the agent's `allowed_scope` or `require_signature`, or the resource's `tools`,
-    now reject, and calls to a resource that has since moved or been deleted.
+    now reject, and requests for a resource that has since been deleted.
     """
     person_inactive: int
     """Requests on behalf of a person who is erased or suspended, or has no role."""
@@ -1568,14 +1589,14 @@ class PlanLimits(Model):
 
     agents: int | None
     """The maximum number of agents, excluding revoked ones."""
-    event_bytes_per_day: int
+    event_bytes_per_day: int | None
     """The maximum size of audit events per day (UTC), in bytes. Derived from the other limits."""
     requests_per_second: int
     """
     The maximum requests per second per node. Applies to each API key, and to all of an
     environment's keys combined.
     """
-    state_bytes: int
+    state_bytes: int | None
     """The maximum size of all stored data, in bytes. Derived from the other limits."""
     tokens_per_month: int | None
     """The maximum number of tokens issued per calendar month (UTC)."""
@@ -1930,10 +1951,10 @@ class Revocations(Model):
 class RevokedToken(Model):
     """The result of revoking a token."""
 
-    delegated_tokens: int
+    delegated_tokens: int | None
     """
-    The number of derived tokens that were invalidated with this one, up to 1,000. A grant's
-    tokens are not counted.
+    The number of derived tokens that were invalidated with this one. Null if there are more
+    than 1,000, or too many to check. A grant's tokens are not counted.
     """
     grant_id: str | None = None
     """The grant that was revoked with the token, if any."""
@@ -2110,7 +2131,7 @@ class SessionList(Model):
     data: list[Session]
     """The results, newest first."""
     has_more: bool
-    """Whether there may be more results after this page."""
+    """Whether there are more results after this page."""
     limit: int
     """
     The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -2125,13 +2146,11 @@ class SessionList(Model):
     """
     offset: int
     """The `offset` that was applied."""
-    searched: int | None = None
+    total: int | None
     """
-    The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-    Omitted if both are exact.
+    The total number of results across all pages. Null if counting them would mean examining
+    more than 100,000 items.
     """
-    total: int
-    """The total number of results across all pages."""
 
 
 SettableStatus = TypeAliasType("SettableStatus", Literal["active", "paused"] | str)
@@ -2299,7 +2318,7 @@ class StatsGroup(Counts):
     first_at: datetime
     """When the first of these events occurred."""
     key: str
-    """The agent ID, policy ID, scope, `target_service` or tool name."""
+    """The agent ID, policy ID, resource ID, unregistered `target_service`, scope or tool name."""
     last_at: datetime
     """When the last of these events occurred."""
 
@@ -2458,6 +2477,7 @@ class TokenIssuedData(Model):
     may_act: str | None
     parent_token_id: str | None
     request: RequestAttributesData | None = None
+    resource_id: str | None = None
     root_token_id: str | None
     rule: int | None = None
     scope: list[str]
@@ -2504,6 +2524,7 @@ class TokenIssuedMessageData(Model):
     parent_token_id: str | None
     policy_id: str | None = None
     request: RequestAttributesData | None = None
+    resource_id: str | None = None
     root_token_id: str | None
     rule: int | None = None
     scope: list[str]
@@ -2523,7 +2544,7 @@ class TokenList(Model):
     data: list[Token]
     """The results, newest first."""
     has_more: bool
-    """Whether there may be more results after this page."""
+    """Whether there are more results after this page."""
     limit: int
     """
     The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -2538,13 +2559,11 @@ class TokenList(Model):
     """
     offset: int
     """The `offset` that was applied."""
-    searched: int | None = None
+    total: int | None
     """
-    The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-    Omitted if both are exact.
+    The total number of results across all pages. Null if counting them would mean examining
+    more than 100,000 items.
     """
-    total: int
-    """The total number of results across all pages."""
 
 
 class TokenRevokedData(Model):
@@ -2576,11 +2595,10 @@ class TokensRevoked(Model):
     """The agent's ID."""
     revoked_at: datetime
     """When the tokens were revoked."""
-    tokens_invalidated: int
+    tokens_invalidated: int | None
     """
-    The number of active tokens revoked. May include tokens that were already invalid if the
-    agent's tokens derive from more than 1,000 parent tokens and grants, or if more than 64 were
-    issued before a resource was created, moved or deleted.
+    The number of active tokens revoked. Null if they derive from more than 1,000 parent tokens
+    and grants, or if more than 64 may predate a resource's creation, move or deletion.
     """
 
 
@@ -3213,7 +3231,7 @@ class AgentIdentityList(Model):
     data: list[AgentIdentity]
     """The results, newest first."""
     has_more: bool
-    """Whether there may be more results after this page."""
+    """Whether there are more results after this page."""
     limit: int
     """
     The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -3228,13 +3246,11 @@ class AgentIdentityList(Model):
     """
     offset: int
     """The `offset` that was applied."""
-    searched: int | None = None
+    total: int | None
     """
-    The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-    Omitted if both are exact.
+    The total number of results across all pages. Null if counting them would mean examining
+    more than 100,000 items.
     """
-    total: int
-    """The total number of results across all pages."""
 
 
 class AgentIdentityMessage(WebhookMessageBase):
@@ -3275,7 +3291,7 @@ class AgentList(Model):
     data: list[Agent]
     """The results, newest first."""
     has_more: bool
-    """Whether there may be more results after this page."""
+    """Whether there are more results after this page."""
     limit: int
     """
     The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -3290,13 +3306,11 @@ class AgentList(Model):
     """
     offset: int
     """The `offset` that was applied."""
-    searched: int | None = None
+    total: int | None
     """
-    The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-    Omitted if both are exact.
+    The total number of results across all pages. Null if counting them would mean examining
+    more than 100,000 items.
     """
-    total: int
-    """The total number of results across all pages."""
 
 
 class AgentPausedEvent(AuditEventBase):
@@ -3316,11 +3330,10 @@ class AgentRevoked(Model):
     """When the agent was first revoked."""
     status: AgentStatus
     """Always `revoked`."""
-    tokens_invalidated: int
+    tokens_invalidated: int | None
     """
-    The number of active tokens revoked. May include tokens that were already invalid if the
-    agent's tokens derive from more than 1,000 parent tokens and grants, or if more than 64 were
-    issued before a resource was created, moved or deleted.
+    The number of active tokens revoked. Null if they derive from more than 1,000 parent tokens
+    and grants, or if more than 64 may predate a resource's creation, move or deletion.
     """
 
 
@@ -3401,9 +3414,9 @@ class AgentWithSecret(Agent):
 
 class AllowRule(Model):
     """
-    A policy rule. It applies to calls if it has `tools`, and to token requests otherwise. It
-    matches if all of its fields match; an omitted field matches everything. In lists, `*`
-    matches any sequence of characters.
+    A policy rule. With `tools`, it applies to calls. Otherwise it applies only to new tokens,
+    and existing ones work until they expire. It matches if all of its fields match; an omitted
+    field matches everything. In lists, `*` matches any sequence of characters.
     """
 
     agents: Patterns | None = None
@@ -3535,7 +3548,7 @@ class ApiKeyList(Model):
     data: list[ApiKey]
     """The results, newest first."""
     has_more: bool
-    """Whether there may be more results after this page."""
+    """Whether there are more results after this page."""
     limit: int
     """
     The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -3550,13 +3563,11 @@ class ApiKeyList(Model):
     """
     offset: int
     """The `offset` that was applied."""
-    searched: int | None = None
+    total: int | None
     """
-    The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-    Omitted if both are exact.
+    The total number of results across all pages. Null if counting them would mean examining
+    more than 100,000 items.
     """
-    total: int
-    """The total number of results across all pages."""
 
 
 class ApiKeyMessage(WebhookMessageBase):
@@ -3648,6 +3659,8 @@ class ApprovalRequest(Model):
     The ID of the token that would be exchanged. Present only for an exchange, while that token
     is unexpired, and if it did not come directly from a grant.
     """
+    resource_id: str | None
+    """The ID of the resource that had this identifier when the request was made, or null."""
     scope: list[str]
     """The requested scopes."""
     single_use: bool
@@ -3870,7 +3883,7 @@ class Call(Model):
     decision: ActivityDecision
     """
     The call's outcome. A held call is `pending` until it is retried and `allowed`. It becomes
-    `denied` if its approval is denied, expires or is canceled.
+    `denied` if its approval is denied, expires, is canceled or becomes stale.
     """
     first_at: datetime | None
     """When the first retry in the group was made. Null if the entry is not a group."""
@@ -3898,7 +3911,7 @@ class Call(Model):
     time. Null if the call was allowed.
     """
     resource_id: str | None
-    """The ID of the resource that has this identifier now, or null."""
+    """The ID of the resource that runs the tool, even if it was deleted. Null if `tool` is empty."""
     reviewed_by: list[str]
     """
     The IDs of the people or API keys that approved or denied the call. Empty when you list your
@@ -3917,7 +3930,7 @@ class Call(Model):
     exist yet, or when you list your own calls.
     """
     target_service: str
-    """The identifier of the resource that runs the tool. Empty if `tool` is empty."""
+    """The identifier that the resource had at the time of the call. Empty if `tool` is empty."""
     tool: str
     """The name of the tool. Empty if the agent had too many denials to record their details."""
     tool_title: str | None
@@ -3938,6 +3951,7 @@ class CallAllowedData(Model):
     grant_id: str | None = None
     is_client_unverified: bool | None = None
     request: RequestAttributesData | None = None
+    resource_id: str | None = None
     rule: int | None
     scope: list[str]
     subject: str
@@ -3970,6 +3984,7 @@ class CallAllowedMessageData(Model):
     is_client_unverified: bool | None = None
     policy_id: str | None = None
     request: RequestAttributesData | None = None
+    resource_id: str | None = None
     rule: int | None
     scope: list[str]
     subject: str
@@ -3998,6 +4013,7 @@ class CallDeniedData(Model):
     rejected: str | None = None
     repeat_of: int | None = None
     request: RequestAttributesData | None = None
+    resource_id: str | None = None
     retry_after: int | None = None
     rule: int | None
     scope: list[str]
@@ -4036,6 +4052,7 @@ class CallDeniedMessageData(Model):
     rejected: str | None = None
     repeat_of: int | None = None
     request: RequestAttributesData | None = None
+    resource_id: str | None = None
     retry_after: int | None = None
     rule: int | None
     scope: list[str]
@@ -4175,17 +4192,19 @@ class ClusterCapacity(Model):
 
     disk_bytes_per_day: int | None
     """
-    The disk space that audit events may take per day (UTC), in bytes, or null until a voter has
-    reported its hardware.
+    The disk space that audit events may take per day (UTC), in bytes, or null until a voter's
+    disk is half full.
     """
     disk_bytes_today: int
-    """The estimated disk space of today's audit events, in bytes."""
+    """The estimated disk space of today's audit events since then, in bytes."""
     disks_full: bool
     """Whether at least half of the voters are almost out of disk space."""
-    memory_bytes: int | None
-    """The memory available for records, in bytes, or null until a voter has reported its hardware."""
+    memory_bytes: int
+    """The memory available for records, in bytes."""
     memory_used_bytes: int
     """The estimated memory of all records, including revoked ones, in bytes."""
+    near_limits: list[NearLimit]
+    """The limits of which someone uses more than 80%."""
     voters: list[VoterHardware]
     """Each voter's latest report, ordered by ID."""
 
@@ -4278,7 +4297,7 @@ class ClusterNode(Model):
     audit_gaps: list[AuditGap]
     """The audit events that this node lost to disk damage, and that no other voter has supplied."""
     certificates: list[NodeCertificate]
-    """The node's own certificates."""
+    """The certificates that the node presents. Replaced files count once the node has loaded them."""
     disk_forecast: DiskForecast | None
     """The projected disk usage of the audit log, or null if the node has not measured it yet."""
     disk_free_bytes: int
@@ -4610,7 +4629,7 @@ class DeliveryList(Model):
     data: list[Delivery]
     """The results, newest first."""
     has_more: bool
-    """Whether there may be more results after this page."""
+    """Whether there are more results after this page."""
     limit: int
     """
     The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -4625,20 +4644,18 @@ class DeliveryList(Model):
     """
     offset: int
     """The `offset` that was applied."""
-    searched: int | None = None
+    total: int | None
     """
-    The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-    Omitted if both are exact.
+    The total number of results across all pages. Null if counting them would mean examining
+    more than 100,000 items.
     """
-    total: int
-    """The total number of results across all pages."""
 
 
 class DenyRule(Model):
     """
-    A policy rule. It applies to calls if it has `tools`, and to token requests otherwise. It
-    matches if all of its fields match; an omitted field matches everything. In lists, `*`
-    matches any sequence of characters.
+    A policy rule. With `tools`, it applies to calls. Otherwise it applies only to new tokens,
+    and existing ones work until they expire. It matches if all of its fields match; an omitted
+    field matches everything. In lists, `*` matches any sequence of characters.
     """
 
     agents: Patterns | None = None
@@ -4749,7 +4766,7 @@ class DomainList(Model):
     data: list[Domain]
     """The results, newest first."""
     has_more: bool
-    """Whether there may be more results after this page."""
+    """Whether there are more results after this page."""
     limit: int
     """
     The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -4764,13 +4781,11 @@ class DomainList(Model):
     """
     offset: int
     """The `offset` that was applied."""
-    searched: int | None = None
+    total: int | None
     """
-    The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-    Omitted if both are exact.
+    The total number of results across all pages. Null if counting them would mean examining
+    more than 100,000 items.
     """
-    total: int
-    """The total number of results across all pages."""
 
 
 class DomainLostEvent(AuditEventBase):
@@ -4936,7 +4951,7 @@ class IdentityProviderList(Model):
     data: list[IdentityProvider]
     """The results, newest first."""
     has_more: bool
-    """Whether there may be more results after this page."""
+    """Whether there are more results after this page."""
     limit: int
     """
     The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -4951,13 +4966,11 @@ class IdentityProviderList(Model):
     """
     offset: int
     """The `offset` that was applied."""
-    searched: int | None = None
+    total: int | None
     """
-    The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-    Omitted if both are exact.
+    The total number of results across all pages. Null if counting them would mean examining
+    more than 100,000 items.
     """
-    total: int
-    """The total number of results across all pages."""
 
 
 class IdentityProviderMessage(WebhookMessageBase):
@@ -5025,7 +5038,7 @@ class MyResourceList(Model):
     data: list[MyResource]
     """The results, newest first."""
     has_more: bool
-    """Whether there may be more results after this page."""
+    """Whether there are more results after this page."""
     limit: int
     """
     The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -5040,13 +5053,11 @@ class MyResourceList(Model):
     """
     offset: int
     """The `offset` that was applied."""
-    searched: int | None = None
+    total: int | None
     """
-    The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-    Omitted if both are exact.
+    The total number of results across all pages. Null if counting them would mean examining
+    more than 100,000 items.
     """
-    total: int
-    """The total number of results across all pages."""
 
 
 class NodeAddressMessage(WebhookMessageBase):
@@ -5111,7 +5122,7 @@ class OperatorKeyList(Model):
     data: list[OperatorKey]
     """The results, newest first."""
     has_more: bool
-    """Whether there may be more results after this page."""
+    """Whether there are more results after this page."""
     limit: int
     """
     The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -5126,13 +5137,11 @@ class OperatorKeyList(Model):
     """
     offset: int
     """The `offset` that was applied."""
-    searched: int | None = None
+    total: int | None
     """
-    The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-    Omitted if both are exact.
+    The total number of results across all pages. Null if counting them would mean examining
+    more than 100,000 items.
     """
-    total: int
-    """The total number of results across all pages."""
 
 
 class OperatorKeyMessage(WebhookMessageBase):
@@ -5187,7 +5196,7 @@ class OrganizationList(Model):
     data: list[Organization]
     """The results, newest first."""
     has_more: bool
-    """Whether there may be more results after this page."""
+    """Whether there are more results after this page."""
     limit: int
     """
     The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -5202,13 +5211,11 @@ class OrganizationList(Model):
     """
     offset: int
     """The `offset` that was applied."""
-    searched: int | None = None
+    total: int | None
     """
-    The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-    Omitted if both are exact.
+    The total number of results across all pages. Null if counting them would mean examining
+    more than 100,000 items.
     """
-    total: int
-    """The total number of results across all pages."""
 
 
 class OrganizationMessage(WebhookMessageBase):
@@ -5304,7 +5311,7 @@ class PersonList(Model):
     data: list[Person]
     """The results, newest first."""
     has_more: bool
-    """Whether there may be more results after this page."""
+    """Whether there are more results after this page."""
     limit: int
     """
     The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -5319,13 +5326,11 @@ class PersonList(Model):
     """
     offset: int
     """The `offset` that was applied."""
-    searched: int | None = None
+    total: int | None
     """
-    The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-    Omitted if both are exact.
+    The total number of results across all pages. Null if counting them would mean examining
+    more than 100,000 items.
     """
-    total: int
-    """The total number of results across all pages."""
 
 
 class PersonMessage(WebhookMessageBase):
@@ -5415,7 +5420,7 @@ class PlanList(Model):
     data: list[Plan]
     """The results, newest first."""
     has_more: bool
-    """Whether there may be more results after this page."""
+    """Whether there are more results after this page."""
     limit: int
     """
     The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -5430,13 +5435,11 @@ class PlanList(Model):
     """
     offset: int
     """The `offset` that was applied."""
-    searched: int | None = None
+    total: int | None
     """
-    The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-    Omitted if both are exact.
+    The total number of results across all pages. Null if counting them would mean examining
+    more than 100,000 items.
     """
-    total: int
-    """The total number of results across all pages."""
 
 
 class PlanWarning(Model):
@@ -5559,9 +5562,9 @@ class ReplayStop(Model):
 
 class RequireApprovalRule(Model):
     """
-    A policy rule. It applies to calls if it has `tools`, and to token requests otherwise. It
-    matches if all of its fields match; an omitted field matches everything. In lists, `*`
-    matches any sequence of characters.
+    A policy rule. With `tools`, it applies to calls. Otherwise it applies only to new tokens,
+    and existing ones work until they expire. It matches if all of its fields match; an omitted
+    field matches everything. In lists, `*` matches any sequence of characters.
     """
 
     agents: Patterns | None = None
@@ -5817,7 +5820,7 @@ class SigningKeyList(Model):
     data: list[SigningKey]
     """The results, newest first."""
     has_more: bool
-    """Whether there may be more results after this page."""
+    """Whether there are more results after this page."""
     limit: int
     """
     The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -5832,13 +5835,11 @@ class SigningKeyList(Model):
     """
     offset: int
     """The `offset` that was applied."""
-    searched: int | None = None
+    total: int | None
     """
-    The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-    Omitted if both are exact.
+    The total number of results across all pages. Null if counting them would mean examining
+    more than 100,000 items.
     """
-    total: int
-    """The total number of results across all pages."""
 
 
 class SigningKeyMessage(WebhookMessageBase):
@@ -5866,7 +5867,7 @@ class Stats(Model):
     """The total number of groups, including those beyond `limit`."""
     interval: int
     """The length of a bucket, in seconds."""
-    live_tokens: int
+    live_tokens: int | None
     """
     The number of currently active tokens for `agent_id` or, without it, for the environment.
     Equals the `total` of the token list, and ignores all other parameters.
@@ -5914,7 +5915,7 @@ class SuspendedList(Model):
     data: list[Suspended]
     """The results, newest first."""
     has_more: bool
-    """Whether there may be more results after this page."""
+    """Whether there are more results after this page."""
     limit: int
     """
     The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -5929,13 +5930,11 @@ class SuspendedList(Model):
     """
     offset: int
     """The `offset` that was applied."""
-    searched: int | None = None
+    total: int | None
     """
-    The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-    Omitted if both are exact.
+    The total number of results across all pages. Null if counting them would mean examining
+    more than 100,000 items.
     """
-    total: int
-    """The total number of results across all pages."""
 
 
 class SuspensionsLiftedMessage(WebhookMessageBase):
@@ -5956,9 +5955,9 @@ class TestMessage(WebhookMessageBase):
 
 class ThrottleRule(Model):
     """
-    A policy rule. It applies to calls if it has `tools`, and to token requests otherwise. It
-    matches if all of its fields match; an omitted field matches everything. In lists, `*`
-    matches any sequence of characters.
+    A policy rule. With `tools`, it applies to calls. Otherwise it applies only to new tokens,
+    and existing ones work until they expire. It matches if all of its fields match; an omitted
+    field matches everything. In lists, `*` matches any sequence of characters.
     """
 
     agents: Patterns | None = None
@@ -6081,6 +6080,7 @@ class TokenDeniedData(Model):
     rejected: str | None = None
     repeat_of: int | None = None
     request: RequestAttributesData | None = None
+    resource_id: str | None = None
     retry_after: int | None = None
     rule: int | None
     scope: list[str]
@@ -6123,6 +6123,7 @@ class TokenDeniedMessageData(Model):
     rejected: str | None = None
     repeat_of: int | None = None
     request: RequestAttributesData | None = None
+    resource_id: str | None = None
     retry_after: int | None = None
     rule: int | None
     scope: list[str]
@@ -6240,7 +6241,7 @@ class TrustedIssuerList(Model):
     data: list[TrustedIssuer]
     """The results, newest first."""
     has_more: bool
-    """Whether there may be more results after this page."""
+    """Whether there are more results after this page."""
     limit: int
     """
     The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -6255,13 +6256,11 @@ class TrustedIssuerList(Model):
     """
     offset: int
     """The `offset` that was applied."""
-    searched: int | None = None
+    total: int | None
     """
-    The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-    Omitted if both are exact.
+    The total number of results across all pages. Null if counting them would mean examining
+    more than 100,000 items.
     """
-    total: int
-    """The total number of results across all pages."""
 
 
 class TrustedIssuerMessage(WebhookMessageBase):
@@ -6491,7 +6490,7 @@ class WebhookList(Model):
     data: list[Webhook]
     """The results, newest first."""
     has_more: bool
-    """Whether there may be more results after this page."""
+    """Whether there are more results after this page."""
     limit: int
     """
     The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -6506,13 +6505,11 @@ class WebhookList(Model):
     """
     offset: int
     """The `offset` that was applied."""
-    searched: int | None = None
+    total: int | None
     """
-    The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-    Omitted if both are exact.
+    The total number of results across all pages. Null if counting them would mean examining
+    more than 100,000 items.
     """
-    total: int
-    """The total number of results across all pages."""
 
 
 class AgentCreatedMessage(WebhookMessageBase):
@@ -6545,6 +6542,7 @@ class ApprovalData(Model):
     intent: str | None
     is_client_unverified: bool | None = None
     requirements: list[RequirementProgressData]
+    resource_id: str | None = None
     rule: int
     scope: list[str]
     single_use: bool
@@ -6571,6 +6569,7 @@ class ApprovalDeniedData(Model):
     is_client_unverified: bool | None = None
     reason: str | None
     requirements: list[RequirementProgressData]
+    resource_id: str | None = None
     rule: int
     scope: list[str]
     single_use: bool
@@ -6607,6 +6606,7 @@ class ApprovalDeniedMessageData(Model):
     policy_id: str
     reason: str | None
     requirements: list[RequirementProgressData]
+    resource_id: str | None = None
     rule: int
     scope: list[str]
     single_use: bool
@@ -6635,6 +6635,7 @@ class ApprovalMessageData(Model):
     is_client_unverified: bool | None = None
     policy_id: str
     requirements: list[RequirementProgressData]
+    resource_id: str | None = None
     rule: int
     scope: list[str]
     single_use: bool
@@ -6668,6 +6669,7 @@ class ApprovalRequestedData(Model):
     may_act: str | None
     request: RequestAttributesData | None = None
     requirements: list[RequirementProgressData]
+    resource_id: str | None = None
     rule: int
     scope: list[str]
     single_use: bool
@@ -6711,6 +6713,7 @@ class ApprovalRequestedMessageData(Model):
     policy_id: str
     request: RequestAttributesData | None = None
     requirements: list[RequirementProgressData]
+    resource_id: str | None = None
     rule: int
     scope: list[str]
     single_use: bool
@@ -6752,6 +6755,7 @@ class ApprovalReviewedData(Model):
     intent: str | None
     is_client_unverified: bool | None = None
     requirements: list[RequirementProgressData]
+    resource_id: str | None = None
     rule: int
     scope: list[str]
     single_use: bool
@@ -6788,6 +6792,7 @@ class ApprovalReviewedMessageData(Model):
     is_client_unverified: bool | None = None
     policy_id: str
     requirements: list[RequirementProgressData]
+    resource_id: str | None = None
     rule: int
     scope: list[str]
     single_use: bool
@@ -6978,7 +6983,7 @@ class GrantList(Model):
     data: list[Grant]
     """The results, newest first."""
     has_more: bool
-    """Whether there may be more results after this page."""
+    """Whether there are more results after this page."""
     limit: int
     """
     The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -6993,13 +6998,11 @@ class GrantList(Model):
     """
     offset: int
     """The `offset` that was applied."""
-    searched: int | None = None
+    total: int | None
     """
-    The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-    Omitted if both are exact.
+    The total number of results across all pages. Null if counting them would mean examining
+    more than 100,000 items.
     """
-    total: int
-    """The total number of results across all pages."""
 
 
 class Identity(Model):
@@ -7155,7 +7158,7 @@ class ResourceList(Model):
     data: list[Resource]
     """The results, newest first."""
     has_more: bool
-    """Whether there may be more results after this page."""
+    """Whether there are more results after this page."""
     limit: int
     """
     The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -7170,13 +7173,11 @@ class ResourceList(Model):
     """
     offset: int
     """The `offset` that was applied."""
-    searched: int | None = None
+    total: int | None
     """
-    The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-    Omitted if both are exact.
+    The total number of results across all pages. Null if counting them would mean examining
+    more than 100,000 items.
     """
-    total: int
-    """The total number of results across all pages."""
 
 
 Rule = TypeAliasType(
@@ -7187,9 +7188,9 @@ Rule = TypeAliasType(
     ],
 )
 """
-A policy rule. It applies to calls if it has `tools`, and to token requests otherwise. It
-matches if all of its fields match; an omitted field matches everything. In lists, `*`
-matches any sequence of characters.
+A policy rule. With `tools`, it applies to calls. Otherwise it applies only to new tokens,
+and existing ones work until they expire. It matches if all of its fields match; an omitted
+field matches everything. In lists, `*` matches any sequence of characters.
 """
 
 
@@ -7273,8 +7274,8 @@ class Approval(Model):
     obstacle: str | None
     """
     Why the request would fail now even if fully approved, or a note that it could not be
-    checked. Null if nothing blocks it, or if the approval is neither `pending` nor `approved`.
-    This check has a lower time limit in list responses.
+    checked. Null if nothing blocks it, or if the approval is not `pending`, `approved` or
+    `stale`. This check has a lower time limit in list responses.
     """
     policy_id: str
     """The ID of the first policy that requires the approval. `requirements` lists all."""
@@ -7290,14 +7291,11 @@ class Approval(Model):
     """The reviews that count, oldest first."""
     rule: int
     """The zero-based index of the rule in that policy."""
-    stale: bool
-    """
-    Whether the approval is void, so the request must be made again. This happens if an agent
-    field that policies can use changes, the tool's `input_schema` or `units` change, an open
-    request loses the access it relies on, or an approved request loses a required review.
-    """
     status: ApprovalStatus
-    """The approval's status. `consumed` means that the token was issued or the call was admitted."""
+    """
+    The approval's status. `consumed` means that the token was issued or the call was admitted.
+    `stale` means that a retry would not use the approval, and `obstacle` says why.
+    """
     summary: list[SummaryPart] | None
     """
     The call's headline, or null if the request has no call. Join the parts without a separator.
@@ -7343,7 +7341,7 @@ class ApprovalList(Model):
     data: list[Approval]
     """The results, newest first."""
     has_more: bool
-    """Whether there may be more results after this page."""
+    """Whether there are more results after this page."""
     limit: int
     """
     The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -7358,13 +7356,11 @@ class ApprovalList(Model):
     """
     offset: int
     """The `offset` that was applied."""
-    searched: int | None = None
+    total: int | None
     """
-    The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-    Omitted if both are exact.
+    The total number of results across all pages. Null if counting them would mean examining
+    more than 100,000 items.
     """
-    total: int
-    """The total number of results across all pages."""
 
 
 class ApprovalMessage(WebhookMessageBase):
@@ -7399,7 +7395,7 @@ class ConfiguredPolicy(Model):
     id: str | None = None
     """The policy's ID. Needed only to rename it, or if several policies have its name."""
     is_active: bool | None = None
-    """Whether the policy applies to token requests. Defaults to true."""
+    """Whether the policy's rules apply. Defaults to true."""
     name: str
     """The policy's display name."""
     priority: int | None = None
@@ -7408,7 +7404,7 @@ class ConfiguredPolicy(Model):
     Defaults to 100.
     """
     rules: list[Rule]
-    """The rules to evaluate token requests against. All have the policy's `priority`."""
+    """The rules for new tokens and for calls. All have the policy's `priority`."""
 
 
 class CreatePolicy(Model):
@@ -7417,7 +7413,7 @@ class CreatePolicy(Model):
     description: str | None = None
     """What the policy is for."""
     is_active: bool | None = None
-    """Whether the policy applies to token requests. Defaults to true."""
+    """Whether the policy's rules apply. Defaults to true."""
     name: str
     """The policy's display name."""
     priority: int | None = None
@@ -7426,7 +7422,7 @@ class CreatePolicy(Model):
     Defaults to 100.
     """
     rules: list[Rule]
-    """The rules to evaluate token requests against. All have the policy's `priority`."""
+    """The rules for new tokens and for calls. All have the policy's `priority`."""
 
 
 class PatchPolicy(Model):
@@ -7438,7 +7434,7 @@ class PatchPolicy(Model):
     description: str | None = None
     """What the policy is for."""
     is_active: bool | None = None
-    """Whether the policy applies to token requests."""
+    """Whether the policy's rules apply."""
     name: str | None = None
     """The policy's display name."""
     priority: int | None = None
@@ -7461,7 +7457,7 @@ class Policy(Model):
     id: str
     """The policy's unique identifier."""
     is_active: bool
-    """Whether the policy applies to token requests."""
+    """Whether the policy's rules apply."""
     name: str
     """The policy's display name."""
     priority: int
@@ -7472,13 +7468,13 @@ class Policy(Model):
     revision: int
     """A number that increases with each change to the policy."""
     rules: list[Rule]
-    """The rules to evaluate token requests against. All have the policy's `priority`."""
+    """The rules for new tokens and for calls. All have the policy's `priority`."""
     updated_at: datetime
     """When the policy was last updated."""
     warnings: list[PolicyWarning] | None
     """
-    Up to 20 selectors that currently match no known agent, owner, scope, resource or group. Null only in the
-    response to a write, if the node was too busy to check.
+    Up to 20 selectors that currently match no known agent, owner, scope, resource or group.
+    After a write, also offers call rules, and is null if the node was too busy to check.
     """
 
 
@@ -7530,7 +7526,7 @@ class PolicyList(Model):
     data: list[Policy]
     """The results, newest first."""
     has_more: bool
-    """Whether there may be more results after this page."""
+    """Whether there are more results after this page."""
     limit: int
     """
     The `limit` that was applied. Smaller than requested if the page would otherwise exceed 1
@@ -7545,13 +7541,11 @@ class PolicyList(Model):
     """
     offset: int
     """The `offset` that was applied."""
-    searched: int | None = None
+    total: int | None
     """
-    The number of items scanned to compute `total` or `offset`, if the scan stopped early.
-    Omitted if both are exact.
+    The total number of results across all pages. Null if counting them would mean examining
+    more than 100,000 items.
     """
-    total: int
-    """The total number of results across all pages."""
 
 
 class PolicyMessageData(Model):

@@ -35,7 +35,7 @@ AllowedUrls: TypeAlias = Sequence[str]
 
 
 ApprovalStatus: TypeAlias = Literal[
-    "pending", "approved", "denied", "expired", "consumed", "canceled"
+    "pending", "approved", "denied", "expired", "consumed", "canceled", "stale"
 ]
 
 
@@ -226,8 +226,6 @@ class LiftSuspensionsParams(TypedDict):
 class ListActivityParams(TypedDict):
     agent_id: NotRequired[str]
     """Only return this agent's calls."""
-    resource: NotRequired[str]
-    """Only return calls to this resource. Accepts its ID or its identifier."""
     tool: NotRequired[str]
     """Only return calls to this tool. Case-sensitive."""
     decision: NotRequired[ActivityDecision]
@@ -236,6 +234,11 @@ class ListActivityParams(TypedDict):
     """Only return calls at or after this time."""
     to: NotRequired[datetime | str]
     """Only return calls before this time."""
+    resource: NotRequired[str]
+    """
+    Only include this resource, given by ID, name or current identifier. A deleted resource
+    needs its ID. Fails with 404 `not_found` if no resource has the name or identifier.
+    """
     person_id: NotRequired[str]
     """Only return calls made for this person."""
     policy_id: NotRequired[str]
@@ -298,17 +301,17 @@ class ListBudgetsParams(TypedDict):
     Only return the counters that calls for this person may be charged to, including those of the
     agents that they have connected.
     """
-    resource: NotRequired[str]
-    """
-    Only return budgets that cover this resource, given by ID or identifier. Excludes budgets
-    that apply to all token requests.
-    """
     tool: NotRequired[str]
     """Only return budgets that cover this tool."""
     policy_id: NotRequired[str]
     """Only return this policy's budgets, even if it is inactive."""
     limit: NotRequired[int]
     """The maximum number of results to return."""
+    resource: NotRequired[str]
+    """
+    Only include this resource, given by ID, name or current identifier. A deleted resource
+    needs its ID. Fails with 404 `not_found` if no resource has the name or identifier.
+    """
 
 
 class ListDeliveriesParams(TypedDict):
@@ -380,8 +383,6 @@ class ListIdentityProvidersParams(TypedDict):
 class ListMyActivityParams(TypedDict):
     agent_id: NotRequired[str]
     """Only return this agent's calls."""
-    resource: NotRequired[str]
-    """Only return calls to this resource. Accepts its ID or its identifier."""
     tool: NotRequired[str]
     """Only return calls to this tool. Case-sensitive."""
     decision: NotRequired[ActivityDecision]
@@ -390,6 +391,11 @@ class ListMyActivityParams(TypedDict):
     """Only return calls at or after this time."""
     to: NotRequired[datetime | str]
     """Only return calls before this time."""
+    resource: NotRequired[str]
+    """
+    Only include this resource, given by ID, name or current identifier. A deleted resource
+    needs its ID. Fails with 404 `not_found` if no resource has the name or identifier.
+    """
     limit: NotRequired[int]
     """The maximum number of results to return."""
     starting_after: NotRequired[str]
@@ -579,13 +585,18 @@ class ListTokensParams(TypedDict):
     """Only return tokens that act on behalf of this agent or person."""
     grant_id: NotRequired[str]
     """Only return tokens derived from the grant with this ID."""
-    resource: NotRequired[str]
+    target_service: NotRequired[str]
     """
-    Only return tokens for this resource: its ID, its URL, or any other `target_service`. Tokens
-    that are valid anywhere match only `any`.
+    Only return tokens with this target, whether or not it is a registered resource. Tokens that
+    are valid anywhere match only `any`.
     """
     scope: NotRequired[str]
     """Only return tokens whose scopes cover this one. `db.read` also matches those with `db.*` or `*`."""
+    resource: NotRequired[str]
+    """
+    Only include this resource, given by ID, name or current identifier. A deleted resource
+    needs its ID. Fails with 404 `not_found` if no resource has the name or identifier.
+    """
 
 
 class ListTrustedIssuersParams(TypedDict):
@@ -1376,9 +1387,9 @@ class AdmitNodeParams(TypedDict):
 
 class AllowRule(TypedDict):
     """
-    A policy rule. It applies to calls if it has `tools`, and to token requests otherwise. It
-    matches if all of its fields match; an omitted field matches everything. In lists, `*`
-    matches any sequence of characters.
+    A policy rule. With `tools`, it applies to calls. Otherwise it applies only to new tokens,
+    and existing ones work until they expire. It matches if all of its fields match; an omitted
+    field matches everything. In lists, `*` matches any sequence of characters.
     """
 
     agents: NotRequired[Patterns]
@@ -1915,9 +1926,9 @@ class CreateWebhookParams(TypedDict):
 
 class DenyRule(TypedDict):
     """
-    A policy rule. It applies to calls if it has `tools`, and to token requests otherwise. It
-    matches if all of its fields match; an omitted field matches everything. In lists, `*`
-    matches any sequence of characters.
+    A policy rule. With `tools`, it applies to calls. Otherwise it applies only to new tokens,
+    and existing ones work until they expire. It matches if all of its fields match; an omitted
+    field matches everything. In lists, `*` matches any sequence of characters.
     """
 
     agents: NotRequired[Patterns]
@@ -2006,11 +2017,10 @@ class ExportAuditLogParams(TypedDict):
     Only return events caused by this actor: the ID of an API key, operator key, agent, person,
     identity provider or node, or `setup`.
     """
-    resource: NotRequired[str]
+    target_service: NotRequired[str]
     """
-    Only return events for this resource: token requests, calls, approvals, grants and
-    changes. Accepts a resource ID, its identifier in any equivalent form, or any other
-    `target_service`. Use `any` for tokens without a resource.
+    Only return token requests, calls and approvals with this target, whether or not it is a
+    registered resource. Use `any` for tokens without a resource.
     """
     scope: NotRequired[str]
     """
@@ -2028,6 +2038,11 @@ class ExportAuditLogParams(TypedDict):
     """Only return events before this time."""
     after_seq: NotRequired[int]
     """Only return events with a larger `seq`. Fails with 410 if any of them was pruned."""
+    resource: NotRequired[str]
+    """
+    Only include this resource, given by ID, name or current identifier. A deleted resource
+    needs its ID. Fails with 404 `not_found` if no resource has the name or identifier.
+    """
     organization_id: NotRequired[str]
     """
     Return this organization's events instead of the cluster's, even if it was deleted. Requires
@@ -2052,7 +2067,7 @@ class GetStatsParams(TypedDict):
     agent_id: NotRequired[str]
     """Only count this agent's events."""
     target_service: NotRequired[str]
-    """Only count token requests and calls for this resource, as spelled in their `target_service`."""
+    """Only count token requests and calls with this target, exactly as they spelled it."""
     policy_id: NotRequired[str]
     """Only count requests that this policy denied, and calls that it held for approval."""
     tool: NotRequired[str]
@@ -2063,6 +2078,11 @@ class GetStatsParams(TypedDict):
     """
     The count to sort groups by, largest first. `calls` is the sum of the four call counts.
     Defaults to `issued`.
+    """
+    resource: NotRequired[str]
+    """
+    Only include this resource, given by ID, name or current identifier. A deleted resource
+    needs its ID. Fails with 404 `not_found` if no resource has the name or identifier.
     """
 
 
@@ -2160,8 +2180,8 @@ class ListApprovalsParams(TypedDict):
     """Only return this agent's requests."""
     person_id: NotRequired[str]
     """Only return requests that an agent made for this person."""
-    resource: NotRequired[str]
-    """Only return requests for this resource: its ID, its URL, or any other `target_service`."""
+    target_service: NotRequired[str]
+    """Only return requests with this target, whether or not it is a registered resource."""
     tool: NotRequired[str]
     """Only return calls to this tool."""
     q: NotRequired[str]
@@ -2171,6 +2191,11 @@ class ListApprovalsParams(TypedDict):
     """
     order: NotRequired[OrderName]
     """`asc` for oldest first. Defaults to `desc`, newest first."""
+    resource: NotRequired[str]
+    """
+    Only include this resource, given by ID, name or current identifier. A deleted resource
+    needs its ID. Fails with 404 `not_found` if no resource has the name or identifier.
+    """
 
 
 class ListAuditLogParams(TypedDict):
@@ -2211,11 +2236,10 @@ class ListAuditLogParams(TypedDict):
     Only return events caused by this actor: the ID of an API key, operator key, agent, person,
     identity provider or node, or `setup`.
     """
-    resource: NotRequired[str]
+    target_service: NotRequired[str]
     """
-    Only return events for this resource: token requests, calls, approvals, grants and
-    changes. Accepts a resource ID, its identifier in any equivalent form, or any other
-    `target_service`. Use `any` for tokens without a resource.
+    Only return token requests, calls and approvals with this target, whether or not it is a
+    registered resource. Use `any` for tokens without a resource.
     """
     scope: NotRequired[str]
     """
@@ -2233,6 +2257,11 @@ class ListAuditLogParams(TypedDict):
     """Only return events before this time."""
     after_seq: NotRequired[int]
     """Only return events with a larger `seq`. Fails with 410 if any of them was pruned."""
+    resource: NotRequired[str]
+    """
+    Only include this resource, given by ID, name or current identifier. A deleted resource
+    needs its ID. Fails with 404 `not_found` if no resource has the name or identifier.
+    """
     organization_id: NotRequired[str]
     """
     Return this organization's events instead of the cluster's, even if it was deleted. Requires
@@ -2268,9 +2297,9 @@ class ListPeopleParams(TypedDict):
 
 class RequireApprovalRule(TypedDict):
     """
-    A policy rule. It applies to calls if it has `tools`, and to token requests otherwise. It
-    matches if all of its fields match; an omitted field matches everything. In lists, `*`
-    matches any sequence of characters.
+    A policy rule. With `tools`, it applies to calls. Otherwise it applies only to new tokens,
+    and existing ones work until they expire. It matches if all of its fields match; an omitted
+    field matches everything. In lists, `*` matches any sequence of characters.
     """
 
     agents: NotRequired[Patterns]
@@ -2347,9 +2376,9 @@ class RequireApprovalRule(TypedDict):
 
 class ThrottleRule(TypedDict):
     """
-    A policy rule. It applies to calls if it has `tools`, and to token requests otherwise. It
-    matches if all of its fields match; an omitted field matches everything. In lists, `*`
-    matches any sequence of characters.
+    A policy rule. With `tools`, it applies to calls. Otherwise it applies only to new tokens,
+    and existing ones work until they expire. It matches if all of its fields match; an omitted
+    field matches everything. In lists, `*` matches any sequence of characters.
     """
 
     agents: NotRequired[Patterns]
@@ -2656,9 +2685,9 @@ class CreateResourceParams(TypedDict):
 
 Rule: TypeAlias = AllowRule | DenyRule | ThrottleRule | RequireApprovalRule
 """
-A policy rule. It applies to calls if it has `tools`, and to token requests otherwise. It
-matches if all of its fields match; an omitted field matches everything. In lists, `*`
-matches any sequence of characters.
+A policy rule. With `tools`, it applies to calls. Otherwise it applies only to new tokens,
+and existing ones work until they expire. It matches if all of its fields match; an omitted
+field matches everything. In lists, `*` matches any sequence of characters.
 """
 
 
@@ -2666,7 +2695,7 @@ class UpdatePolicyParams(TypedDict):
     description: NotRequired[str | None]
     """What the policy is for."""
     is_active: NotRequired[bool]
-    """Whether the policy applies to token requests."""
+    """Whether the policy's rules apply."""
     name: NotRequired[str]
     """The policy's display name."""
     priority: NotRequired[int]
@@ -2722,7 +2751,7 @@ class ConfiguredPolicy(TypedDict):
     id: NotRequired[str | None]
     """The policy's ID. Needed only to rename it, or if several policies have its name."""
     is_active: NotRequired[bool | None]
-    """Whether the policy applies to token requests. Defaults to true."""
+    """Whether the policy's rules apply. Defaults to true."""
     name: str
     """The policy's display name."""
     priority: NotRequired[int | None]
@@ -2731,7 +2760,7 @@ class ConfiguredPolicy(TypedDict):
     Defaults to 100.
     """
     rules: Sequence[Rule]
-    """The rules to evaluate token requests against. All have the policy's `priority`."""
+    """The rules for new tokens and for calls. All have the policy's `priority`."""
 
 
 class CreatePolicy(TypedDict):
@@ -2740,7 +2769,7 @@ class CreatePolicy(TypedDict):
     description: NotRequired[str | None]
     """What the policy is for."""
     is_active: NotRequired[bool | None]
-    """Whether the policy applies to token requests. Defaults to true."""
+    """Whether the policy's rules apply. Defaults to true."""
     name: str
     """The policy's display name."""
     priority: NotRequired[int | None]
@@ -2749,14 +2778,14 @@ class CreatePolicy(TypedDict):
     Defaults to 100.
     """
     rules: Sequence[Rule]
-    """The rules to evaluate token requests against. All have the policy's `priority`."""
+    """The rules for new tokens and for calls. All have the policy's `priority`."""
 
 
 class CreatePolicyParams(TypedDict):
     description: NotRequired[str | None]
     """What the policy is for."""
     is_active: NotRequired[bool | None]
-    """Whether the policy applies to token requests. Defaults to true."""
+    """Whether the policy's rules apply. Defaults to true."""
     name: str
     """The policy's display name."""
     priority: NotRequired[int | None]
@@ -2765,7 +2794,7 @@ class CreatePolicyParams(TypedDict):
     Defaults to 100.
     """
     rules: Sequence[Rule]
-    """The rules to evaluate token requests against. All have the policy's `priority`."""
+    """The rules for new tokens and for calls. All have the policy's `priority`."""
 
 
 class PatchPolicy(TypedDict):
@@ -2777,7 +2806,7 @@ class PatchPolicy(TypedDict):
     description: NotRequired[str | None]
     """What the policy is for."""
     is_active: NotRequired[bool]
-    """Whether the policy applies to token requests."""
+    """Whether the policy's rules apply."""
     name: NotRequired[str]
     """The policy's display name."""
     priority: NotRequired[int]
