@@ -159,7 +159,7 @@ async fn inactive_descendants_and_revoked_agents_are_not_counted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_count_that_may_be_wrong_is_null_and_a_quiet_list_says_that_more_follow() {
+async fn a_count_that_may_be_wrong_is_null_and_a_quiet_list_is_complete() {
     let node = TestNode::start().await;
     let api = &node.api;
     let agent = api.agent("a").await;
@@ -170,8 +170,7 @@ async fn a_count_that_may_be_wrong_is_null_and_a_quiet_list_says_that_more_follo
 
     let user = User::log_in(&api.url, api.key.as_deref().expect("a key")).await;
     let listed = user.run(&["token", "list", "-q"]).await;
-    assert_eq!(String::from_utf8_lossy(&listed.stdout).lines().count(), 20);
-    assert!(String::from_utf8_lossy(&listed.stderr).contains("add --all"), "{listed:?}");
+    assert_eq!(String::from_utf8_lossy(&listed.stdout).lines().count(), issued);
 
     // Any of the tokens might have been for this resource's URL.
     payments(api).await;

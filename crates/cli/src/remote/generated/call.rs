@@ -94,12 +94,8 @@ pub async fn run(operation: &Operation, flags: &ArgMatches) -> Result<(), Failur
         Format::Table => show::response(&client, operation, &request, &response).await?,
         format => render::print_response(&response, !operation.columns.is_empty(), format)?,
     }
-    // Bare IDs would otherwise look like the whole list.
-    if format == Format::Quiet
-        && request.parameter("limit").is_none()
-        && let Some(hint) = show::list::next_page_hint(&response)
-    {
-        output::note(&hint);
+    if format == Format::Quiet && response["truncated"] == true {
+        output::note(show::list::TRUNCATED);
     }
     require_positive(operation, &response)
 }
@@ -133,11 +129,14 @@ async fn send(
     request: &Request,
     flags: &ArgMatches,
 ) -> Result<Value, Failure> {
+    // Bare IDs have no way to say that more follow.
+    let wants_all_ids = Format::of(flags) == Format::Quiet && request.parameter("limit").is_none();
+
     if operation.id == "issueToken" {
         issue_token(client, request).await
     } else if !operation.has_pages() {
         irreversible::send(client, request, flags).await
-    } else if flags.get_flag("all") {
+    } else if flags.get_flag("all") || wants_all_ids {
         client.all(request.clone()).await
     } else {
         client.up_to_limit(request).await

@@ -49,12 +49,13 @@ pub fn page(
     Ok(lines)
 }
 
+pub const TRUNCATED: &str =
+    "There may be more matches. Use a longer query, --kind, or a higher --limit";
+
 /// Returns a hint on how to get the next page, if there is one.
-pub fn next_page_hint(page: &Value) -> Option<String> {
+fn next_page_hint(page: &Value) -> Option<String> {
     if page["truncated"] == true {
-        return Some(
-            "There may be more matches. Use a longer query, --kind, or a higher --limit".into(),
-        );
+        return Some(TRUNCATED.into());
     }
 
     let next = page.get("next_starting_after").filter(|next| !next.is_null()).map(text)?;
