@@ -9,7 +9,6 @@ use super::{Agent, AgentEvent, AgentStatus, ClientSettings};
 use crate::{
     Decide, Decided, Decision, Fact, Hash, Millis, Permission, Rejection, ResourceKind,
     SecretHolders, State,
-    api_key::check_retired_secrets,
     audited::set,
     authority::caller::Caller,
     billing::{self, Quota},
@@ -443,7 +442,6 @@ impl Decide for RotateAgentKey {
         if state.retired_secrets.contains(&self.public_key) {
             return Err(text::invalid("public_key", "was recently replaced"));
         }
-        check_retired_secrets(state, old.tenant.org)?;
 
         let agent = Agent {
             public_key: self.public_key,

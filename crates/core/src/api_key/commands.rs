@@ -5,8 +5,8 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Decide, Decided, Decision, Hash, LimitReached, Millis, Party, Permissions, Rejection,
-    ResourceKind, State, Version,
+    Decide, Decided, Decision, Hash, Millis, Party, Permissions, Rejection, ResourceKind, State,
+    Version,
     api_key::{ApiKey, ApiKeyEvent, PreviousSecret},
     audited::{marked, set},
     authority::{caller::Caller, secret_holders::outlives},
@@ -61,7 +61,7 @@ impl Decide for CreateApiKey {
         if let Some(limit) = inherited {
             self.check_expiry(at, limit)?;
         }
-        check_new_secret(state, self.org, &self.secret_hash)?;
+        check_new_secret(state, &self.secret_hash)?;
         if let Some(end) = self.expires_at
             && !(at.saturating_add(1)..=rfc3339::LAST_MS).contains(&end)
         {
@@ -182,11 +182,11 @@ fn check_control(caller: Caller<'_>, key: &ApiKey) -> Result<(), Rejection> {
     Err(Rejection::forbidden("an API key cannot modify a key that has permissions it lacks"))
 }
 
-fn check_new_secret(state: &State, org: OrgId, hash: &Hash) -> Result<(), Rejection> {
+fn check_new_secret(state: &State, hash: &Hash) -> Result<(), Rejection> {
     if state.api_keys.by_secret(hash).is_some() || state.retired_secrets.contains(hash) {
         return Err(Rejection::IdTaken(KIND));
     }
-    check_retired_secrets(state, org)
+    Ok(())
 }
 
 fn find<'a>(
@@ -283,7 +283,7 @@ impl Decide for RotateApiKey {
                  expire rotate it",
             ));
         }
-        check_new_secret(state, old.tenant.org, &self.secret_hash)?;
+        check_new_secret(state, &self.secret_hash)?;
 
         let previous = (self.grace_s > 0).then(|| PreviousSecret {
             hash: old.secret_hash,
@@ -445,20 +445,4 @@ impl Decide for TouchApiKeys {
         });
         Ok(Decision::all(Tenant::SYSTEM, facts, ()))
     }
-}
-
-/// Rejects a new secret while `org` has too many tombstones for retired secrets, because the new
-/// secret will eventually need a tombstone too.
-pub(crate) fn check_retired_secrets(state: &State, org: OrgId) -> Result<(), Rejection> {
-    let limit = limits::RETIRED_SECRETS_PER_ORGANIZATION_MAX;
-    if state.retired_secrets.of_org.get(&org) < limit {
-        return Ok(());
-    }
-
-    Err(Rejection::TooMany(LimitReached {
-        what: "secrets that were replaced or deleted in the last minute".into(),
-        limit,
-        remedy: "Rotate less often.".into(),
-        retry_after_s: Some(limits::RETIRED_SECRET_MEMORY_S),
-    }))
 }

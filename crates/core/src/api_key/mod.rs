@@ -16,7 +16,6 @@ mod retired;
 mod tests;
 
 pub use crate::api_key::effective_status::ApiKeyStatus;
-pub(crate) use commands::check_retired_secrets;
 pub use commands::{
     AdoptApiKey, CreateApiKey, DeleteApiKey, RotateApiKey, TouchApiKeys, UpdateApiKey,
 };

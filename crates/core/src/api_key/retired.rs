@@ -3,9 +3,6 @@
 //! A node retries a command whose outcome is unknown. If the key was deleted or rotated in the
 //! meantime, the retry must not resurrect the old secret. The state therefore keeps the secret's
 //! hash (or an agent's public key) for longer than a command can be retried.
-//!
-//! The number of tombstones is limited. An organization at the limit can still retire secrets, but
-//! cannot create new ones.
 
 use crate::{
     Hash, Millis,

@@ -87,9 +87,6 @@ pub const SIGNING_KEYS_MAX: usize = 10_000;
 /// How long an invalidated secret is remembered, so that a retried command cannot make it valid
 /// again.
 pub const RETIRED_SECRET_MEMORY_S: u64 = 60;
-/// Maximum retired secrets remembered per organization. An organization at this limit cannot create
-/// new secrets.
-pub const RETIRED_SECRETS_PER_ORGANIZATION_MAX: u64 = 100_000;
 /// Maximum grace period for a rotated API key's old secret.
 pub const ROTATION_GRACE_MAX_S: u64 = 7 * 86_400;
 

@@ -10,7 +10,6 @@ use super::{
 };
 use crate::{
     Decide, Decided, Decision, Fact, Millis, Permission, Rejection, ResourceKind, State,
-    api_key::check_retired_secrets,
     audited::set,
     authority::caller::Caller,
     billing::{self, Quota},
@@ -84,7 +83,6 @@ impl Decide for CreateWebhook {
         if state.retired_secrets.contains(&digest(&webhook.secret)) {
             return Err(Rejection::IdTaken(KIND));
         }
-        check_retired_secrets(state, tenant.org)?;
         billing::check(state, at, tenant.org, Quota::Webhooks, billing::Allowance::WHOLE)?;
         let used = state.webhooks.count_of(tenant.org);
         let max = limits::WEBHOOKS_PER_ORGANIZATION_MAX;
