@@ -7,7 +7,7 @@ use super::{CapacityExceeded, CapacityKind, ShareOwner, Writer, memory::Within, 
 use crate::{
     Millis, Rejection, Seconds, State,
     billing::{Allowance, PlanLimits},
-    id::OrgId,
+    id::{OrgId, Tenant},
 };
 
 /// Whose shares a write counts against.
@@ -23,6 +23,11 @@ pub(crate) struct Write {
 }
 
 impl Write {
+    /// Returns an ordinary write in `tenant`, which may add a record.
+    pub(crate) const fn of(tenant: Tenant, writer: Option<Writer>) -> Self {
+        Self { org: tenant.org, writer, allowance: Allowance::of(tenant.environment), grows: true }
+    }
+
     /// Checks that there is room for the record of a token request or a call, whatever its outcome.
     pub(crate) fn check_request(self, state: &State, at: Millis) -> Result<(), Rejection> {
         self.check(CapacityKind::Memory, state, at)?;

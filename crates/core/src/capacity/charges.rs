@@ -20,6 +20,11 @@ impl Fact {
         ) = self
         {
             Some(denial.writer())
+        } else if let Self::Token(
+            TokenEvent::DenialsCoalesced(series) | TokenEvent::CallDenialsCoalesced(series),
+        ) = self
+        {
+            Some(Writer::new(series.agent, series.person))
         } else if let Self::Grant(GrantEvent::UpstreamTokenReleased(grant, _)) = self {
             Some(Writer::new(grant.agent, Some(grant.person)))
         } else if let Self::Approval(ApprovalEvent::Requested(approval, _)) = self {

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fmt::Display};
 
 use super::{CapacityKind, ShareOwner, Writer, admission::Write};
-use crate::{Millis, State, approval::Requester, billing::Allowance, id::Tenant, limits};
+use crate::{Millis, State, approval::Requester, id::Tenant, limits};
 
 const APPROVALS: &str = "open_approvals";
 
@@ -72,8 +72,7 @@ impl State {
         writer: Option<Writer>,
         at: Millis,
     ) {
-        let allowance = Allowance::of(tenant.environment);
-        let write = Write { org: tenant.org, writer, allowance, grows: true };
+        let write = Write::of(tenant, writer);
         let agent = writer.and_then(Writer::agent);
         let person = writer.and_then(Writer::person);
 

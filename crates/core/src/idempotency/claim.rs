@@ -6,7 +6,7 @@ use super::{IdempotencyClaim, IdempotencyEvent, IdempotencyRecord, ReplyCharge, 
 use crate::{
     Command, Decided, Decision, Event, Hash, Millis, Rejection, State,
     authority::caller::Caller,
-    billing::{self, Allowance, Quota},
+    billing::{self, Quota},
     capacity::admission::Write,
     codec,
     id::Tenant,
@@ -82,10 +82,9 @@ fn expires_at(outcome: &Outcome, at: Millis) -> Millis {
 /// Whether an ordinary command of `tenant` could add an object. Beyond that point, replies would
 /// use up the headroom that urgent commands rely on.
 fn has_room(state: &State, at: Millis, tenant: Tenant) -> bool {
-    let allowance = Allowance::of(tenant.environment);
-    let write = Write { org: tenant.org, writer: None, allowance, grows: true };
+    let write = Write::of(tenant, None);
     write.check_object(state, at).is_ok()
-        && billing::check(state, at, tenant.org, Quota::StateBytes, allowance).is_ok()
+        && billing::check(state, at, tenant.org, Quota::StateBytes, write.allowance).is_ok()
 }
 
 /// Returns the replies that must leave the reserve for `new` to fit: its caller's oldest first, and

@@ -5,13 +5,22 @@
 //! 24-hour window.
 
 use super::{Denial, DenialSeries};
-use crate::{Millis, State, approval::Requester, capacity::Writer, id::AgentId, limits};
+use crate::{
+    Millis, State,
+    approval::Requester,
+    capacity::{Writer, admission::Write},
+    id::AgentId,
+    limits,
+};
 
 const DAY_MS: u64 = 86_400_000;
 
 /// Whether `denial`'s writer can pay for one more detailed event.
 pub(super) fn is_affordable(state: &State, denial: &Denial) -> bool {
+    // A tick writes the event of a repeated denial, so the shares must be checked here.
+    let write = Write::of(denial.tenant, Some(denial.writer()));
     drained_at(state, denial.writer()) <= denial.at.saturating_add(DAY_MS)
+        && write.check_event(state, denial.at).is_ok()
 }
 
 /// Charges `denial` to its writer if it causes a detailed event.

@@ -7,7 +7,6 @@ use super::{SignedRequest, TokenEvent};
 use crate::{
     Millis, Rejection, State,
     agent::Agent,
-    billing::Allowance,
     capacity::{CapacityKind, Writer, admission::Write},
     limits,
 };
@@ -66,11 +65,5 @@ fn was_signed_after_restoration(state: &State, signed: &SignedRequest) -> bool {
 
 /// Checks that there is room to remember another of the agent's nonces.
 pub(super) fn check_room(state: &State, at: Millis, agent: &Agent) -> Result<(), Rejection> {
-    let write = Write {
-        org: agent.tenant.org,
-        writer: Some(Writer::Agent(agent.id)),
-        allowance: Allowance::of(agent.tenant.environment),
-        grows: false,
-    };
-    write.check(CapacityKind::Nonces, state, at)
+    Write::of(agent.tenant, Some(Writer::Agent(agent.id))).check(CapacityKind::Nonces, state, at)
 }

@@ -74,6 +74,30 @@ fn denials_at_any_rate_are_all_counted_and_use_a_small_share_of_the_quota() {
 }
 
 #[test]
+fn repeated_denials_count_toward_their_agents_share_and_are_summarized_beyond_it() {
+    let mut world = small_world();
+    let writer = capacity::Writer::Agent(agent(1));
+    let used = |world: &World| world.state.usage.events_of_writer(writer, T0).bytes;
+    for n in 1..=2 {
+        world.events(ALICE, record_rejection(n, 1).into());
+    }
+    let before = used(&world);
+    assert_eq!(advance(&mut world, 5_000), [1]);
+    assert!(used(&world) > before);
+
+    world.state.usage.count_event(
+        org(1),
+        Some(writer),
+        T0,
+        limits::EVENT_BYTES_PER_DAY_BASE / 2,
+        0,
+    );
+    world.events(ALICE, record_rejection(3, 1).into());
+    let unwritten: Vec<_> = world.state.denials.unwritten(ALICE_TENANT).collect();
+    assert!(matches!(unwritten[..], [summary] if summary.first_seq.is_none()), "{unwritten:?}");
+}
+
+#[test]
 fn a_week_of_expiring_approvals_stays_within_the_share_of_their_agent() {
     let (mut world, mut ids) = (small_world(), 1..);
     let quota = world.state.plan_of(org(1)).expect("a plan").limits.state_bytes().expect("a quota");
