@@ -22,7 +22,7 @@ use super::{
 };
 
 /// The errors returned when the cluster has no room to record an assertion.
-const QUOTAS: [Code; 2] = [Code::LIMIT_REACHED, Code::PLAN_LIMIT_REACHED];
+const QUOTAS: [Code; 2] = [Code::LIMIT_REACHED, Code::CLUSTER_FULL];
 
 /// The caller of an introspection or revocation endpoint.
 pub struct OAuthCaller {
@@ -73,8 +73,8 @@ async fn authenticate_agent(request: &Request<'_>) -> ApiResult<OAuthCaller> {
 /// Consumes the client's assertion.
 pub async fn consume_assertion(request: &Request<'_>, client: &AgentClient) -> ApiResult<()> {
     match request.consume_assertion(client.agent.id, client.signed).await {
-        // A quota must never block a revocation. Leaving the assertion unconsumed is safe, because
-        // the same quota would reject a replay.
+        // A quota must never block a revocation. The assertion then stays usable until it expires,
+        // like that of any request that is rejected for lack of room.
         Err(problem) if request.limit_key().is_urgent && QUOTAS.contains(&problem.code) => Ok(()),
         result => result,
     }
