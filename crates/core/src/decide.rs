@@ -125,13 +125,12 @@ fn check_limits(
 
     let is_audited = events.iter().any(|event| event.fact.name().is_some());
     if command.action.is_urgent() {
+        let write = Write { org: tenant.org, writer: limited_sign_in(events), allowance, grows };
         if is_audited {
-            let write =
-                Write { org: tenant.org, writer: limited_sign_in(events), allowance, grows };
             write.check(CapacityKind::EventQuota, state, at)?;
         }
-        if grows && limited == Limited::AtDouble {
-            admission::check_urgent(state, tenant.org)?;
+        if is_audited && limited == Limited::AtDouble {
+            admission::check_urgent(write, state, at)?;
         }
         return Ok(());
     }

@@ -6,7 +6,7 @@
 use super::{CapacityExceeded, CapacityKind, ShareOwner, Writer, memory::Within, shares::Share};
 use crate::{
     Millis, Rejection, Seconds, State,
-    billing::{Allowance, PlanLimits},
+    billing::{Allowance, PlanLimits, rest_of_day_s},
     id::{OrgId, Tenant},
 };
 
@@ -148,17 +148,25 @@ const fn rejection(kind: CapacityKind, share: Share, retry_after_s: Option<Secon
     })
 }
 
-/// Checks the memory limit for an urgent command that adds a record and can be run repeatedly.
+/// Checks the capacity for an urgent command that can be run repeatedly.
 ///
-/// Only the organization's own long-lived objects are counted. The command therefore cannot be
-/// blocked by a flood of requests or by another organization.
-pub(crate) fn check_urgent(state: &State, org: OrgId) -> Result<(), Rejection> {
-    let share = Share {
-        owner: ShareOwner::Organization,
-        used: state.object_memory(Within::Organization(org)),
-        limit: state.capacity.memory_bytes(),
-    };
-    if share.is_exceeded() { Err(rejection(CapacityKind::Objects, share, None)) } else { Ok(()) }
+/// Only the organization's own usage is counted, against the whole capacity. The command therefore
+/// cannot be blocked by a flood of requests or by another organization.
+pub(crate) fn check_urgent(write: Write, state: &State, at: Millis) -> Result<(), Rejection> {
+    let own = |used, limit| Share { owner: ShareOwner::Organization, used, limit };
+
+    let objects =
+        own(state.object_memory(Within::Organization(write.org)), state.capacity.memory_bytes());
+    if write.grows && objects.is_exceeded() {
+        return Err(rejection(CapacityKind::Objects, objects, None));
+    }
+
+    let Some(limit) = state.disk_capacity_per_day() else { return Ok(()) };
+    let events = own(state.usage.events_of_org(write.org, at).disk_bytes, limit);
+    if events.is_exceeded() {
+        return Err(rejection(CapacityKind::DiskPerDay, events, Some(rest_of_day_s(at))));
+    }
+    Ok(())
 }
 
 impl State {

@@ -257,6 +257,13 @@ fn each_days_disk_space_is_shared_only_once_a_disk_is_half_full() {
     world.accepts(&by_person(2, RevokeAgentTokens(agent(1))));
     assert_issued(&world, &issue(&world, 10, SIBLING));
 
+    // Urgent commands stop only once the organization alone has written a whole day's capacity.
+    let rotation = command(ALICE, rotate_key(4, 77, 0));
+    assert_eq!(world.rejection(&rotation), None);
+    world.state.usage.count_event(org(1), None, T0, MIB, MIB);
+    assert!(world.rejection(&rotation).is_some());
+    world.accepts(&by_person(2, RevokeAgent(agent(SIBLING))));
+
     let tomorrow = world.at(T0 + DAY_MS);
     assert_issued(&tomorrow, &issue(&tomorrow, 10, 1));
 }
