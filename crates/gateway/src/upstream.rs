@@ -202,7 +202,7 @@ impl Upstream {
             _ => {
                 // The cause may name nodes, so it goes only to the log.
                 log_limited!(warn, "nodes", "no node could authorize a request", %error);
-                unavailable()
+                unavailable().with_header(header::RETRY_AFTER, retry_after)
             }
         }
     }

@@ -88,6 +88,14 @@ def test_a_rate_limit_that_outlasts_the_deadline_is_raised_immediately(relay: Re
     assert (raised.value.retry_after, len(relay.seen)) == (3600, 1)
 
 
+def test_a_limit_that_waiting_does_not_lift_is_not_retried(relay: Relay) -> None:
+    problem = b'{"code": "limit_reached", "detail": "Delete one."}'
+    relay.faults = [lambda _: (429, {"Content-Type": "application/problem+json"}, problem)]
+    with pytest.raises(RateLimited):
+        Transport(relay.url).send(HEALTH)
+    assert len(relay.seen) == 1
+
+
 def test_an_outage_names_the_node_and_no_secret(authrai: DevNode) -> None:
     with pytest.raises(Unavailable, match=NOBODY) as raised:
         Transport(NOBODY, api_key=authrai.api_key, timeout=0.3).send(HEALTH)

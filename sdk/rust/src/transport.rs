@@ -353,6 +353,8 @@ impl Transport {
         let code = || serde_json::from_slice::<Value>(body).unwrap_or_default()["code"].clone();
 
         match response.status().as_u16() {
+            // A node omits `Retry-After` if waiting does not help.
+            429 if pause.is_none() && code() == "limit_reached" => None,
             429 => Some(RetryReason::Limited(pause.unwrap_or_default())),
             // A third-party service is down, so trying another node would not help.
             503 if code() == "upstream_unavailable" => None,

@@ -242,6 +242,8 @@ function outcomeUnknown({ message, requestId }: AuthRAIError): Unavailable {
 
 function pauseMs(error: AuthRAIError, failures: number): number {
   if (error.code === "untrusted_certificate") return Number.POSITIVE_INFINITY;
+  // A node omits `Retry-After` if waiting does not help.
+  if (error.code === "limit_reached" && error.retryAfter === undefined) return Number.POSITIVE_INFINITY;
   const backoff = Math.min(BACKOFF_MS.max, BACKOFF_MS.first * 2 ** failures);
   return Math.max((error.retryAfter ?? 0) * 1000, backoff / 2) + (Math.random() * backoff) / 2;
 }

@@ -65,6 +65,17 @@ test("an index from a replaced log does not block the client", async () => {
   assert.deepEqual(await api.settings.get(), await api.settings.get());
 });
 
+test("a limit that waiting does not lift is not retried", async () => {
+  let attempts = 0;
+  const { fetch } = tap(async () => {
+    attempts += 1;
+    return Response.json({ code: "limit_reached", detail: "Delete one." }, { status: 429 });
+  });
+  const api = new AuthRAI({ url: node.url, apiKey: node.apiKey, fetch });
+  assert.ok((await failureOf(api.agents.create({ name: "a", owner: "b" }))) instanceof RateLimited);
+  assert.equal(attempts, 1);
+});
+
 test("Retry-After is honored on all nodes, and thrown if it outlasts the deadline", async () => {
   const times: number[] = [];
   const { fetch } = tap(async (send, n) => {

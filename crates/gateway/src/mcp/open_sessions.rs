@@ -92,7 +92,7 @@ impl OpenSessions {
 
         exchange.admit_undecided().await?;
         self.make_room(caller, peer).await;
-        let permit = self.limiter.enter(Arc::clone(caller)).map_err(|_| too_many())?;
+        let permit = self.limiter.enter(Arc::clone(caller)).map_err(|_| too_many(self.idle_min))?;
 
         // The token may have been revoked while waiting for the upstream.
         let upstream = &exchange.upstream;
@@ -159,11 +159,11 @@ impl OpenSessions {
     }
 }
 
-fn too_many() -> Rejection {
+fn too_many(idle_min: Duration) -> Rejection {
     let detail = "The caller has too many active sessions. Reuse one, close some with DELETE, or \
                   raise sessions_per_caller.";
     Rejection::new(StatusCode::TOO_MANY_REQUESTS, "too_many_sessions", detail)
-        .with_header(header::RETRY_AFTER, limits::SESSION_IDLE_MIN.as_secs())
+        .with_header(header::RETRY_AFTER, idle_min.as_secs())
 }
 
 #[cfg(test)]

@@ -142,7 +142,9 @@ class Transport:
                 except RateLimited as error:
                     # The rate limit applies to the caller, so do not try to evade it on another node.
                     not_before = [time.monotonic() + (error.retry_after or 0)] * len(self.urls)
-                    if not_before[node] + backoff >= deadline:
+                    # A node omits `Retry-After` if waiting does not help.
+                    is_final = error.code == "limit_reached" and error.retry_after is None
+                    if is_final or not_before[node] + backoff >= deadline:
                         raise
                     failures[self.urls[node]] = error
                     break
