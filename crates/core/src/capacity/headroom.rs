@@ -31,7 +31,7 @@ impl Fullest {
 
 impl State {
     /// Returns the highest usage of each limit, by name. This visits every organization, and every
-    /// agent and person that wrote today, so do not call it on a request thread.
+    /// agent and person that is active, so do not call it on a request thread.
     pub fn fullest_limits(&self, at: Millis) -> BTreeMap<&'static str, LimitUsage> {
         // A limit that nobody uses must still be reported, so that its metric returns to zero.
         let names = CapacityKind::ALL.map(CapacityKind::as_str).into_iter().chain([APPROVALS]);
@@ -46,7 +46,9 @@ impl State {
             }
         }
 
-        for writer in self.usage.writer_events.keys() {
+        // A writer that is being rejected has no events, but still holds its tokens.
+        let holders = self.tokens.memory.of_writer.iter().map(|(writer, _)| writer);
+        for writer in self.usage.writer_events.keys().chain(holders) {
             let of_agent = writer.agent().and_then(|agent| self.agents.tenant_of(agent));
             let person = writer.person().and_then(|person| self.people.get(&person));
             if let Some(tenant) = of_agent.or(person.map(|person| Tenant::live(person.org))) {
@@ -54,6 +56,8 @@ impl State {
             }
         }
 
+        let organizations = self.organizations.len() as u64;
+        fullest.offer("organizations", None, organizations, limits::ORGANIZATIONS_MAX as u64);
         for (requester, open) in self.approvals.open_counts.iter() {
             let holder: &dyn Display = match requester {
                 Requester::Agent(agent) | Requester::Delegate(agent) => agent,

@@ -29,7 +29,7 @@ impl Hardware {
     /// Returns the memory available for records.
     fn record_bytes(&self) -> u64 {
         // Records get two fifths of the spare memory, because a node holds two copies of the state
-        // while it installs a snapshot. The remaining fifth covers allocator overhead.
+        // while it installs a snapshot. The rest is for nonces. Estimates cover allocator overhead.
         let usable = self.memory_bytes.saturating_sub(limits::NODE_BASE_MEMORY_BYTES) / 5 * 2;
         // The disk must hold up to three snapshots, so also cap the state at a quarter of the disk.
         usable.max(self.memory_bytes / 16).min(self.disk_bytes / 4)

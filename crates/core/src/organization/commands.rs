@@ -45,11 +45,11 @@ impl Decide for CreateOrganization {
         if self.id == OrgId::SYSTEM || state.organizations.is_removed(self.id) {
             return Err(Rejection::IdTaken(KIND));
         }
-        Rejection::check_room(
-            state.organizations.len(),
-            limits::ORGANIZATIONS_MAX,
-            "organizations",
-        )?;
+        let max = limits::ORGANIZATIONS_MAX;
+        if state.organizations.len() >= max {
+            let remedy = "Delete one. It counts until the retention of its audit events ends.";
+            return Err(Rejection::too_many("organizations", max as u64, remedy));
+        }
 
         let plan = state.plans.offered(&self.plan).ok_or_else(|| billing::unknown_plan(state))?;
         let org = Organization {

@@ -134,13 +134,13 @@ impl Windows {
         }
     }
 
-    /// Counts any windows that already exist for a newly inserted policy toward its tenant's limit.
+    /// Counts any windows that already exist for a newly inserted policy toward its tenant's usage.
     pub(super) fn adopt(&mut self, tenant: Tenant, policy: PolicyId) {
         self.orphaned.remove(&policy);
         self.of_tenant.add(tenant, self.of_policy.get(&policy));
     }
 
-    /// Stops counting a deleted policy's windows toward its tenant's limit.
+    /// Stops counting a deleted policy's windows toward its tenant's usage.
     pub(super) fn orphan(&mut self, tenant: Tenant, policy: PolicyId) {
         let number = self.of_policy.get(&policy);
         self.of_tenant.subtract(tenant, number);

@@ -234,9 +234,12 @@ fn make_room(state: &State, user: &ScimUser) -> Result<Option<Fact>, Rejection> 
 }
 
 fn check_room(state: &State, provider: ProviderId) -> Result<(), Rejection> {
-    let used = state.scim_users.count_all(provider);
     let max = limits::PEOPLE_PER_ORGANIZATION_MAX;
-    Rejection::check_room(used, max, "SCIM users of this identity provider")
+    if state.scim_users.count_all(provider) >= max {
+        let remedy = "Erase people who have left. Deleted users count until then.";
+        return Err(Rejection::too_many("SCIM users of this provider", max as u64, remedy));
+    }
+    Ok(())
 }
 
 fn person_of(state: &State, user: &ScimUser) -> Option<Arc<Person>> {

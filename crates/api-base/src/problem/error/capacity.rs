@@ -11,7 +11,8 @@ pub(super) fn exceeded(exceeded: CapacityExceeded) -> Problem {
 
     let tokens =
         "Tokens count until they expire, even if revoked. Reuse them, request shorter lifetimes";
-    let objects = "Delete what you no longer need (revoked agents count for 40 days)";
+    let objects = "Stored responses count for a day, and revoked agents and deleted resources for \
+                   up to 40. Delete what you no longer need";
     let nonces = "Reuse tokens, give client assertions a shorter lifetime";
     let tomorrow = "Wait until the next day (UTC)";
     let add_memory = "ask the operator to add memory";
