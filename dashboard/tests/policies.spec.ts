@@ -143,7 +143,7 @@ test("the editor saves an emergency denial at the event quota", async ({ page, a
   const priority = page.getByRole("textbox", { name: "Priority" });
   await priority.fill("7");
   await page.getByRole("button", { name: "Save changes" }).click();
-  await expect(page.getByRole("alert")).toContainText(/The policy was not saved.*audit events per day/s);
+  await expect(page.getByRole("alert")).toContainText(/The policy was not saved.*daily audit quota/s);
 
   await priority.fill("100");
   await page.getByRole("button", { name: "Save changes" }).click();
