@@ -89,7 +89,7 @@ def test_a_rate_limit_that_outlasts_the_deadline_is_raised_immediately(relay: Re
 
 
 def test_a_limit_that_waiting_does_not_lift_is_not_retried(relay: Relay) -> None:
-    problem = b'{"code": "limit_reached", "detail": "Delete one."}'
+    problem = b'{"code": "limit_reached", "detail": "Delete one.", "request_id": "req_1"}'
     relay.faults = [lambda _: (429, {"Content-Type": "application/problem+json"}, problem)]
     with pytest.raises(RateLimited):
         Transport(relay.url).send(HEALTH)
