@@ -1,7 +1,8 @@
 //! Reads the objects in a call's arguments the same way that the tool will read them.
 //!
 //! All member access goes through [`Object::member`]. It supplies the declared default for an
-//! omitted member, and fails if the object has another spelling of the name.
+//! omitted member. It fails if the object has another spelling of the name, or if the member has
+//! another type than the tool declares.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +15,7 @@ use super::{
     meter::Meter,
     session::Session,
     spelling,
-    value::{Members, Object, Value},
+    value::{List, Members, Object, Value},
 };
 use crate::PolicyInput;
 
@@ -23,6 +24,7 @@ const PARSED_VALUE_STEPS: u64 = 3;
 /// The cost of parsing a declared default: a fixed part, and a part that grows with its size.
 const DEFAULT_STEPS: u64 = 2;
 const DEFAULT_BYTES_PER_STEP: u64 = 2;
+const CHECKED_ITEMS_PER_STEP: usize = 4;
 
 /// Parses large arguments so that conditions can read them. Returns `None` if they are already
 /// parsed, or if the session's attempt runs out of steps.
@@ -80,7 +82,9 @@ impl<'a> Object<'a> {
             }
         };
 
-        if given.is_some() { Ok(given) } else { default_of(property, meter) }
+        let Some(given) = given else { return default_of(property, meter) };
+        check_type(&given, property, meter)?;
+        Ok(Some(given))
     }
 
     /// Returns the number of members, including omitted ones that have a default.
@@ -136,6 +140,36 @@ impl<'a> Object<'a> {
             Members::Recorded(members) => members.contains_key(name),
         }
     }
+}
+
+/// Fails if a value, or an item of a list, has another type than declared. The tool may convert it
+/// to anything: `size` is 1 for `["a long text"]`, which JavaScript reads as that text.
+fn check_type(value: &Value<'_>, declared: Property<'_>, meter: &mut Meter) -> Result<(), Cause> {
+    let expected = match (declared.ty(), value) {
+        (Type::Array(_), Value::List(List::Json(items, item)))
+            if !matches!(item.ty(), Type::Dyn) =>
+        {
+            meter.charge(items.len().div_ceil(CHECKED_ITEMS_PER_STEP) as u64)?;
+            return items
+                .iter()
+                .try_for_each(|json| check_type(&Value::of_json(json, *item), *item, meter));
+        }
+        (Type::Dyn, _)
+        | (_, Value::Null)
+        | (Type::Bool, Value::Bool(_))
+        | (Type::Integer | Type::Number, Value::Int(_) | Value::LargeNumber)
+        | (Type::Number, Value::Double(_))
+        | (Type::String, Value::Text(_))
+        | (Type::Array(_), Value::List(_))
+        | (Type::Object(_), Value::Object(_)) => return Ok(()),
+        (Type::Bool, _) => "a bool",
+        (Type::Integer, _) => "an integer",
+        (Type::Number, _) => "a number",
+        (Type::String, _) => "a string",
+        (Type::Array(_), _) => "a list",
+        (Type::Object(_), _) => "an object",
+    };
+    Err(Cause::Declared { expected, found: value.type_name() })
 }
 
 /// Returns the declared default, if there is one.

@@ -25,6 +25,11 @@ pub enum Cause {
         expected: &'static str,
         found: &'static str,
     },
+    /// An argument, or one of its items, has another type than the tool declares.
+    Declared {
+        expected: &'static str,
+        found: &'static str,
+    },
     /// A function does not accept an operand of this type.
     Operand(&'static str),
     /// A function does not accept operands of these two types.
@@ -62,6 +67,7 @@ impl Cause {
             Self::Null | Self::ContainsNull | Self::NullForDefault => Kind::Null,
             Self::Spelling | Self::ToolCase => Kind::Spelling,
             Self::Expected { .. }
+            | Self::Declared { .. }
             | Self::Operand(_)
             | Self::Operands(..)
             | Self::DifferentNames => Kind::WrongType,
@@ -100,6 +106,9 @@ impl Cause {
             ),
             Self::ToolCase => format!("{subject} matches only in another case"),
             Self::Expected { expected, found } => format!("{subject} is {found}, not {expected}"),
+            Self::Declared { expected, found } => {
+                format!("{subject} has the wrong type: {found}, where the tool declares {expected}")
+            }
             Self::Operand(found) => {
                 format!("{subject} has the wrong type: `{function}` cannot be applied to {found}")
             }

@@ -81,6 +81,29 @@ fn a_null_does_not_evade_a_rule_that_matches_the_default() {
 }
 
 #[test]
+fn a_value_of_another_type_than_declared_cannot_be_read() {
+    assert_results(
+        json!({
+            "force": "false", "ratio": "100", "cc": {"0": "a"}, "to": [["a", "b"]],
+            "options": {"tag": ["a long text"], "depth": 1.5}, "rows": [{"depth": "1"}, null],
+        }),
+        &[
+            ("has($.force)", None),
+            ("'force' in $", None),
+            ("$.force == null", None),
+            ("double($.ratio) > 500.0", None),
+            ("size($.cc) > 1", None),
+            ("size($.to) > 1", None),
+            ("size($.options.tag) > 5", None),
+            ("$.options.depth > 2", None),
+            ("$.rows[0] == $.rows[0]", None),
+            ("$.rows.exists(row, row != null && int(row.depth) > 1)", None),
+            ("has($.options) && size($.rows) == 2", Some(true)),
+        ],
+    );
+}
+
+#[test]
 fn a_declared_object_can_be_tested_for_a_name() {
     assert_results(
         json!({"options": {"tag": "a"}, "preset": {"Tag": "a"}, "rows": [{"tag": null}]}),
