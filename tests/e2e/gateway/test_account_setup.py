@@ -72,3 +72,37 @@ def test_an_upstream_borrows_another_hosts_sign_in_only_if_the_operator_agrees(g
         assert "--oauth-host localhost" in gateway.command("add", "borrower", metadata["resource"], status=78)
         assert not upstream.clients
         gateway.add("borrower", metadata["resource"], "--oauth-host", "localhost")
+
+
+def describe(upstream, **metadata):
+    """Replaces the authorization server's metadata, which then does not mention PKCE."""
+    document = upstream.endpoints() | metadata
+    upstream.routes["/.well-known/oauth-authorization-server"] = lambda request: request.reply(document)
+
+
+def test_only_the_operator_accepts_a_server_that_does_not_advertise_pkce(gateway, upstream):
+    url, flags = f"{upstream.url}/mcp", ["--oauth-issuer", upstream.url]
+    describe(upstream, code_challenge_methods_supported=["plain"])
+    assert "rules out PKCE" in gateway.command("add", "silent", url, *flags, status=78)
+
+    describe(upstream)
+    assert " ".join(flags) in gateway.command("add", "silent", url, status=78)
+    assert not upstream.clients
+
+    assert Resource.behind(gateway, gateway.add("silent", url, *flags, "--allow-everyone")).connect("ada").is_live()
+    assert {query_of(request.path)["code_challenge_method"] for request in upstream.received("/authorize")} == {"S256"}
+
+
+def test_another_issuer_must_be_named_and_is_still_checked_at_the_callback(gateway, upstream):
+    url, other = f"{upstream.url}/mcp", "https://login.example/tenant"
+    describe(upstream, issuer=other, code_challenge_methods_supported=["S256"])
+    flags = ["--oauth-issuer", other, "--oauth-host", "login.example"]
+
+    assert " ".join(flags) in gateway.command("add", "other", url, status=78)
+    assert "--oauth-host" in gateway.command("add", "other", url, *flags[:2], status=78)
+    assert "Check --oauth-issuer" in gateway.command("add", "other", url, flags[0], f"{upstream.url}/x", status=78)
+    assert not upstream.clients
+    assert "is not the issuer" in gateway.command("add", "other", url, *flags, status=78)
+
+    upstream.iss = other
+    assert Resource.behind(gateway, gateway.add("other", url, *flags, "--allow-everyone")).connect("ada").is_live()

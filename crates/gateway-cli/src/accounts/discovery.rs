@@ -18,6 +18,9 @@ use super::{
 };
 
 const AUTH_METHODS: &str = "token_endpoint_auth_methods_supported";
+const PKCE_METHODS: &str = "code_challenge_methods_supported";
+const NO_PKCE: &str = "does not advertise PKCE. AuthRAI always sends it, but if the server ignores \
+                       it, a stolen code gives access to a person's account";
 const KEYS_INSTEAD: &str = "If it takes API keys, pass a shared one with --secret-env, and add \
                             --personal-keys to have each person enter their own";
 
@@ -38,6 +41,9 @@ pub struct OAuthFlags {
     /// Add this to the upstream's authorization requests, such as prompt=consent; can be repeated
     #[arg(long, value_name = "NAME=VALUE")]
     authorization_parameter: Vec<String>,
+    /// Trust this issuer, even if the upstream names another or does not advertise PKCE
+    #[arg(long, value_name = "URL")]
+    oauth_issuer: Option<Url>,
     /// Let the upstream sign people in through this other host; can be repeated
     #[arg(long, value_name = "HOST")]
     oauth_host: Vec<String>,
@@ -80,7 +86,8 @@ impl OAuthFlags {
         remote: &Remote<'_>,
         challenge: &str,
     ) -> Result<Option<Value>, Failure> {
-        let accounts = match Box::pin(Metadata::fetch(remote, challenge)).await {
+        let named = self.oauth_issuer.as_ref();
+        let accounts = match Box::pin(Metadata::fetch(remote, challenge, named)).await {
             Ok(Some(metadata)) => self.accounts(remote, &metadata, challenge).map(Some),
             Ok(None) => Ok(None),
             Err(failure) => Err(failure),
@@ -98,10 +105,10 @@ impl OAuthFlags {
     ) -> Result<Value, Failure> {
         let name = remote.name;
         let server = &metadata.server;
-        if !metadata.supports("code_challenge_methods_supported", "S256") {
+        if !items(&server[PKCE_METHODS]).is_empty() && !metadata.supports(PKCE_METHODS, "S256") {
             return Err(failed(format!(
-                "the authorization server of {name} does not advertise PKCE with S256, without \
-                 which a stolen code would give access to a person's account"
+                "the authorization server of {name} rules out PKCE with S256, without which a \
+                 stolen code would give access to a person's account"
             )));
         }
 
@@ -127,7 +134,7 @@ impl OAuthFlags {
             hosts.extend(url.host_str().map(str::to_owned));
             accounts[key] = server[key].clone();
         }
-        self.check_hosts(remote, hosts)?;
+        self.check_trust(remote, metadata, hosts)?;
 
         if let Some(variable) = &self.client_secret_env {
             accounts["client_secret_env"] = json!(variable);
@@ -179,24 +186,51 @@ impl OAuthFlags {
         Ok(())
     }
 
-    /// Rejects OAuth endpoints that are not on the upstream's host, unless `--oauth-host` allows
-    /// them.
+    /// Rejects what only the operator can vouch for, and names all the flags with which they do.
     ///
-    /// An upstream that advertises another service's endpoints receives people's tokens for that
-    /// service (RFC 9700, section 4.4). Only the operator knows whether that is intended.
-    fn check_hosts(&self, remote: &Remote<'_>, mut hosts: BTreeSet<String>) -> Result<(), Failure> {
+    /// An upstream that advertises another service's endpoints or issuer receives people's tokens
+    /// for that service (RFC 9700, section 4.4). Only the operator knows whether that is intended.
+    fn check_trust(
+        &self,
+        remote: &Remote<'_>,
+        metadata: &Metadata,
+        mut hosts: BTreeSet<String>,
+    ) -> Result<(), Failure> {
+        let issuer =
+            remote.endpoint("issuer", metadata.server["issuer"].as_str().unwrap_or_default())?;
+        let mut doubts = Vec::new();
+        let mut flags = Vec::new();
+        if self.oauth_issuer.is_none() {
+            if issuer != metadata.location {
+                doubts.push(format!(
+                    "names the issuer {}, whose metadata is for {issuer}",
+                    metadata.location
+                ));
+            }
+            if !metadata.supports(PKCE_METHODS, "S256") {
+                doubts.push(NO_PKCE.to_owned());
+            }
+            if !doubts.is_empty() {
+                flags.push(format!("--oauth-issuer {}", quoted(issuer.to_string())));
+            }
+        }
+
         let upstream_host = remote.url.host_str().unwrap_or_default();
         hosts.retain(|host| host != upstream_host && !self.oauth_host.contains(host));
-        if hosts.is_empty() {
+        for host in hosts.into_iter().map(quoted) {
+            doubts.push(format!(
+                "signs people in through {host}, and so gets access to their accounts there"
+            ));
+            flags.push(format!("--oauth-host {host}"));
+        }
+        if doubts.is_empty() {
             return Ok(());
         }
 
-        let hosts: Vec<_> = hosts.into_iter().map(quoted).collect();
         Err(failed(format!(
-            "{upstream_host} signs people in through {}, and so gets access to their accounts \
-             there. If you trust it with those, add `--oauth-host {}`",
-            hosts.join(" and "),
-            hosts.join(" --oauth-host ")
+            "{upstream_host} {}. If you trust it all the same, add `{}`",
+            doubts.join(". It "),
+            flags.join(" ")
         )))
     }
 }
@@ -204,7 +238,7 @@ impl OAuthFlags {
 /// Returns whether an upstream without a secret asks for an OAuth sign-in.
 pub async fn requires_sign_in(config: &Config, name: &str) -> bool {
     let Some((remote, challenge)) = probe_without_secret(config, name).await else { return false };
-    !matches!(Box::pin(Metadata::fetch(&remote, &challenge)).await, Ok(None))
+    !matches!(Box::pin(Metadata::fetch(&remote, &challenge, None)).await, Ok(None))
 }
 
 async fn probe_without_secret<'a>(
@@ -271,47 +305,47 @@ struct Metadata {
     /// case the server's origin is used as its authorization server.
     resource: Value,
     server: Value,
+    /// The issuer according to the upstream. The `server` metadata may claim another.
+    location: Url,
 }
 
 impl Metadata {
     /// Fetches the resource and authorization server metadata. Returns `None` if the upstream
-    /// publishes neither.
-    async fn fetch(remote: &Remote<'_>, challenge: &str) -> Result<Option<Self>, Failure> {
-        let name = remote.name;
+    /// publishes neither. If the operator has `named` an issuer, the metadata is that issuer's.
+    async fn fetch(
+        remote: &Remote<'_>,
+        challenge: &str,
+        named: Option<&Url>,
+    ) -> Result<Option<Self>, Failure> {
         let resource = resource_metadata(remote, challenge).await?;
         let advertised = resource["authorization_servers"][0].as_str();
-        let issuer = match advertised {
+        let location = match advertised {
             Some(issuer) => remote.endpoint("issuer", issuer)?,
             None => with_path(&remote.url, "/"),
         };
 
-        let path = issuer.path().trim_end_matches('/');
-        let paths = [
-            format!("/.well-known/oauth-authorization-server{path}"),
-            format!("/.well-known/openid-configuration{path}"),
-            format!("{path}/.well-known/openid-configuration"),
-        ];
-        let urls = paths.map(|path| with_path(&issuer, &path));
-        let server = first_document(remote, &urls, "issuer").await?;
-
-        match server["issuer"].as_str() {
-            Some(claimed) if Url::parse(claimed).is_ok_and(|claimed| claimed == issuer) => {}
-            Some(claimed) => {
+        let mut server = server_metadata(remote, &location).await?;
+        if let Some(named) = named
+            && !has_issuer(&server, named)
+        {
+            server = server_metadata(remote, &remote.endpoint("issuer", named.as_str())?).await?;
+            if !has_issuer(&server, named) {
                 return Err(failed(format!(
-                    "{name} names the issuer {issuer}, but its metadata is for the issuer {}. Ask \
-                     its operator to correct that",
-                    quote(claimed)
+                    "neither {location} nor {named} publishes metadata for that issuer. Check \
+                     --oauth-issuer, or omit it to see which issuer {} has",
+                    remote.name
                 )));
             }
-            None if advertised.is_some() => {
-                return Err(failed(format!(
-                    "{name} names the issuer {issuer}, which publishes no metadata. Try again \
-                     later, or write the upstream's `accounts` by hand"
-                )));
-            }
-            None => return Ok(None),
         }
-        Ok(Some(Self { resource, server }))
+
+        if server.is_null() && advertised.is_some() {
+            return Err(failed(format!(
+                "{} names the issuer {location}, which publishes no metadata. Try again later, \
+                 pass --oauth-issuer, or write the upstream's `accounts` by hand",
+                remote.name
+            )));
+        }
+        Ok((!server.is_null()).then_some(Self { resource, server, location }))
     }
 
     fn supports(&self, list: &str, value: &str) -> bool {
@@ -370,6 +404,20 @@ async fn resource_metadata(remote: &Remote<'_>, challenge: &str) -> Result<Value
         )));
     }
     Ok(document)
+}
+
+async fn server_metadata(remote: &Remote<'_>, issuer: &Url) -> Result<Value, Failure> {
+    let path = issuer.path().trim_end_matches('/');
+    let paths = [
+        format!("/.well-known/oauth-authorization-server{path}"),
+        format!("/.well-known/openid-configuration{path}"),
+        format!("{path}/.well-known/openid-configuration"),
+    ];
+    first_document(remote, &paths.map(|path| with_path(issuer, &path)), "issuer").await
+}
+
+fn has_issuer(server: &Value, issuer: &Url) -> bool {
+    server["issuer"].as_str().is_some_and(|claimed| Url::parse(claimed).as_ref() == Ok(issuer))
 }
 
 /// Fetches `urls` in order, and returns the first JSON document that has `member`, or null.

@@ -128,6 +128,8 @@ class ScriptedUpstream(RecordingUpstream, TokenHistory):
         self.token_fields = {}
         #: The method that registration assigns, whatever the client asks for.
         self.auth_method = "none"
+        #: The `iss` of its redirects, if not its URL.
+        self.iss = None
         self.routes = {
             RESOURCE_METADATA: self.describe_resource,
             "/.well-known/oauth-authorization-server": self.describe_issuer,
@@ -202,7 +204,7 @@ class ScriptedUpstream(RecordingUpstream, TokenHistory):
         query = query_of(request.path)
         code = secrets.token_hex(16)
         self.codes[code] = query | dict(parse_qsl(request.body.decode()))
-        result = urlencode({"code": code, "state": query["state"], "iss": self.url})
+        result = urlencode({"code": code, "state": query["state"], "iss": self.iss or self.url})
         request.reply(status=303, headers={"Location": f"{query['redirect_uri']}?{result}"})
 
     def token(self, request):
