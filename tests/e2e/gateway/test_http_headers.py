@@ -57,7 +57,7 @@ def basic(credentials):
 
 
 def test_representation_version_and_declared_headers_are_forwarded(api):
-    names = ["accept", "accept-language", "range", "if-match", "stripe-version", "x-github-api-version", "x-region"]
+    names = ["accept", "accept-language", "if-match", "stripe-version", "x-github-api-version", "x-region"]
     headers = {name: f"Value of {name}" for name in names}
     assert headers.items() <= forwarded(api, headers).items()
 
@@ -70,7 +70,7 @@ def test_irrelevant_headers_are_ignored(api):
 
 
 def test_an_undeclared_header_is_rejected_with_the_line_to_add(api):
-    for name in ("sudo", "prefer", "impersonate-user", "stripe-account"):
+    for name in ("sudo", "prefer", "impersonate-user", "stripe-account", "range", "if-range"):
         detail = rejection(api, {name: "1"})
         assert f"`forward_headers: [{name}]`" in detail and f"`ignore_headers: [{name}]`" in detail
 

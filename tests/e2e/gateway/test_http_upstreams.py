@@ -247,14 +247,13 @@ def test_no_header_carries_the_token_to_the_upstream(api):
     identities = ("Cookie", "Proxy-Authorization", "X-Api-Key", "Sudo", "X-Forwarded-For", "Forwarded", "User-Agent")
     others = ("Keep-Alive", "Proxy-Connection", "TE", "Trailer", "Upgrade", "Accept-Encoding", "Baggage", "Traceparent")
     dropped = [f"{name}: {api.token}" for name in overrides + identities + others]
-    allowed = ("Accept: text/csv", 'If-None-Match: "v1"', "Range: bytes=0-9")
+    allowed = ("Accept: text/csv", 'If-None-Match: "v1"')
     assert api.raw("GET /api/users/ada", "Connection: upgrade, authorization", *dropped, *allowed)[0] == 200
     assert sorted((name.lower(), value) for name, value in api.upstream.requests[0].headers.items()) == [
         ("accept", "text/csv"),
         ("authorization", f"Bearer {SECRET}"),
         ("host", urlsplit(api.upstream.url).netloc),
         ("if-none-match", '"v1"'),
-        ("range", "bytes=0-9"),
         ("user-agent", "authrai-gateway"),
     ]
 

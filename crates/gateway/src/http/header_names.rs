@@ -1,6 +1,9 @@
 //! Well-known request headers, as lowercase patterns with `*` wildcards.
 
 /// Forwarded but not shown to rules, since they only select a representation or add a precondition.
+///
+/// `Range` must be declared, because a caller could fetch an echoed secret in two halves, and
+/// neither half would be masked.
 pub const FORWARDED: &[&str] = &[
     "accept",
     "accept-charset",
@@ -8,7 +11,6 @@ pub const FORWARDED: &[&str] = &[
     "cache-control",
     "if-*",
     "pragma",
-    "range",
     "x-server-timeout",
     // API versions.
     "*api-version",

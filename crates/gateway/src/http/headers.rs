@@ -23,7 +23,6 @@ pub struct HeaderPolicy {
     ignored: Vec<String>,
     fixed: BTreeMap<String, Setting>,
     secret_header: Option<String>,
-    has_accounts: bool,
 }
 
 /// The request headers that remain after filtering.
@@ -53,7 +52,6 @@ impl HeaderPolicy {
                 .map(|(name, value)| (name.to_ascii_lowercase(), value.clone()))
                 .collect(),
             secret_header: upstream.secret_header.as_deref().map(str::to_ascii_lowercase),
-            has_accounts: upstream.accounts.is_some(),
         };
 
         if let Some(pattern) = policy.ignored.iter().find(|pattern| !is_pattern(pattern)) {
@@ -186,11 +184,9 @@ impl HeaderPolicy {
         }
     }
 
-    /// Returns whether a header is forwarded by default. `Range` is not if the upstream uses
-    /// personal accounts, because a caller could fetch an echoed account token in two halves, and
-    /// neither half would be masked.
+    /// Returns whether a header is forwarded by default. `If-Range` is only along with `Range`.
     fn is_forwarded(&self, name: &str) -> bool {
-        is_among(FORWARDED, name) && !(self.has_accounts && name == header::RANGE)
+        is_among(FORWARDED, name) && (name != header::IF_RANGE || is_among(&self.declared, "range"))
     }
 
     fn is_forbidden(&self, name: &str) -> bool {
