@@ -7,11 +7,10 @@ use authrai_text::{spelling, untrusted};
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
 
+use super::syntax;
 use crate::rejection::quote;
 
 const METHODS: [&str; 8] = ["get", "head", "options", "post", "put", "patch", "delete", "trace"];
-/// Maximum number of YAML nodes. This is several times as many as GitHub's OpenAPI document has.
-const YAML_NODES_MAX: usize = 4_000_000;
 /// Maximum length of a reference chain.
 pub const REFERENCES_MAX: usize = 32;
 /// Leaves room for the number that distinguishes operations with the same ID.
@@ -49,26 +48,7 @@ impl Document {
     /// # Errors
     /// If the text is malformed, or is not OpenAPI 3.0 or 3.1.
     pub fn parse(text: &str) -> Result<Self, String> {
-        let text = text.trim_start_matches('\u{feff}');
-        let options = serde_saphyr::options! {
-            budget: serde_saphyr::budget! {
-                max_nodes: YAML_NODES_MAX,
-                max_events: 2 * YAML_NODES_MAX,
-                enforce_alias_anchor_ratio: false,
-            },
-            emit_comments: false,
-            // An example's commit hash can look like a huge number.
-            non_finite_float_policy: serde_saphyr::NonFiniteFloatPolicy::AsString,
-            strict_booleans: true,
-            with_snippet: false,
-        };
-
-        let root: Value = if text.trim_start().starts_with('{') {
-            serde_json::from_str(text).map_err(|error| format!("invalid JSON: {error}"))?
-        } else {
-            serde_saphyr::from_str_with_options(text, options)
-                .map_err(|error| format!("invalid YAML: {error}"))?
-        };
+        let root = syntax::parse(text.trim_start_matches('\u{feff}'))?;
 
         // An unquoted 3.0 is a number in YAML.
         let version = root["openapi"].to_string().replace('"', "");

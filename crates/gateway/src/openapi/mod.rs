@@ -8,6 +8,7 @@ mod importer;
 mod request;
 mod routes;
 mod schemas;
+mod syntax;
 #[cfg(test)]
 mod tests;
 

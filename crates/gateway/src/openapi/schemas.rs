@@ -156,12 +156,14 @@ impl<'a> Converter<'a> {
             keywords.insert("required".to_owned(), json!(required));
         }
 
-        if let Some(pattern) = schema["pattern"].as_str()
-            && Schema::new(json!({"pattern": pattern})).is_err()
-        {
-            keywords.remove("pattern");
-            self.notes.insert(format!("left out the unsupported pattern {}", quote(pattern)));
-        }
+        keywords.retain(|keyword, value| {
+            let is_supported = is_supported(keyword, value);
+            if !is_supported {
+                let shown = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+                self.notes.insert(format!("left out the unsupported {keyword} {}", quote(&shown)));
+            }
+            is_supported
+        });
         Ok(keywords)
     }
 
@@ -229,6 +231,14 @@ impl<'a> Converter<'a> {
             self.remaining_bytes.checked_sub(bytes).ok_or(ConvertError::TooLarge)?;
         Ok(())
     }
+}
+
+/// Returns whether the gateway can compile a keyword, unlike `maximum: .inf`. Compiling is slow, so
+/// the most common keywords are trusted.
+fn is_supported(keyword: &str, value: &Value) -> bool {
+    value.is_u64()
+        || ["default", "enum", "required", "type"].contains(&keyword)
+        || Schema::new(json!({keyword: value})).is_ok()
 }
 
 fn add_conjunct(keywords: &mut Keywords, part: Value) {
