@@ -17,6 +17,7 @@ paths:
               required: [title]
               properties:
                 title: {oneOf: [{type: string}, {type: integer}]}
+                body: {type: string}
                 assignee: {type: string, nullable: true}
                 labels: {type: array, items: {$ref: "#/components/schemas/label"}}
   /repos/{owner}/{repo}/pulls/{pull_number}/merge:

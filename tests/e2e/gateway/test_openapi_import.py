@@ -27,6 +27,7 @@ DENIED = [
     ("stripe", "PostRefunds", "!has(call.arguments.body.amount) || call.arguments.body.amount > 10000"),
     ("github", "issues/create", "call.arguments.body.title.contains('secret')"),
     ("github", "issues/create", "has(call.arguments.body.labels) && 'urgent' in call.arguments.body.labels"),
+    ("github", "issues/create", "has(call.arguments.body.body) && size(call.arguments.body.body) > 5"),
 ]
 
 
@@ -96,6 +97,25 @@ def test_githubs_client_creates_only_allowed_issues(connect):
 def test_another_branch_of_a_union_does_not_evade_a_rule(connect):
     issue = {"title": "It broke", "labels": [{"name": "urgent"}]}
     assert connect("github").send("POST", "/repos/acme/web/issues", json=issue).status_code == 403
+
+
+def test_the_vendor_judges_an_open_body_but_no_rule_is_evaded(connect):
+    api = connect("github")
+    for members, status in [
+        ({"draft": {"annotations": []}, "assignee": 7, "milestone": None}, 200),
+        ({"body": "Short"}, 200),
+        ({"body": ["Far too long"]}, 403),
+        ({"labels": "urgent"}, 403),
+        ({"Body": "Far too long"}, 400),
+        ({"repo": "hr"}, 400),
+    ]:
+        issue = {"title": "It broke"} | members
+        response = api.send("POST", "/repos/acme/web/issues", json=issue)
+        assert response.status_code == status, response.text
+        assert status != 200 or api.upstream.requests.pop().json == issue
+
+    assert api.send("POST", "/repos/acme/web/issues", json={}).status_code == 403
+    assert api.received() == []
 
 
 def test_an_omitted_optional_body_stays_omitted(connect):

@@ -91,13 +91,13 @@ impl DeclaredType {
 impl BodyShape {
     /// Compiles an operation's `body` and `content_type`. The error message is worded to follow the
     /// operation's name.
-    pub fn new(body: Value, mut types: Vec<String>) -> Result<Self, String> {
+    pub fn new(body: Value, mut types: Vec<String>, is_open: bool) -> Result<Self, String> {
         if types.is_empty() {
             types.push(JSON.to_owned());
         }
 
         let schema = match body {
-            Value::Object(_) => Some(Schema::new(body)?),
+            Value::Object(_) => Some(Schema::with_openness(body, is_open)?),
             _ if body == "any" => None,
             _ => return Err("its body must be a JSON Schema, or `any`".to_owned()),
         };

@@ -40,6 +40,8 @@ pub struct Entry {
     forward_headers: Vec<String>,
     body: Option<Value>,
     #[serde(default)]
+    open_body: bool,
+    #[serde(default)]
     optional_body: bool,
     #[serde(default, deserialize_with = "one_or_many")]
     content_type: Vec<String>,
@@ -121,8 +123,11 @@ impl Operation {
             query: query_schema(entry.query)?,
             array_styles: entry.array_style,
             headers: headers.forwarding(&entry.forward_headers)?,
-            body: entry.body.map(|body| BodyShape::new(body, entry.content_type)).transpose()?,
-            optional_body: entry.optional_body,
+            body: entry
+                .body
+                .map(|body| BodyShape::new(body, entry.content_type, entry.open_body))
+                .transpose()?,
+            optional_body: entry.optional_body || entry.open_body,
         };
         operation.check_declarations()?;
         Ok(operation)
@@ -136,7 +141,7 @@ impl Operation {
         }
 
         if self.optional_body && !self.body.as_ref().is_some_and(BodyShape::is_json) {
-            return Err("it has optional_body, so it needs a JSON `body`".to_owned());
+            return Err("it has open_body or optional_body, so it needs a JSON `body`".to_owned());
         }
 
         fields::check_names(&self.query)?;
@@ -245,7 +250,7 @@ impl Operation {
     /// the query and the body.
     fn check_parameters(&self, query: &[Pair], body: &[String]) -> Result<(), Rejection> {
         let mut names = query.iter().map(|pair| &pair.name).chain(body);
-        if names.any(|name| name == "_method") {
+        if names.any(|name| name.eq_ignore_ascii_case("_method")) {
             return Err(Rejection::invalid_arguments(
                 "No operation takes a method override, _method.",
             ));
@@ -286,8 +291,9 @@ impl Operation {
         let place = schema.place();
 
         // Skip members that the schema does not list. They are the caller's own data, such as the
-        // `id` in an Elasticsearch document.
-        for (name, value) in body.members().iter().filter(|(name, _)| place.lists(name)) {
+        // `id` in an Elasticsearch document. In an open body, they may be undocumented parameters.
+        let members = body.members().iter();
+        for (name, value) in members.filter(|(name, _)| schema.is_open || place.lists(name)) {
             let root = folded(root_of(name));
             let contradicts_query = query
                 .members()

@@ -22,9 +22,14 @@ const INLINE_MAX_BYTES: usize = 80;
 
 const NEW_FILE: &str = "\
 # Imported from an OpenAPI document. All other requests are rejected.
+# `open_body` lets unlisted names, omitted members and other types pass. Delete it to reject them.
 # After a change, run `authrai apply` and reload the gateway.
 operations:
 ";
+
+const OPEN_BODY_NOTE: &str = "JSON bodies are as open as the document: unlisted names pass unless \
+    an object has `additionalProperties: false`, and the API judges `required` and types. To close \
+    a body, delete its `open_body` line";
 
 /// The result of an import.
 #[derive(Debug)]
@@ -169,6 +174,7 @@ impl<'a> Importer<'a> {
         }
 
         let request = Request::new(self.document, definition, &self.headers)?;
+        let is_open = request.keys.iter().any(|(key, _)| *key == "open_body");
         self.append(name, definition, route, request.keys)?;
 
         for variable in request.multi_segment {
@@ -179,6 +185,9 @@ impl<'a> Importer<'a> {
         let note = format!("routes start with the document's base path, {}", quote(&base));
         if !base.is_empty() && !self.notes.contains(&note) {
             self.notes.push(note);
+        }
+        if is_open && !self.notes.iter().any(|note| note == OPEN_BODY_NOTE) {
+            self.notes.push(OPEN_BODY_NOTE.to_owned());
         }
         Ok(())
     }

@@ -13,6 +13,7 @@ use crate::{
     http::{body::Format, headers::HeaderPolicy, idempotency},
     media_type::{JSON, MediaType},
     rejection::quote,
+    schema::remove_required,
 };
 
 /// OpenAPI says to ignore header parameters with these names.
@@ -38,7 +39,6 @@ struct Field<'a> {
     schema: Option<&'a Value>,
     /// The OpenAPI object that holds the parameter's `style` and `explode` settings.
     encoding: &'a Value,
-    is_required: bool,
 }
 
 impl<'a> Request<'a> {
@@ -86,6 +86,13 @@ impl<'a> Request<'a> {
                 "path" if parameter["x-multi-segment"] == true => self.multi_segment.push(name),
                 "path" => {}
                 "header" if is_implied(name) => {}
+                "header" if name.to_ascii_lowercase().ends_with("range") => {
+                    self.notes.push(format!(
+                        "left out the header {}, because a secret cannot be masked in a partial \
+                         response. If no response can echo it, add the header to forward_headers",
+                        quote(name)
+                    ));
+                }
                 "header" => match policy.clone().forwarding(&[name.to_owned()]) {
                     Ok(_) => {
                         headers.insert(name.to_ascii_lowercase());
@@ -106,25 +113,23 @@ impl<'a> Request<'a> {
     }
 
     fn add_field(&mut self, name: &'a str, parameter: &'a Value) -> Result<(), String> {
-        let is_required = parameter["required"] == true;
         let target = self.document.resolve(&parameter["schema"])?;
         let is_flat_object = target["properties"].is_object() && parameter["style"] != "deepObject";
         if is_flat_object && parameter["explode"] != false {
-            self.add_properties(target, &Value::Null, is_required);
+            self.add_properties(target, &Value::Null);
             return Ok(());
         }
 
         let is_opaque = is_flat_object || is_delimited(parameter);
         let schema = if is_opaque { None } else { parameter.get("schema") };
-        self.query.insert(name, Field { schema, encoding: parameter, is_required });
+        self.query.insert(name, Field { schema, encoding: parameter });
         Ok(())
     }
 
     /// Adds each of an object's properties as a query parameter.
-    fn add_properties(&mut self, object: &'a Value, encodings: &'a Value, is_required: bool) {
+    fn add_properties(&mut self, object: &'a Value, encodings: &'a Value) {
         for (name, schema) in members(&object["properties"]) {
-            let is_required = is_required && items(&object["required"]).contains(&json!(name));
-            let field = Field { schema: Some(schema), encoding: &encodings[name], is_required };
+            let field = Field { schema: Some(schema), encoding: &encodings[name] };
             self.query.insert(name.as_str(), field);
         }
     }
@@ -135,16 +140,13 @@ impl<'a> Request<'a> {
         }
 
         let mut properties = BTreeMap::new();
-        let mut required: Vec<&str> = Vec::new();
         let string = json!({"type": "string"});
         for (name, field) in &self.query {
             properties.insert(name, field.schema.unwrap_or(&string));
-            if field.is_required {
-                required.push(name);
-            }
         }
-        let schema = json!({"type": "object", "properties": properties, "required": required});
-        let schema = schemas::convert(self.document, &schema, &mut self.notes)?;
+        let schema = json!({"type": "object", "properties": properties});
+        let mut schema = schemas::convert(self.document, &schema, &mut self.notes)?;
+        remove_required(&mut schema);
 
         for (name, field) in &self.query {
             self.array_styles.extend(array_styles(&schema["properties"][*name], field.encoding));
@@ -155,7 +157,6 @@ impl<'a> Request<'a> {
 
     fn add_body(&mut self, definition: &Definition<'a>) -> Result<(), String> {
         let body = self.document.resolve(&definition.operation["requestBody"])?;
-        let is_required = body["required"] == true;
         let Some((first, _)) = members(&body["content"]).next() else { return Ok(()) };
         let Some((format, media)) = pick_media_type(&body["content"]) else {
             return Err(format!(
@@ -168,7 +169,7 @@ impl<'a> Request<'a> {
         if format == Format::Form && ["GET", "HEAD", "DELETE"].contains(&definition.method.as_str())
         {
             let form = self.document.resolve(&media["schema"])?;
-            self.add_properties(form, &media["encoding"], is_required);
+            self.add_properties(form, &media["encoding"]);
             return Ok(());
         }
 
@@ -176,14 +177,18 @@ impl<'a> Request<'a> {
         self.add_content_types(&body["content"], format, media);
 
         if format == Format::Form {
+            remove_required(&mut schema);
             self.apply_encodings(&mut schema, &media["encoding"]);
         } else if format == Format::Text {
             schema = json!({"type": "string"});
         } else if schema == true || schema.as_object().is_some_and(Map::is_empty) {
             schema = json!("any");
             self.notes.push("its body has no schema. Add one before a rule reads it".to_owned());
-        } else if !is_required && schema["required"].is_null() {
-            self.keys.push(("optional_body", Value::Bool(true)));
+        } else {
+            self.keys.push(("open_body", Value::Bool(true)));
+            if body["required"] != true && schema["required"].is_null() {
+                self.keys.push(("optional_body", Value::Bool(true)));
+            }
         }
         self.keys.push(("body", schema));
         Ok(())

@@ -80,6 +80,35 @@ fn schemas_become_plain_json_schema() {
 }
 
 #[test]
+fn unusual_numbers_and_keys_do_not_stop_an_import() {
+    let document = |schema: &str| {
+        let body = format!(r#"{{"content": {{"application/json": {{"schema": {schema}}}}}}}"#);
+        let post = format!(r#"{{"operationId": "op", "requestBody": {body}}}"#);
+        format!(r#"{{"openapi": "3.1.0", "paths": {{"/a": {{"post": {post}}}}}}}"#)
+    };
+    let upstream = UpstreamConfig {
+        url: Some(crate::config::Setting::Plain(URL.to_owned())),
+        ..UpstreamConfig::default()
+    };
+    let selection = Selection { operations: &["op".to_owned()], tags: &[] };
+
+    for (schema, expected) in [
+        (r#"{"minimum": -9223372036854776000}"#, json!({"minimum": -9.223_372_036_854_776e18})),
+        (r#"{"maximum": 100000000000000000000}"#, json!({"maximum": 1e20})),
+        (r#"{"minimum": 1, "maximum": 1e999}"#, json!({"minimum": 1})),
+        ("{minimum: 1, minimum: 2, maximum: .inf}", json!({"minimum": 2})),
+        ("{minimum: 1, title: '\u{92}', example: !!timestamp 2020-01-01}", json!({"minimum": 1})),
+        ("{properties: {null: {}, 1.10: {}}}", json!({"properties": {"null": {}, "1.10": {}}})),
+    ] {
+        for start in ["", "---\n"] {
+            let document = Document::parse(&format!("{start}{}", document(schema))).unwrap();
+            let imported = import(&document, &selection, "api", &upstream, None, 1).unwrap();
+            assert_eq!(entries(&imported)["op"]["body"], expected, "{start}{schema}");
+        }
+    }
+}
+
+#[test]
 fn a_reference_bomb_keeps_only_its_top_levels() {
     let mut root = with_body("application/json", &json!({"$ref": "#/0"}));
     for level in 0..30 {
@@ -133,15 +162,32 @@ fn a_form_on_a_method_without_bodies_becomes_the_query() {
 }
 
 #[test]
-fn a_document_cannot_forward_credentials_or_method_overrides() {
-    let names = ["X-Team", "Authorization", "Idempotency-Key", "Cookie", "X-HTTP-Method-Override"];
+fn the_vendor_judges_what_a_query_or_form_requires() {
+    let schema = json!({"properties": {"token": {}}, "required": ["token"]});
+    let mut root = with_body(FORM, &schema);
+    let parameter = json!({"in": "query", "name": "a", "required": true});
+    root["paths"]["/a"]["post"]["parameters"] = json!([parameter]);
+    assert!(!entry(root).to_string().contains("required"));
+}
+
+#[test]
+fn a_document_cannot_forward_credentials_method_overrides_or_ranges() {
+    let names = [
+        "X-Team",
+        "Authorization",
+        "Idempotency-Key",
+        "Cookie",
+        "X-HTTP-Method-Override",
+        "Range",
+        "x-ms-range",
+    ];
     let mut root = single("get", json!({}));
     root["paths"]["/a"]["parameters"] =
         names.iter().map(|name| json!({"in": "header", "name": name})).collect();
 
     let imported = run(root, URL, None).unwrap();
     assert_eq!(entries(&imported)["op"]["forward_headers"], json!(["x-team"]));
-    assert_eq!(imported.notes.len(), 2);
+    assert_eq!(imported.notes.len(), 4);
 }
 
 #[test]

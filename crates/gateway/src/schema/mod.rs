@@ -8,6 +8,7 @@
 //! Validation is more lenient than the schema in one way. Models often send `null` for an optional
 //! argument, so such nulls are forwarded for the server to accept or reject.
 
+mod open;
 mod place;
 
 use authrai_call::folds_to;
@@ -16,8 +17,8 @@ use authrai_text::untrusted;
 use jsonschema::{Draft, PatternOptions, Validator};
 use serde_json::{Map, Value};
 
-pub use self::place::Place;
 use self::place::{REFERENCES, in_place, subschemas};
+pub use self::{open::remove_required, place::Place};
 use crate::{
     limits,
     rejection::{Rejection, quote},
@@ -29,11 +30,19 @@ pub struct Schema {
     validator: Validator,
     /// The largest invalid value that gets a detailed error message.
     explained: Limits,
+    /// Whether `required` and types are left to the upstream.
+    pub is_open: bool,
 }
 
 impl Schema {
     /// Compiles a schema. Only references within it are resolved.
-    pub fn new(mut root: Value) -> Result<Self, String> {
+    pub fn new(root: Value) -> Result<Self, String> {
+        Self::with_openness(root, false)
+    }
+
+    /// Like [`Self::new`]. An open schema allows unlisted names unless it forbids them, and leaves
+    /// `required` and types to the upstream. Rules are still checked against both.
+    pub fn with_openness(mut root: Value, is_open: bool) -> Result<Self, String> {
         remove_nulls(&mut root);
 
         let text = root.to_string();
@@ -46,10 +55,16 @@ impl Schema {
         }
         check_chains(&root)?;
 
-        let validator = compile(&root)?;
+        let mut enforced = root.clone();
+        if is_open {
+            open::allow_unlisted(&mut root);
+            remove_required(&mut enforced);
+        }
+
+        let validator = compile(&enforced)?;
         let explained =
             if has_references { limits::EXPLAINED_WITH_REFERENCES } else { limits::EXPLAINED };
-        Ok(Self { root, validator, explained })
+        Ok(Self { root, validator, explained, is_open })
     }
 
     /// Returns the schema for embedding in another at the JSON Pointer `place`.
@@ -86,8 +101,11 @@ impl Schema {
         }
 
         let value = &mut value.clone();
-        if omit_nulls(&self.place(), value, Nulls::NeverRequired) && self.validator.is_valid(value)
-        {
+        if self.is_open && !open::retain_declared_types(&self.place(), value) {
+            return Ok(());
+        }
+        omit_nulls(&self.place(), value, Nulls::NeverRequired);
+        if self.validator.is_valid(value) {
             return Ok(());
         }
 
@@ -160,7 +178,8 @@ fn check_name(place: &Place<'_>, name: &str) -> Result<(), String> {
         Ok(())
     } else if let Some(meant) = place.names().find(|listed| folds_to(listed, name)) {
         Err(format!(": {} must be spelled {}", quote(name), quote(meant)))
-    } else if place.admits_unlisted(name) {
+    } else if place.admits_unlisted(name) && name != "__proto__" {
+        // A JavaScript server could inherit members from `__proto__`, where no rule looks.
         Ok(())
     } else {
         Err(format!(": {} is not in the schema", quote(name)))
@@ -342,6 +361,36 @@ mod tests {
             (json!({"other": null}), false),
         ] {
             assert_eq!(check(&schema, &value).is_ok(), is_valid, "{value}");
+        }
+    }
+
+    #[test]
+    fn an_open_schema_leaves_only_unlisted_names_required_and_types_to_the_upstream() {
+        let text = json!({"type": "string"});
+        let row = json!({"properties": {"id": text, "mode": {"enum": ["a"]}}, "required": ["id"]});
+        let schema = json!({"allOf": [{"type": "object", "required": ["rows"], "properties": {
+            "rows": {"type": "array", "items": {"anyOf": [row, {"type": "null"}]}},
+            "count": {"type": "integer", "maximum": 9},
+            "title": {"type": ["string", "integer"]},
+            "tags": {"type": "object", "additionalProperties": text},
+            "closed": {"properties": {"id": text}, "additionalProperties": false},
+            "required": {"not": {"required": ["id"]}},
+        }}]});
+        let schema = Schema::with_openness(schema, true).unwrap();
+
+        for (value, is_valid) in [
+            (json!({"other": 1, "rows": [{"other": {}}, {"id": 1, "mode": null}, "x"]}), true),
+            (json!({"count": "1", "title": true, "tags": {"a": 1, "b": []}, "required": {}}), true),
+            (json!({"count": [1], "rows": {}}), true),
+            (json!({"count": 10}), false),
+            (json!({"rows": [{"mode": "A"}, 1]}), false),
+            (json!({"rows": [{"ID": "1"}]}), false),
+            (json!({"closed": {"other": 1}}), false),
+            (json!({"title": ["x"]}), false),
+            (json!({"__proto__": {"count": 10}}), false),
+            (json!(["a"]), true),
+        ] {
+            assert_eq!(schema.check("body", &value).is_ok(), is_valid, "{value}");
         }
     }
 

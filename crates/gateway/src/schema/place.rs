@@ -1,11 +1,13 @@
 //! Walks a JSON Schema alongside a value.
 
+use std::collections::BTreeSet;
+
 use serde_json::{Map, Value};
 
 /// Keywords whose subschemas describe an array's items.
-const ITEMS: [&str; 4] = ["items", "prefixItems", "additionalItems", "unevaluatedItems"];
+pub const ITEMS: [&str; 4] = ["items", "prefixItems", "additionalItems", "unevaluatedItems"];
 /// Keywords that allow unlisted names, unless they are `false`.
-const MORE: [&str; 2] = ["additionalProperties", "unevaluatedProperties"];
+pub const MORE: [&str; 2] = ["additionalProperties", "unevaluatedProperties"];
 
 pub const REFERENCES: [&str; 3] = ["$ref", "$dynamicRef", "$recursiveRef"];
 
@@ -98,6 +100,21 @@ impl<'a> Place<'a> {
             })
     }
 
+    /// Returns the types that the alternatives state or imply.
+    pub fn types(&self) -> BTreeSet<&'a str> {
+        let mut types = BTreeSet::new();
+        for &schema in &self.all {
+            let alone = [schema];
+            types.extend(subschemas(&alone, &["type"]).filter_map(Value::as_str));
+            if schema["type"].is_null() {
+                types.extend(subschemas(&alone, &["enum", "const"]).map(type_of));
+                types.extend(schema.get("properties").map(|_| "object"));
+                types.extend(schema.get("items").map(|_| "array"));
+            }
+        }
+        types
+    }
+
     pub fn has_nonempty_default(&self) -> bool {
         subschemas(&self.all, &["default"]).any(|default| default != "")
     }
@@ -177,6 +194,18 @@ impl<'a> Place<'a> {
 
     fn maps(&self, keyword: &str) -> impl Iterator<Item = &'a Map<String, Value>> {
         self.all.iter().filter_map(move |schema| schema.get(keyword)?.as_object())
+    }
+}
+
+/// Returns the JSON Schema type of a value. An integer is a `number`.
+pub fn type_of(value: &Value) -> &str {
+    match value {
+        Value::Null => "null",
+        Value::Bool(_) => "boolean",
+        Value::Number(_) => "number",
+        Value::String(_) => "string",
+        Value::Array(_) => "array",
+        Value::Object(_) => "object",
     }
 }
 
