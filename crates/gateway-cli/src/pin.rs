@@ -13,6 +13,7 @@ use authrai_gateway::{
     http::Operations,
     mcp::Pins,
 };
+use authrai_text::untrusted;
 use clap::Args;
 use similar::TextDiff;
 
@@ -23,7 +24,7 @@ use super::{
     draft::{Draft, read_if_present},
     listing::{Listing, read_pins},
     resource::Upstream,
-    update::{ChangeKind, Update},
+    update::{ChangeKind, ToolChange, Update},
 };
 
 /// `authrai gateway pin`
@@ -65,9 +66,10 @@ pub async fn run(pin: &Pin) -> Result<(), Failure> {
 
     let mut exits = Vec::new();
     let mut messages = Vec::new();
+    let mut report = Report::default();
     for (name, upstream) in chosen {
         let pinned = match upstream.protocol {
-            ProtocolName::Mcp => Box::pin(pin_server(&config, name, pin)).await,
+            ProtocolName::Mcp => Box::pin(pin_server(&config, name, pin, &mut report)).await,
             ProtocolName::Http => pin_operations(&config, name, pin.check),
         };
         if !pin.check {
@@ -80,13 +82,19 @@ pub async fn run(pin: &Pin) -> Result<(), Failure> {
         }
     }
 
+    report.print(pin.check)?;
     match exits.into_iter().max_by_key(|exit| *exit as u8) {
         Some(exit) => Err(Failure::new(exit, messages.join("\n"))),
         None => Ok(()),
     }
 }
 
-async fn pin_server(config: &Config, name: &str, pin: &Pin) -> Result<(), Failure> {
+async fn pin_server(
+    config: &Config,
+    name: &str,
+    pin: &Pin,
+    report: &mut Report,
+) -> Result<(), Failure> {
     // Read the file first, so that an invalid one is reported before the operator has to sign in.
     let (file, _) = read_pins(config, name)?;
 
@@ -123,6 +131,10 @@ async fn pin_server(config: &Config, name: &str, pin: &Pin) -> Result<(), Failur
         Some(_) => pin_order(config, name, &draft),
         None => pin_changes(config, name, &old, &update, &draft, is_check),
     };
+
+    if is_check || outcome.is_ok() {
+        report.add(name, &update, is_check);
+    }
 
     let caveats = Caveats { config, name };
     caveats.of_tools(&old, &update.pins);
@@ -167,8 +179,7 @@ fn pin_changes(
 
     draft.write()?;
     print(&format!(
-        "{}Review {shown}. Then run `{}`, and reload the gateway with SIGHUP.\n",
-        describe(update, &shown),
+        "Review {shown}. Then run `{}`, and reload the gateway with SIGHUP.\n",
         apply_command(config)
     ))
 }
@@ -209,27 +220,47 @@ fn differs(name: &str, path: &Path) -> Failure {
     Failure::new(Exit::Negative, message)
 }
 
-/// Says what has happened to each tool, and how to unhide it.
-fn describe(update: &Update, file: &str) -> String {
-    let mut text = String::new();
-    for change in &update.changes {
-        let tool = &change.tool;
-        let scope = &update.pins.tools[tool].scope;
-        let unhide = format!(
-            "To unhide it, check its scope ({scope}) and its rules, and remove `hidden: true` from \
-             its line in {file}."
-        );
+/// What an operator must not miss. It is printed last, after every upstream's diff and warnings.
+#[derive(Default)]
+struct Report {
+    bounds: String,
+    hidden: String,
+}
 
-        let _ = match &change.kind {
-            ChangeKind::New => writeln!(text, "{tool} is hidden, because it is new. {unhide}"),
-            ChangeKind::Unsafe(why) => writeln!(text, "{tool} is hidden, because {why}. {unhide}"),
-            ChangeKind::Removed => writeln!(
-                text,
-                "{tool} is hidden, because the server no longer offers it. Delete its line in \
-                 {file} once no rule names it."
-            ),
-            ChangeKind::Harmless => writeln!(text, "{tool} has changed, and keeps its settings."),
-        };
+impl Report {
+    fn add(&mut self, name: &str, update: &Update, is_check: bool) {
+        let verb = if is_check { "would be" } else { "is" };
+        for ToolChange { tool, kind, bounds } in &update.changes {
+            let shown = untrusted::word(tool);
+            for bound in bounds {
+                let _ = writeln!(self.bounds, "  {name}: {shown}: {bound}");
+            }
+
+            let why = match kind {
+                ChangeKind::New => "it is new",
+                ChangeKind::Unsafe(why) => why,
+                ChangeKind::Removed => {
+                    "the server no longer offers it. Delete its line once no rule names it"
+                }
+                ChangeKind::Harmless => continue,
+            };
+            let _ = writeln!(self.hidden, "  {name}: {shown} {verb} hidden, because {why}.");
+        }
     }
-    text
+
+    fn print(&self, is_check: bool) -> Result<(), Failure> {
+        if !self.bounds.is_empty() {
+            print(&format!("\nChanged bounds and patterns:\n{}", self.bounds))?;
+        }
+        if !self.hidden.is_empty() {
+            print(&format!("\nHidden tools:\n{}", self.hidden))?;
+        }
+        if !self.hidden.is_empty() && !is_check {
+            print(
+                "To unhide a tool, check its scope and its rules, and remove `hidden: true` from \
+                 its line in the tools file.\n",
+            )?;
+        }
+        Ok(())
+    }
 }

@@ -1,85 +1,174 @@
 //! Detects changes to a tool's arguments that could let a call bypass its rules.
 
-use std::collections::HashSet;
+use std::collections::BTreeSet;
 
-use authrai_core::protected_resource::{ObjectType, Property, Signature, Type};
-use authrai_text::untrusted::quoted;
-use serde_json::Value;
+use authrai_core::{
+    limits::NAME_MAX_CHARS,
+    protected_resource::{DeclaredDefault, ObjectType, Property, Signature, Type},
+};
+use authrai_gateway::{Place, Schema};
+use authrai_text::untrusted::{line, quoted, shortened};
+use serde_json::{Map, Value};
 
-/// Compares a tool's old and new JSON Schema, and describes the first change that needs another
-/// review. Making an argument required or removing an enum value needs no review, because it only
-/// narrows what callers can send.
-pub fn between(old: &Value, new: &Value) -> Option<String> {
-    match (Signature::from_schema(old), Signature::from_schema(new)) {
-        // Compare the signatures first, because that gives a clearer description. They omit unions,
-        // bounds and deeply nested levels, so compare the raw schemas too.
-        (Ok(before), Ok(after)) => compare_types("", before.root(), after.root()).or_else(|| {
-            let may_narrow = true;
-            let pointer = find_difference(old, new, may_narrow)?;
-            Some(format!("its schema changed at {}", quoted(&pointer)))
-        }),
-        _ => Some("its pinned schema was invalid".to_owned()),
-    }
+/// Keywords that constrain no value.
+const ANNOTATIONS: &str =
+    "description title examples deprecated $comment $schema $id $defs definitions";
+/// Keywords that are compared through the signature, or through the subschemas that they lead to.
+const STRUCTURE: &str = "type nullable properties required additionalProperties \
+    unevaluatedProperties items prefixItems additionalItems unevaluatedItems allOf anyOf oneOf \
+    $ref";
+
+/// How a tool's JSON Schema has changed.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct SchemaChange {
+    /// Why the tool needs another review: its signature changed, or a part that the signature
+    /// leaves open. Requiring an argument or removing an enum value only narrows the signature.
+    pub risk: Option<String>,
+    /// The changed bounds, patterns and other constraints that rules do not depend on.
+    pub bounds: Vec<String>,
 }
 
-/// Returns the path of the first keyword that differs, ignoring annotations.
-///
-/// If `may_narrow` is set, additions to `required` and removals from `enum` are ignored too. That
-/// is unsafe under keywords such as `not` or `oneOf`, where the same changes can make the schema
-/// accept more values.
-fn find_difference(old: &Value, new: &Value, may_narrow: bool) -> Option<String> {
-    if let Value::Array(old) = old
-        && let Value::Array(new) = new
-        && old.len() == new.len()
-    {
-        return old.iter().zip(new).enumerate().find_map(|(index, (old, new))| {
-            Some(format!("/{index}{}", find_difference(old, new, may_narrow)?))
+impl SchemaChange {
+    pub fn between(old: &Value, new: &Value) -> Self {
+        Self::of_valid(old, new).unwrap_or_else(|| Self {
+            risk: Some("its pinned schema was invalid".to_owned()),
+            bounds: Vec::new(),
+        })
+    }
+
+    fn of_valid(old: &Value, new: &Value) -> Option<Self> {
+        let before = Signature::from_schema(old).ok()?;
+        let after = Signature::from_schema(new).ok()?;
+        let old = Schema::new(old.clone()).ok()?;
+        let new = Schema::new(new.clone()).ok()?;
+
+        let risk = compare_types("", before.root(), after.root());
+        let mut change = Self { risk, bounds: Vec::new() };
+        change.compare("", after.arguments(), &old.place(), &new.place());
+        Some(change)
+    }
+
+    /// Compares what the signature omits about the value at `path`. The recursion is bounded,
+    /// because signatures have a maximum depth.
+    fn compare(&mut self, path: &str, property: Property<'_>, old: &Place<'_>, new: &Place<'_>) {
+        match property.ty() {
+            Type::Dyn => {
+                if !is_same_part(&part(old, old.schemas()), &part(new, new.schemas())) {
+                    self.flag_open_part(path);
+                }
+                return;
+            }
+            Type::Object(object) => {
+                if !is_same_part(&part(old, old.unlisted()), &part(new, new.unlisted())) {
+                    self.flag_open_part(&join(path, "*"));
+                }
+                for name in old.names().chain(new.names()).collect::<BTreeSet<_>>() {
+                    let path = join(path, name);
+                    if old.lists(name) && new.lists(name) {
+                        let member = property.member(name);
+                        self.compare(&path, member, &old.member(name), &new.member(name));
+                    }
+
+                    let is_same = old.lists(name) == new.lists(name)
+                        && old.may_require(name) == new.may_require(name);
+                    if object.get(name).is_none() && !is_same {
+                        self.flag_open_part(&path);
+                    }
+                }
+            }
+            Type::Array(array) => {
+                self.compare(&format!("{path}[]"), array.item(), &old.item(), &new.item());
+            }
+            Type::Bool | Type::Integer | Type::Number | Type::String => {}
+        }
+
+        let keywords: BTreeSet<_> = old.schemas().chain(new.schemas()).flat_map(keywords).collect();
+        for keyword in keywords.into_iter().filter(|keyword| !is_among(STRUCTURE, keyword)) {
+            let before: Vec<_> = old.schemas().filter_map(|schema| schema.get(keyword)).collect();
+            let after: Vec<_> = new.schemas().filter_map(|schema| schema.get(keyword)).collect();
+            if before.len() == after.len()
+                && before.iter().zip(&after).all(|(old, new)| is_same_keyword(keyword, old, new))
+            {
+                continue;
+            }
+
+            match keyword {
+                "default" if property.default() != Some(&DeclaredDefault::Unknown(())) => {}
+                "default" | "patternProperties" => self.flag_open_part(path),
+                "enum" | "const" if property.allowed().is_none() => self.flag_open_part(path),
+                _ => self.bounds.push(line(&format!(
+                    "{keyword} of {}: {} → {}",
+                    subject(path),
+                    show(&before),
+                    show(&after)
+                ))),
+            }
+        }
+    }
+
+    fn flag_open_part(&mut self, path: &str) {
+        self.risk.get_or_insert_with(|| {
+            format!("the schema of {} changed where rules cannot be checked", subject(path))
         });
     }
-
-    compare_members(old, new, |keyword, old, new| match keyword {
-        "description" | "title" | "examples" | "deprecated" | "$comment" => None,
-        "required" if may_narrow && is_subset(old, new) => None,
-        "enum" if may_narrow && new.is_array() && (old.is_null() || is_subset(new, old)) => None,
-        "properties" => {
-            compare_members(old, new, |_, old, new| find_difference(old, new, may_narrow))
-        }
-        "patternProperties" | "$defs" | "definitions" => {
-            compare_members(old, new, |_, old, new| find_difference(old, new, false))
-        }
-        "items" => find_difference(old, new, may_narrow),
-        "allOf" | "anyOf" | "oneOf" | "prefixItems" | "additionalProperties" => {
-            find_difference(old, new, false)
-        }
-        _ => (old != new).then(String::new),
-    })
 }
 
-/// Applies `compare` to the members of two objects, and returns the path of the first difference.
-fn compare_members(
-    old: &Value,
-    new: &Value,
-    compare: impl Fn(&str, &Value, &Value) -> Option<String>,
-) -> Option<String> {
-    if !old.is_object() || !new.is_object() {
-        return (old != new).then(String::new);
+/// Returns those of `schemas` that constrain a value, and all that they refer to.
+fn part<'a>(place: &Place<'a>, schemas: impl Iterator<Item = &'a Value>) -> Vec<&'a Value> {
+    let constraining = schemas.filter(|schema| **schema == false || keywords(schema).count() > 0);
+    place.with_references(constraining.collect())
+}
+
+fn is_same_part(old: &[&Value], new: &[&Value]) -> bool {
+    old.len() == new.len() && old.iter().zip(new).all(|(old, new)| is_same_schema(old, new))
+}
+
+/// Compares two schemas or lists of schemas, ignoring annotations.
+fn is_same_schema(old: &Value, new: &Value) -> bool {
+    match (old, new) {
+        (Value::Array(old), Value::Array(new)) => {
+            old.len() == new.len() && old.iter().zip(new).all(|(old, new)| is_same_schema(old, new))
+        }
+        (Value::Object(_), Value::Object(_)) => {
+            keywords(old).collect::<BTreeSet<_>>() == keywords(new).collect()
+                && keywords(old).all(|name| is_same_keyword(name, &old[name], &new[name]))
+        }
+        _ => old == new,
     }
-    let before = old.as_object()?;
-    let after = new.as_object()?;
-
-    let added = after.keys().filter(|name| !before.contains_key(*name));
-    before.keys().chain(added).find_map(|name| {
-        // Indexing cannot tell `const: null` from no `const`.
-        if before.get(name).xor(after.get(name)) == Some(&Value::Null) && name == "const" {
-            return Some(format!("/{name}"));
-        }
-        Some(format!("/{name}{}", compare(name, &old[name], &new[name])?))
-    })
 }
 
-fn is_subset(part: &Value, whole: &Value) -> bool {
-    let whole: HashSet<_> = whole.as_array().into_iter().flatten().collect();
-    part.as_array().into_iter().flatten().all(|item| whole.contains(item))
+fn is_same_keyword(keyword: &str, old: &Value, new: &Value) -> bool {
+    match (keyword, old, new) {
+        ("properties" | "patternProperties", Value::Object(before), Value::Object(after)) => {
+            before.len() == after.len()
+                && before.iter().all(|(name, schema)| is_same_schema(schema, &new[name]))
+        }
+        _ if is_among(STRUCTURE, keyword) => is_same_schema(old, new),
+        _ => old == new,
+    }
+}
+
+/// Returns a schema's keywords, except for its annotations.
+fn keywords(schema: &Value) -> impl Iterator<Item = &str> {
+    let all = schema.as_object().into_iter().flat_map(Map::keys).map(String::as_str);
+    all.filter(|keyword| !is_among(ANNOTATIONS, keyword))
+}
+
+fn is_among(keywords: &str, keyword: &str) -> bool {
+    keywords.split(' ').any(|listed| listed == keyword)
+}
+
+fn subject(path: &str) -> String {
+    if path.is_empty() { "the arguments".to_owned() } else { quoted(path) }
+}
+
+fn show(values: &[&Value]) -> String {
+    let values: Vec<_> = values.iter().map(ToString::to_string).collect();
+    if values.is_empty() {
+        "(not set)".to_owned()
+    } else {
+        shortened(&values.join(", "), NAME_MAX_CHARS)
+    }
 }
 
 /// Describes the first change to the type at `path` that needs a review. The recursion is bounded,

@@ -10,7 +10,7 @@ use authrai_gateway::{
 };
 use serde_json::{Value, json};
 
-use super::{resource::Upstream, schema_change, update::Update};
+use super::{resource::Upstream, schema_change::SchemaChange, update::Update};
 
 const GATEWAY: &str = "
 public_url: https://tools.example
@@ -75,12 +75,15 @@ fn pinning_hides_what_could_widen_access_and_never_changes_a_scope() {
 }
 
 #[test]
-fn a_schema_change_needs_review_unless_it_only_narrows_the_arguments() {
+fn a_schema_change_hides_a_tool_only_if_its_signature_widens_or_an_open_part_changes() {
     let old = json!({"required": ["to"], "properties": {
         "to": {"type": "array", "items": {"type": "string"}},
         "mode": {"type": "string", "enum": ["draft", "send"], "default": "draft"},
         "via": {"anyOf": [{"type": "string", "maxLength": 9}, {"properties": {"title": {}}}]},
-    }});
+        "tags": {"type": "object", "additionalProperties": {"items": {"$ref": "#/$defs/tag"}}},
+        "zone": {"type": "integer", "enum": (0..300).collect::<Vec<_>>()},
+        "note": {"type": "string", "default": "x".repeat(5000)},
+    }, "$defs": {"tag": {"type": "string"}, "name": {"type": "string"}}});
     for (patch, value, expected) in [
         ("/properties/to/items/type", json!("integer"), Some("from string to integer")),
         ("/properties/mode/default", json!("send"), Some("default")),
@@ -92,10 +95,23 @@ fn a_schema_change_needs_review_unless_it_only_narrows_the_arguments() {
         (
             "/properties/via/anyOf/1/properties",
             json!({"description": {}}),
-            Some("properties/title"),
+            Some(r#""via" changed"#),
         ),
-        ("/properties/via/anyOf/0/type", json!("array"), Some("via/anyOf/0/type")),
-        ("/properties/via/anyOf/0/maxLength", json!(99), Some("maxLength")),
+        ("/properties/via/anyOf/0/type", json!("array"), Some(r#""via" changed"#)),
+        ("/properties/via/anyOf/0/maxLength", json!(99), Some(r#""via" changed"#)),
+        ("/$defs/tag/type", json!("object"), Some(r#""tags.*" changed"#)),
+        ("/properties/tags/patternProperties", json!({"^a": {}}), Some(r#""tags" changed"#)),
+        ("/properties/zone/enum", (0..301).collect(), Some(r#""zone" changed"#)),
+        ("/properties/note/default", json!("y".repeat(5000)), Some(r#""note" changed"#)),
+        ("/$defs/tag/description", json!("A tag"), None),
+        ("/$schema", json!("http://json-schema.org/draft-07/schema#"), None),
+        ("/additionalProperties", json!(false), None),
+        ("/properties/to/minItems", json!(1), None),
+        (
+            "/properties/to/items",
+            json!({"anyOf": [{"$ref": "#/$defs/name"}, {"type": "null"}]}),
+            None,
+        ),
         ("/properties/via/anyOf/1/title", json!("Relay"), None),
         ("/required", json!(["mode", "to"]), None),
         ("/properties/mode/enum", json!(["draft"]), None),
@@ -105,10 +121,23 @@ fn a_schema_change_needs_review_unless_it_only_narrows_the_arguments() {
         let (parent, key) = patch.rsplit_once('/').unwrap();
         new.pointer_mut(parent).unwrap()[key] = value;
 
-        let change = schema_change::between(&old, &new);
+        let change = SchemaChange::between(&old, &new).risk;
         assert_eq!(change.is_some(), expected.is_some(), "{patch}: {change:?}");
         assert!(change.unwrap_or_default().contains(expected.unwrap_or_default()), "{patch}");
     }
+}
+
+#[test]
+fn a_changed_bound_is_reported_wherever_the_schema_keeps_it() {
+    let old = json!({"properties": {"ids": {"items": {"type": "string", "pattern": "^a"}}}});
+    let new = json!({
+        "properties": {"ids": {"items": {"$ref": "#/$defs/id"}, "minItems": 1}},
+        "$defs": {"id": {"type": ["string", "null"], "pattern": "^b"}},
+    });
+
+    let bounds = [r#"pattern of "ids[]": "^a" → "^b""#, r#"minItems of "ids": (not set) → 1"#];
+    let expected = SchemaChange { risk: None, bounds: bounds.map(String::from).into() };
+    assert_eq!(SchemaChange::between(&old, &new), expected);
 }
 
 #[test]

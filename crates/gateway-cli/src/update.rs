@@ -1,9 +1,8 @@
 //! Merges what an MCP server offers now into its pins, without ever widening access.
 
 use authrai_gateway::mcp::{Pins, is_read_only, withheld};
-use serde_json::Value;
 
-use super::schema_change;
+use super::schema_change::SchemaChange;
 
 /// New pins, and how they differ from the old ones.
 pub struct Update {
@@ -17,6 +16,8 @@ pub struct Update {
 pub struct ToolChange {
     pub tool: String,
     pub kind: ChangeKind,
+    /// The changed bounds and patterns of its arguments.
+    pub bounds: Vec<String>,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -45,14 +46,24 @@ impl Update {
 
         let mut changes = Vec::new();
         for (tool, settings) in &pins.tools {
+            let mut bounds = Vec::new();
             let kind = match (old.definition(tool), pins.definition(tool)) {
                 (None, Some(_)) => ChangeKind::New,
                 (Some(before), Some(after)) if before == after => continue,
-                (Some(before), Some(after)) => compare(before, after),
+                (Some(before), Some(after)) => {
+                    let change =
+                        SchemaChange::between(&before["inputSchema"], &after["inputSchema"]);
+                    bounds = change.bounds;
+                    if is_read_only(before) && !is_read_only(after) {
+                        ChangeKind::Unsafe("it is no longer marked read-only".to_owned())
+                    } else {
+                        change.risk.map_or(ChangeKind::Harmless, ChangeKind::Unsafe)
+                    }
+                }
                 (None, None) if settings.hidden => continue,
                 (_, None) => ChangeKind::Removed,
             };
-            changes.push(ToolChange { tool: tool.clone(), kind });
+            changes.push(ToolChange { tool: tool.clone(), kind, bounds });
         }
 
         // Hide new, unsafe and removed tools. A removed tool stays in the tools file, so that rules
@@ -101,13 +112,4 @@ impl Update {
     fn count(&self, kind: &ChangeKind) -> usize {
         self.changes.iter().filter(|change| change.kind == *kind).count()
     }
-}
-
-fn compare(before: &Value, after: &Value) -> ChangeKind {
-    if is_read_only(before) && !is_read_only(after) {
-        return ChangeKind::Unsafe("it is no longer marked read-only".to_owned());
-    }
-
-    schema_change::between(&before["inputSchema"], &after["inputSchema"])
-        .map_or(ChangeKind::Harmless, ChangeKind::Unsafe)
 }

@@ -50,4 +50,5 @@ pub use endpoint::probe;
 pub use remote::http_client;
 pub use route::declared_tools;
 pub use router::LOADED_AT;
+pub use schema::{Place, Schema};
 pub use server::Gateway;

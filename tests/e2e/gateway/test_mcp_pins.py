@@ -128,6 +128,25 @@ def test_a_tool_that_stops_being_read_only_is_hidden_and_no_scope_changes(gatewa
     assert registered(gateway, url) == {"put": "files.write"}
 
 
+def test_changed_bounds_and_hidden_tools_are_printed_after_every_diff(gateway, upstream):
+    gateway.add("files", upstream.url)
+    gateway.add("more", upstream.url)
+    upstream.tools = [tool("get"), tool("put", {"path": {"type": "string", "minLength": 1}})]
+    for flags, status, verb in ((["--check"], 1, "would be"), ([], 0, "is")):
+        report = f"""
+Changed bounds and patterns:
+  files: put: minLength of "path": (not set) → 1
+  more: put: minLength of "path": (not set) → 1
+
+Hidden tools:
+  files: get {verb} hidden, because it is no longer marked read-only.
+  more: get {verb} hidden, because it is no longer marked read-only.
+"""
+        output = gateway.command("pin", *flags, status=status)
+        assert output.index(report) > output.rindex("@@")
+    assert "hidden" not in yaml.safe_load(pinned(gateway))["tools"]["put"]
+
+
 def test_a_renamed_argument_hides_its_tool_until_the_rules_fit_again(gateway, upstream):
     url = gateway.add("files", upstream.url)
     condition = "!has(call.arguments.path) || call.arguments.path == 'a'"

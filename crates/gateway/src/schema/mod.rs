@@ -15,9 +15,9 @@ use authrai_call::folds_to;
 use authrai_json::Limits;
 use authrai_text::untrusted;
 use jsonschema::{Draft, PatternOptions, Validator};
-use serde_json::{Map, Value};
+use serde_json::Value;
 
-use self::place::{REFERENCES, in_place, subschemas};
+use self::place::{REFERENCES, all_values, in_place, subschemas};
 pub use self::{open::remove_required, place::Place};
 use crate::{
     limits,
@@ -36,13 +36,16 @@ pub struct Schema {
 
 impl Schema {
     /// Compiles a schema. Only references within it are resolved.
+    ///
+    /// # Errors
+    /// If the schema is invalid or too complex.
     pub fn new(root: Value) -> Result<Self, String> {
         Self::with_openness(root, false)
     }
 
     /// Like [`Self::new`]. An open schema allows unlisted names unless it forbids them, and leaves
     /// `required` and types to the upstream. Rules are still checked against both.
-    pub fn with_openness(mut root: Value, is_open: bool) -> Result<Self, String> {
+    pub(crate) fn with_openness(mut root: Value, is_open: bool) -> Result<Self, String> {
         remove_nulls(&mut root);
 
         let text = root.to_string();
@@ -94,7 +97,7 @@ impl Schema {
     }
 
     /// Validates `value`. Errors refer to it as `name`, and never quote its content.
-    pub fn check(&self, name: &str, value: &Value) -> Result<(), Rejection> {
+    pub(crate) fn check(&self, name: &str, value: &Value) -> Result<(), Rejection> {
         check_names(&self.place(), value).map_err(|why| invalid(name, &why))?;
         if self.validator.is_valid(value) {
             return Ok(());
@@ -233,18 +236,6 @@ fn check_chains(root: &Value) -> Result<(), String> {
         }
     }
     Err("its schema nests too many references and combinations".to_owned())
-}
-
-/// Returns `root` and every value nested in it, breadth first.
-fn all_values(root: &Value) -> Vec<&Value> {
-    let mut values = vec![root];
-    let mut index = 0;
-    while let Some(&value) = values.get(index) {
-        values.extend(value.as_object().into_iter().flat_map(Map::values));
-        values.extend(value.as_array().into_iter().flatten());
-        index += 1;
-    }
-    values
 }
 
 /// Removes keywords whose value is null, because Go servers serialize an empty list as null.

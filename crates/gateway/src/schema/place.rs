@@ -1,6 +1,6 @@
 //! Walks a JSON Schema alongside a value.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 
 use serde_json::{Map, Value};
 
@@ -48,11 +48,32 @@ impl<'a> Place<'a> {
         Self { root, direct, all, is_root: false }
     }
 
+    /// Returns every subschema that may apply to the value.
+    pub fn schemas(&self) -> impl Iterator<Item = &'a Value> {
+        self.all.iter().copied()
+    }
+
+    /// Returns `schemas`, followed by all that they refer to at any depth.
+    pub fn with_references(&self, mut schemas: Vec<&'a Value>) -> Vec<&'a Value> {
+        let mut followed = HashSet::new();
+        let mut index = 0;
+        while let Some(&schema) = schemas.get(index) {
+            let values = all_values(schema);
+            let uris = subschemas(&values, &REFERENCES).filter_map(Value::as_str);
+            schemas.extend(
+                uris.filter(|uri| followed.insert(*uri)).map(|uri| resolve(self.root, uri)),
+            );
+            index += 1;
+        }
+        schemas
+    }
+
     /// Returns the names of the listed properties.
     pub fn names(&self) -> impl Iterator<Item = &'a String> {
         self.maps("properties").flat_map(Map::keys)
     }
 
+    /// Returns whether any alternative lists the property.
     pub fn lists(&self, name: &str) -> bool {
         self.maps("properties").any(|properties| properties.contains_key(name))
     }
@@ -101,7 +122,7 @@ impl<'a> Place<'a> {
     }
 
     /// Returns the types that the alternatives state or imply.
-    pub fn types(&self) -> BTreeSet<&'a str> {
+    pub(crate) fn types(&self) -> BTreeSet<&'a str> {
         let mut types = BTreeSet::new();
         for &schema in &self.all {
             let alone = [schema];
@@ -115,7 +136,7 @@ impl<'a> Place<'a> {
         types
     }
 
-    pub fn has_nonempty_default(&self) -> bool {
+    pub(crate) fn has_nonempty_default(&self) -> bool {
         subschemas(&self.all, &["default"]).any(|default| default != "")
     }
 
@@ -124,6 +145,8 @@ impl<'a> Place<'a> {
         subschemas(&self.all, &["type", "properties", "items"]).next().is_none()
     }
 
+    /// Returns the place of an object's member.
+    #[must_use]
     pub fn member(&self, name: &str) -> Self {
         let mut direct: Vec<_> =
             self.maps("properties").filter_map(|properties| properties.get(name)).collect();
@@ -133,6 +156,8 @@ impl<'a> Place<'a> {
         self.enter(direct, Step::Member(name))
     }
 
+    /// Returns the place of an array's items.
+    #[must_use]
     pub fn item(&self) -> Self {
         self.enter(subschemas(&self.all, &ITEMS).collect(), Step::Item)
     }
@@ -187,7 +212,7 @@ impl<'a> Place<'a> {
     }
 
     /// Returns the subschemas of members that are not listed.
-    fn unlisted(&self) -> impl Iterator<Item = &'a Value> {
+    pub fn unlisted(&self) -> impl Iterator<Item = &'a Value> {
         let patterns = self.maps("patternProperties").flat_map(Map::values);
         subschemas(&self.all, &MORE).filter(|schema| **schema != false).chain(patterns)
     }
@@ -228,14 +253,17 @@ fn conjuncts<'a>(root: &'a Value, schema: &'a Value) -> Vec<&'a Value> {
                 all.extend(parts.values());
             }
             (keyword, Value::String(uri)) if REFERENCES.contains(&keyword) => {
-                let uri = percent_encoding::percent_decode_str(uri).decode_utf8_lossy();
-                let target = uri.strip_prefix('#').and_then(|pointer| root.pointer(pointer));
-                all.push(target.unwrap_or(&Value::Null));
+                all.push(resolve(root, uri));
             }
             _ => {}
         }
     }
     all
+}
+
+fn resolve<'a>(root: &'a Value, uri: &str) -> &'a Value {
+    let uri = percent_encoding::percent_decode_str(uri).decode_utf8_lossy();
+    uri.strip_prefix('#').and_then(|pointer| root.pointer(pointer)).unwrap_or(&Value::Null)
 }
 
 /// Returns the subschemas under `keywords`. Each keyword can hold one subschema or a list of them.
@@ -244,4 +272,16 @@ pub fn subschemas<'a>(schemas: &[&'a Value], keywords: &[&str]) -> impl Iterator
         .iter()
         .flat_map(|schema| keywords.iter().filter_map(|keyword| schema.get(keyword)))
         .flat_map(|value| value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice))
+}
+
+/// Returns `root` and every value nested in it, breadth first.
+pub fn all_values(root: &Value) -> Vec<&Value> {
+    let mut values = vec![root];
+    let mut index = 0;
+    while let Some(&value) = values.get(index) {
+        values.extend(value.as_object().into_iter().flat_map(Map::values));
+        values.extend(value.as_array().into_iter().flatten());
+        index += 1;
+    }
+    values
 }
