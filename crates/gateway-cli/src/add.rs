@@ -124,6 +124,7 @@ pub async fn run(add: &Add, flags: &ArgMatches) -> Result<(), Failure> {
         Box::pin(accounts::finish(&setup, &config, name)).await?;
     }
     print(&next_steps::review(&config, name)?)?;
+    print(&next_steps::audit(&config, name)?)?;
     print(&next_steps::start(&config))?;
     print(&next_steps::connect(&config, name))?;
     print(&next_steps::people(&config, [name]))

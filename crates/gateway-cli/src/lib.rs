@@ -2,6 +2,7 @@
 
 mod accounts;
 mod add;
+mod audit_arguments;
 mod caveats;
 mod command_line;
 mod config_text;

@@ -3,10 +3,14 @@
 use std::{collections::BTreeMap, fmt::Write};
 
 use authrai_cli::{Failure, output::counted};
-use authrai_gateway::config::{Config, ProtocolName, is_loopback};
+use authrai_gateway::{
+    config::{Config, ProtocolName, is_loopback},
+    mcp::{escape_invisible, flow_list},
+};
 use url::Url;
 
 use super::{
+    audit_arguments,
     config_text::{apply_command, gateway_command},
     resource::Upstream,
 };
@@ -49,6 +53,22 @@ pub fn review(config: &Config, name: &str) -> Result<String, Failure> {
         format!("To change its operations, edit {file}")
     };
     Ok(format!("\n{request}, then run `{}`\nand send the gateway SIGHUP.\n", apply_command(config)))
+}
+
+/// Suggests `audit_arguments` for an upstream that has none.
+pub fn audit(config: &Config, name: &str) -> Result<String, Failure> {
+    let paths = audit_arguments::suggest(&Upstream::read(config, name)?.tools);
+    if paths.is_empty() || !config.upstreams[name].audit_arguments.is_empty() {
+        return Ok(String::new());
+    }
+
+    Ok(format!(
+        "\nTo record arguments in the audit log, list them under {name} in {}, and apply it.\n\
+         The log cannot be erased, so leave out secrets and personal data. Its tools often have \
+         these:\n\n  audit_arguments: {}\n",
+        config.path.display(),
+        escape_invisible(&flow_list(&paths))
+    ))
 }
 
 pub fn start(config: &Config) -> String {

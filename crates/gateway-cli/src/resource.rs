@@ -5,12 +5,16 @@ use std::{collections::BTreeSet, rc::Rc};
 use authrai_cli::{
     Exit, Failure,
     model::{Environment, Identity},
+    output,
     remote::{
         configuration::{Files, Origin, Source},
         or_dash,
     },
 };
-use authrai_core::{limits::NAME_MAX_CHARS, protected_resource::Signature};
+use authrai_core::{
+    limits::{AUDITED_ARGUMENTS_MAX, NAME_MAX_CHARS},
+    protected_resource::Signature,
+};
 use authrai_gateway::{
     DeclaredTool, ToolSettings, ToolsFileError,
     config::{Config, ProtocolName, UpstreamConfig},
@@ -18,6 +22,8 @@ use authrai_gateway::{
 };
 use authrai_text::untrusted;
 use serde_json::{Value, json};
+
+use super::audit_arguments::declared_by;
 
 /// Checks that the key of `session` belongs to the gateway's tenant.
 pub fn check_tenant(config: &Config, session: &Identity) -> Result<(), Failure> {
@@ -118,13 +124,50 @@ impl<'a> Upstream<'a> {
             origins.push(Origin::new(format!(".tools[{index}]"), &self.tools_file, &tool.path));
         }
 
-        files.add_derived("resources", self.entry(), origins)
+        let place = gateway_file.place(0, &format!("{upstream}.audit_arguments"));
+        files.add_derived("resources", self.entry(&self.audited_tools(&place)?), origins)
+    }
+
+    /// Returns the tools with the upstream's `audit_arguments`, which are at `place`, added to
+    /// their own. A path that no tool declares is only a warning, since a later tool may.
+    fn audited_tools(&self, place: &str) -> Result<Vec<DeclaredTool>, Failure> {
+        let paths = &self.config.upstreams[self.name].audit_arguments;
+        let mut unused: BTreeSet<_> = paths.iter().collect();
+        let mut tools = self.tools.clone();
+        for tool in &mut tools {
+            for path in declared_by(tool, paths) {
+                unused.remove(path);
+                let audited = &mut tool.settings.audit_arguments;
+                if audited.contains(path) {
+                    continue;
+                }
+                if audited.len() >= AUDITED_ARGUMENTS_MAX {
+                    let message = format!(
+                        "{place}: {} would record more than {AUDITED_ARGUMENTS_MAX} arguments. \
+                         List fewer here, or in its own audit_arguments",
+                        tool.name
+                    );
+                    return Err(Failure::new(Exit::Config, message));
+                }
+                audited.push(path.clone());
+            }
+        }
+
+        for path in unused {
+            output::note(&format!(
+                "warning: {place}: no tool of {} declares the argument {}, so it is not audited. \
+                 Correct or remove it",
+                self.name,
+                untrusted::quoted(path)
+            ));
+        }
+        Ok(tools)
     }
 
     /// Returns the resource as an entry of a configuration's `resources`.
-    fn entry(&self) -> Value {
+    fn entry(&self, tools: &[DeclaredTool]) -> Value {
         let settings = &self.config.upstreams[self.name];
-        let tools: Vec<_> = self.tools.iter().map(tool_entry).collect();
+        let tools: Vec<_> = tools.iter().map(tool_entry).collect();
         let mut upstream = settings.accounts.clone();
         if let Some(accounts) = &mut upstream {
             accounts.insert("url".to_owned(), json!(settings.plain_url()));

@@ -163,6 +163,9 @@ pub struct UpstreamConfig {
     /// Maximum size of a request body.
     #[serde(default)]
     pub max_body_bytes: BodyLimit,
+    /// The arguments that the audit log records for every tool that declares them.
+    #[serde(default, deserialize_with = "or_empty")]
+    pub audit_arguments: Vec<String>,
     /// The resource's name. Defaults to the upstream's.
     pub resource_name: Option<String>,
     /// The resource's ID. It identifies the resource when its name and URL change together.

@@ -147,6 +147,26 @@ Hidden tools:
     assert "hidden" not in yaml.safe_load(pinned(gateway))["tools"]["put"]
 
 
+def test_an_upstreams_audit_arguments_cover_every_tool_that_declares_one(gateway, upstream):
+    def required(name, *arguments):
+        schema = {"properties": {argument: {"type": "string"} for argument in arguments}, "required": arguments}
+        return {"name": name, "inputSchema": schema}
+
+    upstream.tools = [GET, required("read", "path"), required("write", "path", "content")]
+    assert "  audit_arguments: [path]\n" in gateway.command("add", "files", upstream.url, "--public-url", gateway.url)
+    with gateway.editing("gateway.yaml") as config:
+        config["upstreams"]["files"]["audit_arguments"] = ["path", "pth"]
+    with gateway.editing("files.tools.yaml") as pins:
+        pins["tools"]["write"]["audit_arguments"] = ["content", "path"]
+    upstream.tools.append(required("later", "path"))
+    gateway.command("pin")
+
+    output = gateway.cli("apply", "-f", ".")
+    assert output.count("no tool of files declares") == 1 and 'the argument "pth"' in output
+    audited = {it["name"]: it.get("audit_arguments") for it in gateway.resource(f"{gateway.url}/files/mcp")["tools"]}
+    assert audited == {"get": None, "later": ["path"], "read": ["path"], "write": ["content", "path"]}
+
+
 def test_a_renamed_argument_hides_its_tool_until_the_rules_fit_again(gateway, upstream):
     url = gateway.add("files", upstream.url)
     condition = "!has(call.arguments.path) || call.arguments.path == 'a'"
