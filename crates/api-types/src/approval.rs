@@ -277,6 +277,7 @@ pub struct Approval {
     pub tool_title: Option<String>,
     /// The call's headline, or null if the request has no call. Join the parts without a separator.
     /// They fill in the tool's current `summary`, name the resource, and count the other arguments.
+    /// Without a `summary`, they list the first short arguments.
     #[schema(required)]
     pub summary: Option<Vec<SummaryPart>>,
     /// The call's argument values in display order: short before long, and declared before

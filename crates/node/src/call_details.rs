@@ -1,10 +1,12 @@
-//! Reads a stored call's arguments, and the tool's default values for arguments that it omits.
+//! Reads and formats a stored call's arguments, and the defaults of those that it omits.
 
 use authrai_core::{
     call::Call,
     protected_resource::{PATH_SEPARATOR, Tool, argument_at},
 };
 use authrai_json::verbatim::Verbatim;
+use authrai_text::untrusted::{quoted, word};
+use serde::de::IgnoredAny;
 use serde_json::Value;
 
 /// The declared defaults of the arguments that a call omits, by path. `items[].count` means that
@@ -43,4 +45,10 @@ impl<'a> Defaults<'a> {
 /// Returns the arguments that an approval stores for `call`, or `null` if it has none.
 pub fn parse_arguments(call: &Call) -> Verbatim<'_> {
     call.arguments.as_deref().and_then(Verbatim::parse).unwrap_or(Verbatim::Null)
+}
+
+/// Formats a string argument on one line, in quotes if it could be mistaken for another value.
+pub fn string_argument(text: &str) -> String {
+    let is_ambiguous = text.is_empty() || serde_json::from_str::<IgnoredAny>(text).is_ok();
+    if is_ambiguous { quoted(text) } else { word(text) }
 }

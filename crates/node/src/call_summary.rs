@@ -10,19 +10,19 @@ use authrai_core::{
     protected_resource::{PATH_SEPARATOR, ProtectedResource, TemplatePart, Tool, argument_at},
 };
 use authrai_json::verbatim::Verbatim;
-use authrai_text::untrusted::{escaped, line, quoted, word};
+use authrai_text::untrusted::{escaped, line, quoted};
 use authrai_token::target::normalized;
-use serde::de::IgnoredAny;
 
 use crate::{
-    call_details::{Defaults, parse_arguments},
-    limits::CALL_SUMMARY_VALUE_MAX_CHARS,
+    call_details::{Defaults, parse_arguments, string_argument},
+    call_layout::{Flattened, Leaf, display_order},
+    limits::{CALL_SUMMARY_ARGUMENTS_MAX, CALL_SUMMARY_VALUE_MAX_CHARS},
 };
 
 /// The role of a headline part.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SummaryPartKind {
-    /// From the tool's `summary` or `title`, or from AuthRAI.
+    /// From the tool's declaration, or from AuthRAI.
     Text,
     Tool,
     /// Chosen by the agent.
@@ -70,46 +70,81 @@ pub fn summary(state: &State, approval: &Approval) -> Option<Vec<SummaryPart>> {
     let resource = approval.resource_in(state);
     let tool = resource.and_then(|resource| resource.tool(&call.tool));
 
-    let (mut parts, omitted) = describe_action(call, tool);
+    let (mut parts, ending) = describe_action(call, tool);
     parts.extend(describe_resource(resource, &approval.target_service));
-    parts.extend(omitted);
+    parts.extend(ending);
     Some(parts)
 }
 
-/// Fills in the tool's template. If the template leaves out some arguments, also returns a part
-/// that says how many.
-fn describe_action(call: &Call, tool: Option<&Tool>) -> (Vec<SummaryPart>, Option<SummaryPart>) {
+/// Fills in the tool's template, or else names the tool and lists its first arguments. Returns the
+/// parts before the resource, and those after it.
+fn describe_action(call: &Call, tool: Option<&Tool>) -> (Vec<SummaryPart>, Vec<SummaryPart>) {
     let arguments = parse_arguments(call);
+    let Some((tool, template)) = tool.and_then(|tool| Some((tool, tool.summary_parts()?))) else {
+        let name = match tool.and_then(|tool| tool.title.as_deref()) {
+            Some(title) => SummaryPartKind::Text.with(line(title)),
+            None => SummaryPartKind::Tool.with(&call.tool),
+        };
+        return (vec![name], list_arguments(&arguments, tool));
+    };
+
+    let defaults = Defaults::new(tool, call);
     let mut parts = Vec::new();
     let mut shown = Vec::new();
-
-    if let Some(tool) = tool
-        && let Some(template) = tool.summary_parts()
-    {
-        let defaults = Defaults::new(tool, call);
-        for part in template {
-            parts.push(match part {
-                TemplatePart::Text(text) => SummaryPartKind::Text.with(line(text)),
-                TemplatePart::Argument(path) => match argument_at(&arguments, path) {
-                    Some(sent) => {
-                        shown.push(path);
-                        SummaryPartKind::Value.with(format_argument(tool, path, sent))
-                    }
-                    None => describe_missing(tool, path, &defaults),
-                },
-            });
-        }
-    } else if let Some(title) = tool.and_then(|tool| tool.title.as_deref()) {
-        parts.push(SummaryPartKind::Text.with(line(title)));
-    } else {
-        parts.push(SummaryPartKind::Tool.with(&call.tool));
+    for part in template {
+        parts.push(match part {
+            TemplatePart::Text(text) => SummaryPartKind::Text.with(line(text)),
+            TemplatePart::Argument(path) => match argument_at(&arguments, path) {
+                Some(sent) => {
+                    shown.push(path);
+                    SummaryPartKind::Value.with(format_argument(tool, path, sent))
+                }
+                None => describe_missing(tool, path, &defaults),
+            },
+        });
     }
 
-    let count = count_others(&arguments, &shown);
-    let more = if shown.is_empty() { "" } else { " more" };
+    let omitted = describe_omitted(count_others(&arguments, &shown), shown.len());
+    (parts, omitted.into_iter().collect())
+}
+
+/// Lists the first short arguments in the order in which reviewers see them, and counts the rest.
+fn list_arguments(arguments: &Verbatim<'_>, tool: Option<&Tool>) -> Vec<SummaryPart> {
+    let leaves = Flattened::new(arguments, tool).leaves;
+    let shown: Vec<_> = display_order(&leaves)
+        .into_iter()
+        .map(|index| &leaves[index])
+        .filter(|leaf| !leaf.argument.is_long())
+        .take(CALL_SUMMARY_ARGUMENTS_MAX)
+        .collect();
+
+    let mut parts = Vec::new();
+    for Leaf { argument, is_declared, .. } in &shown {
+        let name = if *is_declared { SummaryPartKind::Text } else { SummaryPartKind::Value };
+        // Quote a phrase, so that it cannot pass for further arguments or for our own words.
+        let is_phrase = argument.text.contains([' ', ',']) && !argument.text.starts_with('"');
+        let value = match &argument.amount {
+            Some(amount) => amount.clone(),
+            None if is_phrase => quoted(&argument.text),
+            None => argument.text.clone(),
+        };
+
+        parts.extend([
+            SummaryPartKind::Text.with(if parts.is_empty() { ": " } else { ", " }),
+            name.with(&argument.path),
+            SummaryPartKind::Text.with(" "),
+            SummaryPartKind::Value.with(value),
+        ]);
+    }
+    parts.extend(describe_omitted(leaves.len() - shown.len(), shown.len()));
+    parts
+}
+
+fn describe_omitted(count: usize, shown: usize) -> Option<SummaryPart> {
+    let more = if shown == 0 { "" } else { " more" };
     let plural = if count == 1 { "" } else { "s" };
-    let omitted = SummaryPartKind::Omitted.with(format!(", with {count}{more} argument{plural}"));
-    (parts, (count > 0).then_some(omitted))
+    (count > 0)
+        .then(|| SummaryPartKind::Omitted.with(format!(", with {count}{more} argument{plural}")))
 }
 
 /// Formats an argument with its unit, if it has one.
@@ -169,12 +204,6 @@ pub fn address(target: &str) -> String {
     escaped(&normalized(target), |c| !c.is_ascii())
 }
 
-/// Formats a string argument on one line, in quotes if it could be mistaken for another value.
-pub fn string_argument(text: &str) -> String {
-    let is_ambiguous = text.is_empty() || serde_json::from_str::<IgnoredAny>(text).is_ok();
-    if is_ambiguous { quoted(text) } else { word(text) }
-}
-
 fn format_value(argument: &Verbatim<'_>) -> String {
     if let Verbatim::String(text) = argument {
         return truncate(&string_argument(&take_prefix(text)));
@@ -224,8 +253,8 @@ mod tests {
     fn headline_of(tool: &Tool, arguments: &Value) -> String {
         let arguments = Some(arguments.to_string().into());
         let call = Call { tool: tool.name.clone(), arguments, ..Call::default() };
-        let (parts, omitted) = describe_action(&call, Some(tool));
-        joined(parts.into_iter().chain(omitted))
+        let (parts, ending) = describe_action(&call, Some(tool));
+        joined(parts.into_iter().chain(ending))
     }
 
     #[test]
@@ -240,7 +269,7 @@ mod tests {
                 "Refund [5] of (no order), with 1 more argument",
             ),
             (Some("{a}{a}"), json!({"a": 1, "b": 2, "c": 3}), "[1][1], with 2 more arguments"),
-            (None, json!({"a": 1, "b": 2}), "refund, with 2 arguments"),
+            (None, json!({"a": 1, "b": 2}), "refund: [a] [1], [b] [2]"),
             (None, json!({}), "refund"),
         ] {
             assert_eq!(headline(template, &arguments), expected);
@@ -271,7 +300,29 @@ mod tests {
     #[test]
     fn a_title_replaces_the_name_of_a_tool_without_a_summary() {
         let tool = Tool { title: Some("Refund an order".into()), ..Tool::new("refund", "pay") };
-        assert_eq!(headline_of(&tool, &json!({"a": 1})), "Refund an order, with 1 argument");
+        assert_eq!(headline_of(&tool, &json!({"a": 1})), "Refund an order: [a] [1]");
+    }
+
+    #[test]
+    fn a_tool_without_a_summary_shows_its_first_short_arguments_as_the_agents_words() {
+        let schema = json!({"properties": {"content": {}, "path": {}}});
+        let signature = Signature::from_schema(&schema).ok();
+        let tool = Tool { signature, ..Tool::new("write", "files") };
+        let long = "x".repeat(81);
+        for (arguments, expected) in [
+            (json!({"content": "Hi", "path": "a.md"}), ": path [a.md], content [Hi]"),
+            (json!({"content": long, "path": "a.md"}), ": path [a.md], with 1 more argument"),
+            (json!({"content": long}), ", with 1 argument"),
+            (json!({"path": "a, content b"}), r#": path ["a, content b"]"#),
+            (json!({"path": "a\n\u{202e}"}), r#": path ["a\n\u202e"]"#),
+            (json!({"path": {"approved": true}}), ": [path.approved] [true]"),
+            (
+                json!({"a": 1, "b": 2, "c": 3, "path": "z"}),
+                ": path [z], [a] [1], [b] [2], with 1 more argument",
+            ),
+        ] {
+            assert_eq!(headline_of(&tool, &arguments), format!("write{expected}"));
+        }
     }
 
     #[test]

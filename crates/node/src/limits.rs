@@ -337,6 +337,8 @@ pub const CHAT_RETRY_AFTER_DEFAULT_S: u64 = 30;
 pub const CHAT_RETRY_AFTER_MAX_S: u64 = 3_600;
 /// Maximum characters of one value in a call's headline.
 pub const CALL_SUMMARY_VALUE_MAX_CHARS: usize = 60;
+/// Maximum arguments in the headline of a tool that has no `summary`.
+pub const CALL_SUMMARY_ARGUMENTS_MAX: usize = 3;
 /// Maximum characters of a short argument's path or value, once escaped.
 pub const ARGUMENT_LINE_MAX_CHARS: usize = 80;
 /// Maximum path length at which an object or array is still expanded into separate rows.

@@ -14,7 +14,7 @@ use authrai_core::{
 };
 use authrai_node::{
     audit::activity::{self, Activity, ApprovalEnd, ApprovalOutcome, CallData, RecordedCall},
-    call_summary::string_argument,
+    call_details::string_argument,
     limits::PAGE_MAX_BYTES,
 };
 use authrai_text::untrusted::{line, word};

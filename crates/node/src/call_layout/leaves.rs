@@ -64,6 +64,8 @@ pub struct Rank {
 pub struct Leaf {
     pub argument: Argument,
     pub rank: Rank,
+    /// Whether the tool declares every name in its path. Otherwise the agent chose one.
+    pub is_declared: bool,
 }
 
 /// A nested object with several members.
@@ -88,6 +90,7 @@ struct Place<'a> {
     /// The path in the syntax of tool declarations, if that syntax can express it.
     declared_path: Option<String>,
     property: Property<'a>,
+    is_declared: bool,
     rank: Rank,
 }
 
@@ -100,6 +103,7 @@ impl<'a> Flattened<'a> {
             path: String::new(),
             declared_path: Some(String::new()),
             property: signature.map_or_else(Property::undeclared, Signature::arguments),
+            is_declared: true,
             rank: Rank { long_lists: 0, tier: Tier::Required, steps: Vec::new() },
         };
 
@@ -128,7 +132,11 @@ impl<'a> Flattened<'a> {
                     _ => None,
                 };
                 let argument = Argument::new(place.path, value, unit);
-                self.leaves.push(Leaf { argument, rank: place.rank });
+                self.leaves.push(Leaf {
+                    argument,
+                    rank: place.rank,
+                    is_declared: place.is_declared,
+                });
             }
         }
     }
@@ -169,7 +177,10 @@ impl<'a> Flattened<'a> {
             let first = self.leaves.len();
             let path = text::member_path(&parent.path, name);
             let property = parent.property.member(name);
-            self.add(member, Place { path, declared_path, property, rank });
+            let is_listed =
+                matches!(parent.property.ty(), Type::Object(object) if object.get(name).is_some());
+            let is_declared = parent.is_declared && is_listed;
+            self.add(member, Place { path, declared_path, property, is_declared, rank });
             members.push((name.as_ref(), first..self.leaves.len()));
         }
         members
@@ -202,7 +213,7 @@ impl Place<'_> {
         rank.steps.push(index);
 
         let path = format!("{}[{index}]", self.path);
-        Self { path, declared_path: None, property: self.property.item(), rank }
+        Self { path, declared_path: None, property: self.property.item(), rank, ..*self }
     }
 
     fn declared_path_of(&self, name: &str) -> Option<String> {

@@ -15,13 +15,14 @@ mod text;
 use authrai_core::{State, approval::Approval, call::Call, protected_resource::Tool};
 use authrai_text::untrusted::line;
 
-use self::leaves::{Flattened, Leaf, Nested, Tier, count_values};
+use self::leaves::{Nested, Tier, count_values};
 use crate::{
     call_details::{Defaults, parse_arguments},
     limits,
 };
 
 pub use self::argument::{Argument, ArgumentKind};
+pub(crate) use self::leaves::{Flattened, Leaf};
 
 /// The number of short rows that are assumed to fit on a screen.
 const SCREEN_ROWS: usize = 12;
@@ -90,7 +91,7 @@ impl Layout {
 }
 
 /// Returns the indexes of `leaves` in the order in which they are shown.
-fn display_order(leaves: &[Leaf]) -> Vec<usize> {
+pub(crate) fn display_order(leaves: &[Leaf]) -> Vec<usize> {
     let (mut long, mut short): (Vec<_>, Vec<_>) =
         (0..leaves.len()).partition(|index| leaves[*index].argument.is_long());
     short.sort_by_key(|index| &leaves[*index].rank);

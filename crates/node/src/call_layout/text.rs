@@ -6,7 +6,7 @@ use std::fmt::Write;
 use authrai_json::verbatim::Verbatim;
 use authrai_text::untrusted::is_hidden;
 
-use crate::{call_summary::string_argument, limits::ARGUMENT_LINE_MAX_CHARS};
+use crate::{call_details::string_argument, limits::ARGUMENT_LINE_MAX_CHARS};
 
 /// In a long run of spaces, one space is escaped at this interval so that the run stays visible.
 const SPACE_RUN_MAX: usize = 32;

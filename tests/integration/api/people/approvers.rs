@@ -219,8 +219,8 @@ async fn several_reviewers_decide_on_a_page_that_shows_the_whole_action() {
         "Asked by support-bot",
         "(unverified)",
         r"Damaged.\nValid",
-        " with 3 arguments",
-        "at Payments",
+        "at Payments: ",
+        " with 1 more argument",
     ];
     assert_shows(
         &shown(&page),
