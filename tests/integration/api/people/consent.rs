@@ -118,6 +118,22 @@ async fn each_scope_lists_its_tools_and_those_that_may_need_approval() {
 }
 
 #[tokio::test]
+async fn tools_that_may_write_are_shown_and_those_that_read_are_folded() {
+    let node = TestNode::start().await;
+    let id = text(&mcp_host::resource(&node.api).await, "id");
+    let mut tools = vec![json!({"name": "get", "scope": "files.read"})];
+    tools.extend((0..20).map(|n| json!({"name": format!("put_{n}"), "scope": "files.write"})));
+    node.api.patch(&format!("/v1/resources/{id}"), &json!({"tools": tools})).await.expect(200);
+
+    let sam = Person::new(&node.api, "Sam", &["member"]).await;
+    let url = Host::register(&node.api).await.authorize_url(&[ALL]);
+    let page = sam.browser.get(&url).await.text;
+    assert!(page.contains(r#"<details class="tools"><summary>1 tool<"#), "{page}");
+    assert!(page.contains(r#"<details class="tools" open><summary>20 tools<"#), "{page}");
+    node.stop().await;
+}
+
+#[tokio::test]
 async fn an_error_before_the_decision_is_a_page_and_never_a_redirect() {
     let node = TestNode::start().await;
     let (host, sam) =

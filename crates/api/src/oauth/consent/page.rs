@@ -31,9 +31,6 @@ pub const NO_SCOPE: &str = "Check at least one scope that does not ask each time
 pub const NO_KEY: &str =
     "Enter your API key exactly as it was issued, without spaces or a prefix such as Bearer.";
 
-/// A list with more tools than this starts collapsed.
-const TOOLS_EXPANDED_MAX: usize = 5;
-
 /// Returns the field name for a scope's checkbox.
 pub fn checkbox(scope: &str) -> String {
     format!("scope:{scope}")
@@ -237,16 +234,18 @@ fn row(scope: &OfferedScope, is_checked: bool) -> Markup {
             }
         }
         @if is_offered && !tools.is_empty() {
-            (tool_list(tools, *terms == ScopeAvailability::OnApproval))
+            (tool_list(name, tools, *terms == ScopeAvailability::OnApproval))
         }
     }
 }
 
-/// Lists a scope's tools. A long list starts collapsed, so that the buttons stay within reach.
-fn tool_list(tools: &[OfferedTool], always_asks: bool) -> Markup {
+/// Lists a scope's tools. The list starts collapsed only if the resource's owner has named the
+/// scope as one that reads, such as `files.read`. The tools of any other scope may write.
+fn tool_list(scope: &str, tools: &[OfferedTool], always_asks: bool) -> Markup {
+    let only_reads = scope.rsplit(['.', ':']).next() == Some("read");
     let gated = tools.iter().filter(|tool| tool.may_need_approval).count();
     html! {
-        details.tools open[tools.len() <= TOOLS_EXPANDED_MAX] {
+        details.tools open[!only_reads] {
             summary {
                 (tools.len()) @if tools.len() == 1 { " tool" } @else { " tools" }
                 @if gated > 0 && !always_asks { ", " (gated) " may need approval" }
