@@ -62,7 +62,7 @@ async fn the_demonstration_fills_every_list_and_survives_visitors_and_a_crash() 
     let (api, key) = (node.api(), node.shown_key("rai_pk_live_"));
     let created = census(&api).await;
     assert!(created.iter().all(|(_, count)| *count > 0), "{created:?}");
-    assert!(created.contains(&("approvals?status=pending", 3)), "{created:?}");
+    assert!(created.contains(&("approvals?status=pending", 5)), "{created:?}");
     assert_eq!(api.newest("token.denied").await["agent_id"], agent(&api, "mailer").await);
     let allowed = api.events("call.allowed").await;
     assert!(allowed.iter().any(|it| it["data"]["approved_by"].is_array()), "{allowed:?}");
@@ -107,8 +107,8 @@ async fn the_demonstration_fills_every_list_and_survives_visitors_and_a_crash() 
         let path = format!("/v1/approvals/{}/approve", text(&approval, "id"));
         dana.post(&path, &json!({})).await.expect(200);
     }
-    until_true("three more consumed approvals", async || {
-        list(&api, "approvals?status=consumed").await.len() == 5
+    until_true("five more consumed approvals", async || {
+        list(&api, "approvals?status=consumed").await.len() == 7
     })
     .await;
     node.stop();

@@ -105,6 +105,24 @@ steps:
       scopes:
         - {name: mail.read, description: Read the shared inboxes}
         - {name: mail.send, description: Send mail in the name of Acme}
+  # An MCP server as the gateway registers it: nobody has written a summary for its tools.
+  - by: terraform
+    path: /v1/resources
+    body:
+      name: drive
+      identifier: &files https://tools.acme.example/drive/mcp
+      allowed_people: everyone
+      scopes:
+        - {name: drive.read, description: Read from drive}
+        - {name: drive.write, description: Make changes in drive}
+      tools:
+        - {name: list_folder, scope: drive.read, audit_arguments: [path],
+          input_schema: &path {properties: {path: {type: string}}, required: [path]}}
+        - {name: get_file, scope: drive.read, audit_arguments: [path], input_schema: *path}
+        - {name: put_file, scope: drive.write, audit_arguments: [path],
+          input_schema: {properties: {path: {type: string}, content: {type: string}}, required: [path, content]}}
+        - {name: rename_file, scope: drive.write,
+          input_schema: {properties: {source: {type: string}, destination: {type: string}}, required: [source, destination]}}
 
   # Agents. Whoever creates one knows its secret and cannot approve its requests, so Terraform creates those that ask.
   - keep: planner
@@ -163,7 +181,7 @@ steps:
     by: terraform
     path: /v1/agents
     body: {name: wiki-gardener, owner: docs, description: Finds outdated pages and proposes to delete them,
-      framework: langgraph, model_provider: anthropic, model_name: claude-haiku-4-5, allowed_scope: [wiki.read, wiki.delete]}
+      framework: langgraph, model_provider: anthropic, model_name: claude-haiku-4-5, allowed_scope: [wiki.read, wiki.delete, drive.write]}
   - keep: invoice-matcher
     by: terraform
     path: /v1/agents
@@ -212,6 +230,12 @@ steps:
       name: Destructive actions
       description: A person looks before anything is deleted
       rules: [{effect: require_approval, scopes: [wiki.delete, db.delete]}]
+  - by: dana
+    path: /v1/policies
+    body:
+      name: File changes
+      description: A person looks before a file is written or renamed
+      rules: [{effect: require_approval, resources: [drive], tools: [put_file, rename_file]}]
   - by: dana
     path: /v1/policies
     body:
@@ -356,7 +380,7 @@ duties:
   - every_s: 3000
     calls:
       - {keep: support-for-sam, by: support-bot, body: {grant_type: refresh_token, refresh_token: "${support-for-sam.refresh_token}"}}
-  # The three approvals
+  # The five approvals
   - every_s: 60
     calls:
       - by: wiki-gardener
@@ -371,6 +395,19 @@ duties:
       - by: support-for-sam
         path: /v1/calls
         body: {target_service: *payments, tool: refund, arguments: {order: "${n}", cents: 14900, reason: The parcel arrived damaged.}}
+  - every_s: 60
+    calls:
+      - &gardening {keep: gardener-at-files, by: wiki-gardener, body: {resource: *files, scope: drive.write, ttl: 3600}}
+      - by: gardener-at-files
+        path: /v1/calls
+        body: {target_service: *files, tool: put_file, arguments: {path: "archive/page-${n}.md",
+          content: "# Page ${n}\n\nThis page describes a product that we no longer sell.\nIt is kept here for our records."}}
+  - every_s: 60
+    calls:
+      - *gardening
+      - by: gardener-at-files
+        path: /v1/calls
+        body: {target_service: *files, tool: rename_file, arguments: {source: "drafts/${n}.md", destination: "archive/${n}.md"}}
 
 routines:
   - {weight: 9, calls: [{by: crawler, body: {resource: *web, scope: web.read, ttl: 240, intent: "Fetch source ${n}"}}]}
