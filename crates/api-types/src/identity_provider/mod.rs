@@ -84,10 +84,6 @@ fn role_mappings(value: Value) -> Checked<BTreeMap<String, Roles>> {
 /// for another account.
 const SUBJECT_CLAIMS: [&str; 2] = ["sub", "oid"];
 
-/// A groups claim's name must contain one of these. Providers prefix and nest the claim, so an
-/// exact match would be too strict. `wids` holds Entra's directory roles.
-const GROUPS_CLAIM_WORDS: [&str; 6] = ["group", "role", "team", "member", "entitlement", "wids"];
-
 fn subject_claim(value: Value) -> Checked<String> {
     let claim = short_text(value)?;
     if SUBJECT_CLAIMS.contains(&claim.as_str()) {
@@ -97,21 +93,6 @@ fn subject_claim(value: Value) -> Checked<String> {
     Err("must be sub, or oid for Entra, because a second account could get the same value in any \
          other claim"
         .into())
-}
-
-fn groups_claim(value: Value) -> Checked<String> {
-    let claim = short_text(value)?;
-    let name = claim.rsplit('/').next().unwrap_or_default().to_ascii_lowercase();
-    if GROUPS_CLAIM_WORDS.iter().any(|word| name.contains(word)) {
-        return Ok(claim);
-    }
-
-    Err(format!(
-        "must list groups, because people can often edit other claims; use one whose name contains \
-         one of: {}",
-        GROUPS_CLAIM_WORDS.join(", ")
-    )
-    .into())
 }
 
 request_body! {
@@ -143,7 +124,7 @@ request_body! {
         /// The scopes to request at sign-in. Defaults to `openid`, `email` and `profile`.
         optional scopes: Vec<String> as schema::ProviderScopes = scopes,
         /// The claim that holds a person's groups, as a name or JSON pointer. Defaults to `groups`.
-        optional groups_claim: String as schema::ClaimName = groups_claim,
+        optional groups_claim: String as schema::ClaimName = short_text,
         /// Groups that rules can refer to without a warning before any member has signed in.
         optional groups: BTreeSet<String> as schema::ProviderGroups = groups,
         /// Whether a missing groups claim means that the person has no groups. If false, their
@@ -207,7 +188,7 @@ request_body! {
         /// The scopes to request at sign-in.
         changeable scopes: Vec<String> as schema::ProviderScopes = scopes,
         /// The claim that holds a person's groups.
-        changeable groups_claim: String as schema::ClaimName = groups_claim,
+        changeable groups_claim: String as schema::ClaimName = short_text,
         /// Groups that rules can refer to without a warning before any member has signed in.
         clearable groups: BTreeSet<String> as schema::ProviderGroups = groups,
         /// Whether a missing groups claim means that the person has no groups. If false, their

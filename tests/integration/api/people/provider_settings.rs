@@ -19,10 +19,8 @@ async fn no_provider_admits_everybody_and_none_shows_its_secret() {
         api.post(PATH, &new(issuer)).await.expect_problem(422, "identity_too_wide");
     }
     for claim in ["email", "upn", "mail", "/emails/0", "nickname", "https://team.example/email"] {
-        for field in ["subject_claim", "groups_claim"] {
-            let body = changed(new("https://id.acme.example"), &json!({field: claim}));
-            assert_eq!(api.post(PATH, &body).await.expect(422)["errors"][0]["field"], field);
-        }
+        let body = changed(new("https://id.acme.example"), &json!({"subject_claim": claim}));
+        assert_eq!(api.post(PATH, &body).await.expect(422)["errors"][0]["field"], "subject_claim");
     }
     let entra = new("https://login.microsoftonline.com/72f988bf-86f1-41af-91ab-2d7cd011db47/v2.0");
     assert_eq!(api.post(PATH, &entra).await.expect(201)["subject_claim"], "oid");
@@ -52,6 +50,14 @@ async fn no_provider_admits_everybody_and_none_shows_its_secret() {
     let reader = node.key("live", &["identity_providers:read"]).await;
     reader.get(&path).await.expect(200);
     reader.patch(&path, &json!({"default_role": "admin"})).await.expect(403);
+}
+
+#[tokio::test]
+async fn the_groups_claim_can_have_any_name() {
+    let node = TestNode::start().await;
+    let claim = "https://gitlab.org/claims/groups/owner";
+    let body = json!({"name": "n", "issuer": "https://id.acme.example", "groups_claim": claim});
+    assert_eq!(node.api.post(PATH, &body).await.expect(201)["groups_claim"], claim);
 }
 
 #[tokio::test]
