@@ -16,7 +16,7 @@ use authrai_gateway::{
     mcp::{escape_invisible, scalar},
 };
 use clap::Args;
-use serde_json::{Value, json};
+use serde_json::Value;
 use url::Url;
 
 use super::{draft::read_if_present, entry::Entry};
@@ -112,11 +112,10 @@ pub fn new_file(
     format!(
         "# Configures `authrai gateway run`. It contains no secrets, so commit it.\n\
          public_url: {}\nlisten: \"{listen}\"\n{allow_http}\n\
-         authrai:\n  urls: {}\n  issuer: {}\n  organization: {}\n  environment: {}\n{}\n\
+         authrai:\n  urls: {}\n  organization: {}\n  environment: {}\n{}\n\
          upstreams:\n",
         scalar(public_url.trim_end_matches('/')),
         access.url.split(',').collect::<Value>(),
-        json!(session.issuer),
         or_dash(session.organization_id.as_deref()),
         or_dash(session.environment.as_ref().map(Environment::as_str)),
         ca_file.unwrap_or_default(),

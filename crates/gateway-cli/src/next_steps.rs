@@ -101,7 +101,8 @@ pub fn people<'a>(config: &Config, names: impl IntoIterator<Item = &'a str>) -> 
     names.retain(|name| !is_http(config, name) || config.upstreams[*name].accounts.is_some());
 
     let mut text = String::new();
-    if !names.is_empty() && Url::parse(&config.authrai.issuer).is_ok_and(|url| is_loopback(&url)) {
+    let mut nodes = config.authrai.urls.iter().filter_map(|url| Url::parse(url).ok());
+    if !names.is_empty() && nodes.all(|url| is_loopback(&url)) {
         text += "\nA host asks for your consent in the browser. With `authrai dev`, first open the \
                  Sign in link\nthat it printed.\n";
     }

@@ -141,7 +141,7 @@ impl<'a> Setup<'a> {
 
     /// Returns whether someone is trying an MCP server with `authrai dev`, all on this machine.
     fn is_trial(&self, config: &Config, name: &str) -> bool {
-        let is_local = [&config.authrai.issuer, &config.public_url]
+        let is_local = [self.session.issuer.as_deref().unwrap_or_default(), &config.public_url]
             .into_iter()
             .all(|url| Url::parse(url).is_ok_and(|url| is_loopback(&url)));
 

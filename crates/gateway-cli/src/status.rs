@@ -24,7 +24,7 @@ use authrai_net::outbound::fault;
 use clap::{ArgMatches, Args};
 use futures_util::{StreamExt, stream};
 use reqwest::{Response, StatusCode};
-use serde::Deserialize;
+use serde_json::Value;
 use url::Url;
 
 use super::{
@@ -42,13 +42,6 @@ const GATEWAY_TIMEOUT: Duration = Duration::from_secs(5);
 pub struct Status {
     #[command(flatten)]
     file: ConfigFlag,
-}
-
-/// A gateway's protected resource metadata (RFC 9728).
-#[derive(Default, Deserialize)]
-struct ResourceMetadata {
-    resource: String,
-    authorization_servers: Vec<String>,
 }
 
 /// The result of a check that found nothing wrong.
@@ -219,12 +212,15 @@ impl Checker {
         let response =
             get(&self.config, &format!("/.well-known/oauth-protected-resource{path}")).await?;
         let status = response.status();
-        let metadata: ResourceMetadata = response.json().await.unwrap_or_default();
-        let is_ours = metadata.resource == url
-            && metadata.authorization_servers.first() == Some(&self.config.authrai.issuer);
+        let body: Value = response.json().await.unwrap_or_default();
+        if body["code"] == "authrai_unavailable" {
+            let why = "no node reports its issuer, so no host can sign in. Check the gateway's log";
+            let is_for_people = self.config.upstreams[name].allowed_people.is_some();
+            return if is_for_people { Err(problem(why)) } else { Ok(unknown(why)) };
+        }
 
         Err(problem(match status {
-            StatusCode::OK if is_ours => return Ok(Passed::Yes),
+            StatusCode::OK if body["resource"] == url => return Ok(Passed::Yes),
             StatusCode::NOT_FOUND => "the gateway has not loaded it. Send the gateway SIGHUP",
             StatusCode::SERVICE_UNAVAILABLE => {
                 "it failed to load. Fix what the gateway's log says, and send it SIGHUP"

@@ -14,7 +14,7 @@ use super::{resource::Upstream, schema_change::SchemaChange, update::Update};
 
 const GATEWAY: &str = "
 public_url: https://tools.example
-authrai: {urls: [], issuer: 'https://a', organization: org_01j1qz4zk8e6m2v7x9c3b5n0ah, environment: live}
+authrai: {urls: [], organization: org_01j1qz4zk8e6m2v7x9c3b5n0ah, environment: live}
 upstreams:
   api: {url: 'https://api.example', protocol: http}
   up: {url: 'https://up.example', default_scope: [up.read, up.write], resource_name: Files}

@@ -90,8 +90,6 @@ pub struct Tls {
 pub struct Cluster {
     /// The nodes' URLs.
     pub urls: Vec<String>,
-    /// The OAuth issuer that MCP hosts get their tokens from.
-    pub issuer: String,
     /// The organization's ID.
     pub organization: String,
     /// `live` or `test`.
@@ -269,7 +267,6 @@ impl Config {
             return Err(ConfigError::at("authrai.organization", why));
         }
 
-        parse_url("authrai.issuer", &self.authrai.issuer)?;
         for name in self.upstreams.keys() {
             check_name(name)?;
         }

@@ -20,6 +20,7 @@ mod exchange;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzz;
 pub mod http;
+mod issuer;
 mod limits;
 pub mod mcp;
 mod mcp_names;

@@ -16,12 +16,14 @@ use axum::{
     http::{HeaderName, HeaderValue, Method, StatusCode, Version, header},
     response::Response,
 };
+use serde_json::json;
 use tracing::Instrument;
 
 use crate::{
     config::Config,
     cors,
     http::idempotency,
+    issuer::Issuer,
     limits, mcp,
     outcome::Report,
     rejection::{Rejection, json_response},
@@ -52,6 +54,7 @@ pub struct Router {
     pub nodes: Nodes,
     /// Whether the last probe found a ready node.
     pub has_node: AtomicBool,
+    pub issuer: Issuer,
     pub routes: ArcSwap<Routes>,
     /// The time of startup or of the last successful reload.
     pub loaded_at_ms: AtomicU64,
@@ -77,7 +80,10 @@ impl Router {
         match (path, path.strip_prefix(METADATA_PREFIX)) {
             ("/healthz", _) => Ok(json_response(StatusCode::OK, r#"{"status":"alive"}"#.into())),
             ("/readyz", _) => self.readiness(),
-            (_, Some(resource)) => self.metadata(resource, &request),
+            (_, Some(resource)) => {
+                let preflight = cors::preflight(&request);
+                Box::pin(self.metadata(resource, preflight)).await
+            }
             (_, None) => Ok(self.proxy(&*self.route(path)?, request).await),
         }
     }
@@ -121,14 +127,24 @@ impl Router {
     }
 
     /// Serves a resource's metadata, which is public (RFC 9728).
-    fn metadata(&self, path: &str, request: &Request) -> Result<Response, Rejection> {
+    async fn metadata(
+        &self,
+        path: &str,
+        preflight: Option<Response>,
+    ) -> Result<Response, Rejection> {
         let upstream = &self.route(path)?.upstream;
         if upstream.path != path.trim_end_matches('/') {
             return Err(not_found());
         }
 
-        let mut response = cors::preflight(request)
-            .unwrap_or_else(|| json_response(StatusCode::OK, upstream.metadata.to_string()));
+        let mut response = if let Some(preflight) = preflight {
+            preflight
+        } else {
+            let issuer = self.issuer.get(&self.config.authrai, &self.nodes.requests).await?;
+            let mut metadata = upstream.metadata.clone();
+            metadata["authorization_servers"] = json!([issuer]);
+            json_response(StatusCode::OK, metadata.to_string())
+        };
         cors::allow(&mut response, HeaderValue::from_static("*"));
         Ok(response)
     }

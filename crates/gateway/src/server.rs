@@ -24,6 +24,7 @@ use tower::service_fn;
 
 use crate::{
     config::{Config, ConfigError, LISTEN},
+    issuer::Issuer,
     limits, mcp,
     rejection::Rejection,
     route::Route,
@@ -98,6 +99,7 @@ impl Gateway {
             config,
             nodes,
             has_node: false.into(),
+            issuer: Issuer::default(),
             routes: ArcSwap::from_pointee(routes),
             loaded_at_ms,
             shared,

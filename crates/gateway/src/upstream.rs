@@ -57,7 +57,7 @@ pub struct Upstream {
     /// Verifies tokens that are not in the caller cache. Anyone can send such tokens, so they are
     /// batched separately from those of known callers.
     pub first_verifier: Verifier,
-    /// The RFC 9728 document.
+    /// The RFC 9728 document, without its `authorization_servers`.
     pub metadata: Value,
     pub max_body: BodyLimit,
     /// How long a call may take, including its response.
@@ -93,7 +93,6 @@ impl Upstream {
             metadata: json!({
                 "resource": url,
                 "resource_name": name,
-                "authorization_servers": [config.authrai.issuer],
                 "scopes_supported": scopes,
                 "bearer_methods_supported": ["header"],
             }),

@@ -102,12 +102,9 @@ fn start_replicas(
     upstreams: &Value,
 ) -> io::Result<Vec<u64>> {
     let organization = &cluster.organization;
-    let issuer = format!("http://chaos.test/o/{organization}/live");
     let config = json!({
         "public_url": PUBLIC_URL, "allow_http": true, "session_key_file": SESSION_KEY,
-        "authrai": {
-            "urls": urls, "issuer": issuer, "organization": organization, "environment": "live",
-        },
+        "authrai": {"urls": urls, "organization": organization, "environment": "live"},
         "upstreams": upstreams,
     });
 

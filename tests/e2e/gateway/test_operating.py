@@ -124,6 +124,25 @@ def test_a_gateway_whose_resource_is_not_registered_says_to_apply(gateway, upstr
         assert both.get().status_code == 202
 
 
+def test_the_issuer_comes_from_a_node_once_one_responds(gateway, both):
+    def relay(request):
+        request.reply(get(gateway.node.url + request.path).json())
+
+    is_up = threading.Event()
+    url = f"{gateway.url}/.well-known/oauth-protected-resource/tools/mcp"
+    with RecordingUpstream(handler=lambda it: relay(it) if is_up.is_set() else it.reply({}, 404)) as node:
+        with gateway.editing() as config:
+            config["authrai"]["urls"] = [node.url]
+
+        with gateway.running() as process:
+            assert failure(get(url)) == (503, "authrai_unavailable")
+            process.wait_for("cannot get the issuer")
+
+            is_up.set()
+            issuers = eventually(lambda: get(url).json().get("authorization_servers"), process.log)
+            assert issuers == [gateway.node.get("/v1/settings")["issuer"]]
+
+
 def test_a_hidden_operation_is_rejected_and_no_broader_route_serves_it(gateway, upstream):
     hidden = {"route": "GET /items/secret", "scope": "api.read", "hidden": True}
     url = gateway.add("api", upstream.url, operations=OPERATIONS | {"get_secret": hidden})
