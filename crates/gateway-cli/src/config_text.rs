@@ -12,7 +12,7 @@ use authrai_cli::{
     remote::{Access, or_dash},
 };
 use authrai_gateway::{
-    config::{Config, ConfigError, LISTEN, is_loopback},
+    config::{Config, ConfigError, LISTEN, Setting, UpstreamConfig, is_loopback},
     mcp::{escape_invisible, scalar},
 };
 use clap::Args;
@@ -52,6 +52,17 @@ pub fn gateway_command(config: &Config, words: &str) -> String {
         return format!("authrai gateway {words}");
     }
     format!("authrai gateway {words} --config {}", invocation::quoted(&config.path))
+}
+
+/// Returns the files that an upstream's settings refer to, as they are written.
+pub fn files_of(upstream: &UpstreamConfig) -> impl Iterator<Item = &Path> {
+    let named = upstream.env.values().chain(upstream.headers.values());
+    let settings = upstream.url.iter().chain(&upstream.args).chain(named);
+
+    [&upstream.secret_file, &upstream.gateway_secret_file, &upstream.ca_file]
+        .into_iter()
+        .filter_map(Option::as_deref)
+        .chain(settings.filter_map(Setting::file))
 }
 
 /// Finds the gateways in the working directory, one level below it, and next to or above `path`.
@@ -161,16 +172,36 @@ pub fn with_upstream(file: &str, name: &str, keys: &[(&str, Value)]) -> Option<S
 /// in YAML block style.
 pub fn with_key(file: &str, name: &str, key: &str, value: &Value) -> Option<String> {
     let mut lines: Vec<_> = file.lines().collect();
-    let section = lines.iter().position(|line| strip_comment(line) == "upstreams:")?;
-    let upstreams = nested_lines(&lines, section);
-
-    let heading = format!("{}{}:", indent_of(lines[*upstreams.first()?]), scalar(name));
-    let upstream = upstreams.into_iter().find(|&index| strip_comment(lines[index]) == heading)?;
+    let upstream = find_upstream(&lines, name)?;
     let keys = nested_lines(&lines, upstream);
 
     let line = format!("{}{key}: {}", indent_of(lines[*keys.first()?]), format_inline(value));
     lines.insert(keys.last()? + 1, &line);
     Some(lines.join("\n") + "\n")
+}
+
+/// Deletes the lines of the upstream `name`, except those that hold only a comment. Returns `None`
+/// if the upstream is missing, or if `upstreams` is not written in YAML block style.
+pub fn without_upstream(file: &str, name: &str) -> Option<String> {
+    let mut lines: Vec<_> = file.split_inclusive('\n').collect();
+    let upstream = find_upstream(&lines, name)?;
+
+    for index in nested_lines(&lines, upstream).into_iter().chain([upstream]) {
+        lines[index] = "";
+    }
+    Some(lines.concat())
+}
+
+/// Returns the index of the line on which the upstream `name` starts.
+fn find_upstream(lines: &[&str], name: &str) -> Option<usize> {
+    let section = lines.iter().position(|line| strip_comment(line) == "upstreams:")?;
+    let upstreams = nested_lines(lines, section);
+    let indent = indent_of(lines[*upstreams.first()?]);
+
+    upstreams.into_iter().find(|&index| {
+        let key = lines[index].split(':').next().unwrap_or_default();
+        indent_of(key) == indent && key.trim().trim_matches(['"', '\'']) == name
+    })
 }
 
 /// Returns the indexes of the lines that are nested under line `start`, except comments.
@@ -224,5 +255,16 @@ mod tests {
             assert_eq!(add(file).unwrap(), expected);
         }
         assert_eq!(add("upstreams: {a: {}}\n"), None);
+    }
+
+    #[test]
+    fn an_upstream_is_removed_without_disturbing_the_file() {
+        let file = "upstreams:\r\n a:\r\n  # why\r\n  b: x\r\n # next\r\n 'b': {url: y}\r\n";
+        for (name, expected) in [
+            ("a", "upstreams:\r\n  # why\r\n # next\r\n 'b': {url: y}\r\n"),
+            ("b", "upstreams:\r\n a:\r\n  # why\r\n  b: x\r\n # next\r\n"),
+        ] {
+            assert_eq!(without_upstream(file, name).unwrap(), expected);
+        }
     }
 }

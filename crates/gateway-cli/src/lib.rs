@@ -14,6 +14,7 @@ mod listing;
 mod next_steps;
 mod openapi;
 mod pin;
+mod remove;
 pub mod resource;
 mod run;
 mod schema_change;
@@ -52,6 +53,11 @@ Shows how each MCP server's instructions and tools differ from its tools file, a
 file. Hides each tool that is new or removed, loses its read-only hint, or changes its arguments. \
 Needs no AuthRAI key. Afterward, run `authrai apply`, and send the gateway SIGHUP.")]
     Pin(pin::Pin),
+    /// Remove an upstream, with its resource, its tools file and its stored secrets
+    #[command(after_help = "\
+Undoes `add` or `import`. Lists what it will delete, and asks first. Changes nothing while an \
+active rule or a webhook names the resource. Afterward, restart the gateway or send it SIGHUP.")]
+    Remove(remove::Remove),
     /// Start the gateway
     #[command(after_help = "\
 Needs the upstreams' secrets, but no AuthRAI key. SIGHUP reloads the upstreams, and SIGTERM \
@@ -69,6 +75,7 @@ pub fn with_flags(group: clap::Command) -> clap::Command {
     group
         .mut_subcommand("add", with_connection)
         .mut_subcommand("import", with_connection)
+        .mut_subcommand("remove", with_connection)
         .mut_subcommand("status", with_connection)
 }
 
@@ -95,6 +102,7 @@ pub async fn run(command: Command, matches: &ArgMatches) -> Result<(), Failure> 
         Command::Add(add) => until_interrupted(Box::pin(add::run(&add, flags))).await,
         Command::Import(import) => Box::pin(import::run(&import, flags)).await,
         Command::Pin(pin) => until_interrupted(Box::pin(pin::run(&pin))).await,
+        Command::Remove(remove) => Box::pin(remove::run(&remove, flags)).await,
         Command::Run(run) => run::run(run).await,
         Command::Status(status) => until_interrupted(Box::pin(status::run(&status, flags))).await,
     }

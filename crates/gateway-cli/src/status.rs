@@ -17,7 +17,7 @@ use authrai_cli::{
 };
 use authrai_gateway::{
     LOADED_AT,
-    config::{Config, ProtocolName, Setting, is_loopback},
+    config::{Config, ProtocolName, is_loopback},
     http_client, probe,
 };
 use authrai_net::outbound::fault;
@@ -29,7 +29,7 @@ use url::Url;
 
 use super::{
     accounts::check_gateway_secret,
-    config_text::{ConfigFlag, apply_command, gateway_command, invalid},
+    config_text::{ConfigFlag, apply_command, files_of, gateway_command, invalid},
     listing::{CONCURRENCY, Listing, read_pins},
     resource::{self, Upstream},
     update::Update,
@@ -247,19 +247,7 @@ fn reloaded_files(config: &Config) -> Vec<PathBuf> {
     let mut files = vec![config.path.clone()];
     for (name, upstream) in &config.upstreams {
         files.push(config.tools_file(name));
-        for file in [&upstream.secret_file, &upstream.gateway_secret_file, &upstream.ca_file]
-            .into_iter()
-            .flatten()
-        {
-            files.push(config.folder().join(file));
-        }
-
-        let settings = upstream.url.iter().chain(&upstream.args).chain(upstream.env.values());
-        for setting in settings.chain(upstream.headers.values()) {
-            if let Setting::SecretFile(file) = setting {
-                files.push(config.folder().join(file));
-            }
-        }
+        files.extend(files_of(upstream).map(|file| config.folder().join(file)));
     }
     files
 }

@@ -1,6 +1,6 @@
 //! A `url`, or a value in `args`, `env` or `headers`, which may refer to a secret.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 use serde_json::Value;
@@ -23,6 +23,14 @@ impl Setting {
         match self {
             Self::Plain(text) => Some(text),
             Self::SecretEnv(_) | Self::SecretFile(_) => None,
+        }
+    }
+
+    /// Returns the file that holds the value, if any.
+    pub fn file(&self) -> Option<&Path> {
+        match self {
+            Self::SecretFile(path) => Some(path),
+            Self::Plain(_) | Self::SecretEnv(_) => None,
         }
     }
 }

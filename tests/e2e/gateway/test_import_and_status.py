@@ -237,14 +237,52 @@ def test_a_rotated_key_is_never_silently_ignored(gateway, records):
 
 
 def test_a_server_can_be_renamed_and_removed_as_the_guide_says(gateway, records):
-    resource = gateway.resource(gateway.add_command("old", server_command(records)))
+    resource = gateway.resource(gateway.add_command("old", [*server_command(records), "--token", SECRET]))
     (gateway.folder / "old.tools.yaml").rename(gateway.folder / "new.tools.yaml")
     with gateway.editing() as config:
         config["upstreams"]["new"] = config["upstreams"].pop("old") | {"id": resource["id"]}
 
     gateway.apply()
     assert gateway.resource(f"{gateway.url}/new/mcp")["id"] == resource["id"]
-    assert "revoked its tokens" in gateway.cli("resource", "delete", "new", "--yes")
+    gateway.command("remove", "new", "--yes")
+    assert os.listdir(gateway.folder) == ["gateway.yaml"] and not gateway.node.get("/v1/resources")["data"]
+
+
+def test_remove_asks_and_then_undoes_add(gateway, records):
+    gateway.add_command("first", [*server_command(records), "--token", SECRET])
+    with (gateway.folder / "gateway.yaml").open("a") as file:
+        file.write("  # Mine\n")
+    before = files(gateway)
+
+    command = [*server_command(records), "--token", SECRET]
+    gateway.add_command("second", command)
+    added = files(gateway)
+    question = gateway.command("remove", "second", status=64)
+    assert all(it in question for it in ("resource second", "second.tools.yaml", "secrets/second/arg-"))
+    assert files(gateway) == added
+
+    assert "Restart" in gateway.command("remove", "second", "--yes")
+    assert files(gateway) == before and os.listdir(gateway.folder / "secrets") == ["first"]
+    assert [it["name"] for it in gateway.node.get("/v1/resources")["data"]] == ["first"]
+    gateway.add_command("second", command)
+
+
+def test_remove_keeps_what_is_in_use_or_not_ours(gateway):
+    (gateway.folder / "mine").write_text(SECRET)
+    with RecordingUpstream([tool("echo")]) as upstream:
+        gateway.add("first", upstream.url, "--personal-keys", "--secret-env", "UPSTREAM_SECRET")
+        gateway.add("second", upstream.url, "--secret-file", "secrets/first/gateway-secret")
+        gateway.add("third", upstream.url, "--secret-file", "mine")
+
+    for name in ("first", "third"):
+        assert "is kept" in gateway.command("remove", name, "--yes")
+    before = files(gateway)
+    assert {"mine", "gateway-secret"} < {file.name for file in before}
+
+    rule = {"type": "deny", "resource": "second", "tools": ["echo"]}
+    gateway.node.post("/v1/policies", {"name": "no-echo", "rules": [rule]}, 201)
+    assert "no-echo" in gateway.command("remove", "second", "--yes", status=65)
+    assert files(gateway) == before
 
 
 def test_closing_its_terminal_stops_the_gateway(gateway, records):
