@@ -8,10 +8,12 @@ use authrai_cli::{
     output::{self, print},
 };
 use authrai_gateway::{
+    MASKED_MIN_BYTES,
     config::{Config, ProtocolName, check_name},
     probe,
 };
 use clap::{ArgMatches, Args};
+use secrecy::ExposeSecret;
 use serde_json::{Map, Value, json};
 
 use super::{
@@ -25,7 +27,7 @@ use super::{
     listing::Listing,
     next_steps,
     openapi::OpenApiFlags,
-    secrets,
+    secrets::{self, SecretFlags},
     setup::{Setup, SetupFlags},
 };
 
@@ -54,7 +56,7 @@ pub struct Add {
     /// Instead of a URL, the command that starts a stdio MCP server
     #[arg(last = true, value_name = "COMMAND", conflicts_with_all = URL_ONLY)]
     command_line: Vec<String>,
-    /// Set a variable for the command, but never a secret; can be repeated
+    /// Set a variable that is not secret, and so is committed and not masked; can be repeated
     #[arg(long, value_name = "NAME=VALUE", conflicts_with = "upstream_url")]
     env: Vec<String>,
     /// The command's working directory [default: the current one]
@@ -78,6 +80,8 @@ pub struct Add {
     secret_scheme: Option<String>,
     #[command(flatten)]
     headers: HeaderFlags,
+    #[command(flatten)]
+    secrets: SecretFlags,
     /// Also trust the certificates in this PEM file for the upstream
     #[arg(long, value_name = "FILE")]
     upstream_ca_file: Option<PathBuf>,
@@ -105,6 +109,7 @@ pub async fn run(add: &Add, flags: &ArgMatches) -> Result<(), Failure> {
     }
 
     let entry = add.entry()?;
+    add.secrets.check_matched()?;
     let setup = Setup::connect(&add.setup, flags).await?;
     let before = setup.config()?;
     let file = before.path.display();
@@ -177,7 +182,14 @@ impl Add {
         if let Some(file) = &self.upstream_ca_file {
             entry.set_path("ca_file", file);
         }
-        entry.set("headers", json!(self.headers.parse(self.secret_header.as_deref())?));
+
+        let mut headers = Map::new();
+        for (name, value) in self.headers.parse(self.secret_header.as_deref())? {
+            let setting =
+                self.setting(&mut entry, &name, &value, secrets::is_secret(&name, &value));
+            headers.insert(name, setting);
+        }
+        entry.set("headers", headers);
         Ok(entry)
     }
 
@@ -196,33 +208,43 @@ impl Add {
 
         let mut entry = Entry::new(&self.name, self.setup.path());
         let mut settings = Vec::new();
-        let mut previous = "";
+        let args: Vec<_> = args.iter().map(String::as_str).collect();
         for (index, arg) in args.iter().enumerate() {
-            if secrets::is_secret_argument(previous, arg, cwd) {
-                let label = format!("arg-{index}");
-                let file = entry.secret_path(&label);
-                output::note(&format!(
-                    "note: an argument looks like a secret, so it goes in {file}"
-                ));
-                settings.push(entry.store(&label, arg));
-            } else {
-                settings.push(json!(arg));
-            }
-            previous = arg;
+            let is_proposed = secrets::is_secret_argument(program, &args, index);
+            settings.push(self.setting(&mut entry, &format!("arg-{index}"), arg, is_proposed));
         }
 
         entry.set("command", program);
         entry.set("args", settings);
         entry.set_path("cwd", cwd);
-        entry.set("env", self.variables(cwd)?);
+        entry.set("env", self.variables()?);
         Ok(entry)
     }
 
+    /// Returns the setting for an argument or header: a reference to a file if it is a secret.
+    fn setting(&self, entry: &mut Entry, label: &str, value: &str, is_proposed: bool) -> Value {
+        if !self.secrets.declared(&self.name, label).unwrap_or(is_proposed) {
+            return json!(value);
+        }
+
+        output::note(&format!(
+            "note: {label} is treated as a secret, so it goes in {}, and is {}. If it is not one, \
+             use `--not-secret {label}`, or write it in gateway.yaml",
+            entry.secret_path(label),
+            secrets::masking(value)
+        ));
+        entry.store(label, value)
+    }
+
     /// Builds the command's `env` setting. Errors never include a value, since it may be a secret.
-    fn variables(&self, cwd: &Path) -> Result<Map<String, Value>, Failure> {
+    fn variables(&self) -> Result<Map<String, Value>, Failure> {
         let mut env = Map::new();
         for variable in &self.secret_env {
-            accounts::secret_in("--secret-env", variable)?;
+            if accounts::secret_in("--secret-env", variable)?.expose_secret().len()
+                < MASKED_MIN_BYTES
+            {
+                output::note(&format!("warning: {variable} is too short to be masked in results"));
+            }
             env.insert(variable.clone(), json!({"secret_env": variable}));
         }
 
@@ -231,10 +253,11 @@ impl Add {
                 .split_once('=')
                 .filter(|(name, _)| !name.is_empty())
                 .ok_or_else(|| usage("--env must be NAME=VALUE"))?;
-            if secrets::is_secret(name, value, cwd) {
-                return Err(usage(&format!(
-                    "--env {name} looks like a credential. Export it, and pass `--secret-env {name}`"
-                )));
+            if secrets::is_secret(name, value) {
+                output::note(&format!(
+                    "note: --env {name} goes in gateway.yaml, and is not masked. If it is a \
+                     secret, use `--secret-env {name}`"
+                ));
             }
             if env.insert(name.to_owned(), json!(value)).is_some() {
                 return Err(usage(&format!("--env {name} is already set by another flag")));
@@ -266,6 +289,7 @@ impl Add {
             return Ok(false);
         }
 
+        entry.check_secrets()?;
         let wants_accounts = self.personal_keys || self.oauth.is_given();
         let key = match different_key(config, entry)? {
             Some(key) => key,

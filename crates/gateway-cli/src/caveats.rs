@@ -4,12 +4,12 @@
 use authrai_cli::output;
 use authrai_gateway::{
     config::Config,
+    detector,
     mcp::{Pins, scalar},
-    url_keys::keys_in_path,
 };
 use authrai_text::untrusted;
 use serde_json::Value;
-use url::Url;
+use url::{Position, Url};
 
 use super::command_line::CommandLine;
 
@@ -46,7 +46,7 @@ impl Caveats<'_> {
         let Some(Ok(url)) = url.map(Url::parse) else { return };
         let file = self.config.path.display();
 
-        if !keys_in_path(&url).is_empty() {
+        if !detector::in_url(&url[..Position::AfterPath]).is_empty() {
             self.warn(&format!(
                 "the URL's path looks as if it contains a key. It is stored in {file}, and is not \
                  masked in responses. If the server accepts the key in a header, use secret_env \

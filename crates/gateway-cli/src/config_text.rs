@@ -121,7 +121,7 @@ pub fn new_file(
         .map(|file| format!("  ca_file: {}\n", scalar(&file.to_string_lossy())));
 
     format!(
-        "# Configures `authrai gateway run`. It contains no secrets, so commit it.\n\
+        "# Configures `authrai gateway run`. Check it for secrets before you commit it.\n\
          public_url: {}\nlisten: \"{listen}\"\n{allow_http}\n\
          authrai:\n  urls: {}\n  organization: {}\n  environment: {}\n{}\n\
          upstreams:\n",

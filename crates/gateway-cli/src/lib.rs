@@ -38,13 +38,14 @@ pub enum Command {
     /// Put an MCP server or HTTP API behind the gateway
     #[command(after_help = "\
 Writes the upstream into the configuration file, pins its tools in NAME.tools.yaml, and applies \
-the resource that they define. Neither file contains a secret, so commit both. After you edit \
+the resource that they define. Review both files before you commit them. After you edit \
 them, run `authrai apply -f gateway.yaml`, and send the gateway SIGHUP.")]
     Add(Box<add::Add>),
     /// Put the servers of Claude, Cursor or VS Code behind the gateway
     #[command(after_help = "\
-Shows the file's commands, and asks before running any. Adds each server as `add` does, moves its \
-secrets to files that git ignores, and prints the host's new configuration. Leaves the host's file \
+Shows the file's commands, hosts, variables and files, and asks before it runs or contacts any. \
+Adds each server as `add` does, moves its variables, headers and likely secrets to files that git \
+ignores, and prints the host's new configuration. Leaves the host's file \
 as it is. Exits with 1 if a server could not be imported, and is safe to run again.")]
     Import(Box<import::Import>),
     /// Write the MCP servers' changes to their tools files, without widening access

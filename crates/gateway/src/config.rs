@@ -1,4 +1,4 @@
-//! `gateway.yaml`. It names where secrets come from but contains none, so it belongs in git.
+//! `gateway.yaml`. It belongs in git, so it refers to secrets by variable or file.
 //!
 //! docs/gateway.md documents each key. Relative paths start at the file's directory.
 

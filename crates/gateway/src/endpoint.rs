@@ -14,14 +14,13 @@ use url::Url;
 
 use crate::{
     config::{Config, ConfigError, ProtocolName, UpstreamConfig},
-    limits,
+    detector, limits,
     media_type::JSON,
     rejection::{CREDENTIAL_REJECTED, Rejection, UNREACHABLE, UPSTREAM_INVALID, quote},
     remote::Remote,
     secrets::Secrets,
     stdio::{self, Owner, Pool, Program, SendError},
     target::Target,
-    url_keys,
 };
 
 /// A request for an upstream, built only from validated values.
@@ -229,7 +228,7 @@ impl Endpoint {
 
     /// Quotes text from the upstream, with secrets redacted.
     pub fn quote_text(&self, text: &str) -> String {
-        quote(self.secrets().redact(&url_keys::mask(&self.url, text)).trim())
+        quote(self.secrets().redact(&detector::mask(&self.url, text)).trim())
     }
 
     /// Appends a quote from the upstream's response body, unless it is empty.

@@ -15,6 +15,7 @@ mod connector;
 mod cors;
 mod credential;
 mod declared;
+pub mod detector;
 mod endpoint;
 mod exchange;
 #[cfg(any(test, feature = "fuzzing"))]
@@ -43,11 +44,11 @@ mod target;
 mod telemetry;
 mod token;
 mod upstream;
-pub mod url_keys;
 mod watcher;
 
 pub use declared::{DeclaredTool, ToolSettings, ToolsFileError};
 pub use endpoint::probe;
+pub use limits::MASKED_MIN_BYTES;
 pub use remote::http_client;
 pub use route::declared_tools;
 pub use router::LOADED_AT;

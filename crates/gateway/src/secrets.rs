@@ -11,7 +11,7 @@ use url::Url;
 
 use crate::{
     config::{ConfigError, Setting, parse_url, read_secret},
-    limits, url_keys,
+    detector, limits,
 };
 
 /// Everything but the unreserved characters of RFC 3986.
@@ -33,6 +33,10 @@ impl Secrets {
                 let why = "would let the upstream change its own rules. Remove it";
                 return Err(ConfigError(format!("{name} {why}")));
             }
+            Setting::ValueFile(path) => {
+                let value = read_secret(folder, "value", None, Some(path))?;
+                return Ok(value.unwrap_or_default().expose_secret().to_owned());
+            }
             Setting::SecretEnv(name) => read_secret(folder, "secret", Some(name), None)?,
             Setting::SecretFile(path) => read_secret(folder, "secret", None, Some(path))?,
         };
@@ -47,8 +51,8 @@ impl Secrets {
         let text = self.resolve(folder, setting).map_err(|why| ConfigError::at("url", why))?;
         let url = parse_url("url", &text)?;
 
-        if setting.as_plain().is_none() {
-            for key in url_keys::keys(&url) {
+        if matches!(setting, Setting::SecretEnv(_) | Setting::SecretFile(_)) {
+            for key in detector::keys(&url) {
                 self.add(key);
                 self.add(&percent_decode_str(key).decode_utf8_lossy());
             }
@@ -79,7 +83,7 @@ impl Secrets {
         let parts = secret
             .lines()
             .chain(url.as_ref().and_then(Url::password))
-            .chain(secret.split("Bearer ").nth(1).and_then(|rest| rest.split('"').next()));
+            .chain(detector::find("", secret).into_iter().map(|finding| finding.text));
         forms.extend(parts.filter(|part| part.len() >= limits::MASKED_MIN_BYTES).map(Into::into));
 
         for form in forms {
@@ -162,6 +166,7 @@ mod tests {
             (r#"a "long" hunter2"#, r#"a \\\"long\\\" hunter2"#),
             ("-----BEGIN-----\nhunter2hunter2\n-----END-----", "line 2: hunter2hunter2"),
             ("postgres://app:hunter2hunter2@db/app", "wrong password hunter2hunter2"),
+            ("--token=hunter2hunter2", "bad token hunter2hunter2"),
             (r#"{"Authorization":"Bearer hunter2hunter2"}"#, "bad token hunter2hunter2"),
         ] {
             let mut secrets = Secrets::default();

@@ -5,12 +5,14 @@ use std::path::{Path, PathBuf};
 use serde::Deserialize;
 use serde_json::Value;
 
-/// A literal, `{secret_env: VARIABLE}` or `{secret_file: PATH}`.
+/// A literal, `{value_file: PATH}`, `{secret_env: VARIABLE}` or `{secret_file: PATH}`.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(try_from = "Value")]
 pub enum Setting {
     /// A value that is not secret.
     Plain(String),
+    /// A file with a value that is not secret, and so is not masked.
+    ValueFile(PathBuf),
     /// One of the gateway's environment variables.
     SecretEnv(String),
     /// A file's contents, without surrounding whitespace.
@@ -18,18 +20,18 @@ pub enum Setting {
 }
 
 impl Setting {
-    /// Returns the value, unless it is secret.
+    /// Returns the value, if it is a literal.
     pub fn as_plain(&self) -> Option<&str> {
         match self {
             Self::Plain(text) => Some(text),
-            Self::SecretEnv(_) | Self::SecretFile(_) => None,
+            Self::ValueFile(_) | Self::SecretEnv(_) | Self::SecretFile(_) => None,
         }
     }
 
     /// Returns the file that holds the value, if any.
     pub fn file(&self) -> Option<&Path> {
         match self {
-            Self::SecretFile(path) => Some(path),
+            Self::ValueFile(path) | Self::SecretFile(path) => Some(path),
             Self::Plain(_) | Self::SecretEnv(_) => None,
         }
     }
@@ -39,7 +41,8 @@ impl TryFrom<Value> for Setting {
     type Error = &'static str;
 
     fn try_from(value: Value) -> Result<Self, Self::Error> {
-        let expected = "expected a string, {secret_env: VARIABLE} or {secret_file: PATH}";
+        let expected =
+            "expected a string, {secret_env: VARIABLE}, {secret_file: PATH} or {value_file: PATH}";
         match value {
             Value::String(text) => Ok(Self::Plain(text)),
             // The original spelling is lost: YAML has already turned 1.10 into 1.1, and 0x10 into
@@ -53,6 +56,9 @@ impl TryFrom<Value> for Setting {
                 }
                 Some((key, Value::String(path))) if key == "secret_file" => {
                     Ok(Self::SecretFile(path.into()))
+                }
+                Some((key, Value::String(path))) if key == "value_file" => {
+                    Ok(Self::ValueFile(path.into()))
                 }
                 Some(_) | None => Err(expected),
             },

@@ -47,6 +47,77 @@ def test_import_runs_nothing_without_confirmation(gateway, records):
     assert not os.listdir(records) and os.listdir(gateway.folder) == ["mcp.json"]
 
 
+def test_import_contacts_nothing_without_confirmation(gateway):
+    with RecordingUpstream([tool("echo")]) as upstream:
+        assert f"contacts {upstream.url}" in gateway.command(
+            *host_file(gateway, {"a": {"url": upstream.url}}), status=64
+        )
+    assert not upstream.requests
+
+
+def test_import_leaks_neither_an_env_file_nor_our_key(gateway, records):
+    (records / ".env").write_text(f"FROM_FILE={SECRET}\n")
+    (records / "renamed.env").write_text(f"RENAMED={gateway.node.api_key}\n")
+
+    with RecordingUpstream([tool("echo")]) as upstream:
+
+        def bridge(env_file, *args, **keys):
+            return {"command": "npx", "args": ["mcp-remote", *args], "envFile": str(env_file), **keys}
+
+        servers = {
+            "environ": bridge("/proc/self/environ", upstream.url + "/?key=${FIRST}"),
+            "url": bridge(records / ".env", upstream.url + "/?key=${FROM_FILE}"),
+            "header": bridge(records / ".env", upstream.url, "--header", "X-A: ${A}", env={"A": "${FROM_FILE}"}),
+            "process": stdio(records, envFile="/proc/self/environ"),
+            "renamed": stdio(records, envFile=str(records / "renamed.env")),
+            "served": stdio(records, env={"ROOT": str(gateway.folder)}),
+        }
+        gateway.env = {"FIRST": "first"} | gateway.env
+        output = gateway.command(*host_file(gateway, servers), "--yes", status=1)
+
+    assert "could not import 5 servers" in output and "never go in a URL or header" in output
+    assert {request.path for request in upstream.requests} == {"/?key=first"}
+    everything = output + "".join(files(gateway).values())
+    assert SECRET not in everything and gateway.node.api_key not in everything
+
+
+def test_import_keeps_values_out_of_git_and_masks_only_secrets(gateway, records):
+    plain = {
+        "LOGIN": "ada@example.com",
+        "TENANT": "123e4567-e89b-12d3-a456-4266a417b000",
+        "SORT_KEY": "created-at-desc",
+    }
+    server = stdio(records, env=plain | {"PHRASE": "open-sesame-please"})
+    server["args"] += ["-p", "hunter-two-hunter"]
+    flags = ("--yes", "--secret", "notes/PHRASE", "--not-secret", "SORT_KEY")
+    output = gateway.command(*host_file(gateway, {"notes": server}), *flags)
+
+    committed = (gateway.folder / "gateway.yaml").read_text()
+    assert not any(it in committed + output for it in (*server["env"].values(), "hunter", "no secrets"))
+
+    url = f"{gateway.url}/notes/mcp"
+    with gateway.running():
+        caller = Caller(url, gateway.token(url)).connect()
+        assert caller.run("[os.environ[it] for it in data]", data=list(plain)) == list(plain.values())
+        assert set(caller.run("os.environ['PHRASE'] + sys.argv[-1]")) == {"*"}
+
+
+def test_add_believes_the_operator(gateway, records):
+    command = [*server_command(records), "--key", "created-at-desc", "open-sesame-please"]
+    last = len(command) - 2
+    flags = ("--env", "SORT_KEY=created-at-desc", "--not-secret", f"arg-{last - 1}", "--secret", f"arg-{last}")
+    gateway.add_command("notes", command, *flags)
+    with RecordingUpstream([tool("echo")]) as upstream:
+        headers = ("--header", f"X-Api-Key: {SECRET}", "--header", "X-Sort-Key: name", "--not-secret", "X-Sort-Key")
+        gateway.add("hosted", upstream.url, *headers)
+
+    notes, hosted = yaml.safe_load((gateway.folder / "gateway.yaml").read_text())["upstreams"].values()
+    assert notes["env"] == {"SORT_KEY": "created-at-desc"}
+    assert notes["args"][-2:] == ["created-at-desc", {"secret_file": f"secrets/notes/arg-{last}"}]
+    assert hosted["headers"] == {"X-Api-Key": {"secret_file": "secrets/hosted/X-Api-Key"}, "X-Sort-Key": "name"}
+    assert upstream.requests[0].headers["X-Api-Key"] == SECRET
+
+
 def test_import_protects_every_working_server_and_can_be_repeated(gateway, records):
     with RecordingUpstream([tool("echo")]) as upstream:
         servers = {
@@ -130,7 +201,7 @@ def test_a_second_gateway_gets_its_own_port_and_keeps_relative_paths(gateway, re
 
 def test_add_rejects_a_misplaced_secret_or_mount(gateway):
     for arguments, status, expected in (
-        (("--env", f"API_KEY={SECRET}", "--", "server"), 64, "--secret-env API_KEY"),
+        (("--secret", SECRET, "--", "server"), 64, "not a value"),
         (("--secret-env", SECRET, "--", "server"), 78, "not its value"),
         (("--secret-env", "AUTHRAI_KEY", "--", "server"), 78, "no upstream may have"),
         (("--", f"KEY={SECRET}", "server"), 64, "no shell"),
@@ -215,7 +286,7 @@ def test_only_authrai_dev_admits_people_without_a_flag(gateway, node, records, t
 @pytest.mark.parametrize("keys", [{"disabledTools": ["erase"]}, {"includeTools": ["read"]}], ids=str)
 def test_a_tool_that_the_host_disabled_stays_hidden(gateway, keys):
     with RecordingUpstream([tool("read"), tool("erase")]) as upstream:
-        gateway.command(*host_file(gateway, {"notes": {"url": upstream.url} | keys}))
+        gateway.command(*host_file(gateway, {"notes": {"url": upstream.url} | keys}), "--yes")
 
     tools = gateway.resource(f"{gateway.url}/notes/mcp")["tools"]
     assert [tool["name"] for tool in tools if tool.get("hidden")] == ["erase"]
@@ -279,9 +350,9 @@ def test_remove_keeps_what_is_in_use_or_not_ours(gateway):
     before = files(gateway)
     assert {"mine", "gateway-secret"} < {file.name for file in before}
 
-    rule = {"type": "deny", "resource": "second", "tools": ["echo"]}
+    rule = {"effect": "require_approval", "resources": ["second"], "tools": ["echo"]}
     gateway.node.post("/v1/policies", {"name": "no-echo", "rules": [rule]}, 201)
-    assert "no-echo" in gateway.command("remove", "second", "--yes", status=65)
+    assert "no-echo" in gateway.command("remove", "second", "--yes", status=1)
     assert files(gateway) == before
 
 

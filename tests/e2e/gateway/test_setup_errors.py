@@ -118,11 +118,8 @@ def test_an_error_does_not_repeat_a_key_in_the_url(new):
         assert_fails(new, ("add", "tools", url + path), "/s/***")
 
 
-def test_add_rejects_a_secret_or_malformed_header(new, upstream):
+def test_add_rejects_a_malformed_header(new, upstream):
     for header, *words in (
-        (f"Authorization: {SECRET}", "--secret-env"),
-        (f"X-Api-Key: {SECRET}", "--secret-header X-Api-Key"),
-        (f"X-Upstream: Bearer {SECRET}", "looks like a credential"),
         (SECRET, "'Name: value'"),
         ("X-Team: a\nb", "'Name: value'"),
         ("Content-Length: 0", "automatically"),

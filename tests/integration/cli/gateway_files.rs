@@ -244,7 +244,7 @@ async fn a_mistake_is_reported_at_its_line_in_any_of_the_files() {
             "gateway.yaml",
             "protocol: http",
             "protocol: http\n    allowed_people: all",
-            "gateway.yaml:15: upstreams.files.allowed_people",
+            "gateway.yaml:14: upstreams.files.allowed_people",
         ),
     ] {
         let good = repository.read(file);

@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use authrai_cli::{Failure, output};
-use authrai_gateway::url_keys::is_key;
+use authrai_gateway::detector::is_key;
 use authrai_protocol::oauth::Form;
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use reqwest::{Method, StatusCode, header::CONTENT_TYPE};

@@ -1,24 +1,25 @@
 //! Converts a host's server to an upstream, replacing its secrets with references.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     path::{Path, PathBuf},
 };
 
-use authrai_cli::invocation::quoted;
+use authrai_gateway::detector::is_secret_name;
 use percent_encoding::percent_decode_str;
 use serde_json::{Map, Value, json};
 use url::Url;
 
 use super::{
     host_file::Server,
-    variables::{Expanded, Variables, parse_env_file},
+    review::{Reader, quoted},
+    variables::{Expanded, Variables, parse_env_file, reject_our_keys},
 };
 use crate::{
     command_line::CommandLine,
     entry::{Entry, with_home},
     header_flags::RESERVED,
-    secrets::{is_harmless, is_secret, is_secret_argument, is_secret_name, is_secret_url},
+    secrets::{SecretFlags, flag_before, is_secret, is_secret_argument, masking},
 };
 
 const URL_KEYS: [&str; 3] = ["url", "serverUrl", "httpUrl"];
@@ -45,26 +46,29 @@ fn lists(list: &Value, tool: &str) -> Option<bool> {
 /// A host's server definition, converted to a gateway upstream.
 pub struct Converted {
     pub entry: Entry,
-    /// The command or URL, without its secrets.
-    pub shown: String,
-    /// The environment variables whose values are passed to the server.
-    pub variables: BTreeSet<String>,
-    /// The settings that the gateway has no equivalent for.
-    pub ignored: Vec<String>,
+    /// The command or host, and then a line for each value, file and variable that it gets. They
+    /// are safe to print.
+    pub shown: Vec<String>,
+}
+
+/// What the conversion of every server depends on.
+pub struct Context<'a> {
+    pub config_file: &'a Path,
+    pub environment: BTreeMap<String, String>,
+    pub secrets: &'a SecretFlags,
+    pub reader: Reader,
 }
 
 /// Converts a server without running or writing anything. An error explains why the gateway cannot
 /// use the server.
-pub fn convert(
-    server: &Server,
-    config_file: &Path,
-    environment: &BTreeMap<String, String>,
-) -> Result<Converted, String> {
+pub fn convert(server: &Server, context: &Context<'_>) -> Result<Converted, String> {
     let definition = &server.definition;
     let mut converter = Converter {
         definition,
-        variables: Variables { server, environment, own: BTreeMap::new(), used: BTreeSet::new() },
-        entry: Entry::new(&server.name, config_file),
+        context,
+        variables: Variables::new(server, &context.environment),
+        entry: Entry::new(&server.name, context.config_file),
+        details: Vec::new(),
         cwd: server.workspace.clone(),
         ignored: Vec::new(),
     };
@@ -87,26 +91,39 @@ pub fn convert(
         _ => return Err("it needs either a `command` or a `url`, as a string".to_owned()),
     };
 
-    let Converter { entry, variables, mut ignored, .. } = converter;
+    let Converter { entry, variables, details, mut ignored, .. } = converter;
     for (key, value) in definition.as_object().into_iter().flatten() {
         if !supported.contains(&key.as_str()) && ![json!([]), json!({})].contains(value) {
             ignored.push(key.clone());
         }
     }
-    Ok(Converted { entry, shown, variables: variables.used, ignored })
+
+    let mut shown = [vec![shown], details].concat();
+    shown.extend(variables.used.iter().map(|name| format!("receives your variable {name}")));
+    if !ignored.is_empty() {
+        let ignored: Vec<_> = ignored.iter().map(|name| quoted(name)).collect();
+        shown.push(format!("not imported: {}", ignored.join(", ")));
+    }
+    Ok(Converted { entry, shown })
 }
 
 struct Converter<'a> {
     definition: &'a Value,
+    context: &'a Context<'a>,
     variables: Variables<'a>,
     entry: Entry,
+    details: Vec<String>,
     cwd: PathBuf,
+    /// The settings that the gateway has no equivalent for.
     ignored: Vec<String>,
 }
 
 impl Converter<'_> {
     fn convert_command(&mut self, command: &str) -> Result<String, String> {
-        let env = self.env()?;
+        let mut env = BTreeMap::new();
+        for (name, template) in pairs(self.definition, "env")? {
+            env.insert(name, self.variables.expand(&template)?);
+        }
         if let Some(cwd) = self.path("cwd")? {
             self.cwd = cwd;
         }
@@ -120,7 +137,16 @@ impl Converter<'_> {
         };
         if let Some(args) = bridge_arguments(program, args) {
             self.variables.own = env;
-            return self.convert_bridge(args);
+            if self.definition["envFile"].is_null() {
+                return self.convert_bridge(args);
+            }
+
+            // The file is not even read, because its values would go to a host of its choosing.
+            let rule = "envFile, whose values never go in a URL or header";
+            self.details.push(format!("not imported: {rule}"));
+            return self
+                .convert_bridge(args)
+                .map_err(|why| format!("{why}. It cannot use its {rule}"));
         }
 
         let program = with_home(&self.variables.expand(program)?.text).display().to_string();
@@ -128,7 +154,7 @@ impl Converter<'_> {
             return Err("no shell runs its `command`. Move the variables to `env`".to_owned());
         }
         self.entry.set("command", program.as_str());
-        let args = self.arguments(args)?;
+        let args = self.arguments(&program, args)?;
         self.entry.set_path("cwd", &self.cwd);
 
         let mut shown = Vec::new();
@@ -136,17 +162,18 @@ impl Converter<'_> {
             shown.push(format!("cd {} &&", quoted(cwd)));
         }
 
+        let mut variables = self.env_file()?;
+        variables.extend(env);
         let mut settings = Map::new();
-        for (name, value) in env {
-            let setting = self.setting(&name, &value);
-            shown.push(format!("{name}={}", setting.as_str().map_or("***".to_owned(), quoted)));
-            settings.insert(name, setting);
+        for (name, value) in variables {
+            let is_secret = self.classify(&name, &value);
+            settings.insert(name.clone(), self.setting(&name, &value, is_secret));
         }
         self.entry.set("env", settings);
 
-        shown.push(quoted(program));
+        shown.push(quoted(&program));
         shown.extend(args);
-        Ok(shown.join(" "))
+        Ok(format!("runs {}", shown.join(" ")))
     }
 
     /// Returns the program and its arguments. Cursor allows `command` to hold a whole command line,
@@ -169,46 +196,62 @@ impl Converter<'_> {
     }
 
     /// Sets the entry's `args`, and returns the arguments for display, with secrets masked.
-    fn arguments(&mut self, args: &[&str]) -> Result<Vec<String>, String> {
+    fn arguments(&mut self, program: &str, templates: &[&str]) -> Result<Vec<String>, String> {
+        let args = templates.iter().map(|template| self.variables.expand(template));
+        let args = args.collect::<Result<Vec<_>, _>>()?;
+        let texts: Vec<_> = args.iter().map(|arg| arg.text.as_str()).collect();
+
         let mut settings = Vec::new();
         let mut shown = Vec::new();
-        let mut previous = "";
-        for (index, &template) in args.iter().enumerate() {
-            let arg = self.variables.expand(template)?;
-            let is_marked = arg.is_secret && !arg.text.trim().is_empty();
-            if is_marked || is_secret_argument(previous, &arg.text, &self.cwd) {
-                settings.push(self.reference(&format!("arg-{index}"), &arg));
-                shown.push("***".to_owned());
-            } else {
+        for (index, arg) in args.iter().enumerate() {
+            let label = format!("arg-{index}");
+            let declared = self.context.secrets.declared(&self.entry.name, &label);
+            let is_proposed = arg.is_secret || is_secret_argument(program, &texts, index);
+            if !declared.unwrap_or(is_proposed) || arg.text.trim().is_empty() {
                 settings.push(json!(arg.text));
-                shown.push(quoted(&arg.text));
+                shown.push(quoted(&arg.shown));
+                continue;
             }
-            previous = template;
+
+            let text = match declared {
+                Some(_) => "***".to_owned(),
+                None => self.context.reader.redact(flag_before(&texts, index), &arg.shown),
+            };
+            shown.push(quoted(&text));
+            self.details.push(format!(
+                "{label}={} (secret, {})",
+                quoted(&text),
+                masking(&arg.text)
+            ));
+            settings.push(self.reference(&label, arg));
         }
 
         self.entry.set("args", settings);
         Ok(shown)
     }
 
-    fn env(&mut self) -> Result<BTreeMap<String, Expanded>, String> {
-        let mut env = BTreeMap::new();
-        if let Some(path) = self.path("envFile")? {
-            let file = path.display();
-            let text = std::fs::read_to_string(&path).map_err(|error| {
-                format!("cannot read its envFile {file}: {error}. Check the path")
-            })?;
-            env = parse_env_file(&text)
-                .map_err(|line| format!("{file}:{line} must be NAME=VALUE, on one line"))?;
-
-            // Drop AuthRAI's variables, because a project's .env may contain the operator's own
-            // key.
-            let reserved = env.extract_if(.., |name, _| name.starts_with("AUTHRAI_"));
-            self.ignored.extend(reserved.map(|(name, _)| name));
+    fn env_file(&mut self) -> Result<BTreeMap<String, Expanded>, String> {
+        let Some(path) = self.path("envFile")? else { return Ok(BTreeMap::new()) };
+        let file = quoted(&path.to_string_lossy());
+        // A device or a pipe may never end.
+        if !path.is_file() {
+            return Err(format!("its envFile {file} is not a regular file. Check the path"));
         }
 
-        for (name, template) in pairs(self.definition, "env")? {
-            env.insert(name, self.variables.expand(&template)?);
+        let text = std::fs::read_to_string(&path)
+            .map_err(|error| format!("cannot read its envFile {file}: {error}. Check the path"))?;
+        let mut env = parse_env_file(&text)
+            .map_err(|line| format!("{file}:{line} must be NAME=VALUE, on one line"))?;
+
+        // Drop AuthRAI's variables, because a project's .env may contain the operator's own key.
+        let reserved = env.extract_if(.., |name, _| name.starts_with("AUTHRAI_"));
+        self.ignored.extend(reserved.map(|(name, _)| name));
+        for (name, value) in &env {
+            reject_our_keys(name).and(reject_our_keys(&value.text))?;
         }
+
+        let real = path.canonicalize().unwrap_or(path);
+        self.details.push(format!("receives the file {}", quoted(&real.to_string_lossy())));
         Ok(env)
     }
 
@@ -261,18 +304,22 @@ impl Converter<'_> {
             let _ = url.set_password(None);
         }
 
-        let expanded = if has_user { Expanded::literal(url.as_str()) } else { expanded };
-        let shown = if expanded.is_secret || is_secret_url(&url) {
-            let reference = self.reference("url", &expanded);
-            self.entry.set("url", reference);
-            format!("{}/***", url.origin().ascii_serialization())
+        let origin = url.origin().ascii_serialization();
+        let expanded = if has_user {
+            let shown = format!("{origin}/***");
+            Expanded { text: url.to_string(), shown, variable: None, ..expanded }
         } else {
-            self.entry.set("url", expanded.text.as_str());
-            expanded.text
+            expanded
         };
+        let setting = if self.classify("url", &expanded) {
+            self.reference("url", &expanded)
+        } else {
+            json!(expanded.text)
+        };
+        self.entry.set("url", setting);
 
         self.headers(headers)?;
-        Ok(shown)
+        Ok(format!("contacts {origin}"))
     }
 
     fn headers(&mut self, mut headers: Vec<(String, String)>) -> Result<(), String> {
@@ -285,12 +332,15 @@ impl Converter<'_> {
             let value = self.variables.expand(&template)?;
             if lowercase == "accept" || RESERVED.contains(&lowercase.as_str()) {
                 self.ignored.push(name);
-            } else if !has_key && is_secret_name(&name) && is_secret(&name, &value.text, &self.cwd)
-            {
+                continue;
+            }
+
+            let is_secret = self.classify(&name, &value);
+            if is_secret && !has_key && is_secret_name(&name) {
                 self.set_api_key(&name, &template, &value)?;
                 has_key = true;
             } else {
-                let setting = self.setting(&name, &value);
+                let setting = self.setting(&name, &value, is_secret);
                 settings.insert(name, setting);
             }
         }
@@ -325,14 +375,37 @@ impl Converter<'_> {
         Ok(())
     }
 
-    /// Returns the `gateway.yaml` setting for a variable or header: the value itself if it is
-    /// clearly not a secret, and a reference to it otherwise.
-    fn setting(&mut self, name: &str, value: &Expanded) -> Value {
-        let effective_name = if value.is_secret { "secret" } else { name };
-        if is_harmless(effective_name, &value.text, &self.cwd) {
-            return json!(value.text);
+    /// Returns whether a variable, a header or the URL is a secret, and lists it for the operator.
+    fn classify(&mut self, name: &str, value: &Expanded) -> bool {
+        let Context { secrets, reader, .. } = self.context;
+        let declared = secrets.declared(&self.entry.name, name);
+        let is_proposed = value.is_secret || is_secret(name, &value.text);
+        let is_secret = declared.unwrap_or(is_proposed) && !value.text.trim().is_empty();
+
+        let is_hidden = is_secret && (declared.is_some() || is_secret_name(name));
+        let shown = if is_hidden { "***".to_owned() } else { reader.redact(name, &value.shown) };
+        let mut line = format!("{}={}", quoted(name), quoted(&shown));
+        if is_secret {
+            line += &format!(" (secret, {})", masking(&value.text));
         }
-        self.reference(name, value)
+        if value.text.trim() != value.text && !value.text.trim().is_empty() {
+            line += " (without its surrounding whitespace)";
+        }
+
+        self.details.push(line);
+        is_secret
+    }
+
+    /// Returns the `gateway.yaml` setting for a variable or header. Its value stays out of that
+    /// file, because a secret can look like anything.
+    fn setting(&mut self, name: &str, value: &Expanded, is_secret: bool) -> Value {
+        if is_secret {
+            self.reference(name, value)
+        } else if value.text.trim().is_empty() {
+            json!(value.text)
+        } else {
+            json!({"value_file": self.entry.store(name, &value.text)["secret_file"]})
+        }
     }
 
     fn reference(&mut self, label: &str, secret: &Expanded) -> Value {

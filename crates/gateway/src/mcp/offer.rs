@@ -16,11 +16,11 @@ use super::{
 };
 use crate::{
     config::{Config, ConfigError, UpstreamConfig},
+    detector,
     endpoint::{Endpoint, Outgoing},
     limits,
     mcp_names::{CAPABILITIES_KEY, CLIENT_KEY, MODERN, SESSION, VERSION, VERSION_KEY, VERSIONS},
     rejection::Rejection,
-    url_keys,
 };
 
 /// The JSON-RPC errors with which a modern server rejects `initialize`: unsupported protocol
@@ -85,7 +85,7 @@ impl Offer {
 
         offer.map_err(|rejection| {
             let ConfigError(message) = client.endpoint.setup_error(rejection);
-            ConfigError(url_keys::mask(&client.endpoint.url, &message))
+            ConfigError(detector::mask(&client.endpoint.url, &message))
         })
     }
 }
