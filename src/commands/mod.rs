@@ -77,7 +77,8 @@ enum Command {
     /// Start a node for evaluation, without a configuration file
     #[command(after_help = "\
 The node keeps its data in .authrai in the working directory; delete that directory to start \
-over. Every start prints the API key and the operator key.")]
+over. Every start prints the API key and the operator key, which are saved in \
+~/.config/authrai/dev-keys.")]
     Dev(run::dev::Dev),
     /// Start a production node
     Serve(run::serve::Serve),

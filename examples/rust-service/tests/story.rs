@@ -25,6 +25,7 @@ fn the_service_rejects_a_missing_scope_and_a_revoked_token() {
     let folder = tempfile::tempdir().expect("a folder");
     let mut dev = Command::new(std::env::var_os("AUTHRAI_BIN").unwrap_or_else(beside));
     dev.args(["dev", "--listen", "127.0.0.1:0"]).current_dir(&folder).stdout(Stdio::piped());
+    dev.env("XDG_CONFIG_HOME", folder.path());
     let mut node = Node(dev.spawn().expect("the program authrai: run `cargo build` first"));
     let mut welcome = BufReader::new(node.0.stdout.as_mut().expect("a pipe")).lines();
     let export =

@@ -249,7 +249,7 @@ fn absolute(path: &Path) -> PathBuf {
 fn show_keys(keys: &DevKeys) -> String {
     let mut text = String::new();
     for (name, key) in [("API key", &keys.api_key), ("Operator key", &keys.operator_key)] {
-        let key = key.as_ref().map_or("not kept in this data directory", Secret::expose);
+        let key = key.as_ref().map_or("not saved for this user", Secret::expose);
         text += &format!("  {name:<14}{key}\n");
     }
 

@@ -155,6 +155,7 @@ def running_node(folder, *flags, may_crash=False, **env):
     url = f"http://127.0.0.1:{free_port()}"
     command = [os.environ["AUTHRAI_BIN"], "dev", "--listen", url.removeprefix("http://")]
     command += ["--data-dir", str(folder / "data"), *flags]
+    env = {"XDG_CONFIG_HOME": str(folder / "config"), **env}
     # Only the first start prints the keys.
     with out.open("a") as stdout, log.open("w") as stderr:
         process = subprocess.Popen(command, stdout=stdout, stderr=stderr, env={**os.environ, **env})

@@ -168,7 +168,9 @@ async fn every_start_of_dev_prints_keys_that_work() {
     let printed = node.printed();
     assert!(printed.contains(&format!("AUTHRAI_KEY={first}")), "{printed}");
     assert_eq!(node.shown_key("rai_op_"), operator);
-    assert_eq!(mode(&data_dir.join("dev-keys")), 0o600);
+    let id = std::fs::read_to_string(data_dir.join("dev-id")).expect("an ID");
+    let saved = Path::new(env!("CARGO_TARGET_TMPDIR")).join("authrai/dev-keys").join(id);
+    assert_eq!(mode(&saved), 0o600);
     let keys = node.caller(&first).get("/v1/api-keys").await.expect(200);
     let id = keys["data"][0]["id"].as_str().expect("an id");
     let spare = serde_json::json!({"name": "spare", "environment": "live"});

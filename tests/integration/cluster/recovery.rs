@@ -128,8 +128,8 @@ async fn a_command_that_no_node_can_apply_can_be_skipped_as_documented() {
     let operator_key = node.shown_key("rai_op_");
     let api_key = node.shown_key("rai_pk_live_");
     node.stop();
-    // `serve` rejects a directory that has them.
-    fs::remove_file(data_dir.join("dev-keys")).expect("removed");
+    // `serve` rejects a directory that has this file.
+    fs::remove_file(data_dir.join("dev-id")).expect("removed");
     poison(&data_dir, b"\xff\xffno command of this machine").await;
 
     // Every start fails with the command's position, its hash, and the fix.

@@ -23,6 +23,10 @@ pub fn program() -> String {
 pub fn authrai(arguments: &[&str]) -> Command {
     let mut command = Command::new(program());
     command.args(arguments).stdin(Stdio::null());
+    if arguments.first() == Some(&"dev") {
+        // Keep the keys of test nodes out of the developer's home directory.
+        command.env("XDG_CONFIG_HOME", env!("CARGO_TARGET_TMPDIR"));
+    }
     for (name, _) in std::env::vars_os() {
         if name.to_string_lossy().starts_with("AUTHRAI_") {
             command.env_remove(name);

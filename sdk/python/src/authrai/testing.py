@@ -139,6 +139,8 @@ class DevNode:
         # Keep the settings for a developer's own cluster from leaking into this node.
         env = {name: value for name, value in os.environ.items() if not name.startswith("AUTHRAI_")}
         home = Path(self._directory.name)
+        # The node saves its keys there, so they are deleted with its data.
+        env["XDG_CONFIG_HOME"] = str(home)
         with (home / "out").open("w") as out, (home / "log").open("w") as log:
             self.process = subprocess.Popen(
                 command, cwd=home, env=env, stdin=subprocess.DEVNULL, stdout=out, stderr=log

@@ -45,12 +45,17 @@ pub struct Contexts {
 }
 
 impl Contexts {
-    fn path() -> Option<PathBuf> {
+    /// Returns the directory for saved keys, unless there is no home directory.
+    pub fn folder() -> Option<PathBuf> {
         let folder = match path_variable("XDG_CONFIG_HOME") {
             Some(folder) => folder,
             None => path_variable("HOME")?.join(".config"),
         };
-        Some(folder.join("authrai/contexts.json"))
+        Some(folder.join("authrai"))
+    }
+
+    fn path() -> Option<PathBuf> {
+        Some(Self::folder()?.join("contexts.json"))
     }
 
     /// Loads the stored contexts. A missing file means there are none.
