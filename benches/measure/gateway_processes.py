@@ -99,7 +99,7 @@ def measure(session: Session) -> Iterator[Row]:
     records.mkdir()
     gateway.add("local", "--", sys.executable, "-IS", str(SERVER), str(records))
     gateway.configure(
-        "local", max_processes=SESSIONS, processes_per_caller=1, idle_seconds=IDLE_S, timeout_seconds=TIMEOUT_S
+        "local", max_processes=SESSIONS, processes_per_caller=1, idle_seconds=IDLE_S, max_call_seconds=TIMEOUT_S
     )
 
     with gateway.running() as process:

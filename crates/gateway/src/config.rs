@@ -8,6 +8,7 @@ use std::{
     net::{Ipv4Addr, SocketAddr},
     num::{NonZeroU32, NonZeroUsize},
     path::{Path, PathBuf},
+    time::Duration,
 };
 
 use authrai_client::Environment;
@@ -154,7 +155,7 @@ pub struct UpstreamConfig {
     pub forward_identity: bool,
     /// A PEM file with CAs to trust for this server, in addition to the system's.
     pub ca_file: Option<PathBuf>,
-    /// How long the server may stay silent before or during a response.
+    /// How long a server with a `url` may stay silent before or during a response.
     pub timeout_seconds: Option<NonZeroU32>,
     /// How long a call may take, including its response.
     pub max_call_seconds: Option<NonZeroU32>,
@@ -189,6 +190,10 @@ impl UpstreamConfig {
     /// Returns `url`, unless it is secret.
     pub fn plain_url(&self) -> Option<&str> {
         self.url.as_ref()?.as_plain()
+    }
+
+    pub(crate) fn max_call(&self) -> Duration {
+        Duration::from_secs(self.max_call_seconds.map_or(limits::CALL_MAX_S, u32::from).into())
     }
 }
 

@@ -40,6 +40,8 @@ pub struct Endpoint {
     pub url: Url,
     /// How long the upstream may stay silent.
     pub timeout: Duration,
+    /// The configuration key that sets `timeout`.
+    timeout_key: &'static str,
     protocol: ProtocolName,
     transport: Transport,
 }
@@ -95,9 +97,22 @@ impl Endpoint {
             }
         };
 
-        let seconds = config.timeout_seconds.map_or(limits::UPSTREAM_TIMEOUT_S, u32::from);
-        let timeout = Duration::from_secs(seconds.into());
-        Ok(Self { name: name.to_owned(), url, timeout, protocol: config.protocol, transport })
+        let seconds = config.timeout_seconds.map_or(limits::SETUP_TIMEOUT_S, u32::from);
+        let (timeout, timeout_key) = match &transport {
+            Transport::Http(_) => (Duration::from_secs(seconds.into()), "timeout_seconds"),
+            Transport::Stdio(client) => (client.pool.program.start_timeout, "start_seconds"),
+        };
+        let protocol = config.protocol;
+        Ok(Self { name: name.to_owned(), url, timeout, timeout_key, protocol, transport })
+    }
+
+    /// Lets the upstream stay silent for a whole call, as a slow tool does, unless the operator has
+    /// set `timeout_seconds`.
+    pub fn for_calls(self, config: &UpstreamConfig) -> Self {
+        if config.timeout_seconds.is_some() {
+            return self;
+        }
+        Self { timeout: config.max_call(), timeout_key: "max_call_seconds", ..self }
     }
 
     /// Returns a copy that sends and masks a person's own token.
@@ -242,7 +257,7 @@ impl Endpoint {
     /// Reports that the upstream stayed silent for longer than its timeout.
     pub fn timeout_error(&self) -> Rejection {
         let seconds = self.timeout.as_secs();
-        let cause = format!("it sent nothing for {seconds} s, its timeout_seconds");
+        let cause = format!("it sent nothing for {seconds} s, its {}", self.timeout_key);
         self.log_failure(Rejection::outcome_unknown(StatusCode::GATEWAY_TIMEOUT, &cause))
     }
 

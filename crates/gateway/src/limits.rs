@@ -105,8 +105,8 @@ pub const APPROVAL_WAIT: Duration = Duration::from_secs(25);
 /// How long calls in flight have to finish during shutdown.
 pub const SHUTDOWN_GRACE: Duration = Duration::from_secs(25);
 
-/// The default for an upstream's `timeout_seconds`.
-pub const UPSTREAM_TIMEOUT_S: u32 = 60;
+/// The default for an upstream's `timeout_seconds` in `add`, `pin` and `status`. Calls have none.
+pub const SETUP_TIMEOUT_S: u32 = 60;
 /// The default for an upstream's `max_call_seconds`.
 pub const CALL_MAX_S: u32 = 600;
 /// The timeout for connecting to an upstream, including the TLS handshake.

@@ -103,7 +103,7 @@ impl Route {
             ToolsFileError::Entry { message, .. } => ConfigError::at(path.display(), message),
         })?;
 
-        let endpoint = Endpoint::new(config, name)?;
+        let endpoint = Endpoint::new(config, name)?.for_calls(&config.upstreams[name]);
         let connector = Connector::new(config, endpoint, previous.map(|route| &*route.connector))?;
         let upstream =
             Upstream::new(config, nodes, name, protocol.scopes().into_values().collect())?;

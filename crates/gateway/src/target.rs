@@ -26,6 +26,7 @@ impl<'a> Target<'a> {
             ("headers", !config.headers.is_empty()),
             ("forward_identity", config.forward_identity),
             ("ca_file", config.ca_file.is_some()),
+            ("timeout_seconds", config.timeout_seconds.is_some()),
         ];
         let command_keys = [
             ("args", !config.args.is_empty()),

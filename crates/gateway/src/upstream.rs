@@ -80,11 +80,10 @@ impl Upstream {
         let url = config.resource_url(name);
         let path = url[config.public_url.len()..].to_owned();
         let upstream = &config.upstreams[name];
-        let max_call_s = upstream.max_call_seconds.map_or(limits::CALL_MAX_S, u32::from);
 
         Ok(Self {
             max_body: upstream.max_body_bytes,
-            max_call: Duration::from_secs(max_call_s.into()),
+            max_call: upstream.max_call(),
             forwards_identity: upstream.forward_identity,
             nodes: nodes.requests.clone(),
             verifier: verifier(config, &nodes.requests, &url)?,

@@ -187,17 +187,16 @@ def test_a_process_that_hangs_at_startup_is_stopped(gateway):
 
 
 @pytest.mark.nightly
-@pytest.mark.parametrize("version", [LEGACY, MODERN])
-def test_a_start_may_take_longer_than_a_response(gateway, version):
-    gateway.configure(timeout_seconds=2)
+def test_a_start_is_not_part_of_the_call_that_needs_it(gateway):
+    gateway.configure(max_call_seconds=2)
     gateway.on_startup("signal.sigtimedwait([], 3)")
     with gateway.running():
-        assert gateway.connect(version).pid()
+        assert gateway.connect(MODERN).pid()
 
 
 @pytest.mark.nightly
 def test_a_process_that_never_reads_blocks_neither_other_callers_nor_its_own_stop(gateway):
-    gateway.configure(timeout_seconds=2)
+    gateway.configure(max_call_seconds=2)
     with gateway.running():
         client = gateway.connect()
         pids = client.run(RESIST)
