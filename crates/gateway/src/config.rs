@@ -118,7 +118,7 @@ pub struct UpstreamConfig {
     pub env: BTreeMap<String, Setting>,
     /// Maximum processes of the command.
     pub max_processes: Option<NonZeroUsize>,
-    /// Maximum processes per agent and person.
+    /// Maximum processes per agent and person. If unset, a new session replaces unused ones.
     pub processes_per_caller: Option<NonZeroUsize>,
     /// How long an unused process keeps running.
     pub idle_seconds: Option<NonZeroU32>,

@@ -207,6 +207,36 @@ def test_a_process_that_never_reads_blocks_neither_other_callers_nor_its_own_sto
         wait_until_stopped(*pids)
 
 
+def test_a_new_session_replaces_its_callers_processes_that_have_no_request_or_stream(gateway):
+    with ThreadPoolExecutor() as pool, gateway.running():
+        bystander = gateway.connect().pid()
+        busy = gateway.connect()
+        busy_pid = busy.pid()
+        call = pool.submit(busy.run, "PENDING")
+        gateway.wait_for(busy_pid, "pending")
+
+        listening = gateway.connect(token=busy.token)
+        listening_pid = listening.pid()
+        with listening.send("GET", stream=True):
+            abandoned = gateway.connect(token=busy.token).pid()
+            gateway.on_startup(f"assert not os.path.exists('/proc/{abandoned}')")
+            gateway.connect(token=busy.token)
+            assert all(map(is_running, [bystander, busy_pid, listening_pid]))
+
+        eventually(lambda: gateway.connect(token=busy.token) and not is_running(listening_pid), lambda: "it was kept")
+        busy.run("finish(pending_ids.pop(), 'done')")
+        assert call.result() == "done"
+
+
+def test_only_max_call_seconds_limits_a_silent_tool(gateway):
+    gateway.configure(max_call_seconds=1)
+    with gateway.running():
+        assert "max_call_seconds" in gateway.connect(MODERN).fail("PENDING")
+
+    gateway.configure(timeout_seconds=1)
+    assert "only for a `url`" in gateway.command("pin", "local", status=78)
+
+
 def test_a_caller_at_its_cap_loses_its_own_longest_idle_process(gateway):
     gateway.configure(processes_per_caller=2)
     with gateway.running():
@@ -262,6 +292,7 @@ def test_a_full_upstream_takes_a_process_from_a_caller_with_several(gateway):
 
 
 def test_a_host_that_never_closes_a_session_stays_within_its_cap(gateway):
+    gateway.configure(processes_per_caller=4)
     with gateway.running():
         token = gateway.caller().token
         for _ in range(8):

@@ -130,7 +130,7 @@ impl Client {
         }
 
         let id = Session::new_id(params);
-        let in_use = self.pool.acquire(&self.owner, &Session::Id(id.clone()))?;
+        let in_use = self.pool.open(&self.owner, &Session::Id(id.clone()))?;
         match in_use.process.started.wait().await {
             Ok(result) => {
                 let mut response = json_response(result.clone());

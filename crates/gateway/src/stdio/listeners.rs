@@ -38,6 +38,10 @@ impl Listeners {
         receiver
     }
 
+    pub fn is_open(&self, session: &Session) -> bool {
+        self.lock().get(session).is_some_and(|queue| !queue.sender.is_closed())
+    }
+
     pub fn close(&self, session: &Session) {
         self.lock().remove(session);
     }

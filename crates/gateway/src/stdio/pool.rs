@@ -65,19 +65,48 @@ impl Pool {
     /// Like [`Pool::find`], but starts a process if there is none.
     pub fn acquire(&self, owner: &Owner, session: &Session) -> Result<InUse, Rejection> {
         let mut table = self.table();
-        if let Some(in_use) = table.find(owner, session)? {
-            return Ok(in_use);
+        match table.find(owner, session)? {
+            Some(in_use) => Ok(in_use),
+            None => self.start(&mut table, owner, session, Vec::new()),
+        }
+    }
+
+    /// Starts a new session's process. By default it replaces the caller's processes that have no
+    /// open request or stream, because a host that restarts rarely ends its old session.
+    pub fn open(&self, owner: &Owner, session: &Session) -> Result<InUse, Rejection> {
+        let mut table = self.table();
+        let share = owner.share();
+        let mut replaced = Vec::new();
+        if self.program.replaces_processes {
+            for process in table.processes.iter().filter(|process| process.share == share) {
+                if !self.listeners.is_open(&process.session) {
+                    process.stop_if_idle_for(Duration::ZERO);
+                }
+                if process.stopping.is_cancelled() {
+                    replaced.push(Arc::clone(process));
+                }
+            }
         }
 
+        self.start(&mut table, owner, session, replaced)
+    }
+
+    fn start(
+        &self,
+        table: &mut Table,
+        owner: &Owner,
+        session: &Session,
+        mut evicted: Vec<Arc<Process>>,
+    ) -> Result<InUse, Rejection> {
         let handshake = session.handshake().ok_or_else(session_ended)?;
         let share = owner.share();
         if let Some(wait) = self.pacing.retry_after(&Starter::new(&share, session)) {
             return Err(self.backing_off(wait));
         }
-        let evicted = match table.take_predecessor(owner, session) {
-            Some(predecessor) => Some(predecessor),
-            None => table.make_room(&self.program, &share)?,
-        };
+        match table.take_predecessor(owner, session) {
+            Some(predecessor) => evicted.push(predecessor),
+            None => evicted.extend(table.make_room(&self.program, &share)?),
+        }
 
         let (in_use, queue) = Process::create(owner.clone(), session.clone());
         table.processes.push(Arc::clone(&in_use.process));

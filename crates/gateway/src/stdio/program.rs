@@ -41,6 +41,8 @@ pub struct Program {
     pub secrets: Secrets,
     pub max_processes: usize,
     pub processes_per_caller: usize,
+    /// Whether a new session stops its caller's unused processes.
+    pub replaces_processes: bool,
     pub idle_timeout: Duration,
     pub start_timeout: Duration,
     command: String,
@@ -90,6 +92,7 @@ impl Program {
             processes_per_caller: config
                 .processes_per_caller
                 .map_or(limits::PROCESSES_PER_CALLER, usize::from),
+            replaces_processes: config.processes_per_caller.is_none(),
             idle_timeout: Duration::from_secs(idle_s.into()),
             start_timeout: Duration::from_secs(start_s.into()),
             command: command.to_owned(),

@@ -42,8 +42,8 @@ enum Ending {
 pub struct Supervisor {
     pub process: Arc<Process>,
     pub handshake: Value,
-    /// The process whose place this one takes.
-    pub evicted: Option<Arc<Process>>,
+    /// The processes whose place this one takes. They may hold a lock or a port until they exit.
+    pub evicted: Vec<Arc<Process>>,
     pub program: Arc<Program>,
     pub listeners: Arc<Listeners>,
     pub pacing: Arc<Pacing>,
@@ -54,7 +54,7 @@ pub struct Supervisor {
 impl Supervisor {
     pub async fn run(mut self, queue: mpsc::Receiver<Input>) {
         let _exited = self.process.exited.clone().drop_guard();
-        if let Some(evicted) = self.evicted.take() {
+        for evicted in std::mem::take(&mut self.evicted) {
             evicted.exited.cancelled().await;
         }
         self.pacing.wait(&Starter::new(&self.process.share, &self.process.session)).await;
