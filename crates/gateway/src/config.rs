@@ -13,6 +13,7 @@ use std::{
 
 use authrai_client::Environment;
 pub use authrai_client::is_loopback;
+use authrai_secrets::KeyKind;
 use authrai_token::scope;
 use secrecy::SecretString;
 use serde::{Deserialize, Deserializer, de::DeserializeOwned};
@@ -356,18 +357,54 @@ pub(crate) fn read_secret(
     variable: Option<&str>,
     file: Option<&Path>,
 ) -> Result<Option<SecretString>, ConfigError> {
-    let (place, text) = match (variable, file) {
+    let (place, secret) = match (variable, file) {
         (None, None) => return Ok(None),
-        (Some(name), None) => (format!("{key}_env"), read_variable(name)),
-        (None, Some(file)) => (format!("{key}_file"), read_secret_file(&folder.join(file))),
+        (Some(name), None) => (format!("{key}_env"), SecretSource::Variable(name).read()),
+        (None, Some(file)) => {
+            (format!("{key}_file"), SecretSource::File(&folder.join(file)).read())
+        }
         (Some(_), Some(_)) => {
             return Err(ConfigError(format!("set {key}_env or {key}_file, not both")));
         }
     };
 
-    match text.map_err(|why| ConfigError::at(&place, why))?.trim() {
-        "" => Err(ConfigError::at(place, "the secret is empty")),
-        secret => Ok(Some(secret.into())),
+    secret.map(Some).map_err(|why| ConfigError::at(place, why))
+}
+
+/// Where a secret is kept.
+#[derive(Clone, Copy)]
+pub enum SecretSource<'a> {
+    /// The environment variable with this name.
+    Variable(&'a str),
+    /// The file at this path.
+    File(&'a Path),
+}
+
+impl SecretSource<'_> {
+    /// Reads the secret, without surrounding whitespace. Every secret is read here.
+    ///
+    /// # Errors
+    /// If it is missing or empty, or holds an AuthRAI API key or operator key under any name.
+    pub fn read(self) -> Result<SecretString, ConfigError> {
+        let banned = || {
+            let why = "no upstream may have AUTHRAI_KEY, or any other AuthRAI API or operator key, \
+                       because it could then change its own rules. Give it a key of its own";
+            ConfigError(why.into())
+        };
+        let text = match self {
+            Self::Variable("AUTHRAI_KEY" | "AUTHRAI_OPERATOR_KEY") => return Err(banned()),
+            Self::Variable(name) => read_variable(name)?,
+            Self::File(path) => read_secret_file(path)?,
+        };
+
+        let kinds = [KeyKind::ApiLive, KeyKind::ApiTest, KeyKind::Operator];
+        if kinds.iter().any(|kind| text.contains(kind.prefix())) {
+            return Err(banned());
+        }
+        match text.trim() {
+            "" => Err(ConfigError("the secret is empty".into())),
+            secret => Ok(secret.into()),
+        }
     }
 }
 

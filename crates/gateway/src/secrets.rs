@@ -29,10 +29,6 @@ impl Secrets {
     pub fn resolve(&mut self, folder: &Path, setting: &Setting) -> Result<String, ConfigError> {
         let secret = match setting {
             Setting::Plain(text) => return Ok(text.clone()),
-            Setting::SecretEnv(name) if name.starts_with("AUTHRAI_") && name.ends_with("_KEY") => {
-                let why = "would let the upstream change its own rules. Remove it";
-                return Err(ConfigError(format!("{name} {why}")));
-            }
             Setting::ValueFile(path) => {
                 let value = read_secret(folder, "value", None, Some(path))?;
                 return Ok(value.unwrap_or_default().expose_secret().to_owned());

@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use authrai_cli::{Exit, Failure};
-use authrai_gateway::config::Config;
+use authrai_gateway::config::{Config, SecretSource};
 use secrecy::SecretString;
 use serde_json::json;
 
@@ -32,11 +32,8 @@ impl Operator<'_> {
             return secret_in("--secret-env", variable).map(Some);
         }
         if let Some(file) = self.secret_file {
-            // Keep the path out of the error, in case the user passed the secret itself by mistake.
-            let key = std::fs::read_to_string(file).map_err(|error| {
-                failed(format!("cannot read --secret-file: {error}. Check its path"))
-            })?;
-            return Ok(Some(key.trim().into()));
+            let key = SecretSource::File(file).read();
+            return key.map(Some).map_err(|why| failed(format!("--secret-file: {why}")));
         }
 
         let accounts = json!(accounts);

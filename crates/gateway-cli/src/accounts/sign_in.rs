@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use authrai_cli::{Failure, output};
-use authrai_gateway::detector::is_key;
+use authrai_gateway::config::SecretSource;
 use authrai_protocol::oauth::Form;
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use reqwest::{Method, StatusCode, header::CONTENT_TYPE};
@@ -255,21 +255,7 @@ impl Attempt<'_> {
 /// Reads a secret from the environment variable `variable`. `source` is the flag or configuration
 /// key that named the variable, and appears in errors.
 pub fn secret_in(source: &str, variable: &str) -> Result<SecretString, Failure> {
-    if ["AUTHRAI_KEY", "AUTHRAI_OPERATOR_KEY"].contains(&variable) {
-        return Err(failed(format!("{source}: no upstream may have {variable}. Name its own key")));
-    }
-
-    let is_name = variable.bytes().all(|byte| matches!(byte, b'A'..=b'Z' | b'0'..=b'9' | b'_'));
-    let why = match std::env::var(variable) {
-        Ok(secret) if !secret.trim().is_empty() => return Ok(secret.trim().into()),
-        Ok(_) => format!("the variable {variable} is empty"),
-        Err(_) if is_name && !is_key(variable) => {
-            format!("the variable {variable} is not set. Export it first")
-        }
-        // Do not echo the name, in case the user passed the secret itself by mistake.
-        Err(_) => "no such variable is set. Give its name, such as API_KEY, not its value".into(),
-    };
-    Err(failed(format!("{source}: {why}")))
+    SecretSource::Variable(variable).read().map_err(|why| failed(format!("{source}: {why}")))
 }
 
 fn random() -> String {
