@@ -3,6 +3,7 @@
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
+import { resolve } from "node:path";
 import { setTimeout } from "node:timers/promises";
 
 const AUTHRAI = process.env.AUTHRAI_BIN ?? "authrai";
@@ -13,7 +14,7 @@ export async function startGateway(name: string): Promise<string> {
   const port = await freePort();
   const add = ["gateway", "add", name, "--public-url", `http://127.0.0.1:${port}`];
   // Only `add` needs the AuthRAI key.
-  execFileSync(AUTHRAI, [...add, "--", "mcp-server-filesystem", "files"], {
+  execFileSync(AUTHRAI, [...add, "--", "mcp-server-filesystem", resolve("files")], {
     env: { ...process.env, PATH },
     stdio: "pipe",
   });

@@ -59,7 +59,7 @@ pub struct Add {
     /// Set a variable that is not secret, and so is committed and not masked; can be repeated
     #[arg(long, value_name = "NAME=VALUE", conflicts_with = "upstream_url")]
     env: Vec<String>,
-    /// The command's working directory [default: the current one]
+    /// The command's working directory [default: a new temporary one for each process]
     #[arg(long, value_name = "DIRECTORY", conflicts_with = "upstream_url")]
     cwd: Option<PathBuf>,
     /// The upstream is an HTTP API, whose operations you list in NAME.tools.yaml
@@ -216,7 +216,9 @@ impl Add {
 
         entry.set("command", program);
         entry.set("args", settings);
-        entry.set_path("cwd", cwd);
+        if let Some(cwd) = &self.cwd {
+            entry.set_path("cwd", cwd);
+        }
         entry.set("env", self.variables()?);
         Ok(entry)
     }

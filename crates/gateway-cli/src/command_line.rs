@@ -1,23 +1,18 @@
 //! Catches obvious mistakes in a stdio server's command. This is not a security boundary.
 
-use std::path::{Component, Path, PathBuf};
-
-use authrai_cli::{Exit, Failure};
-use authrai_gateway::config::{Config, Setting, UpstreamConfig};
-use authrai_text::untrusted;
-
-use super::{
-    config_text::neighbors,
-    entry::{SECRETS, absolute, with_home},
+use authrai_cli::Failure;
+use authrai_gateway::{
+    config::{Config, Setting, UpstreamConfig},
+    exposure,
 };
+
+use super::config_text::{invalid, neighbors};
 
 pub const NOT_A_SANDBOX: &str = "The gateway is not a sandbox: a command runs as the gateway's user, \
     and can read its files, including other upstreams' secrets. To confine a server, start it with \
-    `docker run -i` or `bwrap`.";
+    `docker run -i` or `bwrap`.\nWithout a `cwd` (--cwd in `add`), each process starts in a new \
+    temporary directory. Relative paths and lasting files need one.";
 
-/// Environment variables that name directories that a server needs to run, as opposed to
-/// directories that it exposes to callers.
-const RUNTIME_VARIABLES: [&str; 6] = ["HOME", "NODE_PATH", "PATH", "PWD", "PYTHONPATH", "TMPDIR"];
 /// The flags of package runners that take a value.
 const RUNNER_OPTIONS: &str = "-p -w --cache --default-index --directory --env-file \
     --extra-index-url --index --index-url --prefix --python --registry --with";
@@ -99,118 +94,15 @@ impl<'a> CommandLine<'a> {
 
         (!name.is_empty() && !name.starts_with(['.', '/'])).then_some(Package { name, separator })
     }
-
-    fn is_confined(&self) -> bool {
-        ["docker", "podman", "bwrap"].contains(&self.program)
-    }
-
-    /// Returns the parts of the arguments that may be paths on this machine. For a container, only
-    /// its mounts are returned, because it cannot see other paths.
-    fn paths(&self) -> Vec<&'a str> {
-        if !self.is_confined() {
-            return self.args.iter().copied().flat_map(pieces).collect();
-        }
-
-        let mut paths = Vec::new();
-        let mut previous = "";
-        for &arg in &self.args {
-            let (flag, value) = if arg.starts_with('-')
-                && let Some(pair) = arg.split_once('=')
-            {
-                pair
-            } else if let Some(volume) = arg.strip_prefix("-v") {
-                ("-v", volume)
-            } else {
-                (previous, arg)
-            };
-
-            match (flag, value) {
-                ("-v" | "--volume", volume) => paths.extend(volume.split(':').next()),
-                ("--mount", mount) => paths.extend(mount.split(',').filter_map(|option| {
-                    option.strip_prefix("src=").or(option.strip_prefix("source="))
-                })),
-                (flag, path) if flag.starts_with("--") && flag.contains("bind") => paths.push(path),
-                _ => {}
-            }
-            previous = arg;
-        }
-        paths
-    }
 }
 
-/// Fails if the command of the upstream `name` is given a path that leads to a gateway's own files.
+/// Fails if the command of the upstream `name` is given the files of another gateway nearby.
+/// Loading `config` has checked its own.
 pub fn reject_exposure(config: &Config, name: &str) -> Result<(), Failure> {
-    let upstream = &config.upstreams[name];
-    let Some(command) = CommandLine::of(upstream) else { return Ok(()) };
-
-    let mut paths = command.paths();
-    for (variable, value) in &upstream.env {
-        if !command.is_confined() && !RUNTIME_VARIABLES.contains(&variable.as_str()) {
-            paths.extend(pieces(plain(value)));
-        }
-    }
-
-    let mut protected = own_files(config);
-    protected.extend(neighbors(&config.path).iter().flat_map(own_files));
-
-    let cwd = config.folder().join(upstream.cwd.as_deref().unwrap_or(Path::new("")));
-    for path in paths.into_iter().filter(|path| !path.is_empty()) {
-        let served = resolve_path(&cwd.join(with_home(path)));
-        let exposed =
-            protected.iter().find(|file| file.starts_with(&served) || served.starts_with(file));
-        let Some(exposed) = exposed else { continue };
-
-        let message = format!(
-            "the path {} would serve the gateway's own files ({}), so a caller could read its \
-             secrets or change its commands. Serve another directory, such as ./files, or keep the \
-             gateway's files elsewhere with --config DIRECTORY/gateway.yaml",
-            untrusted::quoted(path),
-            exposed.display()
-        );
-        return Err(Failure::new(Exit::Config, message));
+    for neighbor in neighbors(&config.path) {
+        exposure::check(config, name, &exposure::own_files(&neighbor)).map_err(invalid)?;
     }
     Ok(())
-}
-
-fn own_files(config: &Config) -> Vec<PathBuf> {
-    let mut relative = vec![Path::new(SECRETS)];
-    relative.extend(config.session_key_file.as_deref());
-    relative.extend(config.tls.as_ref().map(|tls| tls.key_file.as_path()));
-    for upstream in config.upstreams.values() {
-        relative.extend(upstream.secret_file.as_deref());
-        relative.extend(upstream.gateway_secret_file.as_deref());
-
-        let named = upstream.env.values().chain(upstream.headers.values());
-        for setting in named.chain(&upstream.args) {
-            if let Setting::SecretFile(file) = setting {
-                relative.push(file.as_path());
-            }
-        }
-    }
-
-    let mut files = vec![resolve_path(&config.path)];
-    files.extend(config.upstreams.keys().map(|name| resolve_path(&config.tools_file(name))));
-    files.extend(relative.into_iter().map(|file| resolve_path(&config.folder().join(file))));
-    files
-}
-
-/// Like `canonicalize`, but the last components of the path need not exist yet.
-fn resolve_path(path: &Path) -> PathBuf {
-    let mut real = PathBuf::new();
-    for component in absolute(path).components() {
-        if component == Component::ParentDir {
-            real.pop();
-        } else {
-            real.push(component);
-            real = real.canonicalize().unwrap_or(real);
-        }
-    }
-    real
-}
-
-/// Returns a value, and its parts if it is a list or `--flag=path`.
-fn pieces(value: &str) -> impl Iterator<Item = &str> {
-    value.split(['=', ',', ':']).chain([value])
 }
 
 fn plain(setting: &Setting) -> &str {
@@ -242,20 +134,6 @@ mod tests {
         ] {
             let unpinned = command(line).package().filter(|package| !package.is_pinned());
             assert_eq!(unpinned.map(|package| package.name), expected, "{line}");
-        }
-    }
-
-    #[test]
-    fn a_container_is_given_only_the_sources_of_its_mounts() {
-        for line in [
-            "docker run -v /a:/b:ro image /b",
-            "docker run --volume=/a:/b image",
-            "podman run --mount type=bind,src=/a,dst=/b image",
-            "bwrap --ro-bind /a /b --chdir / server",
-        ] {
-            let mut paths = command(line).paths();
-            paths.retain(|path| !path.is_empty());
-            assert_eq!(paths, ["/a"], "{line}");
         }
     }
 }

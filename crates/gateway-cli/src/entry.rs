@@ -6,13 +6,11 @@ use std::{
 };
 
 use authrai_cli::{Exit, Failure, output};
+pub use authrai_gateway::exposure::{SECRETS, with_home};
 use secrecy::{ExposeSecret, SecretString};
 use serde_json::{Value, json};
 
 use super::draft::{Writes, read_if_present};
-
-/// The folder for secrets, next to `gateway.yaml`.
-pub const SECRETS: &str = "secrets";
 
 pub struct Entry {
     pub name: String,
@@ -46,9 +44,8 @@ impl Entry {
     pub fn set_path(&mut self, key: &'static str, path: &Path) {
         let path = absolute(path);
         let path = path.strip_prefix(absolute(&self.folder)).unwrap_or(&path);
-        if !path.as_os_str().is_empty() {
-            self.set(key, path.display().to_string());
-        }
+        let path = if path.as_os_str().is_empty() { Path::new(".") } else { path };
+        self.set(key, path.display().to_string());
     }
 
     /// Returns where the secret called `label` belongs, relative to `gateway.yaml`.
@@ -127,12 +124,4 @@ impl Entry {
 /// Makes a path absolute without resolving symbolic links.
 pub fn absolute(path: &Path) -> PathBuf {
     std::env::current_dir().unwrap_or_default().join(path).components().collect()
-}
-
-/// Expands a leading `~`, as many hosts and servers do.
-pub fn with_home(path: &str) -> PathBuf {
-    match (Path::new(path).strip_prefix("~"), std::env::home_dir()) {
-        (Ok(rest), Some(home)) => home.join(rest),
-        _ => path.into(),
-    }
 }

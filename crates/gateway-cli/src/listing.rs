@@ -79,6 +79,13 @@ impl Listing {
             }
         };
 
+        for directory in &offer.leftovers {
+            output::note(&format!(
+                "note: {name} left files in {}. For files that last, set its cwd (--cwd in `add`)",
+                directory.display()
+            ));
+        }
+
         let capabilities = offer.capabilities.clone();
         let (pins, warnings) = Pins::propose(name, offer);
         for warning in warnings {

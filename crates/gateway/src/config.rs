@@ -112,7 +112,7 @@ pub struct UpstreamConfig {
     /// The command's arguments. No shell interprets them.
     #[serde(default, deserialize_with = "or_empty")]
     pub args: Vec<Setting>,
-    /// The command's working directory. Defaults to the file's.
+    /// The command's working directory. Defaults to a new temporary one for each process.
     pub cwd: Option<PathBuf>,
     /// The command's variables, in addition to a minimal environment.
     #[serde(default, deserialize_with = "or_empty")]
@@ -234,27 +234,7 @@ pub enum ProtocolName {
 }
 
 impl Config {
-    /// Reads and validates a file.
-    ///
-    /// # Errors
-    /// If the file cannot be read, or as [`Config::parse`].
-    pub fn load(path: &Path) -> Result<Self, ConfigError> {
-        let fix = "Create it with `authrai gateway add`, or name another file with --config";
-        Self::parse(&read(path, fix)?, path)
-    }
-
-    /// Validates the text of the file at `path`.
-    ///
-    /// # Errors
-    /// If a key is unknown or invalid. An upstream's URL, secret and files are checked when it is
-    /// loaded, so that one broken upstream does not affect the others.
-    pub fn parse(text: &str, path: &Path) -> Result<Self, ConfigError> {
-        let mut config = Self { path: path.to_owned(), ..parse_yaml(text, path)? };
-        config.normalize().map_err(|why| ConfigError::at(path.display(), why))?;
-        Ok(config)
-    }
-
-    fn normalize(&mut self) -> Result<(), ConfigError> {
+    pub(crate) fn normalize(&mut self) -> Result<(), ConfigError> {
         let public = parse_origin("public_url", &self.public_url)?;
         if public.scheme() == "http" && !is_loopback(&public) && !self.allow_http {
             let why = "tokens would cross the network in plain text. Use https, or set \

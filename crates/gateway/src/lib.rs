@@ -18,11 +18,13 @@ mod declared;
 pub mod detector;
 mod endpoint;
 mod exchange;
+pub mod exposure;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzz;
 pub mod http;
 mod issuer;
 mod limits;
+mod loading;
 pub mod mcp;
 mod mcp_names;
 mod media_type;

@@ -1,6 +1,9 @@
 //! Detects gateway files among the configuration, and adds the resources that they define.
 
-use std::{path::Path, rc::Rc};
+use std::{
+    path::{Path, PathBuf},
+    rc::Rc,
+};
 
 use authrai_cli::{
     Exit, Failure,
@@ -9,7 +12,7 @@ use authrai_cli::{
         items,
     },
 };
-use authrai_gateway::{config::Config, mcp::Pins};
+use authrai_gateway::{config::Config, exposure, mcp::Pins};
 use authrai_gateway_cli::resource::Upstream;
 use authrai_text::untrusted::{self, quoted};
 use authrai_token::target;
@@ -122,6 +125,16 @@ pub fn require_owner(tools_file: &Path, gateways: &[Config]) -> Result<(), Failu
          delete this file",
         tools_file.display()
     )))
+}
+
+/// Fails if one of the gateway's servers can reach `paths`, since a caller may have written them.
+pub fn reject_served(paths: &[PathBuf], config: &Config) -> Result<(), Failure> {
+    for name in config.upstreams.keys() {
+        exposure::check(config, name, paths).map_err(|error| {
+            invalid(&format!("{error}. If that file is not configuration, name the others with -f"))
+        })?;
+    }
+    Ok(())
 }
 
 fn invalid(message: &str) -> Failure {

@@ -30,7 +30,9 @@ impl Input {
         let mut files = Files::default();
         let mut gateway_files = Vec::new();
         let mut tools_files = Vec::new();
-        for source in Source::read_all(flags)? {
+        let sources = Source::read_all(flags)?;
+        let paths: Vec<_> = sources.iter().map(|source| source.path.clone()).collect();
+        for source in sources {
             if gateways::has_pins(&source) {
                 tools_files.push(source.path);
                 continue;
@@ -46,7 +48,9 @@ impl Input {
 
         let mut gateways = Vec::new();
         for source in gateway_files {
-            gateways.push(gateways::add(&mut files, source)?);
+            let gateway = gateways::add(&mut files, source)?;
+            gateways::reject_served(&paths, &gateway)?;
+            gateways.push(gateway);
         }
         for path in tools_files {
             gateways::require_owner(&path, &gateways)?;

@@ -165,7 +165,9 @@ def test_a_key_in_a_url_is_neither_committed_nor_relayed(gateway):
 
 def test_add_and_pin_keep_an_edit_made_while_the_server_starts(gateway, records):
     def append_on_startup(file, text):
-        (records / "startup").write_text(f"TOOLS.pop()\nwith open({file!r}, 'a') as file: file.write({text!r})")
+        (records / "startup").write_text(
+            f"TOOLS.pop()\nwith open({str(gateway.folder / file)!r}, 'a') as file: file.write({text!r})"
+        )
 
     gateway.add_command("first", server_command(records))
     append_on_startup("gateway.yaml", "# Edited\n")
@@ -192,11 +194,11 @@ def test_ctrl_c_leaves_no_process_and_no_secret(gateway, records, node):
 
 
 def test_a_second_gateway_gets_its_own_port_and_keeps_relative_paths(gateway, records):
-    command = server_command(os.path.relpath(records, gateway.folder))
-    gateway.command("add", "here", "--", *command)
-    output = gateway.command("add", "there", "--config", "other/gateway.yaml", "--", *command)
+    command = ("--cwd", os.path.relpath(records, gateway.folder), "--", *server_command("."))
+    gateway.command("add", "here", *command)
+    output = gateway.command("add", "there", "--config", "other/gateway.yaml", *command)
     assert ":8091/there/mcp" in output and "run --config other/gateway.yaml" in output
-    assert "own files" in gateway.command("add", "spy", "--", *command, "other", status=78)
+    assert "own files" in gateway.command("add", "spy", *command, gateway.folder / "other", status=78)
 
 
 def test_add_rejects_a_misplaced_secret_or_mount(gateway):
@@ -206,7 +208,7 @@ def test_add_rejects_a_misplaced_secret_or_mount(gateway):
         (("--secret-env", "AUTHRAI_KEY", "--", "server"), 78, "no upstream may have"),
         (("--", f"KEY={SECRET}", "server"), 64, "no shell"),
         (("--", "docker", "run", "-v", f"{gateway.folder}:/data", "image"), 78, "own files"),
-        (("--", "server", "secrets/other"), 78, "own files"),
+        (("--", "server", gateway.folder / "secrets/other"), 78, "own files"),
     ):
         output = gateway.command("add", "wrong", *arguments, status=status)
         assert expected in output and SECRET not in output

@@ -18,6 +18,8 @@ SMUGGLED = '{"jsonrpc":"2.0","id":9,"method":"tools/call","params":{"name":"deni
 
 both_versions = pytest.mark.parametrize("version", [LEGACY, MODERN])
 
+NETWORK = {"https_proxy": "http://me:p%40ss7@127.0.0.1:9", "NO_PROXY": "127.0.0.1", "REQUESTS_CA_BUNDLE": "/ca.pem"}
+
 
 @pytest.fixture(scope="module")
 def gateway(node, tmp_path_factory):
@@ -42,7 +44,7 @@ def gateway(node, tmp_path_factory):
 
 @pytest.fixture(scope="module", autouse=True)
 def process(gateway):
-    with gateway.running(AUTHRAI_KEY=gateway.node.api_key, UNRELATED="1") as process:
+    with gateway.running(AUTHRAI_KEY=gateway.node.api_key, UNRELATED="1", **NETWORK) as process:
         yield process
 
 
@@ -144,13 +146,20 @@ def test_the_environment_is_minimal_plus_the_upstreams_own(gateway):
     env = json.loads(bytes.fromhex(gateway.connect().run("json.dumps(dict(os.environ)).encode().hex()")))
 
     assert env.items() >= {"MODE": "fast", "PORT": "80", "TOKEN": SECRET, "KEY": FILE_SECRET}.items()
+    assert env.items() >= NETWORK.items()
     assert env["PATH"] == gateway.env["PATH"]
     assert not {"UNRELATED", "UPSTREAM_SECRET", "SESSION_KEY", "AUTHRAI_KEY", "AUTHRAI_BIN"} & env.keys()
     assert OTHER_SECRET not in env.values()
 
 
 @pytest.mark.parametrize(
-    ("source", "part"), [("os.getenv('TOKEN')", SECRET), ("os.getenv('KEY')", "line-4d1c"), ("sys.argv[2]", "90be27")]
+    ("source", "part"),
+    [
+        ("os.getenv('TOKEN')", SECRET),
+        ("os.getenv('KEY')", "line-4d1c"),
+        ("sys.argv[2]", "90be27"),
+        ("os.getenv('https_proxy')", "40ss7"),
+    ],
 )
 def test_a_secret_is_masked_in_results_and_logs(gateway, process, source, part):
     start = len(process.log())

@@ -1,6 +1,5 @@
 """What `add`, `pin` and `run` tell the operator of a stdio server, and what they reject."""
 
-import os
 import shlex
 
 import pytest
@@ -37,15 +36,8 @@ def write_script(file, command):
 def test_add_says_that_there_is_no_sandbox_and_warns_about_an_unpinned_package(empty, tmp_path, name, package):
     npx = write_script(tmp_path / "npx", server_command(tmp_path))
     output = empty.command("add", name, "--", npx, "-y", package)
-    assert "sandbox" in output and "authrai gateway run" in output
+    assert "sandbox" in output and "--cwd" in output and "authrai gateway run" in output
     assert ("warning" in output) == (name == "floating")
-
-
-@pytest.mark.parametrize("served", [".", "..", "../link", "--root=."])
-def test_add_rejects_serving_the_gateways_own_directory(empty, tmp_path, gateway, served):
-    (tmp_path / "link").symlink_to(empty.folder)
-    assert "own files" in empty.command("add", "files", "--", *server_command(gateway.records), served, status=78)
-    assert not gateway.started() and not (empty.folder / "gateway.yaml").exists()
 
 
 def test_add_names_a_missing_command_and_writes_nothing(empty):
@@ -89,15 +81,3 @@ def test_a_gateway_cannot_have_both_a_command_and_personal_accounts(gateway):
     with gateway.editing() as config:
         config["upstreams"]["personal"] = personal
     assert "second gateway" in gateway.command("run", status=78)
-
-
-def test_a_process_cannot_read_the_gateways_environment(gateway, tmp_path, monkeypatch):
-    if os.getuid() == 0:
-        # With its capabilities, root can read any process.
-        command = ["setpriv", "--bounding-set=-all", "--inh-caps=-all", gateway.env["AUTHRAI_BIN"]]
-        monkeypatch.setitem(gateway.env, "AUTHRAI_BIN", write_script(tmp_path / "authrai", command))
-
-    with gateway.running() as process:
-        client = gateway.connect()
-        assert client.run("os.system(data)", data=f"grep -q PATH /proc/{client.pid()}/environ") == 0
-        assert client.run("os.system(data)", data=f"grep -q PATH /proc/{process.popen.pid}/environ") != 0

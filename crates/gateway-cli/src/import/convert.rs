@@ -155,7 +155,9 @@ impl Converter<'_> {
         }
         self.entry.set("command", program.as_str());
         let args = self.arguments(&program, args)?;
-        self.entry.set_path("cwd", &self.cwd);
+        if self.definition["cwd"].is_string() {
+            self.entry.set_path("cwd", &self.cwd);
+        }
 
         let mut shown = Vec::new();
         if let Some(cwd) = self.entry.get("cwd").and_then(Value::as_str) {

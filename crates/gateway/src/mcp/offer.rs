@@ -1,6 +1,9 @@
 //! Fetches what an MCP server offers, for `authrai gateway add`, `pin` and `resource tools`.
 
-use std::{path::Path, time::Duration};
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use authrai_json::verbatim::Verbatim;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
@@ -38,6 +41,8 @@ pub struct Offer {
     pub tools: Vec<Definition>,
     /// The `capabilities` of its handshake.
     pub capabilities: Value,
+    /// The temporary directories in which a stdio server left files.
+    pub leftovers: Vec<PathBuf>,
 }
 
 impl Offer {
@@ -73,7 +78,7 @@ impl Offer {
     async fn fetch_from(endpoint: Endpoint) -> Result<Self, ConfigError> {
         let headers = HeaderMap::from_iter([(header::ACCEPT, ACCEPT)]);
         let mut client = Client { endpoint, headers, meta: None, bytes: 0 };
-        let offer = client.offer().await;
+        let mut offer = client.offer().await;
 
         if client.headers.contains_key(SESSION) {
             // Ignore a failure, since the server will eventually expire the session anyway.
@@ -81,6 +86,9 @@ impl Offer {
         }
         if let Some(stdio) = client.endpoint.stdio() {
             stdio.pool.stop().await;
+            if let Ok(offer) = &mut offer {
+                offer.leftovers = stdio.pool.leftovers();
+            }
         }
 
         offer.map_err(|rejection| {
@@ -129,6 +137,7 @@ impl Client {
             instructions: handshake["instructions"].as_str().map(str::to_owned),
             tools: Vec::new(),
             capabilities: handshake["capabilities"].clone(),
+            leftovers: Vec::new(),
         };
         if offer.capabilities.get("tools").is_none() {
             return Ok(offer);

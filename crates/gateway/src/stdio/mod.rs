@@ -6,7 +6,9 @@
 
 mod client;
 mod diagnostics;
+mod directory;
 mod group;
+mod inherited;
 mod lines;
 mod listeners;
 mod output;
@@ -20,6 +22,8 @@ mod supervisor;
 mod unread;
 
 pub use client::{Client, SendError};
+pub use directory::TEMPORARY_PREFIX;
+pub use inherited::is_inherited;
 pub use owner::Owner;
 pub use pool::Pool;
 pub use process::InUse;

@@ -2,6 +2,7 @@
 
 use std::{
     collections::VecDeque,
+    path::PathBuf,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
@@ -154,6 +155,15 @@ impl Pool {
         for process in &processes {
             process.exited.cancelled().await;
         }
+    }
+
+    /// Returns the temporary directories in which the latest processes left files.
+    pub fn leftovers(&self) -> Vec<PathBuf> {
+        self.table()
+            .processes
+            .iter()
+            .filter_map(|process| process.leftovers.get().cloned())
+            .collect()
     }
 
     /// Returns whether any process has yet to exit.

@@ -2,7 +2,8 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    path::PathBuf,
+    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
     time::Duration,
 };
 
@@ -82,6 +83,8 @@ pub struct Process {
     pub stopping: CancellationToken,
     /// Canceled once the whole process group has exited.
     pub exited: CancellationToken,
+    /// Its temporary directory, if it left files there.
+    pub leftovers: OnceLock<PathBuf>,
     input: mpsc::Sender<Input>,
     state: Mutex<State>,
 }
@@ -112,6 +115,7 @@ impl Process {
             started: SetOnce::new(),
             stopping: CancellationToken::new(),
             exited: CancellationToken::new(),
+            leftovers: OnceLock::new(),
             input,
             state: Mutex::new(state),
         };

@@ -10,28 +10,13 @@ use std::{
 
 use tokio::process::Command;
 
+use super::inherited;
 use crate::{
     config::{ConfigError, UpstreamConfig},
     limits,
     rejection::quote,
     secrets::Secrets,
 };
-
-/// The environment variables that every process inherits from the gateway. Proxy URLs are left out,
-/// because they can contain passwords.
-const INHERITED: [&str; 11] = [
-    "HOME",
-    "LANG",
-    "LC_ALL",
-    "LOGNAME",
-    "NODE_EXTRA_CA_CERTS",
-    "PATH",
-    "SSL_CERT_DIR",
-    "SSL_CERT_FILE",
-    "TMPDIR",
-    "TZ",
-    "USER",
-];
 
 /// Everything that determines an upstream's processes. It holds secrets, so it is not `Debug`.
 #[derive(PartialEq)]
@@ -43,11 +28,12 @@ pub struct Program {
     pub processes_per_caller: usize,
     /// Whether a new session stops its caller's unused processes.
     pub replaces_processes: bool,
+    /// `None` if each process gets a temporary directory.
+    pub cwd: Option<PathBuf>,
     pub idle_timeout: Duration,
     pub start_timeout: Duration,
     command: String,
     args: Vec<String>,
-    cwd: PathBuf,
     env: BTreeMap<String, OsString>,
 }
 
@@ -68,10 +54,7 @@ impl Program {
             args.push(value);
         }
 
-        let mut env: BTreeMap<_, _> = INHERITED
-            .into_iter()
-            .filter_map(|variable| Some((variable.to_owned(), std::env::var_os(variable)?)))
-            .collect();
+        let mut env = inherited::variables(config, &mut secrets);
         for (variable, setting) in &config.env {
             if variable.is_empty() || variable.contains('=') {
                 return Err(ConfigError::at("env", "write each variable as `NAME: value`"));
@@ -82,7 +65,7 @@ impl Program {
             env.insert(variable.clone(), value.into());
         }
 
-        let cwd = folder.join(config.cwd.as_deref().unwrap_or(Path::new(".")));
+        let cwd = config.cwd.as_ref().map(|cwd| std::path::absolute(folder.join(cwd))).transpose();
         let idle_s = config.idle_seconds.map_or(limits::PROCESS_IDLE_S, u32::from);
         let start_s = config.start_seconds.map_or(limits::PROCESS_START_S, u32::from);
         Ok(Self {
@@ -93,32 +76,37 @@ impl Program {
                 .processes_per_caller
                 .map_or(limits::PROCESSES_PER_CALLER, usize::from),
             replaces_processes: config.processes_per_caller.is_none(),
+            cwd: cwd.map_err(|why| ConfigError::at("cwd", why))?,
             idle_timeout: Duration::from_secs(idle_s.into()),
             start_timeout: Duration::from_secs(start_s.into()),
             command: command.to_owned(),
             args,
-            cwd: std::path::absolute(cwd).map_err(|why| ConfigError::at("cwd", why))?,
             env,
         })
     }
 
-    pub fn command(&self) -> Command {
+    pub fn command(&self, cwd: &Path) -> Command {
         let mut command = if self.command.contains('/') {
-            Command::new(self.cwd.join(&self.command))
+            Command::new(cwd.join(&self.command))
         } else {
             Command::new(&self.command)
         };
 
-        command.args(&self.args).current_dir(&self.cwd).env_clear().envs(&self.env);
+        command.args(&self.args).current_dir(cwd).env_clear().envs(&self.env);
         command
+    }
+
+    /// Returns a sentence to append to the cause of a failed start, if there is no `cwd`.
+    pub fn cwd_hint(&self) -> &'static str {
+        if self.cwd.is_some() {
+            return "";
+        }
+        ". It starts in a new, empty directory, so make its paths absolute, or set its cwd (--cwd \
+         in `add`)"
     }
 
     /// Explains why the command could not be run, and the fix.
     pub fn explain(&self, error: &io::Error) -> String {
-        if !self.cwd.is_dir() {
-            return "its cwd is not a directory. Create it, or correct cwd".into();
-        }
-
         // Quote only the first word. If `command` holds a whole command line, its arguments may
         // contain a secret.
         let command = quote(self.command.split(' ').next().unwrap_or_default());
@@ -127,6 +115,12 @@ impl Program {
                 "its command was not found. No shell splits it, so pass what follows {command} as \
                  separate args"
             ),
+            ErrorKind::NotFound if self.command.contains('/') && !self.command.starts_with('/') => {
+                format!(
+                    "the command {command} was not found in its working directory{}",
+                    self.cwd_hint()
+                )
+            }
             ErrorKind::NotFound => format!(
                 "the command {command} was not found. Install it, add its directory to the \
                  gateway's PATH, or give its full path"

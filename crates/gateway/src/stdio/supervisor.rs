@@ -15,6 +15,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     diagnostics::Diagnostics,
+    directory::Directory,
     group::{Group, Pipes},
     listeners::Listeners,
     output::Output,
@@ -63,17 +64,29 @@ impl Supervisor {
             return;
         }
 
-        match Group::spawn(self.program.command()).await {
-            Ok((mut group, pipes)) => {
-                let _gauge = InFlight::process(&self.program.name);
-                self.supervise(&mut group, pipes, queue).await;
-                group.terminate().await;
-            }
-            Err(error) => {
-                self.process.stopping.cancel();
-                self.report(self.program.explain(&error), Vec::new());
-            }
+        if let Err(cause) = self.run_process(queue).await {
+            self.process.stopping.cancel();
+            self.report(cause, Vec::new());
         }
+    }
+
+    /// Returns once the process has exited, or with the reason why it could not be started.
+    async fn run_process(&self, queue: mpsc::Receiver<Input>) -> Result<(), String> {
+        let upstream = &self.program.name;
+        let directory = Directory::open(&self.program)?;
+        let spawned = Group::spawn(self.program.command(&directory.path)).await;
+        let (mut group, pipes) = spawned.map_err(|error| self.program.explain(&error))?;
+
+        let _gauge = InFlight::process(upstream);
+        self.supervise(&mut group, pipes, queue).await;
+        group.terminate().await;
+
+        if let Some(path) = directory.leftovers() {
+            let directory = path.display();
+            tracing::info!(%upstream, %directory, "kept a process's files; set cwd to reuse them");
+            let _ = self.process.leftovers.set(path.to_owned());
+        }
+        Ok(())
     }
 
     async fn supervise(&self, group: &mut Group, pipes: Pipes, queue: mpsc::Receiver<Input>) {
@@ -126,7 +139,8 @@ impl Supervisor {
             Ending::Crashed => {
                 let cause = format!(
                     "{cause} before it responded. Check its args, and that every variable it \
-                     needs is in its env"
+                     needs is in its env{}",
+                    self.program.cwd_hint()
                 );
                 self.report(cause, last_lines);
             }

@@ -50,9 +50,12 @@ spec:
           lifecycle: { preStop: { sleep: { seconds: 10 } } }
           volumeMounts:
             - { name: files, mountPath: /etc/gateway, readOnly: true }
+            # For the working directories of stdio servers.
+            - { name: tmp, mountPath: /tmp }
             {{- include "authrai.items" $values.extraVolumeMounts | indent 12 }}
         {{- include "authrai.items" $values.extraContainers | indent 8 }}
       volumes:
         - { name: files, configMap: { name: {{ $values.existingConfigMap | default $name | quote }} } }
+        - { name: tmp, emptyDir: {} }
         {{- include "authrai.items" $values.extraVolumes | indent 8 }}
 {{- end }}
