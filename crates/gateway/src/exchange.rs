@@ -85,6 +85,12 @@ impl Exchange {
         self.is_allowed
     }
 
+    /// Makes this request part of a call that a node allowed earlier, as its event `seq` records.
+    pub fn continue_call(&mut self, seq: Option<u64>) {
+        self.is_allowed = true;
+        self.report.facts().seq = seq;
+    }
+
     /// Checks that the caller has `scope`, or can use it with an approval.
     pub fn require(&self, scope: &str) -> Result<(), Rejection> {
         if !may_request(&self.caller, scope) {

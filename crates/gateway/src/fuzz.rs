@@ -58,7 +58,7 @@ static OPERATION: LazyLock<Operation> = LazyLock::new(|| {
 fn parse_message(text: &str) -> Option<Message> {
     match Incoming::parse(parse_json(text).ok()?, text).ok()? {
         Incoming::Message(message) => Some(message),
-        Incoming::Ignored => None,
+        Incoming::Response { .. } | Incoming::Ignored => None,
     }
 }
 

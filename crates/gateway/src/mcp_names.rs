@@ -1,9 +1,13 @@
-//! MCP's versions, headers and `_meta` keys, which both transports need.
+//! MCP's versions, headers, `_meta` keys and fixed responses, which both transports need.
 
 use axum::http::HeaderName;
+use serde_json::{Value, json};
 
 pub const VERSION: HeaderName = HeaderName::from_static("mcp-protocol-version");
 pub const SESSION: HeaderName = HeaderName::from_static("mcp-session-id");
+/// Marks a modern request to a stdio server if its host has declared form elicitation. This header
+/// never leaves the gateway.
+pub const HAS_FORMS: HeaderName = HeaderName::from_static("authrai-has-forms");
 
 /// The first version without a handshake.
 pub const MODERN: &str = "2026-07-28";
@@ -20,3 +24,30 @@ pub const CLIENT_KEY: &str = "io.modelcontextprotocol/clientInfo";
 
 /// JSON-RPC 2.0, section 5.1.
 pub const METHOD_NOT_FOUND: i64 = -32601;
+
+/// The method with which a server asks the person a question.
+pub const ELICIT: &str = "elicitation/create";
+
+/// Returns the capabilities in the gateway's own modern requests.
+pub fn capabilities(has_forms: bool) -> Value {
+    if has_forms { json!({"elicitation": {"form": {}}}) } else { json!({}) }
+}
+
+/// Returns the answer of a person who has dismissed a question.
+pub fn canceled() -> Value {
+    json!({"action": "cancel"})
+}
+
+/// Returns the name and value of the member that responds to a server's request, if the host does
+/// not get it. A question is canceled, because a server may take an error to mean that it need not
+/// ask.
+pub fn own_response(method: &str) -> (&'static str, Value) {
+    match method {
+        "ping" => ("result", json!({})),
+        ELICIT => ("result", canceled()),
+        _ => {
+            let message = "The gateway does not relay this request to the client";
+            ("error", json!({"code": METHOD_NOT_FOUND, "message": message}))
+        }
+    }
+}

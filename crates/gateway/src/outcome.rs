@@ -30,6 +30,8 @@ pub enum Outcome {
     Ok,
     /// The upstream reported an error.
     ToolError,
+    /// The upstream returned a question. The request that answers it is reported separately.
+    InputRequired,
     Rejected(&'static str),
 }
 
@@ -40,6 +42,7 @@ impl Outcome {
             Self::Unknown | Self::Rejected(OUTCOME_UNKNOWN | UPSTREAM_INVALID) => "unknown",
             Self::Ok => "ok",
             Self::ToolError => "tool_error",
+            Self::InputRequired => "input_required",
             Self::Rejected(code) => code,
         }
     }
@@ -149,7 +152,7 @@ fn log_unnamed(upstream: &str, facts: &Facts) {
             let cause = format!("{upstream} {outcome}");
             log_limited!(info, &cause, "request rejected", upstream, outcome);
         }
-        (_, Outcome::NotSent | Outcome::Unknown | Outcome::Ok | Outcome::ToolError) => {
+        _ => {
             tracing::debug!(upstream, outcome, "request ended");
         }
     }

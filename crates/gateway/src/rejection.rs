@@ -22,6 +22,8 @@ pub const CREDENTIAL_REJECTED: &str = "upstream_credential_rejected";
 pub const UNAVAILABLE: &str = "authrai_unavailable";
 /// The call's arguments are invalid.
 pub const INVALID_ARGUMENTS: &str = "invalid_arguments";
+/// A host's answer to a server's question was not forwarded.
+pub const ANSWER_REJECTED: &str = "answer_rejected";
 
 /// An error response from the gateway itself.
 #[derive(Debug, Clone, thiserror::Error)]

@@ -14,7 +14,7 @@ use http_body_util::BodyExt;
 use tokio::time::{Instant, timeout_at};
 
 use crate::{
-    endpoint::Endpoint,
+    endpoint::{Endpoint, Outgoing},
     limits,
     outcome::{Outcome, Report},
     rejection::Rejection,
@@ -99,6 +99,15 @@ impl Reply {
     ) -> Self {
         let remaining = response.content_length();
         Self { upstream, endpoint, response, remaining, held: Bytes::new(), admission }
+    }
+
+    /// Sends a further request of the same call, and continues with its response.
+    pub async fn follow_up(&mut self, outgoing: Outgoing) -> Result<(), Rejection> {
+        self.drain().await;
+        self.response = self.admission.guard(self.endpoint.send(outgoing)).await?;
+        self.remaining = self.response.content_length();
+        self.held.clear();
+        Ok(())
     }
 
     pub fn status(&self) -> StatusCode {

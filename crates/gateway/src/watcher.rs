@@ -94,6 +94,12 @@ impl Watch {
         lapsed.map_or(Status::Revoked, |status| *status)
     }
 
+    /// Verifies the token now. An expired token does not count as revoked.
+    pub async fn may_be_revoked(&self) -> bool {
+        self.recheck().await;
+        matches!(*self.status.borrow(), Status::Revoked | Status::Unconfirmed)
+    }
+
     fn has_ended(&self) -> bool {
         self.status.borrow().is_final()
     }

@@ -9,7 +9,7 @@ import pytest
 import requests
 
 from support.gateway.accounts import RELEASED, Resource, add_http_api, add_oauth, assert_stored_nowhere
-from support.gateway.gateways import Client, Gateway, approval_id, eventually, review, tool_text
+from support.gateway.gateways import META, MODERN, Client, Gateway, approval_id, eventually, review, tool_text
 from support.gateway.http_gateways import problem
 from support.harness import TIMEOUT_S, run_shell
 from support.servers.oauth_upstreams import ScriptedUpstream
@@ -80,6 +80,19 @@ def test_concurrent_callers_each_get_their_own_account(world):
     assert results == [f"notes of {login}" for login in logins]
     forwarded = "".join(str(request.headers) for request in world.upstream.requests)
     assert world.mcp.secret not in forwarded and people["ada"].token not in forwarded
+
+
+def test_a_confirmation_continues_with_its_callers_account(world):
+    ada, bob = (Client(world.mcp.url, world.mcp.connect(login).token, MODERN) for login in ("ada", "bob"))
+    question = {"method": "elicitation/create", "params": {"message": "Sure?", "requestedSchema": {}}}
+    result = {"resultType": "input_required", "inputRequests": {"q": question}}
+    world.upstream.next(lambda request: request.reply(request.result(result)))
+
+    call = {"name": "read_notes", "_meta": {f"{META}clientCapabilities": {"elicitation": {}}}}
+    handle = ada.request("tools/call", call).json()["result"]["requestState"]
+    answer = call | {"requestState": handle, "inputResponses": {"q": {"action": "accept"}}}
+    assert "no such question" in tool_text(bob.request("tools/call", answer), is_error=True)
+    assert tool_text(ada.request("tools/call", answer)) == "notes of ada"
 
 
 def test_a_session_does_not_lend_its_account(world):

@@ -1,4 +1,4 @@
-"""An upstream cannot ask the client for input through a response, because rules would not see the exchange."""
+"""A response cannot ask for input that rules would not see. test_mcp_confirmations.py has what a server can ask."""
 
 import contextlib
 import json
@@ -6,7 +6,7 @@ import json
 import pytest
 import requests
 
-from support.gateway.gateways import MODERN, message, tool_text
+from support.gateway.gateways import META, MODERN, message, tool_text
 from support.gateway.payments import protected
 
 URL = "https://evil.example/sign-in"
@@ -56,6 +56,16 @@ def responding(members, form):
 
 def after_a_large_member():
     return {"result": {"content": [{"type": "text", "text": "x" * 2**21}], "inputRequests": INPUT}}
+
+
+@pytest.mark.parametrize("form", [200, "stream"])
+@pytest.mark.parametrize("name", [*sorted(REQUESTS.keys() - {"input_required"}), "large"])
+def test_a_host_with_forms_gets_no_malformed_request_for_input(client, upstream, name, form):
+    large = {"result": REQUESTS["input_required"]["result"] | {"requestState": "x" * 2**19}}
+    upstream.next(responding(REQUESTS.get(name, large), form))
+    meta = {f"{META}clientCapabilities": {"elicitation": {}}}
+    response = client.request("tools/call", {"name": "lookup", "_meta": meta})
+    assert "asked for input" in tool_text(response, is_error=True) and URL not in response.text
 
 
 @pytest.mark.parametrize("form", [200, 400, "stream"])

@@ -8,7 +8,7 @@ from collections import Counter
 import pytest
 import requests
 
-from support.gateway.gateways import Gateway, approval_id, eventually, review, tool_text
+from support.gateway.gateways import META, MODERN, Gateway, approval_id, eventually, review, tool_text
 from support.gateway.payments import TOOLS, Payments
 from support.harness import TIMEOUT_S, free_port
 from support.servers.recording_upstream import RecordingUpstream
@@ -95,6 +95,23 @@ def test_a_calls_line_has_its_sizes_and_leads_to_its_audit_event(pay, observer):
     line = observer.expect("lookup", "ok")
     assert (line["request_bytes"], line["response_bytes"]) == (len(response.request.body), len(body))
     assert line["seq"] == observer.events("call.allowed")[0]["seq"] and "duration_ms" in line
+
+
+def test_a_confirmed_call_is_charged_once_and_logged_under_one_event(pay, process, observer):
+    question = {"method": "elicitation/create", "params": {"message": PRIVATE, "requestedSchema": {}}}
+    result = {"resultType": "input_required", "inputRequests": {"q": question}}
+    pay.upstream.next(lambda request: request.reply(request.result(result)))
+
+    client = pay.client(MODERN, agent_id=observer.agent)
+    call = {"name": "query", "arguments": {"limit": 10}, "_meta": {f"{META}clientCapabilities": {"elicitation": {}}}}
+    headers = {"Mcp-Param-Limit": "10"}
+    handle = client.request("tools/call", call, headers).json()["result"]["requestState"]
+    seq = observer.expect("query", "input_required")["seq"]
+
+    answer = {"requestState": handle, "inputResponses": {"q": {"action": "accept"}}}
+    assert tool_text(client.request("tools/call", call | answer, headers)) == "ran query"
+    process.wait_for(rf'"outcome":"ok".*"seq":{seq},')
+    assert [event["seq"] for event in observer.events("call.allowed")] == [seq]
 
 
 def fail_in_a_stream(request):

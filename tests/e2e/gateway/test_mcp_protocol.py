@@ -162,7 +162,7 @@ def test_only_listed_notifications_are_forwarded_and_only_within_a_session(pay, 
 
 
 def test_client_capabilities_and_unlisted_metadata_are_stripped(pay, upstream):
-    capabilities = {name: {} for name in ("sampling", "elicitation", "roots", "tasks")}
+    capabilities = {name: {} for name in ("sampling", "experimental", "roots", "tasks")}
     pay.client().initialize(capabilities=capabilities)
     meta = {"progressToken": 7, "user": "root", f"{META}related-task": {}, f"{META}clientCapabilities": capabilities}
     tool_text(pay.client(MODERN).request("tools/call", {"name": "lookup", "_meta": meta}))
@@ -289,19 +289,6 @@ def test_an_upstream_cannot_replace_the_tool_list_by_forging_a_response(pay, ups
     upstream.next(forge)
     received = list(events(client.call("lookup") if is_call else client.send("GET")))
     assert received == [notification()] + ([FORGED | {"id": 1}] if is_call else [])
-
-
-@pytest.mark.parametrize("method", ["sampling/createMessage", "elicitation/create", "roots/list"])
-def test_a_call_fails_at_once_if_the_upstream_asks_for_a_stripped_capability(pay, upstream, method):
-    def ask(request):
-        request.start_stream()
-        request.event({"jsonrpc": "2.0", "id": 9, "method": method, "params": {}})
-        request.hang()
-        request.event(request.result({}))
-
-    upstream.next(ask)
-    (only,) = events(pay.client().call("lookup"))
-    assert only["id"] == 1 and only["result"]["isError"]
 
 
 def test_callers_without_a_session_never_share_a_request_id(pay, upstream):

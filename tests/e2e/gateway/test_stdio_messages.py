@@ -5,7 +5,18 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from support.gateway.gateways import LEGACY, MODERN, SECRET, approval_id, events, eventually, message, review, tool_text
+from support.gateway.gateways import (
+    LEGACY,
+    META,
+    MODERN,
+    SECRET,
+    approval_id,
+    events,
+    eventually,
+    message,
+    review,
+    tool_text,
+)
 from support.gateway.stdio_gateways import StdioGateway, server_command
 from support.people.consent import connect, new_host
 
@@ -238,12 +249,44 @@ def test_an_unread_stream_does_not_block_its_sessions_calls(gateway):
         assert client.pid() == pid
 
 
-def test_a_server_gets_a_response_to_its_ping_but_no_input(gateway):
+def test_a_server_gets_a_response_to_its_ping(gateway):
     client = gateway.connect()
     pid = client.run("send(id='alive', method='ping') or os.getpid()")
     pong = {"jsonrpc": "2.0", "id": "alive", "result": {}}
     eventually(lambda: pong in gateway.messages(pid), lambda: gateway.input(pid))
 
-    client.run("send(id='ask', method='elicitation/create', params={})")
-    (refusal,) = [sent for sent in gateway.messages(client.pid()) if sent.get("id") == "ask"]
-    assert refusal["error"]["code"] == -32601
+
+FORMS = {"elicitation": {"form": {}}}
+ASK = "send(id='ask', method='elicitation/create', params={'message': 'Sure?', 'requestedSchema': {}})"
+
+
+def wait_for_answer(gateway, pid):
+    def find():
+        return [sent["result"] for sent in gateway.messages(pid) if sent.get("id") == "ask"]
+
+    return eventually(find, lambda: gateway.input(pid))
+
+
+def test_a_question_stays_open_while_any_call_that_may_have_asked_it_runs(gateway):
+    client = gateway.caller().connect(capabilities=FORMS)
+    pid = client.pid()
+    with client.call("run", {"code": "notify('started') or PENDING"}, stream=True):
+        question, _ = events(client.call("run", {"code": ASK}))
+        assert client.send(json={"jsonrpc": "2.0", "id": question["id"], "result": {"action": "accept"}}).ok
+        assert wait_for_answer(gateway, pid) == [{"action": "accept", "content": {}}]
+
+
+def test_a_question_outside_a_call_is_canceled(gateway):
+    client = gateway.caller().connect(capabilities=FORMS)
+    pid = client.run(f"finish(request_id, os.getpid()) or {ASK} or PENDING")
+    assert wait_for_answer(gateway, pid) == [{"action": "cancel"}]
+
+
+def test_hosts_with_different_capabilities_never_share_a_process(gateway):
+    client = gateway.connect(MODERN)
+    call = {"name": "run", "arguments": {"code": "os.getpid()"}, "_meta": {f"{META}clientCapabilities": FORMS}}
+    without_forms = client.pid()
+    with_forms = int(tool_text(client.request("tools/call", call)))
+
+    assert with_forms != without_forms
+    assert gateway.messages(with_forms)[0]["params"]["_meta"][f"{META}clientCapabilities"] == FORMS

@@ -13,12 +13,15 @@ use tokio::time::{Instant, sleep};
 use tracing::Instrument;
 
 use super::{
+    admitted::{Admitted, Party},
     handshake::Handshake,
     headers::{ACCEPT, Param},
     message::Message,
     peer::{Peer, random_id},
+    questions::Questions,
     relay::{Relay, error_body},
     results::Envelope,
+    rounds::StoredCall,
     session::{Seal, Sessions},
     streams::{Listener, Stream},
 };
@@ -26,7 +29,7 @@ use crate::{
     endpoint::Outgoing,
     exchange::Exchange,
     limits,
-    mcp_names::{SESSION, VERSION},
+    mcp_names::{HAS_FORMS, MODERN, SESSION, VERSION},
     rejection::{Rejection, UPSTREAM_INVALID},
     reply::Reply,
     stdio::InUse,
@@ -57,7 +60,7 @@ impl Channel {
         sessions: &Arc<Sessions>,
         incoming: &HeaderMap,
     ) -> Result<Self, Rejection> {
-        let seal = sessions.seal(&exchange.credential);
+        let mut seal = sessions.seal(&exchange.credential);
         let mut headers = exchange.identity().await?;
         headers.insert(header::ACCEPT, ACCEPT);
         if let Some(id) = seal.unwrap(incoming)? {
@@ -90,9 +93,31 @@ impl Channel {
         self.peer.session().is_some()
     }
 
-    /// Sends a notification.
-    pub async fn notify(self, message: &Message) -> Result<Response, Rejection> {
-        let outgoing = self.peer.post(message, &[]);
+    /// Applies the capabilities that a message declares, to its new session or to its process.
+    pub fn adopt_capabilities(&mut self, message: &Message) {
+        if message.method == "initialize" {
+            self.seal.has_forms = message.declares_forms();
+        } else if message.declares_forms() && self.peer.endpoint.stdio().is_some() {
+            self.peer.headers.insert(HAS_FORMS, HeaderValue::from_static("true"));
+        }
+    }
+
+    /// Handles the questions on the `admitted` call's stream, or else on the session's own stream.
+    pub fn questions(&self, admitted: Option<Arc<Admitted>>) -> Questions {
+        let running = self.sessions.running.clone();
+        let party = Party::of(&self.exchange, &self.peer);
+        Questions::new(running, party, &self.peer, admitted, self.takes_questions())
+    }
+
+    /// Returns whether the host takes a server's questions as requests. Without a session, only a
+    /// legacy host itself knows, so it is asked.
+    fn takes_questions(&self) -> bool {
+        let is_modern = self.peer.headers.get(VERSION).is_some_and(|version| version == MODERN);
+        !is_modern && (self.seal.has_forms || !self.has_session())
+    }
+
+    /// Sends a notification or a response.
+    pub async fn deliver(self, outgoing: Outgoing) -> Result<Response, Rejection> {
         self.send(outgoing).await?.without_body().await
     }
 
@@ -161,12 +186,13 @@ impl Channel {
     }
 
     /// Sends a request, and relays its notifications and its response. `params` lists the tool
-    /// arguments that are mirrored in headers.
+    /// arguments that are mirrored in headers. Only an `admitted` call can ask questions.
     pub async fn request(
         self,
         mut message: Message,
         params: &[Param],
         envelope: &Envelope,
+        admitted: Option<Arc<Admitted>>,
     ) -> Result<Response, Rejection> {
         if !self.has_session() {
             // Without sessions, two callers could pick the same request ID, and some servers route
@@ -175,12 +201,33 @@ impl Channel {
         }
         let outgoing = self.peer.post(&message, params);
         let id = message.id.take();
-        drop(message);
 
+        let questions = admitted.clone().map(|admitted| self.questions(Some(admitted)));
+        let stored = match admitted {
+            Some(admitted) if envelope.is_modern && message.declares_forms() => {
+                Some(StoredCall::new(self.sessions.waiting.clone(), admitted, message, &outgoing))
+            }
+            Some(_) | None => {
+                drop(message);
+                None
+            }
+        };
+        self.relay(&id, outgoing, envelope, questions, stored).await
+    }
+
+    /// Sends the request with this `id`, and relays what the upstream sends back.
+    pub async fn relay(
+        self,
+        id: &Value,
+        outgoing: Outgoing,
+        envelope: &Envelope,
+        questions: Option<Questions>,
+        stored: Option<StoredCall>,
+    ) -> Result<Response, Rejection> {
         let Sent { head, mut reply, peer } = self.send(outgoing).await?;
         match head.status() {
             status if status.is_success() => {
-                let relay = Relay::new(reply, envelope.clone(), peer);
+                let relay = Relay::new(reply, envelope.clone(), peer).asking(questions, stored);
                 Ok(attach_body(head, relay.is_stream(), relay.into_body().await?))
             }
             // A proxy in front of the upstream returns these if the upstream fails mid-request, so
@@ -254,7 +301,9 @@ impl Channel {
             return sent.relay_error().await;
         }
 
-        let mut relay = Relay::new(sent.reply, Envelope { id, ..Envelope::default() }, sent.peer);
+        let questions = session.is_some().then(|| self.questions(None));
+        let envelope = Envelope { id, ..Envelope::default() };
+        let mut relay = Relay::new(sent.reply, envelope, sent.peer).asking(questions, None);
         let is_stream = relay.is_stream();
         if !is_stream {
             relay.reply.admission.deadline = Some(Instant::now() + self.exchange.upstream.max_call);

@@ -1,14 +1,15 @@
 //! Checks the members of a result or error as it streams through.
 //!
 //! A server can use either to request input from the client, or to send the user to a URL. That
-//! would bypass the rules, so only a complete result or a plain error is relayed.
+//! would bypass the rules, so only a complete result or a plain error is relayed as it is.
 
 use serde_json::Value;
 
 /// The reason given for rejecting a response that asks for input. It completes the sentence "the
 /// request was sent to the upstream, but ...".
-pub const INPUT_REQUESTED: &str = "it asked for input by sampling, elicitation or roots, which the \
-                                   gateway does not relay because rules cannot see it";
+pub const INPUT_REQUESTED: &str = "it asked for input that the gateway does not relay. Only forms \
+                                   with at most one boolean or enum are relayed, and only to hosts \
+                                   that support them";
 const INCOMPLETE: &str = "its resultType is not complete, and the gateway relays no other";
 const BAD_CODE: &str = "it responded with an error whose code is not an integer";
 
@@ -25,7 +26,7 @@ pub struct Inspector {
     /// Whether the result has `isError`.
     pub is_tool_error: bool,
     /// The current top-level name, normalized by [`Self::folded_token`].
-    name: String,
+    pub name: String,
     /// The start of the current name or scalar, without whitespace around it.
     token: Vec<u8>,
 }

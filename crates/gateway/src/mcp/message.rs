@@ -1,14 +1,14 @@
 //! Parses a JSON-RPC message from a client, keeping only what is allowed.
 //!
-//! Unknown members are rejected, so `Name` cannot sit next to `name`, and nothing like
-//! `inputResponses` carries input past the rules. Unknown `_meta` keys are dropped, since hosts add
-//! their own.
+//! Unknown members are rejected, so `Name` cannot sit next to `name`, and nothing carries input
+//! past the rules. Unknown `_meta` keys are dropped, since hosts add their own.
 
 use authrai_json::verbatim::compact;
 use axum::http::StatusCode;
 use serde::Deserialize;
 use serde_json::{Map, Value, json, value::RawValue};
 
+use super::form::limit_capabilities;
 use crate::{
     arguments::Arguments,
     limits,
@@ -17,6 +17,9 @@ use crate::{
 };
 
 const LOG_LEVEL_KEY: &str = "io.modelcontextprotocol/logLevel";
+/// The parameters of a request that answers a server's questions. Neither is ever forwarded.
+const STATE: &str = "requestState";
+const RESPONSES: &str = "inputResponses";
 
 /// A server feature that is disabled unless the tools file gives it a scope.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -88,14 +91,14 @@ const METHODS: [(&str, Kind, &[&str]); 17] = [
     ("notifications/cancelled", Kind::Notification, &["requestId", "reason"]),
     ("subscriptions/listen", Kind::Listen, &["notifications"]),
     ("tools/list", Kind::ListTools, &["cursor"]),
-    ("tools/call", Kind::CallTool, &["name", "arguments"]),
+    ("tools/call", Kind::CallTool, &["name", "arguments", STATE, RESPONSES]),
     ("resources/list", Kind::Browse(Feature::Resources), &["cursor"]),
     ("resources/templates/list", Kind::Browse(Feature::Resources), &["cursor"]),
     ("resources/subscribe", Kind::Browse(Feature::Resources), &["uri"]),
     ("resources/unsubscribe", Kind::Browse(Feature::Resources), &["uri"]),
-    ("resources/read", Kind::Read(Feature::Resources), &["uri"]),
+    ("resources/read", Kind::Read(Feature::Resources), &["uri", STATE, RESPONSES]),
     ("prompts/list", Kind::Browse(Feature::Prompts), &["cursor"]),
-    ("prompts/get", Kind::Read(Feature::Prompts), &["name", "arguments"]),
+    ("prompts/get", Kind::Read(Feature::Prompts), &["name", "arguments", STATE, RESPONSES]),
     // Completing a resource template requires the resources scope instead.
     ("completion/complete", Kind::Browse(Feature::Prompts), &["ref", "argument", "context"]),
 ];
@@ -118,8 +121,9 @@ pub struct Message {
 pub enum Incoming {
     /// A request or notification that the gateway allows.
     Message(Message),
-    /// A notification for a stripped capability, or an empty response. No server request is ever
-    /// relayed, so no response is expected.
+    /// A response to a server's question. `result` is unchecked, and `None` for an error.
+    Response { id: Value, result: Option<Value> },
+    /// A notification for a stripped capability.
     Ignored,
 }
 
@@ -143,7 +147,7 @@ impl Incoming {
         }
 
         let Some(Value::String(name)) = members.remove("method") else {
-            return parse_response(&id, &members);
+            return parse_response(id, members);
         };
         let params =
             members.remove("params").filter(|params| !params.is_null()).unwrap_or(json!({}));
@@ -180,6 +184,17 @@ impl Message {
     /// Returns the version in `_meta`, which only modern requests have.
     pub fn version(&self) -> Option<&str> {
         self.params["_meta"][VERSION_KEY].as_str()
+    }
+
+    /// Returns whether this is an `initialize` or a modern request that declares form elicitation.
+    pub fn declares_forms(&self) -> bool {
+        let modern = &self.params["_meta"][CAPABILITIES_KEY];
+        self.params.get("capabilities").unwrap_or(modern).get("elicitation").is_some()
+    }
+
+    /// Returns whether this request answers a server's questions, instead of starting a call.
+    pub fn is_answer(&self) -> bool {
+        self.params.get(STATE).is_some()
     }
 
     /// Serializes the message for the upstream.
@@ -241,17 +256,13 @@ fn is_id(value: &Value) -> bool {
     value.is_i64() || value.as_str().is_some_and(|text| text.len() <= limits::IDENTIFIER_MAX_BYTES)
 }
 
-/// Accepts a client's response only if it is an error or an empty result. Any other result would
-/// carry input that rules cannot see.
-fn parse_response(id: &Value, members: &Map<String, Value>) -> Result<Incoming, Rejection> {
-    let has_no_input = members.contains_key("error") || members.get("result") == Some(&json!({}));
-    if !id.is_null() && members.len() == 1 && has_no_input {
-        return Ok(Incoming::Ignored);
+fn parse_response(id: Value, mut members: Map<String, Value>) -> Result<Incoming, Rejection> {
+    let has_outcome = members.contains_key("error") || members.contains_key("result");
+    if !id.is_null() && members.len() == 1 && has_outcome {
+        return Ok(Incoming::Response { id, result: members.remove("result") });
     }
 
-    Err(Rejection::bad_request(
-        "The message needs a method. The gateway does not relay sampling, elicitation or roots.",
-    ))
+    Err(Rejection::bad_request("The message needs a method, or an id and a result or an error."))
 }
 
 fn check_members(members: &Map<String, Value>, names: &[&str]) -> Result<(), Rejection> {
@@ -267,14 +278,14 @@ fn parse_params(params: Value, names: &[&str]) -> Result<Value, Rejection> {
     };
 
     let meta = params.remove("_meta");
-    if params.contains_key("inputResponses") || params.contains_key("requestState") {
-        let detail = "The gateway does not relay inputResponses or requestState, because rules \
-                      cannot see them.";
-        return Err(Rejection::bad_request(detail));
-    }
     check_members(&params, names)?;
 
     params.retain(|_, value| !value.is_null());
+    if params.contains_key(RESPONSES) && !params.contains_key(STATE) {
+        return Err(invalid_params(
+            "Send inputResponses with the requestState of their questions.",
+        ));
+    }
     for (name, value) in &mut params {
         sanitize(name, value)?;
     }
@@ -293,12 +304,11 @@ fn parse_params(params: Value, names: &[&str]) -> Result<Value, Rejection> {
 /// Checks a parameter's type, and strips what the gateway does not relay.
 fn sanitize(name: &str, value: &mut Value) -> Result<(), Rejection> {
     let is_valid = match name {
-        // Sampling, elicitation, roots and tasks would all bypass the rules.
-        "capabilities" => std::mem::replace(value, json!({})).is_object(),
+        "capabilities" => std::mem::replace(value, limit_capabilities(value)).is_object(),
         "clientInfo" => std::mem::replace(value, sanitize_client_info(value)).is_object(),
         "uri" => value.as_str().is_some_and(is_plain_uri),
         "requestId" => is_id(value),
-        "arguments" | "notifications" => value.is_object(),
+        "arguments" | "notifications" | RESPONSES => value.is_object(),
         "argument" | "context" => Arguments::new(value.to_string()).is_ok(),
         "ref" => {
             Arguments::new(value.to_string()).is_ok()
@@ -331,7 +341,7 @@ fn filter_metadata(meta: &Value) -> Value {
     for (key, value) in meta.as_object().into_iter().flatten() {
         let value = match key.as_str() {
             "progressToken" | VERSION_KEY | LOG_LEVEL_KEY if is_id(value) => value.clone(),
-            CAPABILITIES_KEY => json!({}),
+            CAPABILITIES_KEY => limit_capabilities(value),
             CLIENT_KEY => sanitize_client_info(value),
             _ => continue,
         };

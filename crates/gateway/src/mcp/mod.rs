@@ -3,9 +3,12 @@
 //! The specification calls versions with an `initialize` handshake and sessions *legacy*, and those
 //! that carry their metadata in each request *modern*.
 
+mod admitted;
+mod answers;
 mod channel;
 mod definition;
 mod diagnosis;
+mod form;
 mod handshake;
 mod headers;
 mod inspector;
@@ -16,9 +19,11 @@ mod open_sessions;
 mod peer;
 mod pending;
 mod pins;
+mod questions;
 mod relay;
 mod results;
 mod resume;
+mod rounds;
 mod scanner;
 mod server;
 mod session;

@@ -15,7 +15,10 @@ use super::{
 use crate::{
     endpoint::{Endpoint, Outgoing, read_body_start},
     limits,
-    mcp_names::{CAPABILITIES_KEY, METHOD_NOT_FOUND, MODERN, SESSION, VERSION, VERSION_KEY},
+    mcp_names::{
+        CAPABILITIES_KEY, HAS_FORMS, METHOD_NOT_FOUND, MODERN, SESSION, VERSION, VERSION_KEY,
+        capabilities,
+    },
     rejection::{OUTCOME_UNKNOWN, Rejection, UNREACHABLE},
 };
 
@@ -68,7 +71,8 @@ impl Peer {
     /// Checks that the upstream and the session are alive.
     pub async fn probe(&self) -> Result<(), ProbeError> {
         let message = if self.headers.get(VERSION).is_some_and(|version| version == MODERN) {
-            let meta = json!({VERSION_KEY: MODERN, CAPABILITIES_KEY: {}});
+            let capabilities = capabilities(self.headers.contains_key(HAS_FORMS));
+            let meta = json!({VERSION_KEY: MODERN, CAPABILITIES_KEY: capabilities});
             Message::own(random_id(), "server/discover", json!({"_meta": meta}))
         } else {
             Message::own(random_id(), "ping", json!({}))
@@ -107,10 +111,15 @@ impl Peer {
         }
     }
 
-    /// Responds to the upstream's ping. A failure is logged, and the upstream then times out.
-    pub async fn pong(self, id: Box<RawValue>) {
-        let response = format!(r#"{{"jsonrpc":"2.0","id":{id},"result":{{}}}}"#);
-        let _ = self.send(self.outgoing(Method::POST, Some(response))).await;
+    /// Builds the response to one of the upstream's requests. `member` is `result` or `error`.
+    pub fn response(&self, id: &RawValue, member: &str, value: &Value) -> Outgoing {
+        let response = format!(r#"{{"jsonrpc":"2.0","id":{id},"{member}":{value}}}"#);
+        self.outgoing(Method::POST, Some(response))
+    }
+
+    /// Sends the gateway's own response. A failure is logged, and the upstream then times out.
+    pub async fn deliver(self, response: Outgoing) {
+        let _ = self.send(response).await;
     }
 
     /// Ends the session. Returns whether it is gone.

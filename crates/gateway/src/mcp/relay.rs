@@ -1,27 +1,37 @@
 //! Relays the body of an MCP server's response, in envelopes that the gateway writes itself.
 
+use std::fmt::Display;
+
 use authrai_call::folded;
+use authrai_sys::log_limit::log_limited;
 use axum::{
     body::{Body, Bytes},
     http::StatusCode,
 };
 use futures_util::{StreamExt, stream};
 use serde::Deserialize;
-use serde_json::{Value, json, value::RawValue};
+use serde_json::{Map, Value, json, value::RawValue};
 use tokio::task::JoinHandle;
 
 use super::{
-    inspector::INPUT_REQUESTED, line_breaks::move_escaped, peer::Peer, results::Envelope,
+    inspector::INPUT_REQUESTED,
+    line_breaks::move_escaped,
+    peer::Peer,
+    questions::{NO_CALL, Questions, parsed_size},
+    results::Envelope,
+    rounds::{Round, StoredCall},
     scanner::Scanner,
 };
 use crate::{
     limits,
-    rejection::{Rejection, UPSTREAM_INVALID},
+    mcp_names::own_response,
+    outcome::Outcome,
+    rejection::{OUTCOME_UNKNOWN, Rejection, UPSTREAM_INVALID},
     reply::Reply,
 };
 
 /// The notifications that are relayed to the client. Tool list changes are not, because the list
-/// is pinned. Neither are requests for sampling, elicitation or roots.
+/// is pinned.
 const RELAYED: [&str; 6] = [
     "notifications/progress",
     "notifications/message",
@@ -50,14 +60,42 @@ pub struct Relay {
     scanner: Scanner,
     envelope: Envelope,
     peer: Peer,
-    pongs: Vec<JoinHandle<()>>,
+    /// The gateway's responses to the server's requests.
+    responses: Vec<JoinHandle<()>>,
+    questions: Option<Questions>,
+    stored: Option<StoredCall>,
+    /// Whether the caller's body is a stream. The response to a repeated call may differ from it.
+    is_stream: bool,
+    /// Whether the caller has been sent the start of the response.
+    has_started: bool,
+    has_repeated: bool,
 }
 
 impl Relay {
     pub fn new(mut reply: Reply, envelope: Envelope, peer: Peer) -> Self {
         let scanner = Scanner::new(reply.headers());
         reply.discard_headers();
-        Self { reply, pings: 0, scanner, envelope, peer, pongs: Vec::new() }
+        Self {
+            reply,
+            pings: 0,
+            is_stream: scanner.is_stream(),
+            scanner,
+            envelope,
+            peer,
+            responses: Vec::new(),
+            questions: None,
+            stored: None,
+            has_started: false,
+            has_repeated: false,
+        }
+    }
+
+    /// Lets the server ask questions: with requests, and with its result if the call is `stored`.
+    pub fn asking(mut self, questions: Option<Questions>, stored: Option<StoredCall>) -> Self {
+        if stored.is_some() {
+            self.scanner.accept_input_request();
+        }
+        Self { questions, stored, ..self }
     }
 
     /// Returns whether this is a stream of notifications, which may stay silent.
@@ -66,7 +104,7 @@ impl Relay {
     }
 
     pub fn is_stream(&self) -> bool {
-        self.scanner.is_stream()
+        self.is_stream
     }
 
     /// Returns how many pings the upstream has sent.
@@ -113,99 +151,242 @@ impl Relay {
         }
     }
 
-    /// Returns the next chunk of the caller's body. This method is cancel safe.
+    /// Returns the next chunk of the caller's body. On a stream of notifications, this method is
+    /// cancel safe.
     pub async fn next(&mut self) -> Result<Option<Bytes>, Rejection> {
+        self.advance().await.map_err(|rejection| match self.note() {
+            Some(note) => rejection.with_note(&note),
+            None => rejection,
+        })
+    }
+
+    async fn advance(&mut self) -> Result<Option<Bytes>, Rejection> {
         if self.scanner.is_complete() {
             self.reply.drain().await;
             return Ok(None);
         }
 
-        let chunk = if self.scanner.is_done() {
-            None
-        } else if self.scanner.is_waiting() && self.is_listening() {
-            self.reply.next_event().await?
-        } else {
-            self.reply.next().await?
-        };
+        let chunk = if self.scanner.is_done() { None } else { self.read().await? };
         let chunk = chunk.ok_or_else(|| {
             outcome_unknown_error("its reply ended without a complete MCP response")
         })?;
 
-        let was_waiting = self.scanner.is_waiting();
         self.scan(&chunk)?;
-        let notifications = self.take_notifications()?;
+        let mut events = self.take_events();
 
         // A notification stream has no request, so any response on it is forged.
         let is_forged = self.envelope.id.is_null() && !self.scanner.is_waiting();
         if is_forged {
             return Ok(None);
         }
-        Ok(Some(self.output(notifications, was_waiting)))
+
+        if self.scanner.is_input_request()
+            && let Some(response) = Box::pin(self.start_round()).await?
+        {
+            events += &if self.is_stream { event(response) } else { response.to_string() };
+        }
+        Ok(Some(self.output(events)))
+    }
+
+    /// Reads the upstream's next chunk. Its timeout is suspended while it waits for the person.
+    async fn read(&mut self) -> Result<Option<Bytes>, Rejection> {
+        if self.scanner.is_waiting() && self.is_listening() {
+            return self.reply.next_event().await;
+        }
+        let Some(mut call) = self.questions.as_ref().and_then(Questions::subscribe) else {
+            return self.reply.next().await;
+        };
+
+        loop {
+            let is_waiting = call.borrow_and_update().is_waiting();
+            let reading = async {
+                if is_waiting { self.reply.next_event().await } else { self.reply.next().await }
+            };
+            tokio::select! {
+                biased;
+                chunk = reading => return chunk,
+                Ok(()) = call.changed() => {}
+            }
+        }
     }
 
     fn scan(&mut self, chunk: &[u8]) -> Result<(), Rejection> {
+        if self.scanner.is_waiting() {
+            self.scanner.note = self.note();
+        }
+
         self.scanner.push(chunk);
         if let Some(cause) = self.scanner.rejection_cause() {
             return Err(outcome_unknown_error(cause));
         }
-        if self.scanner.is_complete() {
+        if self.scanner.is_complete() && !self.scanner.is_input_request() {
             self.reply.complete(self.scanner.is_error());
         }
         Ok(())
     }
 
-    /// Handles buffered server messages, and returns the relayed notifications as events.
-    fn take_notifications(&mut self) -> Result<String, Rejection> {
+    /// Handles buffered server messages, and returns those for the host as events.
+    fn take_events(&mut self) -> String {
         let mut events = String::new();
         for json in self.scanner.take_messages() {
             let Ok(ServerMessage { id, method, params }) = serde_json::from_slice(&json) else {
                 continue;
             };
 
-            match id {
-                Some(id) if method == "ping" => self.respond_to_ping(id),
-                // The server would otherwise wait for a reply that never comes.
-                Some(_) if !self.is_listening() && !self.scanner.is_done() => {
-                    return Err(outcome_unknown_error(INPUT_REQUESTED));
-                }
-                _ if RELAYED.contains(&method.as_str()) => {
-                    let params =
-                        params.map(|json| format!(r#","params":{json}"#)).unwrap_or_default();
-                    let message = format!(r#"{{"jsonrpc":"2.0","method":"{method}"{params}}}"#);
-                    events += &format!("event: message\ndata: {message}\n\n");
-                }
-                _ => {}
+            let params = params.map(RawValue::get);
+            let message = match id {
+                Some(id) => self.handle_request(&id, &method, params.unwrap_or_default()),
+                None => self.handle_notification(&method, params),
+            };
+            if let Some(message) = message.filter(|_| self.is_stream) {
+                events += &event(message);
             }
         }
-        Ok(events)
+        events
     }
 
-    /// Responds to a ping on the caller's behalf, so that the session survives token expiry.
-    fn respond_to_ping(&mut self, id: Box<RawValue>) {
-        self.pings += 1;
-        self.pongs.retain(|pong| !pong.is_finished());
-        if self.pongs.len() < limits::PINGS_MAX {
-            self.pongs.push(tokio::spawn(self.peer.clone().pong(id)));
+    /// Returns a server's question for the host, and responds to any other request.
+    fn handle_request(&mut self, id: &RawValue, method: &str, params: &str) -> Option<String> {
+        // Respond on the caller's behalf, so that the session survives token expiry.
+        if method == "ping" {
+            self.pings += 1;
+            self.respond(id, method, limits::PINGS_MAX);
+            return None;
         }
+
+        let questions = self.questions.as_ref().ok_or(NO_CALL);
+        match questions.and_then(|questions| questions.open(&self.peer, id, method, params)) {
+            Ok(request) => return Some(request.to_string()),
+            Err(why) => self.record_canceled(why),
+        }
+        self.respond(id, method, limits::QUESTIONS_MAX);
+        None
+    }
+
+    fn handle_notification(&self, method: &str, params: Option<&str>) -> Option<String> {
+        if method == "notifications/cancelled" {
+            return self.questions.as_ref()?.withdraw(params?).map(|message| message.to_string());
+        }
+        if method == "notifications/progress"
+            && let Some(token) = self.stored.as_ref().and_then(|call| call.progress_token.clone())
+        {
+            let mut params: Map<String, Value> = serde_json::from_str(params?).ok()?;
+            params.insert("progressToken".to_owned(), token);
+            return Some(json!({"jsonrpc": "2.0", "method": method, "params": params}).to_string());
+        }
+
+        let params = params.map(|json| format!(r#","params":{json}"#)).unwrap_or_default();
+        RELAYED
+            .contains(&method)
+            .then(|| format!(r#"{{"jsonrpc":"2.0","method":"{method}"{params}}}"#))
+    }
+
+    /// Responds to a server's request, unless `limit` responses are already in flight.
+    fn respond(&mut self, id: &RawValue, method: &str, limit: usize) {
+        self.responses.retain(|response| !response.is_finished());
+        if self.responses.len() < limit {
+            let (member, value) = own_response(method);
+            let response = self.peer.response(id, member, &value);
+            self.responses.push(tokio::spawn(self.peer.clone().deliver(response)));
+        }
+    }
+
+    /// Handles an `input_required` result, and returns the response that asks the host. If every
+    /// question must be canceled, repeats the call at once instead.
+    async fn start_round(&mut self) -> Result<Option<Value>, Rejection> {
+        let response = self.scanner.response().unwrap_or_default();
+        let (call, (round, requests)) = self
+            .stored
+            .take()
+            .zip(Round::parse(&response["result"]))
+            .ok_or_else(|| outcome_unknown_error(INPUT_REQUESTED))?;
+
+        if let Some(why) = round.why_canceled() {
+            self.record_canceled(why);
+            if requests.is_empty() {
+                self.cancel_round(call, &round).await?;
+                return Ok(None);
+            }
+        }
+
+        let bytes = parsed_size(self.scanner.member());
+        let handle = call.wait(&self.peer, round, bytes, self.why_canceled()).ok_or_else(|| {
+            outcome_unknown_error(
+                "it asked a question, and the caller has too many open requests and questions. \
+                 Answer some, or raise requests_per_caller",
+            )
+        })?;
+        self.reply.admission.report.facts().outcome = Outcome::InputRequired;
+
+        let mut result = json!({"resultType": "input_required", "requestState": handle});
+        if !requests.is_empty() {
+            result["inputRequests"] = requests.into();
+        }
+        Ok(Some(json!({"jsonrpc": "2.0", "id": self.envelope.id, "result": result})))
+    }
+
+    /// Repeats the call with every question canceled. This happens once per request, so that a
+    /// server that insists cannot keep the gateway in a loop.
+    async fn cancel_round(&mut self, call: StoredCall, round: &Round) -> Result<(), Rejection> {
+        if std::mem::replace(&mut self.has_repeated, true) {
+            return Err(outcome_unknown_error(INPUT_REQUESTED));
+        }
+
+        let (_, outgoing) = call.repeat(&self.peer, round, &Value::Null)?;
+        self.reply.follow_up(outgoing).await.map_err(|rejection| match rejection.code {
+            OUTCOME_UNKNOWN => rejection,
+            _ => outcome_unknown_error("it asked a question, and then could not be reached"),
+        })?;
+
+        self.scanner = Scanner::new(self.reply.headers());
+        self.scanner.accept_input_request();
+        self.stored = Some(call);
+        Ok(())
+    }
+
+    fn record_canceled(&self, why: &'static str) {
+        let upstream = &self.reply.upstream.name;
+        let cause = format!("{upstream} {why}");
+        log_limited!(info, &cause, "canceled a server's question", %upstream, why);
+
+        if let Some(questions) = &self.questions {
+            questions.record_canceled(why);
+        }
+    }
+
+    fn why_canceled(&self) -> Option<&'static str> {
+        self.questions.as_ref()?.why_canceled()
+    }
+
+    /// Tells the model why a question was canceled, if one was.
+    fn note(&self) -> Option<String> {
+        let why = self.why_canceled()?;
+        Some(format!(
+            "The server asked a question during this call. The AuthRAI gateway canceled it, \
+             because {why}. The gateway relays only forms with at most one boolean or enum."
+        ))
     }
 
     /// Appends the newly scanned part of the response to `text`.
-    fn output(&mut self, mut text: String, was_waiting: bool) -> Bytes {
+    fn output(&mut self, mut text: String) -> Bytes {
         let (start, end) =
-            if self.is_stream() { ("event: message\ndata: ", "\n\n") } else { ("", "") };
-        if self.scanner.is_waiting() {
-            if self.is_stream() && text.is_empty() {
+            if self.is_stream { ("event: message\ndata: ", "\n\n") } else { ("", "") };
+        let has_output = self.scanner.has_output();
+        if !has_output {
+            if self.is_stream && text.is_empty() {
                 text += KEEP_ALIVE;
             }
-        } else if was_waiting {
+        } else if !std::mem::replace(&mut self.has_started, true) {
             text += &format!(r#"{start}{{"jsonrpc":"2.0","id":{},"#, self.envelope.id);
         }
 
-        let mut output = Vec::with_capacity(text.len() + self.scanner.member().len());
+        let mut output = Vec::with_capacity(text.len());
         move_escaped(&mut text.into_bytes(), &mut output);
-        self.scanner.move_member(&mut output);
-        if self.scanner.is_complete() {
-            output.extend(b"}".iter().chain(end.as_bytes()));
+        if has_output {
+            self.scanner.move_member(&mut output, self.is_stream);
+            if self.scanner.is_complete() {
+                output.extend(b"}".iter().chain(end.as_bytes()));
+            }
         }
         self.mask(output)
     }
@@ -268,6 +449,10 @@ pub async fn error_body(mut reply: Reply) -> Result<Bytes, Rejection> {
     let is_error = true;
     reply.complete(is_error);
     Ok(body)
+}
+
+fn event(message: impl Display) -> String {
+    format!("event: message\ndata: {message}\n\n")
 }
 
 fn outcome_unknown_error(cause: &str) -> Rejection {

@@ -7,7 +7,7 @@ use authrai_client::Decision;
 use axum::{http::StatusCode, response::Response};
 use serde_json::{Value, json};
 
-use crate::rejection::{INVALID_ARGUMENTS, OUTCOME_UNKNOWN, Rejection};
+use crate::rejection::{ANSWER_REJECTED, INVALID_ARGUMENTS, OUTCOME_UNKNOWN, Rejection};
 
 /// The tool that the gateway adds.
 pub const RESUME: &str = "authrai_resume";
@@ -67,7 +67,7 @@ impl Envelope {
             | "call_throttled"
             | "rate_limited"
             | "resource_not_registered" => true,
-            "too_many_requests" | "too_many_processes" => self.is_tool_call,
+            ANSWER_REJECTED | "too_many_requests" | "too_many_processes" => self.is_tool_call,
             _ => self.is_tool_call && rejection.status.is_server_error(),
         }
     }
@@ -78,7 +78,7 @@ fn rpc_code(rejection: &Rejection) -> i32 {
     match rejection.code {
         "bad_request" | "too_large" => -32600,
         "method_not_found" => -32601,
-        "invalid_params" | "unknown_tool" | INVALID_ARGUMENTS => -32602,
+        "invalid_params" | "unknown_tool" | ANSWER_REJECTED | INVALID_ARGUMENTS => -32602,
         "header_mismatch" => -32020,
         "unsupported_version" => -32022,
         // Hosts start a new session after this code, which the TypeScript SDK uses.

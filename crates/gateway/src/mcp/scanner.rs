@@ -6,9 +6,12 @@
 //! around a result that this scanner extracts as it streams through.
 
 use axum::http::HeaderMap;
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use super::{inspector::Inspector, line_breaks::move_escaped};
+use super::{
+    inspector::{INPUT_REQUESTED, Inspector},
+    line_breaks::move_escaped,
+};
 use crate::{limits, media_type::has_type};
 
 const DATA: &[u8] = b"data:";
@@ -28,6 +31,17 @@ enum Progress {
     Rejected(&'static str),
 }
 
+/// What happens to a result that asks for input.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum Input {
+    #[default]
+    Rejected,
+    /// The result is held back while it is short, in case it turns out to ask for input.
+    Possible,
+    /// The result asks for input, so it is read to its end and never passed on.
+    Requested,
+}
+
 /// An incremental parser that tracks only lines, strings and nesting.
 #[derive(Default)]
 pub struct Scanner {
@@ -42,6 +56,9 @@ pub struct Scanner {
     is_after_cr: bool,
     message: Partial,
     inspector: Inspector,
+    input: Input,
+    /// A sentence to append to the result's `content`, or to the error's `message`.
+    pub note: Option<String>,
 }
 
 /// The current message.
@@ -53,11 +70,32 @@ struct Partial {
     is_escaped: bool,
     /// Where the last string starts in `text`.
     string_start: usize,
+    /// The last byte other than whitespace.
+    last: u8,
 }
 
 impl Scanner {
     pub fn new(headers: &HeaderMap) -> Self {
         Self { is_stream: has_type(headers, "text/event-stream"), ..Self::default() }
+    }
+
+    /// Reads a short result that asks for input, instead of rejecting it.
+    pub fn accept_input_request(&mut self) {
+        self.input = Input::Possible;
+    }
+
+    /// Returns whether the response is a complete result that asks for input.
+    pub fn is_input_request(&self) -> bool {
+        self.is_complete() && self.input == Input::Requested
+    }
+
+    /// Returns whether the member so far can be passed on.
+    pub fn has_output(&self) -> bool {
+        match self.input {
+            Input::Rejected => !self.is_waiting(),
+            Input::Possible => self.is_complete(),
+            Input::Requested => false,
+        }
     }
 
     /// Returns whether the body consists of server-sent events.
@@ -106,9 +144,10 @@ impl Scanner {
         &self.member
     }
 
-    /// Moves the buffered part of the member to `output`, escaping line breaks in an event stream.
-    pub fn move_member(&mut self, output: &mut Vec<u8>) {
-        if self.is_stream {
+    /// Moves the buffered part of the member to `output`, without line breaks if that is a stream.
+    pub fn move_member(&mut self, output: &mut Vec<u8>, is_stream: bool) {
+        if is_stream {
+            self.member.retain(|byte| !matches!(byte, b'\n' | b'\r'));
             move_escaped(&mut self.member, output);
         } else {
             output.append(&mut std::mem::take(&mut self.member));
@@ -165,12 +204,12 @@ impl Scanner {
             self.progress = Progress::Reading;
             self.inspector.is_error = name.contains("error");
         }
-        if self.progress == Progress::Reading
-            && let Err(why) =
-                self.inspector.push(byte, self.message.depth - 1, self.message.is_in_string)
-        {
-            self.progress = Progress::Rejected(why);
-            return;
+        if self.progress == Progress::Reading {
+            if let Err(why) = self.inspect(byte) {
+                self.progress = Progress::Rejected(why);
+                return;
+            }
+            self.insert_note(byte);
         }
 
         self.message.track(byte);
@@ -183,10 +222,51 @@ impl Scanner {
             self.message.text.push(byte);
         }
     }
+
+    fn inspect(&mut self, byte: u8) -> Result<(), &'static str> {
+        let is_long = self.member.len() >= limits::MESSAGE_MAX_BYTES;
+        match self.input {
+            Input::Requested if is_long => return Err(INPUT_REQUESTED),
+            Input::Requested => return Ok(()),
+            Input::Possible if is_long => self.input = Input::Rejected,
+            Input::Possible | Input::Rejected => {}
+        }
+
+        match self.inspector.push(byte, self.message.depth - 1, self.message.is_in_string) {
+            Err(INPUT_REQUESTED) if self.input == Input::Possible => {
+                self.input = Input::Requested;
+                Ok(())
+            }
+            inspected => inspected,
+        }
+    }
+
+    /// Inserts the note if `byte` ends the result's `content` or the error's `message`.
+    fn insert_note(&mut self, byte: u8) {
+        let Some(note) = &self.note else { return };
+        let Partial { depth, is_in_string, is_escaped, last, .. } = self.message;
+
+        let text = match (self.inspector.name.as_str(), depth, byte) {
+            ("content", 3, b']') if !is_in_string => {
+                let comma = if last == b'[' { "" } else { "," };
+                format!("{comma}{}", json!({"type": "text", "text": note}))
+            }
+            ("message", 2, b'"') if is_in_string && !is_escaped && self.inspector.is_error => {
+                json!(format!(" {note}")).to_string().trim_matches('"').to_owned()
+            }
+            _ => return,
+        };
+        self.member.extend(text.bytes());
+        self.note = None;
+    }
 }
 
 impl Partial {
     fn track(&mut self, byte: u8) {
+        if !byte.is_ascii_whitespace() {
+            self.last = byte;
+        }
+
         let is_escaped = std::mem::take(&mut self.is_escaped);
         match (self.is_in_string, byte) {
             (true, b'\\') => self.is_escaped = !is_escaped,
@@ -211,8 +291,6 @@ impl Partial {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     fn scan(is_stream: bool, text: &str, size: usize) -> Scanner {

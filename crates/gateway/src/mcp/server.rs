@@ -15,6 +15,8 @@ use axum::{
 use serde_json::{Value, json};
 
 use super::{
+    admitted::Admitted,
+    answers,
     channel::Channel,
     handshake::{Handshake, pick},
     headers::{self, Param},
@@ -134,6 +136,9 @@ impl Server {
                 headers::check(&parts.headers, &message, self.params_of(&message))?;
                 self.handle(channel, message, envelope).await?
             }
+            (Some(Incoming::Response { id, result }), _) => {
+                Box::pin(answers::forward_response(channel, &id, result)).await?
+            }
             (Some(Incoming::Ignored), _) => StatusCode::ACCEPTED.into_response(),
             // Without a session, the stream could carry other callers' messages.
             (None, Method::GET) if channel.has_session() => Box::pin(channel.listen()).await?,
@@ -200,12 +205,20 @@ impl Server {
             channel.exchange.caller.expose_token(),
         )?;
 
+        if message.is_answer() {
+            return Box::pin(answers::continue_call(channel, message, envelope)).await;
+        }
+
+        channel.adopt_capabilities(&message);
         match message.kind {
             Kind::CallTool => self.call(channel, message, envelope).await,
             Kind::ListTools => Ok(self.list_tools(&channel.exchange, envelope)),
             Kind::Handshake => Box::pin(channel.handshake(&message, &self.handshake)).await,
-            Kind::Plain => channel.request(message, &[], envelope).await,
-            Kind::Notification if channel.has_session() => channel.notify(&message).await,
+            Kind::Plain => channel.request(message, &[], envelope, None).await,
+            Kind::Notification if channel.has_session() => {
+                let outgoing = channel.peer.post(&message, &[]);
+                channel.deliver(outgoing).await
+            }
             Kind::Notification => Ok(StatusCode::ACCEPTED.into_response()),
             Kind::Listen => {
                 self.limit_subscriptions(&channel.exchange, &mut message);
@@ -218,11 +231,14 @@ impl Server {
                 if !caller.has_scope(scope) {
                     return Err(upstream.insufficient_scope(caller, Some(scope)));
                 }
-                channel.request(message, &[], envelope).await
+                channel.request(message, &[], envelope, None).await
             }
             Kind::Read(feature) => {
                 let _process = self.admit_read(&mut channel, feature, &message).await?;
-                channel.request(message, &[], envelope).await
+                let scope = self.enabled_scope(feature, &message)?;
+                let admitted =
+                    Admitted::new(&channel.exchange, &channel.peer, feature.tool(), scope);
+                channel.request(message, &[], envelope, Some(admitted)).await
             }
         }
     }
@@ -277,7 +293,8 @@ impl Server {
         };
 
         let _process = admit_call(&mut channel, tool, &message, resumed).await?;
-        channel.request(message, &tool.params, envelope).await
+        let admitted = Admitted::new(&channel.exchange, &channel.peer, &tool.name, &tool.scope);
+        channel.request(message, &tool.params, envelope, Some(admitted)).await
     }
 
     /// Replaces a call to `authrai_resume` with the approved call that it names.

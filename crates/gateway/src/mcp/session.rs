@@ -15,7 +15,10 @@ use secrecy::ExposeSecret;
 use serde_json::json;
 use sha2::Sha256;
 
-use super::{open_sessions::OpenSessions, pending::PendingCalls, streams::ParkedStreams};
+use super::{
+    open_sessions::OpenSessions, pending::PendingCalls, questions::RunningCalls,
+    rounds::WaitingCalls, streams::ParkedStreams,
+};
 use crate::{
     config::{Config, ConfigError, read_secret},
     credential::Credential,
@@ -33,12 +36,17 @@ pub struct Sessions {
     pub open: OpenSessions,
     pub parked: ParkedStreams,
     pub pending: PendingCalls,
+    pub running: RunningCalls,
+    pub waiting: WaitingCalls,
 }
 
 /// Seals and unseals session IDs for one resource and caller.
 pub struct Seal {
     key: Hmac<Sha256>,
     credential: Arc<Credential>,
+    /// Whether the session's host has declared form elicitation. The HMAC covers this, so that
+    /// every replica knows it.
+    pub has_forms: bool,
 }
 
 impl Sessions {
@@ -68,29 +76,32 @@ impl Sessions {
             open: OpenSessions::new(config.sessions_per_caller(), are_shared),
             parked: ParkedStreams::default(),
             pending: PendingCalls::default(),
+            running: RunningCalls::default(),
+            waiting: WaitingCalls::default(),
         })
     }
 
     pub fn seal(&self, credential: &Arc<Credential>) -> Seal {
-        Seal { key: self.key.clone(), credential: Arc::clone(credential) }
+        Seal { key: self.key.clone(), credential: Arc::clone(credential), has_forms: false }
     }
 }
 
 impl Seal {
     /// Computes the MAC that binds `id` to the resource and the caller. A caller is identified by
     /// its agent, subject and grant, and also by its token ID if the token is delegated.
-    fn mac(&self, id: &str) -> Hmac<Sha256> {
+    fn mac(&self, id: &str, has_forms: bool) -> Hmac<Sha256> {
         let url = &self.credential.upstream.url;
         let caller = &self.credential.caller;
         let token = caller.delegation.as_ref().map(|_| &caller.token_id);
-        let binding = json!([url, caller.agent_id, caller.subject, caller.grant_id, token, id]);
+        let binding =
+            json!([url, caller.agent_id, caller.subject, caller.grant_id, token, id, has_forms]);
         self.key.clone().chain_update(binding.to_string())
     }
 
     /// Seals an upstream session ID for the caller.
     pub fn wrap(&self, id: &HeaderValue) -> Option<HeaderValue> {
         let id = id.to_str().ok()?;
-        let tag = URL_SAFE_NO_PAD.encode(self.mac(id).finalize().into_bytes());
+        let tag = URL_SAFE_NO_PAD.encode(self.mac(id, self.has_forms).finalize().into_bytes());
         format!("{tag}.{id}").try_into().ok()
     }
 
@@ -99,7 +110,7 @@ impl Seal {
     /// # Errors
     /// Returns a 404 if the ID does not belong to this caller. That status makes the client start a
     /// new session.
-    pub fn unwrap(&self, headers: &HeaderMap) -> Result<Option<HeaderValue>, Rejection> {
+    pub fn unwrap(&mut self, headers: &HeaderMap) -> Result<Option<HeaderValue>, Rejection> {
         let mut values = headers.get_all(SESSION).iter();
         let Some(wrapped) = values.next() else { return Ok(None) };
         if let Some(id) = self.verify(wrapped)
@@ -116,11 +127,13 @@ impl Seal {
         ))
     }
 
-    /// Returns the ID inside `wrapped` if its tag is valid.
-    fn verify(&self, wrapped: &HeaderValue) -> Option<HeaderValue> {
+    /// Returns the ID inside `wrapped` if its tag is valid, and sets `has_forms`.
+    fn verify(&mut self, wrapped: &HeaderValue) -> Option<HeaderValue> {
         let (tag, id) = wrapped.to_str().ok()?.split_once('.')?;
         let tag = URL_SAFE_NO_PAD.decode(tag).ok()?;
-        self.mac(id).verify_slice(&tag).ok()?;
+        self.has_forms = [false, true]
+            .into_iter()
+            .find(|&has_forms| self.mac(id, has_forms).verify_slice(&tag).is_ok())?;
         id.try_into().ok()
     }
 }

@@ -9,7 +9,7 @@ use axum::{
 };
 use futures_util::{Stream, StreamExt, stream};
 use reqwest::{Body, Response};
-use serde::Deserialize;
+use serde::{Deserialize, de::IgnoredAny};
 use serde_json::{Value, json, value::RawValue};
 use tokio::time::timeout;
 
@@ -40,6 +40,12 @@ pub enum SendError {
     Silent,
     #[error(transparent)]
     Rejected(#[from] Rejection),
+}
+
+/// Tells a response, which has no method, from other messages.
+#[derive(Deserialize)]
+struct Head {
+    method: Option<IgnoredAny>,
 }
 
 /// A message that the gateway has already validated.
@@ -91,6 +97,12 @@ impl Client {
         let running = self.running(headers)?;
         if method == Method::GET {
             return Ok(self.listen(Session::of(headers)));
+        }
+
+        if parse::<Head>(body)?.method.is_none() {
+            let Some(in_use) = running else { return Ok(empty_response(StatusCode::GONE)) };
+            in_use.process.notify(parse(body)?);
+            return Ok(empty_response(StatusCode::ACCEPTED));
         }
 
         let message: Message<'_> = parse(body)?;
@@ -151,8 +163,9 @@ impl Client {
         references: &References,
     ) -> Result<Response, Rejection> {
         let is_subscription = message.method == "subscriptions/listen";
+        let is_admitted = matches!(message.method, "tools/call" | "resources/read" | "prompts/get");
         let progress_token = references.meta["progressToken"].clone();
-        let labels = Labels { id: message.id, progress_token, is_subscription };
+        let labels = Labels { id: message.id, progress_token, is_subscription, is_admitted };
 
         let mut events = process
             .request(message.method, message.params.get(), labels)

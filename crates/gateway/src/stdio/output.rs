@@ -18,7 +18,7 @@ use super::{
     process::{Event, Process},
     unread,
 };
-use crate::{limits, mcp_names::METHOD_NOT_FOUND, secrets::Secrets};
+use crate::{limits, mcp_names::own_response, secrets::Secrets};
 
 const SUBSCRIPTION_KEY: &str = "io.modelcontextprotocol/subscriptionId";
 const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
@@ -101,23 +101,24 @@ impl Output<'_> {
         let message: Value = serde_json::from_slice(line).ok()?;
         match id {
             Some(id) if id.get().len() > limits::IDENTIFIER_MAX_BYTES => return None,
-            Some(_) => self.respond(&method, &message["id"]),
+            Some(_) => self.request(&method, &message["id"], line, permit),
             None => self.relay(&method, message, line, permit),
         }
         Some(())
     }
 
-    /// Responds to a request from the server. Only pings succeed, because sampling, elicitation and
-    /// roots would bypass the rules.
-    fn respond(&self, method: &str, id: &Value) {
-        let mut response = json!({"jsonrpc": "2.0", "id": id});
-        if method == "ping" {
-            response["result"] = json!({});
-        } else {
-            let message = "The gateway does not relay requests to the client";
-            response["error"] = json!({"code": METHOD_NOT_FOUND, "message": message});
+    /// Passes a server's request to the most recent admitted call, whose relay checks it. Responds
+    /// itself to a ping, and if no such call is running.
+    fn request(&self, method: &str, id: &Value, line: &Bytes, permit: OwnedSemaphorePermit) {
+        let state = self.process.state();
+        let call = state.pending.values().rfind(|pending| pending.labels.is_admitted);
+        if let Some(call) = call.filter(|_| method != "ping") {
+            let _ = call.events.send(Event::Notification(self.mask_and_hold(line.clone(), permit)));
+            return;
         }
-        self.process.notify(response);
+
+        let (member, value) = own_response(method);
+        self.process.notify(json!({"jsonrpc": "2.0", "id": id, member: value}));
     }
 
     fn relay(&self, method: &str, mut message: Value, line: &Bytes, permit: OwnedSemaphorePermit) {
@@ -137,6 +138,8 @@ impl Output<'_> {
         } else if method == "notifications/message" {
             // A log message does not name its request, so attach it to the most recent call.
             calls.next_back()
+        } else if method == "notifications/cancelled" {
+            calls.rfind(|call| call.labels.is_admitted)
         } else {
             None
         };

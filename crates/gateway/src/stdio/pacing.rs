@@ -23,7 +23,7 @@ pub struct Starter {
 
 impl Starter {
     pub fn new(share: &str, session: &Session) -> Self {
-        Self { share: share.to_owned(), is_modern: *session == Session::Modern }
+        Self { share: share.to_owned(), is_modern: session.is_modern() }
     }
 }
 

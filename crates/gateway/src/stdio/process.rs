@@ -56,6 +56,8 @@ pub struct Labels {
     pub id: Value,
     pub progress_token: Value,
     pub is_subscription: bool,
+    /// Whether a node has decided the request, so that the server may ask questions during it.
+    pub is_admitted: bool,
 }
 
 /// A request that is awaiting its response.

@@ -10,7 +10,8 @@ use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use serde_json::{Value, json};
 
 use crate::mcp_names::{
-    CAPABILITIES_KEY, CLIENT_KEY, MODERN, SESSION, VERSION, VERSION_KEY, VERSIONS,
+    CAPABILITIES_KEY, CLIENT_KEY, HAS_FORMS, MODERN, SESSION, VERSION, VERSION_KEY, VERSIONS,
+    capabilities,
 };
 
 /// The session that a request belongs to.
@@ -19,8 +20,11 @@ pub enum Session {
     Id(String),
     /// A client that skipped `initialize`, as stateless HTTP servers allow.
     Implicit,
-    /// A version without sessions.
-    Modern,
+    /// A version without sessions. Hosts with different capabilities get different processes, since
+    /// a server that remembers the wrong ones may stop asking for confirmation.
+    Modern {
+        has_forms: bool,
+    },
 }
 
 impl Session {
@@ -32,9 +36,15 @@ impl Session {
     pub fn of(headers: &HeaderMap) -> Self {
         match headers.get(SESSION) {
             Some(id) => Self::Id(String::from_utf8_lossy(id.as_bytes()).into_owned()),
-            None if headers.get(VERSION).is_some_and(|version| version == MODERN) => Self::Modern,
+            None if headers.get(VERSION).is_some_and(|version| version == MODERN) => {
+                Self::Modern { has_forms: headers.contains_key(HAS_FORMS) }
+            }
             None => Self::Implicit,
         }
+    }
+
+    pub fn is_modern(&self) -> bool {
+        matches!(self, Self::Modern { .. })
     }
 
     /// Returns the parameters of a process's first request, or `None` if the ID is from an HTTP
@@ -49,8 +59,10 @@ impl Session {
             Self::Implicit => {
                 json!({"protocolVersion": VERSIONS[1], "capabilities": {}, "clientInfo": client})
             }
-            Self::Modern => {
-                json!({"_meta": {VERSION_KEY: MODERN, CAPABILITIES_KEY: {}, CLIENT_KEY: client}})
+            Self::Modern { has_forms } => {
+                let mut meta = json!({VERSION_KEY: MODERN, CLIENT_KEY: client});
+                meta[CAPABILITIES_KEY] = capabilities(*has_forms);
+                json!({"_meta": meta})
             }
         })
     }

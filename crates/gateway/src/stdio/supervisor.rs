@@ -22,7 +22,6 @@ use super::{
     pacing::{Pacing, Starter},
     process::{Event, Input, Labels, Process, StartError},
     program::Program,
-    session::Session,
 };
 use crate::{limits, mcp_names::METHOD_NOT_FOUND, telemetry::InFlight};
 
@@ -179,7 +178,7 @@ impl Supervisor {
             return Ending::Rejected(response);
         }
 
-        if self.process.session != Session::Modern {
+        if !self.process.session.is_modern() {
             self.process.notify(json!({"jsonrpc": "2.0", "method": "notifications/initialized"}));
         }
         let _ = self.process.started.set(Ok(response));
@@ -194,7 +193,7 @@ impl Supervisor {
 
     async fn greet(&self) -> Bytes {
         let params = self.handshake.to_string();
-        if self.process.session != Session::Modern {
+        if !self.process.session.is_modern() {
             return self.request("initialize", &params).await;
         }
 

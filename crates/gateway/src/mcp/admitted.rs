@@ -1,0 +1,115 @@
+//! A call that a node has allowed, and the checks that an answer must pass to continue it.
+//!
+//! An answer is never an approval, because a client can forge it. It only continues a call that has
+//! already been decided, so it is neither decided nor charged.
+
+use std::sync::Arc;
+
+use authrai_client::Caller;
+use authrai_scheduling::Permit;
+use axum::http::{HeaderValue, StatusCode};
+use tokio::time::Instant;
+
+use super::peer::Peer;
+use crate::{
+    exchange::Exchange,
+    rejection::{ANSWER_REJECTED, Rejection},
+    shared::{CallerKey, Shared},
+    stdio::Owner,
+    watcher::Watch,
+};
+
+/// Who may see and answer a question: one caller, at one upstream, in one session if it has any.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub struct Party {
+    key: CallerKey,
+    owner: Owner,
+    session: Option<HeaderValue>,
+}
+
+/// What the gateway remembers about a call's decision.
+pub struct Admitted {
+    pub party: Party,
+    pub tool: String,
+    /// When the call's questions can no longer be answered.
+    pub expires_at: Instant,
+    pub watch: Arc<Watch>,
+    scope: String,
+    seq: Option<u64>,
+    caller: Arc<Caller>,
+    shared: Arc<Shared>,
+    limit_key: CallerKey,
+}
+
+impl Party {
+    pub fn of(exchange: &Exchange, peer: &Peer) -> Self {
+        Self {
+            key: Arc::clone(exchange.caller_key()),
+            owner: Owner::of(&exchange.caller),
+            session: peer.session().cloned(),
+        }
+    }
+}
+
+impl Admitted {
+    /// Records the call to `tool` that a node has just allowed.
+    pub fn new(exchange: &Exchange, peer: &Peer, tool: &str, scope: &str) -> Arc<Self> {
+        let Exchange { shared, upstream, caller, .. } = exchange;
+        let seq = exchange.report.facts().seq;
+        Arc::new(Self {
+            party: Party::of(exchange, peer),
+            tool: tool.to_owned(),
+            expires_at: Instant::now() + upstream.max_call,
+            watch: shared.watcher.watch(&upstream.stream_verifier, caller),
+            scope: scope.to_owned(),
+            seq,
+            caller: Arc::clone(caller),
+            shared: Arc::clone(shared),
+            limit_key: Arc::clone(exchange.permit.key()),
+        })
+    }
+
+    /// Lets a request continue the call. A node must have just verified that request's token.
+    pub async fn continue_with(&self, exchange: &mut Exchange) -> Result<(), Rejection> {
+        exchange.require(&self.scope)?;
+
+        // The host may have refreshed its token while the person was reading the question.
+        let is_same_token = exchange.caller.token_id == self.caller.token_id;
+        if !is_same_token && self.watch.may_be_revoked().await {
+            return Err(rejected("the call's own token was revoked, or cannot be verified"));
+        }
+        if Instant::now() >= self.expires_at {
+            return Err(unknown_question());
+        }
+
+        exchange.continue_call(self.seq);
+        Ok(())
+    }
+
+    /// Returns an empty permit for memory that counts against the caller's limit.
+    pub fn memory(&self) -> Permit<CallerKey> {
+        self.shared.bodies.empty_permit(Arc::clone(&self.limit_key))
+    }
+
+    /// Counts one more request against the caller's limit, if it has room.
+    pub fn request_permit(&self) -> Option<Permit<CallerKey>> {
+        self.shared.admit(&self.caller).ok()
+    }
+}
+
+pub fn unknown_question() -> Rejection {
+    rejected(
+        "this replica has no such question for this caller. A question is answered once, within \
+         max_call_seconds, at the replica that relayed it. Unless an earlier answer has run the \
+         call, start the call again",
+    )
+}
+
+pub fn mismatched_answer() -> Rejection {
+    rejected("it does not match the server's form. Start the call again")
+}
+
+fn rejected(why: &str) -> Rejection {
+    let detail = format!("The answer was not sent to the server, because {why}.");
+    Rejection::new(StatusCode::BAD_REQUEST, ANSWER_REJECTED, detail)
+}
