@@ -18,6 +18,11 @@ use super::{
 /// How many tools to name per scope.
 const TOOLS_SHOWN: usize = 5;
 
+/// Servers that limit themselves to a host's roots fall back to their arguments, or to no limit.
+pub const ROOTS: &str = "\nA host's roots no longer confine a server, because the gateway does not \
+                         relay them.\nName the directories that a server may use in its own \
+                         arguments or settings.\n";
+
 /// Counts an upstream's tools, and lists them by scope.
 pub fn tools(config: &Config, name: &str) -> Result<String, Failure> {
     let upstream = Upstream::read(config, name)?;
@@ -52,7 +57,12 @@ pub fn review(config: &Config, name: &str) -> Result<String, Failure> {
     } else {
         format!("To change its operations, edit {file}")
     };
-    Ok(format!("\n{request}, then run `{}`\nand send the gateway SIGHUP.\n", apply_command(config)))
+
+    let roots = if is_http(config, name) { "" } else { ROOTS };
+    Ok(format!(
+        "{roots}\n{request}, then run `{}`\nand send the gateway SIGHUP.\n",
+        apply_command(config)
+    ))
 }
 
 /// Suggests `audit_arguments` for an upstream that has none.

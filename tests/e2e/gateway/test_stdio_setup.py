@@ -37,6 +37,7 @@ def test_add_says_that_there_is_no_sandbox_and_warns_about_an_unpinned_package(e
     npx = write_script(tmp_path / "npx", server_command(tmp_path))
     output = empty.command("add", name, "--", npx, "-y", package)
     assert "sandbox" in output and "--cwd" in output and "authrai gateway run" in output
+    assert "roots no longer confine" in output
     assert ("warning" in output) == (name == "floating")
 
 

@@ -259,6 +259,7 @@ impl<'a> Importer<'a> {
             self.flags.host_file.display(),
         ))?;
 
+        print(next_steps::ROOTS)?;
         let mut names = self.imported.iter().map(|server| server.name.as_str());
         print(&next_steps::people(config, names.clone()))?;
         if names.any(|name| config.upstreams[name].allowed_people.is_none()) {
