@@ -12,7 +12,7 @@ use authrai_cli::{
     remote::{Access, or_dash},
 };
 use authrai_gateway::{
-    config::{Config, ConfigError, LISTEN, Setting, UpstreamConfig, is_loopback},
+    config::{Config, ConfigError, LISTEN, is_loopback},
     mcp::{escape_invisible, scalar},
 };
 use clap::Args;
@@ -52,17 +52,6 @@ pub fn gateway_command(config: &Config, words: &str) -> String {
         return format!("authrai gateway {words}");
     }
     format!("authrai gateway {words} --config {}", invocation::quoted(&config.path))
-}
-
-/// Returns the files that an upstream's settings refer to, as they are written.
-pub fn files_of(upstream: &UpstreamConfig) -> impl Iterator<Item = &Path> {
-    let named = upstream.env.values().chain(upstream.headers.values());
-    let settings = upstream.url.iter().chain(&upstream.args).chain(named);
-
-    [&upstream.secret_file, &upstream.gateway_secret_file, &upstream.ca_file]
-        .into_iter()
-        .filter_map(Option::as_deref)
-        .chain(settings.filter_map(Setting::file))
 }
 
 /// Finds the gateways in the working directory, one level below it, and next to or above `path`.

@@ -14,14 +14,14 @@ use authrai_cli::{
     output::{self, print},
     remote::{Client, Request},
 };
-use authrai_gateway::config::Config;
+use authrai_gateway::config::{Config, UpstreamConfig};
 use authrai_text::untrusted::word;
 use authrai_token::target;
 use clap::{ArgMatches, Args};
 use reqwest::Method;
 
 use super::{
-    config_text::{ConfigFlag, files_of, invalid, without_upstream},
+    config_text::{ConfigFlag, invalid, without_upstream},
     draft::{self, Draft, read_if_present},
     entry::SECRETS,
     resource::check_tenant,
@@ -130,13 +130,13 @@ fn own_files(config: &Config, rest: &Config, name: &str) -> BTreeSet<PathBuf> {
     let in_use: BTreeSet<_> = rest
         .upstreams
         .values()
-        .flat_map(files_of)
+        .flat_map(UpstreamConfig::files)
         .chain(rest.session_key_file.as_deref())
         .filter_map(|file| config.folder().join(file).canonicalize().ok())
         .collect();
 
     let mut files = BTreeSet::from([config.tools_file(name)]);
-    for file in files_of(&config.upstreams[name]) {
+    for file in config.upstreams[name].files() {
         let file = config.folder().join(file);
         let Ok(real) = file.canonicalize() else { continue };
 

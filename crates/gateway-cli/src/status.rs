@@ -29,7 +29,7 @@ use url::Url;
 
 use super::{
     accounts::check_gateway_secret,
-    config_text::{ConfigFlag, apply_command, files_of, gateway_command, invalid},
+    config_text::{ConfigFlag, apply_command, gateway_command, invalid},
     listing::{CONCURRENCY, Listing, read_pins},
     resource::{self, Upstream},
     update::Update,
@@ -247,7 +247,7 @@ fn reloaded_files(config: &Config) -> Vec<PathBuf> {
     let mut files = vec![config.path.clone()];
     for (name, upstream) in &config.upstreams {
         files.push(config.tools_file(name));
-        files.extend(files_of(upstream).map(|file| config.folder().join(file)));
+        files.extend(upstream.files().map(|file| config.folder().join(file)));
     }
     files
 }

@@ -193,6 +193,17 @@ impl UpstreamConfig {
         self.url.as_ref()?.as_plain()
     }
 
+    /// Returns the files that the settings refer to, as they are written.
+    pub fn files(&self) -> impl Iterator<Item = &Path> {
+        let named = self.env.values().chain(self.headers.values());
+        let settings = self.url.iter().chain(&self.args).chain(named);
+
+        [&self.secret_file, &self.gateway_secret_file, &self.ca_file]
+            .into_iter()
+            .filter_map(Option::as_deref)
+            .chain(settings.filter_map(Setting::file))
+    }
+
     pub(crate) fn max_call(&self) -> Duration {
         Duration::from_secs(self.max_call_seconds.map_or(limits::CALL_MAX_S, u32::from).into())
     }

@@ -11,7 +11,7 @@ use std::{
 use percent_encoding::percent_decode_str;
 
 use crate::{
-    config::{Config, ConfigError, Setting},
+    config::{Config, ConfigError, UpstreamConfig},
     secrets::Secrets,
     stdio::{TEMPORARY_PREFIX, is_inherited},
 };
@@ -143,14 +143,7 @@ pub fn own_files(config: &Config) -> Vec<PathBuf> {
     if let Some(tls) = &config.tls {
         named.extend([tls.key_file.as_path(), tls.certificate_file.as_path()]);
     }
-    for upstream in config.upstreams.values() {
-        named.extend(upstream.secret_file.as_deref());
-        named.extend(upstream.gateway_secret_file.as_deref());
-        named.extend(upstream.ca_file.as_deref());
-
-        let values = upstream.env.values().chain(upstream.headers.values());
-        named.extend(values.chain(&upstream.args).chain(&upstream.url).filter_map(Setting::file));
-    }
+    named.extend(config.upstreams.values().flat_map(UpstreamConfig::files));
 
     let mut files = vec![config.path.clone()];
     files.extend(config.upstreams.keys().map(|name| config.tools_file(name)));
