@@ -22,6 +22,7 @@ pub struct IdempotencyClaim {
     /// Digest of the request body.
     pub request: Hash,
     /// The reply's sealed secret, or empty if it has none.
+    #[serde(with = "authrai_codec::bytes")]
     pub sealed: Vec<u8>,
 }
 
@@ -29,8 +30,10 @@ pub struct IdempotencyClaim {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoredReply {
     /// The encoded [`crate::reply::Outcome`].
+    #[serde(with = "authrai_codec::bytes")]
     pub outcome: Vec<u8>,
     /// The sealed secret; empty if there is none.
+    #[serde(with = "authrai_codec::bytes")]
     pub sealed: Vec<u8>,
 }
 
@@ -77,10 +80,6 @@ impl IdempotencyRecord {
         let variable = (self.reply.outcome.len() + self.reply.sealed.len()) as u64 * 5 / 4;
         limits::SMALL_RECORD_MEMORY_BYTES + variable
     }
-
-    const fn times(&self) -> Times {
-        (self.expires_at, self.stored_at)
-    }
 }
 
 /// All idempotency records.
@@ -124,7 +123,7 @@ impl IdempotencyRecords {
     pub(crate) fn insert(&mut self, record: Arc<IdempotencyRecord>) {
         self.remove(&record.id);
 
-        let IdempotencyRecord { id, org, stored_at, .. } = *record;
+        let IdempotencyRecord { id, org, stored_at, expires_at, .. } = *record;
         match record.charge {
             ReplyCharge::Writer(writer) => {
                 self.bytes.add(org, record.quota_bytes());
@@ -139,8 +138,8 @@ impl IdempotencyRecords {
             }
         }
 
-        self.times.insert(id, record.times());
-        self.by_expiry.insert((record.times(), id), record);
+        self.times.insert(id, (expires_at, stored_at));
+        self.by_expiry.insert(((expires_at, stored_at), id), record);
     }
 
     pub(super) fn remove(&mut self, id: &Hash) {
