@@ -13,7 +13,7 @@ use percent_encoding::percent_decode_str;
 use crate::{
     config::{Config, ConfigError, UpstreamConfig},
     secrets::Secrets,
-    stdio::{TEMPORARY_PREFIX, is_inherited},
+    stdio::{TEMPORARY_PREFIX, is_inherited, temporary_parent},
 };
 
 /// The folder for secrets, next to `gateway.yaml`.
@@ -33,7 +33,7 @@ pub fn check(config: &Config, name: &str, files: &[PathBuf]) -> Result<(), Confi
 
     let (cwd_key, cwd) = match &upstream.cwd {
         Some(cwd) => ("cwd", config.resolve(cwd)),
-        None => ("the gateway's TMPDIR", env::temp_dir().join(format!("{TEMPORARY_PREFIX}{name}"))),
+        None => ("the gateway's TMPDIR", temporary_parent().join(TEMPORARY_PREFIX)),
     };
     let mut given = vec![(cwd_key.to_owned(), cwd.clone())];
     for (key, text) in settings(config, name, command) {
@@ -155,7 +155,7 @@ pub fn own_files(config: &Config) -> Vec<PathBuf> {
     files.extend(config_home.map(|folder| Path::new(&folder).join("authrai")));
 
     // npm also reads its settings from the directories above a process's own.
-    files.push(env::temp_dir().join(format!("{TEMPORARY_PREFIX}*")));
+    files.push(temporary_parent().join(format!("{TEMPORARY_PREFIX}*")));
     files
 }
 

@@ -1,6 +1,7 @@
 """Stdio servers are kept apart from the gateway's files, its secrets and the CLI's saved keys."""
 
 import json
+import tempfile
 from pathlib import Path
 
 import pytest
@@ -36,6 +37,12 @@ def test_each_process_has_a_new_private_directory_that_is_kept_only_if_it_has_fi
         assert successor.send("DELETE").ok
         eventually(lambda: not Path(removed).exists(), process.log)
     assert (kept / "gateway.yaml").exists()
+
+
+def test_no_other_user_can_plant_a_file_above_a_processs_directory(gateway):
+    gateway.on_startup("open('notes.db', 'w')")
+    with tempfile.TemporaryDirectory(dir=Path.home()) as home:
+        assert f"left files in {home}/.cache/authrai/" in gateway.command("pin", "local", HOME=home, TMPDIR="/tmp")
 
 
 def test_setup_says_that_relative_paths_and_lasting_files_need_a_cwd(gateway):

@@ -2,15 +2,33 @@
 
 use std::{
     env,
-    fs::{self, Permissions},
-    os::unix::fs::PermissionsExt,
+    fs::{self, DirBuilder, Permissions},
+    os::unix::fs::{DirBuilderExt, PermissionsExt},
     path::{Path, PathBuf},
 };
+
+use rustix::fs::{Access, access};
 
 use super::program::Program;
 
 /// How the name of each temporary directory starts.
 pub const TEMPORARY_PREFIX: &str = "authrai-server-";
+
+/// Returns the directory that holds the temporary ones. Runners such as `npx` load settings and
+/// programs from every directory above their own, so a home is better than the shared `/tmp`.
+pub fn temporary_parent() -> PathBuf {
+    let is_shared = |folder: &Path| {
+        let mut found = folder.ancestors().filter_map(|folder| folder.metadata().ok());
+        found.any(|metadata| metadata.permissions().mode() & 0o002 != 0)
+    };
+
+    let temporary = env::temp_dir();
+    env::home_dir()
+        .filter(|home| is_shared(&temporary) && access(home, Access::WRITE_OK).is_ok())
+        .map(|home| home.join(".cache/authrai"))
+        .filter(|cache| !is_shared(cache))
+        .unwrap_or(temporary)
+}
 
 /// The configured directory, or else a new and private one, so that no process can leave a file
 /// that a later one would load. Dropping it removes a temporary directory that is still empty.
@@ -30,15 +48,18 @@ impl Directory {
             return Ok(Self { path: path.clone(), is_temporary: false });
         }
 
+        let parent = temporary_parent();
+        // A failure also fails the next step, which reports it.
+        let _ = DirBuilder::new().recursive(true).mode(0o700).create(&parent);
         let created = tempfile::Builder::new()
             .prefix(&format!("{TEMPORARY_PREFIX}{}-", program.name))
             .permissions(Permissions::from_mode(0o700))
-            .tempdir()
+            .tempdir_in(&parent)
             .map_err(|error| {
                 format!(
-                    "it has no working directory, because {} is not usable ({}). Set the \
-                     gateway's TMPDIR to a writable directory, or set cwd",
-                    env::temp_dir().display(),
+                    "it has no working directory, because {} is not usable ({}). Make that a \
+                     writable directory, or set cwd",
+                    parent.display(),
                     error.kind()
                 )
             })?;

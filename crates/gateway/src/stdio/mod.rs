@@ -22,7 +22,7 @@ mod supervisor;
 mod unread;
 
 pub use client::{Client, SendError};
-pub use directory::TEMPORARY_PREFIX;
+pub use directory::{TEMPORARY_PREFIX, temporary_parent};
 pub use inherited::is_inherited;
 pub use owner::Owner;
 pub use pool::Pool;
