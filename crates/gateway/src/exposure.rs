@@ -94,7 +94,7 @@ fn settings(config: &Config, name: &str, command: &str) -> Vec<(String, String)>
     settings
 }
 
-/// Returns the path that an argument mounts in a container, which sees no other.
+/// Returns the path that an argument passes into a container, which sees no other.
 fn mount_source<'a>(previous: &str, arg: &'a str) -> Option<&'a str> {
     let (flag, value) = match (arg.strip_prefix("-v"), arg.split_once('=')) {
         (Some(volume), _) => ("-v", volume.trim_start_matches('=')),
@@ -107,6 +107,7 @@ fn mount_source<'a>(previous: &str, arg: &'a str) -> Option<&'a str> {
         "--mount" => value
             .split(',')
             .find_map(|option| option.strip_prefix("src=").or(option.strip_prefix("source="))),
+        "--env-file" => Some(value),
         _ => (flag.starts_with("--") && flag.contains("bind") && !flag.contains('='))
             .then_some(value),
     }

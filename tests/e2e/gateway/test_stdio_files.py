@@ -70,6 +70,7 @@ def test_no_spelling_of_a_path_leads_to_the_gateways_files(gateway, tmp_path):
     cases += [{"env": {"PATH": f"/usr/bin:{own}"}}, {"env": {"ROOT": {"secret_file": str(tmp_path / "value")}}}]
     for flag, mount in (("-v", f"{own}:/data"), ("--mount", f"type=bind,src={own},dst=/data"), ("--ro-bind", "/")):
         cases.append({"command": "docker", "args": ["run", flag, mount]})
+    cases.append({"command": "docker", "args": ["run", f"--env-file={own}/secrets/a"]})
 
     for case in cases:
         gateway.configure(**{"args": [], "cwd": None, "env": {}} | case)
@@ -78,7 +79,7 @@ def test_no_spelling_of_a_path_leads_to_the_gateways_files(gateway, tmp_path):
 
 def test_ordinary_arguments_are_not_mistaken_for_the_gateways_files(gateway):
     words = [".", "secrets", "/mcp", "@acme/server@1.2.3", "https://example.com/", f"mysql:/{gateway.folder}"]
-    words += ["**/*.md", f"{gateway.folder}/notes", "~/shared"]
+    words += ["**/*.md", f"{gateway.folder}/notes", "~/shared", "/dev/stderr"]
     env = {"HOME": gateway.env["HOME"], "PATH": "/usr/bin:/bin:"}
     gateway.configure(args=[*server_command(gateway.records)[1:], *words], env=env)
     gateway.configure("other", command="docker", args=["run", "-v", "/usr:/", "-w", "/", "image", "/"])
