@@ -22,7 +22,7 @@ use reqwest::Method;
 
 use super::{
     config_text::{ConfigFlag, invalid, without_upstream},
-    draft::{self, Draft, read_if_present},
+    draft::{self, Draft},
     entry::SECRETS,
     resource::check_tenant,
 };
@@ -42,8 +42,10 @@ pub struct Remove {
 /// and because the command can be rerun as long as the upstream is in the file.
 pub async fn run(remove: &Remove, flags: &ArgMatches) -> Result<(), Failure> {
     let name = remove.name.as_str();
-    let config = Config::load(&remove.file.config).map_err(invalid)?;
-    let (_, rest) = edit(&config, name)?;
+    let path = &remove.file.config;
+    let text = fs::read_to_string(path).map_err(|why| output::unreadable(&path.display(), &why))?;
+    let config = Config::parse_to_edit(&text, path).map_err(invalid)?;
+    let (draft, rest) = edit(&config, text, name)?;
 
     let client = Client::new(flags, false)?;
     check_tenant(&config, &client.identity().await?)?;
@@ -65,7 +67,6 @@ pub async fn run(remove: &Remove, flags: &ArgMatches) -> Result<(), Failure> {
     remove.confirm.warn(&format!("This deletes:\n\n{list}\nThis cannot be undone."))?;
 
     let _lock = draft::lock(output::folder_of(&config.path)).await;
-    let (draft, _) = edit(&config, name)?;
     if let Some(resource) = resource {
         let path = format!("/v1/resources/{}", resource.id);
         client.send(&Request::new(Method::DELETE, &path)).await?;
@@ -83,7 +84,7 @@ pub async fn run(remove: &Remove, flags: &ArgMatches) -> Result<(), Failure> {
 }
 
 /// Returns the file and the configuration without the upstream `name`.
-fn edit(config: &Config, name: &str) -> Result<(Draft, Config), Failure> {
+fn edit(config: &Config, old: String, name: &str) -> Result<(Draft, Config), Failure> {
     let file = config.path.display();
     let mut rest = config.clone();
     if rest.upstreams.remove(name).is_none() {
@@ -91,16 +92,15 @@ fn edit(config: &Config, name: &str) -> Result<(Draft, Config), Failure> {
         return Err(Failure::new(Exit::Usage, message));
     }
 
-    let old = read_if_present(&config.path)?;
-    let new = old.as_deref().and_then(|text| without_upstream(text, name));
-    let Some(new) = new.filter(|new| Config::parse(new, &config.path).as_ref() == Ok(&rest)) else {
+    let is_rest = |new: &String| Config::parse_to_edit(new, &config.path).as_ref() == Ok(&rest);
+    let Some(new) = without_upstream(&old, name).filter(is_rest) else {
         let message = format!(
-            "{file} has just changed, or deleting the lines of {name} would affect its other \
-             settings. Write {name} as an indented entry without anchors, and try again"
+            "deleting the lines of {name} would affect other settings in {file}. Write {name} as \
+             an indented entry without anchors, and try again"
         );
         return Err(Failure::new(Exit::Config, message));
     };
-    Ok((Draft::new(config.path.clone(), old, new), rest))
+    Ok((Draft::new(config.path.clone(), Some(old), new), rest))
 }
 
 /// Returns the resource with the upstream's ID or URL. One that only has its name may belong to

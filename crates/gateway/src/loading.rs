@@ -1,4 +1,4 @@
-//! The one way to obtain a [`Config`], so that every command runs the same checks.
+//! Loads a [`Config`], with the same checks for every command that uses its upstreams.
 
 use std::path::Path;
 
@@ -24,14 +24,23 @@ impl Config {
     /// URL, secret and files are checked when it is loaded, so that one broken upstream does not
     /// affect the others.
     pub fn parse(text: &str, path: &Path) -> Result<Self, ConfigError> {
-        let in_file = |why| ConfigError::at(path.display(), why);
-        let mut config = Self { path: path.to_owned(), ..parse_yaml(text, path)? };
-        config.normalize().map_err(in_file)?;
+        let config = Self::parse_to_edit(text, path)?;
 
         let own_files = exposure::own_files(&config);
         for name in config.upstreams.keys() {
-            exposure::check(&config, name, &own_files).map_err(in_file)?;
+            exposure::check(&config, name, &own_files)
+                .map_err(|why| ConfigError::at(path.display(), why))?;
         }
+        Ok(config)
+    }
+
+    /// Like [`Config::parse`], but accepts any paths, so that the upstream at fault can be removed.
+    ///
+    /// # Errors
+    /// If a key is unknown or invalid.
+    pub fn parse_to_edit(text: &str, path: &Path) -> Result<Self, ConfigError> {
+        let mut config = Self { path: path.to_owned(), ..parse_yaml(text, path)? };
+        config.normalize().map_err(|why| ConfigError::at(path.display(), why))?;
         Ok(config)
     }
 }

@@ -340,6 +340,18 @@ def test_remove_asks_and_then_undoes_add(gateway, records):
     gateway.add_command("second", command)
 
 
+def test_remove_accepts_a_file_that_the_path_check_rejects(gateway, records):
+    for name in ("first", "second"):
+        gateway.add_command(name, server_command(records))
+    with gateway.editing() as config:
+        for upstream in config["upstreams"].values():
+            upstream["cwd"] = "."
+
+    for name in ("first", "second"):
+        gateway.command("remove", name, "--yes")
+    assert os.listdir(gateway.folder) == ["gateway.yaml"]
+
+
 def test_remove_keeps_what_is_in_use_or_not_ours(gateway):
     (gateway.folder / "mine").write_text(SECRET)
     with RecordingUpstream([tool("echo")]) as upstream:
