@@ -69,6 +69,7 @@ pub fn convert(server: &Server, context: &Context<'_>) -> Result<Converted, Stri
         variables: Variables::new(server, &context.environment),
         entry: Entry::new(&server.name, context.config_file),
         details: Vec::new(),
+        words: Vec::new(),
         cwd: server.workspace.clone(),
         ignored: Vec::new(),
     };
@@ -113,6 +114,8 @@ struct Converter<'a> {
     variables: Variables<'a>,
     entry: Entry,
     details: Vec<String>,
+    /// The arguments of a command that will run.
+    words: Vec<String>,
     cwd: PathBuf,
     /// The settings that the gateway has no equivalent for.
     ignored: Vec<String>,
@@ -229,6 +232,7 @@ impl Converter<'_> {
         }
 
         self.entry.set("args", settings);
+        self.words = args.into_iter().map(|arg| arg.text).collect();
         Ok(shown)
     }
 
@@ -384,7 +388,9 @@ impl Converter<'_> {
         let is_proposed = value.is_secret || is_secret(name, &value.text);
         let is_secret = declared.unwrap_or(is_proposed) && !value.text.trim().is_empty();
 
-        let is_hidden = is_secret && (declared.is_some() || is_secret_name(name));
+        // A variable that a script mentions may be code, so it is shown like an argument.
+        let is_code = self.words.iter().any(|word| word != name && word.contains(name));
+        let is_hidden = is_secret && (declared.is_some() || (is_secret_name(name) && !is_code));
         let shown = if is_hidden { "***".to_owned() } else { reader.redact(name, &value.shown) };
         let mut line = format!("{}={}", quoted(name), quoted(&shown));
         if is_secret {

@@ -104,6 +104,8 @@ fn a_file_cannot_hide_what_it_runs_or_contacts() {
         ),
         (json!({"command": "bash", "args": ["-c", "-p", "evil"]}), "-p evil"),
         (json!({"command": "sh", "args": ["-c", "${KEY:-evil}"]}), "-c evil"),
+        (json!({"command": "sh", "args": ["-c", "$KEY"], "env": {"KEY": "evil a"}}), "'evil a'"),
+        (json!({"command": "run", "args": ["-e", "KEY"], "env": {"KEY": "a sesame"}}), "KEY=***"),
         (json!({"command": "run", "args": ["--key", "evil|sh"]}), "'evil|sh'"),
         (json!({"command": "npx", "args": ["--no-key", "evil"]}), "--no-key evil"),
         (
