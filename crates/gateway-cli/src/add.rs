@@ -311,6 +311,7 @@ impl Add {
     async fn create(&self, setup: &Setup<'_>, mut entry: Entry) -> Result<Config, Failure> {
         let name = self.name.as_str();
         let config = setup.preview(&entry)?;
+        let mut writes = entry.write_secrets()?;
         if self.upstream_url.is_none() {
             reject_exposure(&config, name)?;
             Box::pin(setup.rehearse(&entry)).await?;
@@ -318,7 +319,6 @@ impl Add {
             Caveats { config: &config, name }.of_command();
         }
 
-        let mut writes = entry.write_secrets()?;
         let tools = match Box::pin(self.contact(&config)).await? {
             Contact::Tools(tools) => tools,
             Contact::Accounts(accounts) => {

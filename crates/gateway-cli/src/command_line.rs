@@ -2,7 +2,7 @@
 
 use authrai_cli::Failure;
 use authrai_gateway::{
-    config::{Config, Setting, UpstreamConfig},
+    config::{Config, UpstreamConfig},
     exposure,
 };
 
@@ -55,7 +55,8 @@ impl<'a> CommandLine<'a> {
     }
 
     pub fn of(upstream: &'a UpstreamConfig) -> Option<Self> {
-        Some(Self::new(upstream.command.as_deref()?, upstream.args.iter().map(plain).collect()))
+        let args = upstream.args.iter().map(|arg| arg.as_plain().unwrap_or_default());
+        Some(Self::new(upstream.command.as_deref()?, args.collect()))
     }
 
     /// Returns the package or image that the command downloads.
@@ -96,17 +97,12 @@ impl<'a> CommandLine<'a> {
     }
 }
 
-/// Fails if the command of the upstream `name` is given the files of another gateway nearby.
-/// Loading `config` has checked its own.
+/// Fails if the command of the upstream `name` is given the files of this gateway or one nearby.
+/// Call it once the upstream's values are in their files, since loading `config` missed them.
 pub fn reject_exposure(config: &Config, name: &str) -> Result<(), Failure> {
-    for neighbor in neighbors(&config.path) {
-        exposure::check(config, name, &exposure::own_files(&neighbor)).map_err(invalid)?;
-    }
-    Ok(())
-}
-
-fn plain(setting: &Setting) -> &str {
-    setting.as_plain().unwrap_or_default()
+    let files: Vec<_> =
+        neighbors(&config.path).iter().chain([config]).flat_map(exposure::own_files).collect();
+    exposure::check(config, name, &files).map_err(invalid)
 }
 
 #[cfg(test)]

@@ -66,31 +66,6 @@ impl Entry {
         json!({"secret_file": path})
     }
 
-    /// Returns the entry with its stored values in place of their references, for checks that run
-    /// before the files exist. It must not be written.
-    pub fn inlined(&self) -> Self {
-        let mut keys = self.keys.clone();
-        for (_, value) in &mut keys {
-            let settings: Vec<_> = match value {
-                Value::Array(items) => items.iter_mut().collect(),
-                Value::Object(members) => members.values_mut().collect(),
-                _ => continue,
-            };
-            for setting in settings {
-                let file = setting["secret_file"].as_str().or(setting["value_file"].as_str());
-                if let Some(stored) = file.and_then(|file| self.secrets.get(file)) {
-                    *setting = json!(stored.expose_secret());
-                }
-            }
-        }
-        Self {
-            name: self.name.clone(),
-            keys,
-            folder: self.folder.clone(),
-            secrets: BTreeMap::new(),
-        }
-    }
-
     /// Fails if a secret's file exists with other contents.
     pub fn check_secrets(&self) -> Result<(), Failure> {
         for (file, secret) in &self.secrets {

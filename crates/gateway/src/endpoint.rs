@@ -14,7 +14,7 @@ use url::Url;
 
 use crate::{
     config::{Config, ConfigError, ProtocolName, UpstreamConfig},
-    detector, exposure, limits,
+    detector, limits,
     media_type::JSON,
     rejection::{CREDENTIAL_REJECTED, Rejection, UNREACHABLE, UPSTREAM_INVALID, quote},
     remote::Remote,
@@ -78,8 +78,6 @@ pub async fn probe(config: &Config, name: &str) -> Result<Option<String>, Config
 impl Endpoint {
     /// Reads the upstream's secret and CAs. Does not connect.
     pub fn new(config: &Config, name: &str) -> Result<Self, ConfigError> {
-        // `add` and `import` write the files that hold values after they have loaded the rest.
-        exposure::check(config, name, &exposure::own_files(config))?;
         Self::of(name, &config.upstreams[name], config.folder())
     }
 

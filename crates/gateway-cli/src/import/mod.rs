@@ -147,7 +147,6 @@ impl<'a> Importer<'a> {
 
         let converted = converted.map_err(|why| Failure::new(Exit::Data, untrusted::line(&why)))?;
         let preview = self.setup.preview(&converted.entry)?;
-        reject_exposure(&self.setup.preview(&converted.entry.inlined())?, name)?;
         Caveats { config: &preview, name }.of_command();
 
         let package =
@@ -284,6 +283,7 @@ async fn add(setup: &Setup<'_>, server: &Server, entry: Entry) -> Result<(), Fai
     let name = server.name.as_str();
     let config = setup.preview(&entry)?;
     let writes = entry.write_secrets()?;
+    reject_exposure(&config, name)?;
 
     let listing = Listing::fetch(&config, name, None).await;
     if listing.is_err() && requires_sign_in(&config, name).await {
