@@ -377,26 +377,33 @@ impl SecretSource<'_> {
     /// # Errors
     /// If it is missing or empty, or holds an AuthRAI API key or operator key under any name.
     pub fn read(self) -> Result<SecretString, ConfigError> {
-        let banned = || {
-            let why = "no upstream may have AUTHRAI_KEY, or any other AuthRAI API or operator key, \
-                       because it could then change its own rules. Give it a key of its own";
-            ConfigError(why.into())
-        };
         let text = match self {
-            Self::Variable("AUTHRAI_KEY" | "AUTHRAI_OPERATOR_KEY") => return Err(banned()),
+            Self::Variable("AUTHRAI_KEY" | "AUTHRAI_OPERATOR_KEY") => return Err(banned_key()),
             Self::Variable(name) => read_variable(name)?,
             Self::File(path) => read_secret_file(path)?,
         };
 
-        let kinds = [KeyKind::ApiLive, KeyKind::ApiTest, KeyKind::Operator];
-        if kinds.iter().any(|kind| text.contains(kind.prefix())) {
-            return Err(banned());
-        }
+        reject_our_keys(&text)?;
         match text.trim() {
             "" => Err(ConfigError("the secret is empty".into())),
             secret => Ok(secret.into()),
         }
     }
+}
+
+/// Checks a value that an upstream would receive.
+///
+/// # Errors
+/// If it holds an AuthRAI API key or operator key.
+pub fn reject_our_keys(text: &str) -> Result<(), ConfigError> {
+    let kinds = [KeyKind::ApiLive, KeyKind::ApiTest, KeyKind::Operator];
+    if kinds.iter().any(|kind| text.contains(kind.prefix())) { Err(banned_key()) } else { Ok(()) }
+}
+
+fn banned_key() -> ConfigError {
+    let why = "no upstream may have AUTHRAI_KEY, or any other AuthRAI API or operator key, because \
+               it could then change its own rules. Give it a key of its own";
+    ConfigError(why.into())
 }
 
 fn read_secret_file(path: &Path) -> Result<String, ConfigError> {

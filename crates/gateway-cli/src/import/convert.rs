@@ -13,7 +13,7 @@ use url::Url;
 use super::{
     host_file::Server,
     review::{Reader, quoted},
-    variables::{Expanded, Variables, parse_env_file, reject_our_keys},
+    variables::{Expanded, Variables, parse_env_file},
 };
 use crate::{
     command_line::CommandLine,
@@ -252,9 +252,6 @@ impl Converter<'_> {
         // Drop AuthRAI's variables, because a project's .env may contain the operator's own key.
         let reserved = env.extract_if(.., |name, _| name.starts_with("AUTHRAI_"));
         self.ignored.extend(reserved.map(|(name, _)| name));
-        for (name, value) in &env {
-            reject_our_keys(name).and(reject_our_keys(&value.text))?;
-        }
 
         let real = path.canonicalize().unwrap_or(path);
         self.details.push(format!("receives the file {}", quoted(&real.to_string_lossy())));

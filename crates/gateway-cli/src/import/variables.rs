@@ -3,8 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use authrai_cli::remote::items;
-use authrai_gateway::detector::is_secret_name;
-use authrai_secrets::KeyKind;
+use authrai_gateway::{config::reject_our_keys, detector::is_secret_name};
 
 use super::host_file::Server;
 use crate::secrets::is_secret;
@@ -62,7 +61,8 @@ impl<'a> Variables<'a> {
 
         expanded.text += rest;
         expanded.shown += rest;
-        reject_our_keys(&expanded.text)?;
+        // The text may become a plain argument or URL, which is not read as a secret.
+        reject_our_keys(&expanded.text).map_err(|error| error.0)?;
         Ok(expanded)
     }
 
@@ -138,17 +138,6 @@ impl<'a> Variables<'a> {
             is_secret: is_secret(name, text),
         }))
     }
-}
-
-/// Fails if `text` holds an AuthRAI API key or operator key, whatever it was called.
-pub fn reject_our_keys(text: &str) -> Result<(), String> {
-    let kinds = [KeyKind::ApiLive, KeyKind::ApiTest, KeyKind::Operator];
-    if kinds.iter().any(|kind| text.contains(kind.prefix())) {
-        return Err(
-            "it asks for an AuthRAI key, which no upstream may have. Remove that".to_owned()
-        );
-    }
-    Ok(())
 }
 
 /// Splits `text` at the brace that closes a placeholder. Skips nested placeholders, which a default
