@@ -9,7 +9,6 @@ use authrai_gateway::{
 };
 use authrai_text::untrusted;
 use serde_json::Value;
-use url::{Position, Url};
 
 use super::command_line::CommandLine;
 
@@ -42,19 +41,14 @@ impl Caveats<'_> {
 
     /// Warns if the URL may contain a key. The warning does not include the URL.
     pub fn of_url(&self) {
-        let url = self.config.upstreams[self.name].plain_url();
-        let Some(Ok(url)) = url.map(Url::parse) else { return };
-        let file = self.config.path.display();
-
-        if !detector::in_url(&url[..Position::AfterPath]).is_empty() {
+        let url = self.config.upstreams[self.name].plain_url().unwrap_or_default();
+        if !detector::in_url(url).is_empty() {
             self.warn(&format!(
-                "the URL's path looks as if it contains a key. It is stored in {file}, and is not \
-                 masked in responses. If the server accepts the key in a header, use secret_env \
-                 (--secret-env in `add`). Otherwise, write `url: {{secret_env: VARIABLE}}`"
+                "the URL looks as if it contains a key. It is stored in {}, and is not masked in \
+                 responses. If the server accepts the key in a header, use secret_env \
+                 (--secret-env in `add`). Otherwise, write `url: {{secret_env: VARIABLE}}`",
+                self.config.path.display()
             ));
-        }
-        if url.query().is_some() {
-            self.warn(&format!("the URL's query is stored in {file}. Do not commit a key in it"));
         }
     }
 
