@@ -227,7 +227,7 @@ def test_add_rejects_unsafe_oauth_metadata(gateway):
         valid = dict.fromkeys(keys, upstream.url) | {"code_challenge_methods_supported": ["S256"]}
         for change, expected in (
             ({"resource": "https://other.example"}, "another server"),
-            ({"issuer": "https://other.example"}, "is for the issuer"),
+            ({"issuer": "https://other.example"}, "whose metadata is for"),
             ({"code_challenge_methods_supported": ["plain"]}, "S256"),
             ({"authorization_endpoint": "file:///bin/sh"}, "https URL"),
             ({"registration_endpoint": None}, "--client-id"),
