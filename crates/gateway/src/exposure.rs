@@ -8,6 +8,7 @@ use std::{
     path::{Component, Path, PathBuf},
 };
 
+use authrai_sys::platform::ENVIRONMENT_FILE;
 use percent_encoding::percent_decode_str;
 
 use crate::{
@@ -146,7 +147,7 @@ pub fn own_files(config: &Config) -> Vec<PathBuf> {
     }
     named.extend(config.upstreams.values().flat_map(UpstreamConfig::files));
 
-    let mut files = vec![config.path.clone()];
+    let mut files = vec![config.path.clone(), ENVIRONMENT_FILE.into()];
     files.extend(config.upstreams.keys().map(|name| config.tools_file(name)));
     files.extend(named.into_iter().map(|file| config.resolve(file)));
 

@@ -63,7 +63,7 @@ def test_no_spelling_of_a_path_leads_to_the_gateways_files(gateway, tmp_path):
     gateway.configure("other", env={"KEY": {"secret_file": str(tmp_path / "links/key")}})
 
     arguments = ["/", "~", "..", "~/.config/authrai/dev-keys", f"{own}/other.tools.yaml", f"{own}/new/../secrets/a"]
-    arguments += [f"{tmp_path}/{name}" for name in ("link", "dangling", "links", "keys")]
+    arguments += ["/proc", *(f"{tmp_path}/{name}" for name in ("link", "dangling", "links", "keys"))]
     arguments += [f"--root={own}", f"-r{own}", f"file://{own}/gateway%2Eyaml", f"serve {own}", f'["/usr","{own}/*"]']
     cases = [{"args": [argument]} for argument in arguments]
     cases += [{"cwd": "."}, {"cwd": "secrets/a"}, {"cwd": "work", "args": ["../gateway.yaml"]}]
