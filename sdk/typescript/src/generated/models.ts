@@ -854,6 +854,7 @@ export interface components {
             /**
              * @description The call's headline, or null if the request has no call. Join the parts without a separator.
              *     They fill in the tool's current `summary`, name the resource, and count the other arguments.
+             *     Without a `summary`, they list the first short arguments.
              */
             summary: components["schemas"]["SummaryPart"][] | null;
             /** @description The ID of the issued token. */

@@ -7300,6 +7300,7 @@ class Approval(Model):
     """
     The call's headline, or null if the request has no call. Join the parts without a separator.
     They fill in the tool's current `summary`, name the resource, and count the other arguments.
+    Without a `summary`, they list the first short arguments.
     """
     token_id: str | None
     """The ID of the issued token."""
