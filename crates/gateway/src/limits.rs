@@ -91,7 +91,8 @@ pub const HANDOVER_TIMEOUT: Duration = Duration::from_secs(55);
 pub const HANDOVER_INTERVAL: Duration = Duration::from_millis(250);
 /// Maximum ping responses in flight per stream.
 pub const PINGS_MAX: usize = 4;
-/// Maximum open questions per call, and cancellations of questions in flight per stream.
+/// Maximum open questions per session, unless it has more calls, and cancellations in flight per
+/// stream.
 pub const QUESTIONS_MAX: usize = 32;
 /// How long an upstream has to respond to one of the gateway's own requests, such as a ping.
 pub const PROBE_TIMEOUT: Duration = Duration::from_secs(5);

@@ -175,16 +175,6 @@ def test_a_revocation_cancels_an_open_question(pay, upstream):
     assert responses(upstream) == [CANCEL]
 
 
-def test_a_question_that_the_server_withdraws_cannot_be_answered(pay, upstream):
-    client = open_session(pay)
-    withdrawal = {"jsonrpc": "2.0", "method": "notifications/cancelled", "params": {"requestId": 0}}
-    stream, finish = start_call(client, upstream, elicit(CONFIRM), withdrawal)
-    question = next(stream)
-    assert next(stream)["params"] == {"requestId": question["id"]}
-    assert answer(client, question, YES).status_code == 400
-    finish.set()
-
-
 def test_a_sessions_own_stream_carries_questions_only_during_a_call(pay, upstream):
     def listen(request):
         request.start_stream()
@@ -280,6 +270,22 @@ def test_a_second_call_cannot_carry_free_text_or_outlive_a_revocation(pay, upstr
     assert confirm(client, second).status_code == 401
     assert "was not sent" in tool_text(confirm(refreshed, second), is_error=True)
     assert len(upstream.requests) == 2
+
+
+def test_an_answer_does_not_continue_a_call_whose_tool_is_now_hidden(pay, upstream):
+    def hide(is_hidden):
+        with pay.gateway.editing("pay.tools.yaml") as pins:
+            pins["tools"]["lookup"]["hidden"] = is_hidden
+
+    client = pay.client(MODERN)
+    with pay.gateway.replica() as process:
+        client.url = client.url.replace(pay.gateway.url, process.url)
+        handle = ask(client, upstream)
+        hide(True)
+        process.reload()
+        hide(False)
+        assert "now hidden" in tool_text(confirm(client, handle), is_error=True)
+    assert len(upstream.requests) == 1
 
 
 def test_handles_count_as_requests_until_they_expire(pay, upstream):

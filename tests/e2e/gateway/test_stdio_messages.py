@@ -272,8 +272,24 @@ def test_a_question_stays_open_while_any_call_that_may_have_asked_it_runs(gatewa
     pid = client.pid()
     with client.call("run", {"code": "notify('started') or PENDING"}, stream=True):
         question, _ = events(client.call("run", {"code": ASK}))
+        gateway.connect(token=client.token)  # A new session must not replace the process.
         assert client.send(json={"jsonrpc": "2.0", "id": question["id"], "result": {"action": "accept"}}).ok
         assert wait_for_answer(gateway, pid) == [{"action": "accept", "content": {}}]
+
+
+def test_an_answer_must_be_able_to_continue_every_call_that_may_have_asked(gateway):
+    agent = gateway.node.agent()["id"]
+    first = gateway.caller(agent_id=agent).connect(capabilities=FORMS)
+    second = gateway.caller(agent_id=agent)
+    second.session = first.session
+    pid = first.pid()
+
+    with first.call("run", {"code": "notify('started') or PENDING"}, stream=True):
+        stream = events(second.call("run", {"code": f"{ASK} or PENDING"}, stream=True))
+        answer = {"jsonrpc": "2.0", "id": next(stream)["id"], "result": {"action": "accept"}}
+        gateway.node.post("/v1/tokens/revoke", {"token": first.token}, 200)
+        assert second.send(json=answer).status_code == 400
+        assert wait_for_answer(gateway, pid) == [{"action": "cancel"}]
 
 
 def test_a_question_outside_a_call_is_canceled(gateway):
@@ -290,3 +306,18 @@ def test_hosts_with_different_capabilities_never_share_a_process(gateway):
 
     assert with_forms != without_forms
     assert gateway.messages(with_forms)[0]["params"]["_meta"][f"{META}clientCapabilities"] == FORMS
+
+
+def test_a_process_outlasts_a_new_session_while_its_call_awaits_an_answer(gateway):
+    question = {"method": "elicitation/create", "params": {"message": "Sure?", "requestedSchema": {}}}
+    asking = {"resultType": "input_required", "inputRequests": {"q": question}}
+    code = f"os.getpid() if 'inputResponses' in params else send(id=request_id, result={asking}) or PENDING"
+    call = {"name": "run", "arguments": {"code": code}, "_meta": {f"{META}clientCapabilities": FORMS}}
+
+    client = gateway.connect(MODERN)
+    handle = message(client.request("tools/call", call))["result"]["requestState"]
+    gateway.connect(token=client.token)
+
+    answer = {"requestState": handle, "inputResponses": {"q": {"action": "accept"}}}
+    pid = int(tool_text(client.request("tools/call", call | answer)))
+    assert gateway.methods(pid).count("tools/call") == 2

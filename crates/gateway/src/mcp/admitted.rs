@@ -3,7 +3,10 @@
 //! An answer is never an approval, because a client can forge it. It only continues a call that has
 //! already been decided, so it is neither decided nor charged.
 
-use std::sync::Arc;
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, OnceLock},
+};
 
 use authrai_client::Caller;
 use authrai_scheduling::Permit;
@@ -34,7 +37,8 @@ pub struct Admitted {
     /// When the call's questions can no longer be answered.
     pub expires_at: Instant,
     pub watch: Arc<Watch>,
-    scope: String,
+    /// Why the gateway first canceled one of the call's questions.
+    pub why_canceled: OnceLock<&'static str>,
     seq: Option<u64>,
     caller: Arc<Caller>,
     shared: Arc<Shared>,
@@ -53,7 +57,7 @@ impl Party {
 
 impl Admitted {
     /// Records the call to `tool` that a node has just allowed.
-    pub fn new(exchange: &Exchange, peer: &Peer, tool: &str, scope: &str) -> Arc<Self> {
+    pub fn new(exchange: &Exchange, peer: &Peer, tool: &str) -> Arc<Self> {
         let Exchange { shared, upstream, caller, .. } = exchange;
         let seq = exchange.report.facts().seq;
         Arc::new(Self {
@@ -61,7 +65,7 @@ impl Admitted {
             tool: tool.to_owned(),
             expires_at: Instant::now() + upstream.max_call,
             watch: shared.watcher.watch(&upstream.stream_verifier, caller),
-            scope: scope.to_owned(),
+            why_canceled: OnceLock::new(),
             seq,
             caller: Arc::clone(caller),
             shared: Arc::clone(shared),
@@ -70,8 +74,14 @@ impl Admitted {
     }
 
     /// Lets a request continue the call. A node must have just verified that request's token.
-    pub async fn continue_with(&self, exchange: &mut Exchange) -> Result<(), Rejection> {
-        exchange.require(&self.scope)?;
+    /// `scopes` has the tools that are callable now, which a reload may have changed.
+    pub async fn continue_with(
+        &self,
+        exchange: &mut Exchange,
+        scopes: &BTreeMap<String, String>,
+    ) -> Result<(), Rejection> {
+        let scope = scopes.get(&self.tool).ok_or_else(|| rejected("its tool is now hidden"))?;
+        exchange.require(scope)?;
 
         // The host may have refreshed its token while the person was reading the question.
         let is_same_token = exchange.caller.token_id == self.caller.token_id;
@@ -94,6 +104,13 @@ impl Admitted {
     /// Counts one more request against the caller's limit, if it has room.
     pub fn request_permit(&self) -> Option<Permit<CallerKey>> {
         self.shared.admit(&self.caller).ok()
+    }
+}
+
+/// Records why a question was canceled, so that the caller reads it in the results of `calls`.
+pub fn record_canceled(calls: &[Arc<Admitted>], why: &'static str) {
+    for call in calls {
+        let _ = call.why_canceled.set(why);
     }
 }
 

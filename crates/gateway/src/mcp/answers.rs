@@ -1,6 +1,6 @@
 //! Checks a host's answer to a server's question, and forwards it.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use axum::{
     http::StatusCode,
@@ -9,10 +9,9 @@ use axum::{
 use serde_json::{Value, json};
 
 use super::{
-    admitted::{Party, mismatched_answer, unknown_question},
+    admitted::{Party, mismatched_answer, record_canceled, unknown_question},
     channel::Channel,
     message::Message,
-    questions::record_canceled,
     results::Envelope,
     rounds::Waiting,
 };
@@ -21,13 +20,14 @@ use crate::{outcome::ToolName, rejection::Rejection};
 /// Forwards a host's answer to the question `handle`. `result` is `None` if it sent an error.
 pub async fn forward_response(
     mut channel: Channel,
+    scopes: &BTreeMap<String, String>,
     handle: &Value,
     result: Option<Value>,
 ) -> Result<Response, Rejection> {
     channel.exchange.admit_undecided().await?;
 
     let party = Party::of(&channel.exchange, &channel.peer);
-    let Some((mut question, calls)) = channel.sessions.running.take(&party, handle) else {
+    let Some(mut question) = channel.sessions.running.take(&party, handle) else {
         // Nothing is lost by ignoring a response that has no content.
         let is_empty = result.is_none_or(|result| result == json!({}));
         return if is_empty {
@@ -37,16 +37,19 @@ pub async fn forward_response(
         };
     };
 
-    if let Err(rejection) = question.admitted.continue_with(&mut channel.exchange).await {
-        record_canceled(&calls, "it was answered too late, or without a token for the call");
-        return Err(rejection);
+    let calls = &question.calls;
+    for call in calls {
+        if let Err(rejection) = call.continue_with(&mut channel.exchange, scopes).await {
+            record_canceled(calls, "the call was no longer allowed for the answer's token");
+            return Err(rejection);
+        }
     }
     let Some(result) = result else {
-        record_canceled(&calls, "the host responded to it with an error");
+        record_canceled(calls, "the host responded to it with an error");
         return Ok(StatusCode::ACCEPTED.into_response());
     };
     let Some(answer) = question.form.check(&result) else {
-        record_canceled(&calls, "the host's answer did not match its form");
+        record_canceled(calls, "the host's answer did not match its form");
         return Err(mismatched_answer());
     };
 
@@ -63,24 +66,22 @@ pub async fn forward_response(
 /// Continues the call whose handle is the `requestState` of `message`.
 pub async fn continue_call(
     mut channel: Channel,
+    scopes: &BTreeMap<String, String>,
     message: Message,
     envelope: &Envelope,
 ) -> Result<Response, Rejection> {
     channel.exchange.admit_undecided().await?;
 
     let party = Party::of(&channel.exchange, &channel.peer);
-    let Waiting { mut call, round, why_canceled, process: _process, .. } =
+    let Waiting { mut call, round, process: _process, .. } =
         channel.sessions.waiting.take(&party, &message).ok_or_else(unknown_question)?;
     channel.exchange.report.facts().tool = Some(ToolName::Listed(call.admitted.tool.clone()));
-    call.admitted.continue_with(&mut channel.exchange).await?;
+    call.admitted.continue_with(&mut channel.exchange, scopes).await?;
 
+    channel.adopt_capabilities(&call.message);
     let (id, outgoing) = call.repeat(&channel.peer, &round, &message.params["inputResponses"])?;
     call.progress_token = message.params["_meta"].get("progressToken").cloned();
     drop((message, round));
 
-    let questions = channel.questions(Some(Arc::clone(&call.admitted)));
-    if let Some(why) = why_canceled {
-        questions.record_canceled(why);
-    }
-    channel.relay(&id, outgoing, envelope, Some(questions), Some(call)).await
+    channel.relay(&id, outgoing, envelope, Some(Arc::clone(&call.admitted)), Some(call)).await
 }

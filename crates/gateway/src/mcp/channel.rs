@@ -102,18 +102,14 @@ impl Channel {
         }
     }
 
-    /// Handles the questions on the `admitted` call's stream, or else on the session's own stream.
-    pub fn questions(&self, admitted: Option<Arc<Admitted>>) -> Questions {
-        let running = self.sessions.running.clone();
-        let party = Party::of(&self.exchange, &self.peer);
-        Questions::new(running, party, &self.peer, admitted, self.takes_questions())
-    }
-
-    /// Returns whether the host takes a server's questions as requests. Without a session, only a
-    /// legacy host itself knows, so it is asked.
-    fn takes_questions(&self) -> bool {
+    /// Handles the questions on the stream of `call`, or else on the session's own stream.
+    fn questions(&self, call: Option<Arc<Admitted>>) -> Questions {
+        // Without a session, only a legacy host itself knows whether it has forms, so it is asked.
         let is_modern = self.peer.headers.get(VERSION).is_some_and(|version| version == MODERN);
-        !is_modern && (self.seal.has_forms || !self.has_session())
+        let is_host_ready = !is_modern && (self.seal.has_forms || !self.has_session());
+
+        let party = Party::of(&self.exchange, &self.peer);
+        Questions::new(self.sessions.running.clone(), party, call, is_host_ready)
     }
 
     /// Sends a notification or a response.
@@ -186,13 +182,12 @@ impl Channel {
     }
 
     /// Sends a request, and relays its notifications and its response. `params` lists the tool
-    /// arguments that are mirrored in headers. Only an `admitted` call can ask questions.
+    /// arguments that are mirrored in headers. Only an allowed call can ask questions.
     pub async fn request(
         self,
         mut message: Message,
         params: &[Param],
         envelope: &Envelope,
-        admitted: Option<Arc<Admitted>>,
     ) -> Result<Response, Rejection> {
         if !self.has_session() {
             // Without sessions, two callers could pick the same request ID, and some servers route
@@ -202,17 +197,15 @@ impl Channel {
         let outgoing = self.peer.post(&message, params);
         let id = message.id.take();
 
-        let questions = admitted.clone().map(|admitted| self.questions(Some(admitted)));
-        let stored = match admitted {
-            Some(admitted) if envelope.is_modern && message.declares_forms() => {
-                Some(StoredCall::new(self.sessions.waiting.clone(), admitted, message, &outgoing))
-            }
-            Some(_) | None => {
-                drop(message);
-                None
-            }
-        };
-        self.relay(&id, outgoing, envelope, questions, stored).await
+        let is_allowed = self.exchange.is_allowed();
+        let admitted =
+            is_allowed.then(|| Admitted::new(&self.exchange, &self.peer, message.tool()));
+        let has_rounds = envelope.is_modern && message.declares_forms();
+        // The closure owns the message, so one that is not stored is freed here.
+        let stored = admitted.clone().filter(|_| has_rounds).map(|admitted| {
+            StoredCall::new(self.sessions.waiting.clone(), admitted, message, params)
+        });
+        self.relay(&id, outgoing, envelope, admitted, stored).await
     }
 
     /// Sends the request with this `id`, and relays what the upstream sends back.
@@ -221,9 +214,10 @@ impl Channel {
         id: &Value,
         outgoing: Outgoing,
         envelope: &Envelope,
-        questions: Option<Questions>,
+        admitted: Option<Arc<Admitted>>,
         stored: Option<StoredCall>,
     ) -> Result<Response, Rejection> {
+        let questions = admitted.map(|call| self.questions(Some(call)));
         let Sent { head, mut reply, peer } = self.send(outgoing).await?;
         match head.status() {
             status if status.is_success() => {

@@ -186,6 +186,14 @@ impl Message {
         self.params["_meta"][VERSION_KEY].as_str()
     }
 
+    /// Returns the tool name under which a call or a read is decided.
+    pub fn tool(&self) -> &str {
+        match self.kind {
+            Kind::Read(feature) => feature.tool(),
+            _ => self.params["name"].as_str().unwrap_or_default(),
+        }
+    }
+
     /// Returns whether this is an `initialize` or a modern request that declares form elicitation.
     pub fn declares_forms(&self) -> bool {
         let modern = &self.params["_meta"][CAPABILITIES_KEY];

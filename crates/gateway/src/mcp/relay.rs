@@ -14,6 +14,7 @@ use serde_json::{Map, Value, json, value::RawValue};
 use tokio::task::JoinHandle;
 
 use super::{
+    admitted::record_canceled,
     inspector::INPUT_REQUESTED,
     line_breaks::move_escaped,
     peer::Peer,
@@ -166,7 +167,13 @@ impl Relay {
             return Ok(None);
         }
 
-        let chunk = if self.scanner.is_done() { None } else { self.read().await? };
+        let chunk = if self.scanner.is_done() {
+            None
+        } else if self.scanner.is_waiting() && self.is_listening() {
+            self.reply.next_event().await?
+        } else {
+            self.reply.next().await?
+        };
         let chunk = chunk.ok_or_else(|| {
             outcome_unknown_error("its reply ended without a complete MCP response")
         })?;
@@ -186,28 +193,6 @@ impl Relay {
             events += &if self.is_stream { event(response) } else { response.to_string() };
         }
         Ok(Some(self.output(events)))
-    }
-
-    /// Reads the upstream's next chunk. Its timeout is suspended while it waits for the person.
-    async fn read(&mut self) -> Result<Option<Bytes>, Rejection> {
-        if self.scanner.is_waiting() && self.is_listening() {
-            return self.reply.next_event().await;
-        }
-        let Some(mut call) = self.questions.as_ref().and_then(Questions::subscribe) else {
-            return self.reply.next().await;
-        };
-
-        loop {
-            let is_waiting = call.borrow_and_update().is_waiting();
-            let reading = async {
-                if is_waiting { self.reply.next_event().await } else { self.reply.next().await }
-            };
-            tokio::select! {
-                biased;
-                chunk = reading => return chunk,
-                Ok(()) = call.changed() => {}
-            }
-        }
     }
 
     fn scan(&mut self, chunk: &[u8]) -> Result<(), Rejection> {
@@ -264,9 +249,6 @@ impl Relay {
     }
 
     fn handle_notification(&self, method: &str, params: Option<&str>) -> Option<String> {
-        if method == "notifications/cancelled" {
-            return self.questions.as_ref()?.withdraw(params?).map(|message| message.to_string());
-        }
         if method == "notifications/progress"
             && let Some(token) = self.stored.as_ref().and_then(|call| call.progress_token.clone())
         {
@@ -310,7 +292,7 @@ impl Relay {
         }
 
         let bytes = parsed_size(self.scanner.member());
-        let handle = call.wait(&self.peer, round, bytes, self.why_canceled()).ok_or_else(|| {
+        let handle = call.wait(&self.peer, round, bytes).ok_or_else(|| {
             outcome_unknown_error(
                 "it asked a question, and the caller has too many open requests and questions. \
                  Answer some, or raise requests_per_caller",
@@ -350,17 +332,13 @@ impl Relay {
         log_limited!(info, &cause, "canceled a server's question", %upstream, why);
 
         if let Some(questions) = &self.questions {
-            questions.record_canceled(why);
+            record_canceled(&questions.candidates(&self.peer), why);
         }
-    }
-
-    fn why_canceled(&self) -> Option<&'static str> {
-        self.questions.as_ref()?.why_canceled()
     }
 
     /// Tells the model why a question was canceled, if one was.
     fn note(&self) -> Option<String> {
-        let why = self.why_canceled()?;
+        let why = self.questions.as_ref()?.call.as_ref()?.why_canceled.get()?;
         Some(format!(
             "The server asked a question during this call. The AuthRAI gateway canceled it, \
              because {why}. The gateway relays only forms with at most one boolean or enum."

@@ -18,6 +18,7 @@ use tokio_util::task::AbortOnDropHandle;
 use super::{
     admitted::{Admitted, Party, mismatched_answer},
     form::Form,
+    headers::{Param, mirror},
     message::Message,
     peer::{Peer, random_id},
 };
@@ -37,7 +38,6 @@ pub struct WaitingCalls(Arc<Mutex<HashMap<Value, Waiting>>>);
 pub struct Waiting {
     pub call: StoredCall,
     pub round: Round,
-    pub why_canceled: Option<&'static str>,
     _request: Permit<CallerKey>,
     _memory: Permit<CallerKey>,
     /// Only the process that wrote a `requestState` may be able to read it.
@@ -51,8 +51,9 @@ pub struct StoredCall {
     pub progress_token: Option<Value>,
     pub admitted: Arc<Admitted>,
     waiting: WaitingCalls,
-    message: Message,
-    headers: HeaderMap,
+    pub message: Message,
+    /// The headers that mirror the message. The others come from the request that continues it.
+    mirrored: HeaderMap,
     _memory: Permit<CallerKey>,
 }
 
@@ -106,13 +107,15 @@ impl Round {
 }
 
 impl StoredCall {
-    /// Keeps `message`, which is about to be sent as `outgoing`.
+    /// Keeps `message`. `params` lists the tool arguments that are mirrored in headers.
     pub fn new(
         waiting: WaitingCalls,
         admitted: Arc<Admitted>,
         mut message: Message,
-        outgoing: &Outgoing,
+        params: &[Param],
     ) -> Self {
+        let mirrored = mirror(&message, params);
+
         // Only the arguments' original text is forwarded, so free their parsed form.
         if let Some(arguments) = message.params.get_mut("arguments") {
             *arguments = Value::Null;
@@ -120,10 +123,9 @@ impl StoredCall {
 
         // The request's body has already passed the limit, and the call has been charged.
         let mut memory = admitted.memory();
-        memory.force(outgoing.body.as_ref().map_or(0, String::len));
+        memory.force(message.to_json().len());
 
-        let headers = outgoing.headers.clone();
-        Self { progress_token: None, admitted, waiting, message, headers, _memory: memory }
+        Self { progress_token: None, admitted, waiting, message, mirrored, _memory: memory }
     }
 
     /// Builds the request that answers `round`, and returns it with its ID.
@@ -143,25 +145,19 @@ impl StoredCall {
         }
 
         let mut outgoing = peer.outgoing(Method::POST, Some(message.to_json()));
-        outgoing.headers.clone_from(&self.headers);
+        outgoing.headers.extend(self.mirrored.clone());
         Ok((message.id, outgoing))
     }
 
     /// Keeps the call until the host answers `round`, which takes up `bytes`. Returns the handle,
     /// or `None` if the caller has reached a limit.
-    pub fn wait(
-        self,
-        peer: &Peer,
-        round: Round,
-        bytes: usize,
-        why_canceled: Option<&'static str>,
-    ) -> Option<Value> {
+    pub fn wait(self, peer: &Peer, round: Round, bytes: usize) -> Option<Value> {
         // The current request still has its own permit, which leaves room for an answer later.
         let request = self.admitted.request_permit()?;
         let mut memory = self.admitted.memory();
         memory.grow(bytes).ok()?;
         let process =
-            peer.endpoint.stdio().and_then(|client| client.running(&self.headers).ok()?);
+            peer.endpoint.stdio().and_then(|client| client.running(&peer.headers).ok()?);
 
         let handle = random_id();
         let waiting = self.waiting.clone();
@@ -171,7 +167,6 @@ impl StoredCall {
         let entry = Waiting {
             call: self,
             round,
-            why_canceled,
             _request: request,
             _memory: memory,
             process,

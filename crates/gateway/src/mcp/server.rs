@@ -15,7 +15,6 @@ use axum::{
 use serde_json::{Value, json};
 
 use super::{
-    admitted::Admitted,
     answers,
     channel::Channel,
     handshake::{Handshake, pick},
@@ -137,7 +136,7 @@ impl Server {
                 self.handle(channel, message, envelope).await?
             }
             (Some(Incoming::Response { id, result }), _) => {
-                Box::pin(answers::forward_response(channel, &id, result)).await?
+                Box::pin(answers::forward_response(channel, &self.scopes(), &id, result)).await?
             }
             (Some(Incoming::Ignored), _) => StatusCode::ACCEPTED.into_response(),
             // Without a session, the stream could carry other callers' messages.
@@ -206,7 +205,8 @@ impl Server {
         )?;
 
         if message.is_answer() {
-            return Box::pin(answers::continue_call(channel, message, envelope)).await;
+            return Box::pin(answers::continue_call(channel, &self.scopes(), message, envelope))
+                .await;
         }
 
         channel.adopt_capabilities(&message);
@@ -214,7 +214,7 @@ impl Server {
             Kind::CallTool => self.call(channel, message, envelope).await,
             Kind::ListTools => Ok(self.list_tools(&channel.exchange, envelope)),
             Kind::Handshake => Box::pin(channel.handshake(&message, &self.handshake)).await,
-            Kind::Plain => channel.request(message, &[], envelope, None).await,
+            Kind::Plain => channel.request(message, &[], envelope).await,
             Kind::Notification if channel.has_session() => {
                 let outgoing = channel.peer.post(&message, &[]);
                 channel.deliver(outgoing).await
@@ -231,14 +231,11 @@ impl Server {
                 if !caller.has_scope(scope) {
                     return Err(upstream.insufficient_scope(caller, Some(scope)));
                 }
-                channel.request(message, &[], envelope, None).await
+                channel.request(message, &[], envelope).await
             }
             Kind::Read(feature) => {
                 let _process = self.admit_read(&mut channel, feature, &message).await?;
-                let scope = self.enabled_scope(feature, &message)?;
-                let admitted =
-                    Admitted::new(&channel.exchange, &channel.peer, feature.tool(), scope);
-                channel.request(message, &[], envelope, Some(admitted)).await
+                channel.request(message, &[], envelope).await
             }
         }
     }
@@ -248,8 +245,7 @@ impl Server {
             return &[];
         }
 
-        let tool = message.params["name"].as_str().and_then(|name| self.tools.get(name));
-        tool.map_or(&[], |tool| &tool.params)
+        self.tools.get(message.tool()).map_or(&[], |tool| &tool.params)
     }
 
     fn list_tools(&self, exchange: &Exchange, envelope: &Envelope) -> Response {
@@ -280,7 +276,7 @@ impl Server {
             resumed = Some(Box::pin(self.resume(&mut channel.exchange, &mut message)).await?);
         }
 
-        let name = message.params["name"].as_str().unwrap_or_default();
+        let name = message.tool();
         let Some(tool) = self.tools.get(name) else {
             let detail = format!("Unknown tool {}. Only listed tools can be called.", quote(name));
             let rejection = Rejection::new(StatusCode::OK, "unknown_tool", detail);
@@ -293,8 +289,7 @@ impl Server {
         };
 
         let _process = admit_call(&mut channel, tool, &message, resumed).await?;
-        let admitted = Admitted::new(&channel.exchange, &channel.peer, &tool.name, &tool.scope);
-        channel.request(message, &tool.params, envelope, Some(admitted)).await
+        channel.request(message, &tool.params, envelope).await
     }
 
     /// Replaces a call to `authrai_resume` with the approved call that it names.

@@ -138,8 +138,6 @@ impl Output<'_> {
         } else if method == "notifications/message" {
             // A log message does not name its request, so attach it to the most recent call.
             calls.next_back()
-        } else if method == "notifications/cancelled" {
-            calls.rfind(|call| call.labels.is_admitted)
         } else {
             None
         };
