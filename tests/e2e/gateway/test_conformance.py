@@ -19,11 +19,12 @@ LISTED_AS_JSON = {"server-sse-streams-functional"}
 LISTED_WITHOUT_A_SESSION = {"server-session-terminated-returns-404"}
 # Pinned tools do not change when the upstream's do.
 TOOL_CHANGES = {"sep-2575-server-sends-tools-list-changed-on-subscription"}
-# Rules cannot see input that a tool asks for during a call.
+# Rules cannot see text that a tool asks for during a call, so the gateway cancels those questions.
 LEGACY_INPUT = {"tools-call-elicitation", "tools-call-sampling"}
 MODERN_INPUT = {
     "sep-2322-elicitation-complete",
     "sep-2322-elicitation-incomplete",
+    "sep-2322-error-on-protocol-error",
     "sep-2322-ignore-unexpected-params",
     "sep-2322-missing-response-rerequests",
     "sep-2322-result-type-included",
