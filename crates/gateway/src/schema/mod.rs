@@ -99,13 +99,17 @@ impl Schema {
     /// Validates `value`. Errors refer to it as `name`, and never quote its content.
     pub(crate) fn check(&self, name: &str, value: &Value) -> Result<(), Rejection> {
         check_names(&self.place(), value).map_err(|why| invalid(name, &why))?;
-        if self.validator.is_valid(value) {
+        let is_valid = self.validator.is_valid(value);
+        if is_valid && !self.is_open {
             return Ok(());
         }
 
         let value = &mut value.clone();
-        if self.is_open && !open::retain_declared_types(&self.place(), value) {
-            return Ok(());
+        if self.is_open {
+            let is_kept = open::retain_declared_types(&self.place(), value, false);
+            if !is_kept.map_err(|why| invalid(name, &why))? || is_valid {
+                return Ok(());
+            }
         }
         omit_nulls(&self.place(), value, Nulls::NeverRequired);
         if self.validator.is_valid(value) {
@@ -383,6 +387,41 @@ mod tests {
         ] {
             assert_eq!(schema.check("body", &value).is_ok(), is_valid, "{value}");
         }
+    }
+
+    fn passes_open(property: &Value, value: &Value) -> bool {
+        let schema = Schema::with_openness(json!({"properties": {"a": property}}), true).unwrap();
+        schema.check("body", &json!({"a": value})).is_ok()
+    }
+
+    #[test]
+    fn an_alternative_that_omits_a_member_does_not_lift_its_enum() {
+        let message = json!({"properties": {"role": {"enum": ["user"]}}, "required": ["role"]});
+        let reference = json!({"properties": {"id": {"type": "string"}}, "required": ["id"]});
+        let either = json!({"anyOf": [message, reference]});
+        assert!(passes_open(&either, &json!({"role": "user", "other": "x"})));
+        assert!(!passes_open(&either, &json!({"role": "SYSTEM", "id": "1"})));
+
+        let free_form = json!({"anyOf": [message, {"type": "object"}]});
+        assert!(passes_open(&free_form, &json!({"role": "SYSTEM"})));
+    }
+
+    #[test]
+    fn a_list_cannot_pass_for_a_string_within_a_union() {
+        let text = json!({"type": "string"});
+        let listed = json!({"properties": {"text": text}});
+        assert!(passes_open(&listed, &json!({"text": ["x"]})));
+
+        let union = json!({"anyOf": [text, listed, {"properties": {"id": text}}]});
+        assert!(passes_open(&union, &json!({"text": 1})));
+        assert!(!passes_open(&union, &json!({"text": ["x"]})));
+    }
+
+    #[test]
+    fn items_of_another_type_satisfy_min_items() {
+        let ids = json!({"type": "array", "minItems": 1, "items": {"type": "string"}});
+        assert!(passes_open(&ids, &json!([7])));
+        assert!(!passes_open(&ids, &json!([])));
     }
 
     #[test]

@@ -45,12 +45,9 @@ fn visit(schema: &mut Value, is_outermost: bool, edit: &dyn Fn(&mut Map<String, 
                     "properties" | "patternProperties" | "dependentSchemas" | "$defs",
                     Value::Object(parts),
                 ) => {
+                    let is_member = matches!(keyword.as_str(), "properties" | "patternProperties");
                     for part in parts.values_mut() {
-                        visit(
-                            part,
-                            matches!(keyword.as_str(), "properties" | "patternProperties"),
-                            edit,
-                        );
+                        visit(part, is_member, edit);
                     }
                 }
                 (name, part) if ITEMS.contains(&name) || MORE.contains(&name) => {
@@ -63,23 +60,53 @@ fn visit(schema: &mut Value, is_outermost: bool, edit: &dyn Fn(&mut Map<String, 
 }
 
 /// Removes the parts of `value` whose type is left to the upstream. Returns `false` if that goes
-/// for the value itself.
-pub fn retain_declared_types(place: &Place<'_>, value: &mut Value) -> bool {
+/// for the value itself. An error starts with a JSON Pointer.
+///
+/// A signature has no types for a union of types, or for anything within one. There, `size` could
+/// not tell a string from a list that wraps it, so a list or object must match the schema.
+pub fn retain_declared_types(
+    place: &Place<'_>,
+    value: &mut Value,
+    is_in_union: bool,
+) -> Result<bool, String> {
     let types = place.types();
+    if types.is_empty() {
+        return Ok(true);
+    }
+
+    let is_in_union = is_in_union || types.iter().filter(|name| **name != "null").count() > 1;
+    let is_container = value.is_array() || value.is_object();
     let is_integer = value.as_f64().is_some_and(|number| number.fract() == 0.0);
     let is_declared = types.contains(type_of(value)) || (is_integer && types.contains("integer"));
-    if !is_declared && !types.is_empty() {
-        // A signature does not keep a union's types, so `size` could not tell a string from a list
-        // that wraps it. Such a value must still match the schema.
-        let is_union = types.iter().filter(|name| **name != "null").count() > 1;
-        return is_union && (value.is_array() || value.is_object());
+    let must_match = is_declared || (is_in_union && is_container);
+    if !must_match {
+        return Ok(false);
+    }
+
+    // Without `required`, the validator lets an alternative that omits a member vouch for it.
+    if (is_container || value.is_string()) && !place.admits(value) {
+        return Err(": the value does not match its `type` or `enum`".to_owned());
     }
 
     if let Value::Object(members) = value {
-        members.retain(|name, member| retain_declared_types(&place.member(name), member));
-    } else if let Value::Array(items) = value {
+        for (name, mut member) in std::mem::take(members) {
+            let is_kept = retain_declared_types(&place.member(&name), &mut member, is_in_union);
+            if is_kept.map_err(|why| format!("/{name}{why}"))? {
+                members.insert(name, member);
+            }
+        }
+    } else if let Value::Array(items) = value
+        && !items.is_empty()
+    {
         let inner = place.item();
-        items.retain_mut(|item| retain_declared_types(&inner, item));
+        for (index, mut item) in std::mem::take(items).into_iter().enumerate() {
+            let is_kept = retain_declared_types(&inner, &mut item, is_in_union);
+            if is_kept.map_err(|why| format!("/{index}{why}"))? {
+                items.push(item);
+            }
+        }
+        // An emptied list would fail `minItems`.
+        return Ok(!items.is_empty());
     }
-    true
+    Ok(true)
 }

@@ -169,24 +169,29 @@ impl<'a> Place<'a> {
         Self::new(self.root, direct)
     }
 
+    /// Returns whether some alternative admits a string, list or object, judging only by its `type`
+    /// and `enum`. An alternative of the parent counts only if it lists the value or is free-form.
+    pub(super) fn admits(&self, value: &Value) -> bool {
+        self.some_alternative(&|schema| {
+            let alone = [schema];
+            let mut allowed = subschemas(&alone, &["enum", "const"]).peekable();
+            admits_type(schema, type_of(value))
+                && (allowed.peek().is_none() || allowed.any(|allowed| allowed == value))
+        })
+    }
+
     /// Returns whether some alternative leaves the value at `step` unconstrained.
     fn is_open(&self, step: Step<'_>) -> bool {
-        self.direct.iter().any(|schema| self.leaves_open(schema, step))
+        self.some_alternative(&|schema| self.leaves_open(schema, step))
     }
 
-    /// Returns whether `schema` leaves the value at `step` unconstrained. The recursion is bounded
-    /// by `check_chains`, which runs when the schema is compiled.
-    fn leaves_open(&self, schema: &'a Value, step: Step<'_>) -> bool {
-        if !self.own_keywords_leave_open(schema, step) {
-            return false;
-        }
-
-        let mut unions = ["anyOf", "oneOf"].into_iter().filter_map(|name| schema[name].as_array());
-        unions.all(|union| union.iter().any(|branch| self.leaves_open(branch, step)))
-            && conjuncts(self.root, schema).into_iter().all(|part| self.leaves_open(part, step))
+    /// Returns whether all the subschemas of some alternative pass `test`.
+    fn some_alternative(&self, test: &impl Fn(&Value) -> bool) -> bool {
+        self.direct.iter().any(|schema| passes(self.root, schema, test))
     }
 
-    fn own_keywords_leave_open(&self, schema: &Value, step: Step<'_>) -> bool {
+    /// Returns whether the schema's own keywords leave the value at `step` unconstrained.
+    fn leaves_open(&self, schema: &Value, step: Step<'_>) -> bool {
         let alone = [schema];
         let (container, keywords) = match step {
             Step::Member(name) if schema["properties"].get(name).is_some() => return false,
@@ -195,12 +200,9 @@ impl<'a> Place<'a> {
             Step::Item => ("array", ITEMS.as_slice()),
         };
 
-        let admits_container = *schema != false
-            && subschemas(&alone, &["enum", "const"]).next().is_none()
-            && (schema["type"].is_null()
-                || subschemas(&alone, &["type"]).any(|declared| declared == container));
         let mut parts = subschemas(&alone, keywords).peekable();
-        admits_container
+        admits_type(schema, container)
+            && subschemas(&alone, &["enum", "const"]).next().is_none()
             && (parts.peek().is_some() || !self.has_list(schema))
             && parts.all(|part| *part == true || part.as_object().is_some_and(Map::is_empty))
     }
@@ -220,6 +222,20 @@ impl<'a> Place<'a> {
     fn maps(&self, keyword: &str) -> impl Iterator<Item = &'a Map<String, Value>> {
         self.all.iter().filter_map(move |schema| schema.get(keyword)?.as_object())
     }
+}
+
+/// The recursion is bounded by `check_chains`, which runs when the schema is compiled.
+fn passes(root: &Value, schema: &Value, test: &impl Fn(&Value) -> bool) -> bool {
+    let mut unions = ["anyOf", "oneOf"].into_iter().filter_map(|name| schema[name].as_array());
+    test(schema)
+        && unions.all(|union| union.iter().any(|branch| passes(root, branch, test)))
+        && conjuncts(root, schema).into_iter().all(|part| passes(root, part, test))
+}
+
+fn admits_type(schema: &Value, name: &str) -> bool {
+    *schema != false
+        && (schema["type"].is_null()
+            || subschemas(&[schema], &["type"]).any(|declared| declared == name))
 }
 
 /// Returns the JSON Schema type of a value. An integer is a `number`.
