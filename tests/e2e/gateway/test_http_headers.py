@@ -70,7 +70,7 @@ def test_irrelevant_headers_are_ignored(api):
 
 
 def test_an_undeclared_header_is_rejected_with_the_line_to_add(api):
-    for name in ("sudo", "prefer", "impersonate-user", "stripe-account", "range", "if-range"):
+    for name in ("sudo", "prefer", "impersonate-user", "stripe-account", "range"):
         detail = rejection(api, {name: "1"})
         assert f"`forward_headers: [{name}]`" in detail and f"`ignore_headers: [{name}]`" in detail
 

@@ -170,7 +170,7 @@ impl HeaderPolicy {
             Err(not_allowed(header, &why))
         } else if is_among(IGNORED, name) {
             Ok(Treatment::Ignore)
-        } else if self.is_forwarded(name) || idempotency::is_key(header) {
+        } else if is_among(FORWARDED, name) || idempotency::is_key(header) {
             Ok(Treatment::Forward)
         } else if is_among(&self.ignored, name) || is_connection_option(header, all) {
             Ok(Treatment::Ignore)
@@ -182,11 +182,6 @@ impl HeaderPolicy {
             );
             Err(not_allowed(header, &why))
         }
-    }
-
-    /// Returns whether a header is forwarded by default. `If-Range` is only along with `Range`.
-    fn is_forwarded(&self, name: &str) -> bool {
-        is_among(FORWARDED, name) && (name != header::IF_RANGE || is_among(&self.declared, "range"))
     }
 
     fn is_forbidden(&self, name: &str) -> bool {
