@@ -1,6 +1,6 @@
 //! Appends the chosen operations to a tools file, whose existing text never changes.
 
-use std::{fmt::Write, ops::Range, path::Path};
+use std::{collections::HashSet, fmt::Write, ops::Range, path::Path};
 
 use serde_json::{Value, json};
 use url::Url;
@@ -181,13 +181,12 @@ impl<'a> Importer<'a> {
             self.notes.push(slash_note(definition, variable, definitions));
         }
         self.notes.extend(request.notes.iter().map(|note| format!("{name}: {note}")));
-
-        let note = format!("routes start with the document's base path, {}", quote(&base));
-        if !base.is_empty() && !self.notes.contains(&note) {
-            self.notes.push(note);
-        }
-        if is_open && !self.notes.iter().any(|note| note == OPEN_BODY_NOTE) {
+        if is_open {
             self.notes.push(OPEN_BODY_NOTE.to_owned());
+        }
+
+        if !base.is_empty() {
+            self.notes.push(format!("routes start with the document's base path, {}", quote(&base)));
         }
         Ok(())
     }
@@ -271,7 +270,9 @@ impl<'a> Importer<'a> {
         Ok(())
     }
 
-    fn finish(self) -> Result<Imported, String> {
+    fn finish(mut self) -> Result<Imported, String> {
+        let mut seen = HashSet::new();
+        self.notes.retain(|note| seen.insert(note.clone()));
         if self.listed.is_empty() {
             return Err(format!("nothing can be imported: {}", self.notes.join("; ")));
         }

@@ -222,6 +222,13 @@ fn a_variable_admits_neither_slashes_nor_an_unchosen_operation() {
 }
 
 #[test]
+fn a_note_is_printed_once() {
+    let root = json!({"paths": {"/a": {"get": {"tags": ["chosen"]}}, "/a?beta=true": {"get": {}}}});
+    let notes = run(root, URL, None).unwrap().notes;
+    assert_eq!(notes.iter().filter(|note| note.contains("also matches")).count(), 1);
+}
+
+#[test]
 fn an_existing_file_is_only_appended_to() {
     for (name, path, count) in [("op", "/b", 1), ("renamed", "/a", 1), ("other", "/b", 2)] {
         let file = format!("operations:\n # ours\n    {name}: {{route: GET {path}, scope: x}}");
