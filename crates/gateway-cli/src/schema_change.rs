@@ -53,13 +53,13 @@ impl SchemaChange {
     fn compare(&mut self, path: &str, property: Property<'_>, old: &Place<'_>, new: &Place<'_>) {
         match property.ty() {
             Type::Dyn => {
-                if !is_same_part(&part(old, old.schemas()), &part(new, new.schemas())) {
+                if part(old, old.schemas()) != part(new, new.schemas()) {
                     self.flag_open_part(path);
                 }
                 return;
             }
             Type::Object(object) => {
-                if !is_same_part(&part(old, old.unlisted()), &part(new, new.unlisted())) {
+                if part(old, old.unlisted()) != part(new, new.unlisted()) {
                     self.flag_open_part(&join(path, "*"));
                 }
                 for name in old.names().chain(new.names()).collect::<BTreeSet<_>>() {
@@ -84,11 +84,9 @@ impl SchemaChange {
 
         let keywords: BTreeSet<_> = old.schemas().chain(new.schemas()).flat_map(keywords).collect();
         for keyword in keywords.into_iter().filter(|keyword| !is_among(STRUCTURE, keyword)) {
-            let before: Vec<_> = old.schemas().filter_map(|schema| schema.get(keyword)).collect();
-            let after: Vec<_> = new.schemas().filter_map(|schema| schema.get(keyword)).collect();
-            if before.len() == after.len()
-                && before.iter().zip(&after).all(|(old, new)| is_same_keyword(keyword, old, new))
-            {
+            let before = values_of(old, keyword);
+            let after = values_of(new, keyword);
+            if before == after {
                 continue;
             }
 
@@ -114,37 +112,33 @@ impl SchemaChange {
 }
 
 /// Returns those of `schemas` that constrain a value, and all that they refer to.
-fn part<'a>(place: &Place<'a>, schemas: impl Iterator<Item = &'a Value>) -> Vec<&'a Value> {
+fn part<'a>(place: &Place<'a>, schemas: impl Iterator<Item = &'a Value>) -> Vec<Value> {
     let constraining = schemas.filter(|schema| **schema == false || keywords(schema).count() > 0);
-    place.with_references(constraining.collect())
+    place.with_references(constraining.collect()).into_iter().map(bare).collect()
 }
 
-fn is_same_part(old: &[&Value], new: &[&Value]) -> bool {
-    old.len() == new.len() && old.iter().zip(new).all(|(old, new)| is_same_schema(old, new))
+fn values_of(place: &Place<'_>, keyword: &str) -> Vec<Value> {
+    place.schemas().filter_map(|schema| Some(bare_value(keyword, schema.get(keyword)?))).collect()
 }
 
-/// Compares two schemas or lists of schemas, ignoring annotations.
-fn is_same_schema(old: &Value, new: &Value) -> bool {
-    match (old, new) {
-        (Value::Array(old), Value::Array(new)) => {
-            old.len() == new.len() && old.iter().zip(new).all(|(old, new)| is_same_schema(old, new))
+/// Removes the annotations from a schema or a list of schemas.
+fn bare(schema: &Value) -> Value {
+    match schema {
+        Value::Array(schemas) => schemas.iter().map(bare).collect(),
+        Value::Object(_) => {
+            keywords(schema).map(|name| (name, bare_value(name, &schema[name]))).collect()
         }
-        (Value::Object(_), Value::Object(_)) => {
-            keywords(old).collect::<BTreeSet<_>>() == keywords(new).collect()
-                && keywords(old).all(|name| is_same_keyword(name, &old[name], &new[name]))
-        }
-        _ => old == new,
+        _ => schema.clone(),
     }
 }
 
-fn is_same_keyword(keyword: &str, old: &Value, new: &Value) -> bool {
-    match (keyword, old, new) {
-        ("properties" | "patternProperties", Value::Object(before), Value::Object(after)) => {
-            before.len() == after.len()
-                && before.iter().all(|(name, schema)| is_same_schema(schema, &new[name]))
+fn bare_value(keyword: &str, value: &Value) -> Value {
+    match (keyword, value) {
+        ("properties" | "patternProperties", Value::Object(members)) => {
+            members.iter().map(|(name, schema)| (name, bare(schema))).collect()
         }
-        _ if is_among(STRUCTURE, keyword) => is_same_schema(old, new),
-        _ => old == new,
+        _ if is_among(STRUCTURE, keyword) => bare(value),
+        _ => value.clone(),
     }
 }
 
@@ -162,7 +156,7 @@ fn subject(path: &str) -> String {
     if path.is_empty() { "the arguments".to_owned() } else { quoted(path) }
 }
 
-fn show(values: &[&Value]) -> String {
+fn show(values: &[Value]) -> String {
     let values: Vec<_> = values.iter().map(ToString::to_string).collect();
     if values.is_empty() {
         "(not set)".to_owned()

@@ -109,16 +109,8 @@ impl<'a> Place<'a> {
 
     /// Returns whether any alternative states this `type`, or implies it.
     pub fn has_type(&self, name: &str) -> bool {
-        let implying: &[&str] = match name {
-            "object" => &["properties", "additionalProperties"],
-            "array" => &["items"],
-            _ => &[],
-        };
-        subschemas(&self.all, &["type"]).any(|declared| declared == name)
-            || subschemas(&self.all, implying).next().is_some()
-            || subschemas(&self.all, &["enum", "const"]).any(|value| {
-                (name == "number" && value.is_number()) || (name == "boolean" && value.is_boolean())
-            })
+        self.types().contains(name)
+            || (name == "object" && subschemas(&self.all, &["additionalProperties"]).count() > 0)
     }
 
     /// Returns the types that the alternatives state or imply.
