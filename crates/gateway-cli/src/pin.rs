@@ -121,15 +121,11 @@ async fn pin_server(
     // Read the file again, because it may have been edited during the sign-in or the listing.
     let (file, old) = read_pins(config, name)?;
     let update = Update::new(name, &old, pins);
-    let draft = Draft::new(config.tools_file(name), file.clone(), update.pins.to_yaml());
-    let unchanged_file = if update.is_empty() { file } else { None };
-    let outcome = match unchanged_file {
-        // With `--check`, ignore the order, because some servers change it on every start.
-        Some(text) if is_check || old.definitions == update.pins.definitions => {
-            report_current(config, name, text)
-        }
-        Some(_) => pin_order(config, name, &draft),
-        None => pin_changes(config, name, &old, &update, &draft, is_check),
+    // With `--check`, ignore the order, because some servers change it on every start.
+    let is_current = update.is_empty() && (is_check || old.definitions == update.pins.definitions);
+    let outcome = match file {
+        Some(text) if is_current => report_current(config, name, text),
+        _ => pin_changes(config, name, file, &old, &update, is_check),
     };
 
     if is_check || outcome.is_ok() {
@@ -144,32 +140,29 @@ async fn pin_server(
     outcome
 }
 
-/// Writes pins that differ from their file only in order, or in how numbers are written.
-fn pin_order(config: &Config, name: &str, draft: &Draft) -> Result<(), Failure> {
-    let Draft { path, new, .. } = draft;
-    Upstream::new(config, name, Source::new(path.clone(), new.clone()))?;
-
-    draft.write()?;
-    print(&format!(
-        "{name}: no tool has changed, but {} now follows the server's order and notation. Reload \
-         the gateway with SIGHUP.\n",
-        path.display()
-    ))
-}
-
-/// Shows an update, and writes it unless `is_check`.
+/// Shows an update to the text of a tools `file`, and writes it unless `is_check`.
 fn pin_changes(
     config: &Config,
     name: &str,
+    file: Option<String>,
     old: &Pins,
     update: &Update,
-    draft: &Draft,
     is_check: bool,
 ) -> Result<(), Failure> {
-    let Draft { path, new, .. } = draft;
+    let is_reordered = file.is_some() && update.is_empty();
+    let draft = Draft::new(config.tools_file(name), file, update.pins.to_yaml());
+    let Draft { path, new, .. } = &draft;
     Upstream::new(config, name, Source::new(path.clone(), new.clone()))?;
 
     let shown = path.display().to_string();
+    if is_reordered {
+        draft.write()?;
+        return print(&format!(
+            "{name}: no tool has changed, but {shown} now follows the server's order and notation. \
+             Reload the gateway with SIGHUP.\n"
+        ));
+    }
+
     let old = update.baseline(old).to_yaml();
     let diff = TextDiff::from_lines(&old, new).unified_diff().header(&shown, name).to_string();
     print(&format!("{name}: {}.\n\n{diff}\n", update.summary()))?;
