@@ -13,7 +13,7 @@ use authrai_cli::{
 };
 use authrai_gateway::{
     config::{Config, ConfigError, LISTEN, is_loopback},
-    mcp::{escape_invisible, scalar},
+    mcp::{escape_invisible, flow, scalar},
 };
 use clap::Args;
 use serde_json::Value;
@@ -144,11 +144,11 @@ pub fn with_upstream(file: &str, name: &str, keys: &[(&str, Value)]) -> Option<S
                         "\n{}{}: {}",
                         indent.repeat(3),
                         scalar(member),
-                        format_inline(value)
+                        flow(value)
                     );
                 }
             }
-            None => entry += &format!(" {}", format_inline(value)),
+            None => entry += &format!(" {}", flow(value)),
         }
     }
 
@@ -164,7 +164,7 @@ pub fn with_key(file: &str, name: &str, key: &str, value: &Value) -> Option<Stri
     let upstream = find_upstream(&lines, name)?;
     let keys = nested_lines(&lines, upstream);
 
-    let line = format!("{}{key}: {}", indent_of(lines[*keys.first()?]), format_inline(value));
+    let line = format!("{}{key}: {}", indent_of(lines[*keys.first()?]), flow(value));
     lines.insert(keys.last()? + 1, &line);
     Some(lines.join("\n") + "\n")
 }
@@ -208,23 +208,6 @@ fn strip_comment(line: &str) -> &str {
 
 fn indent_of(line: &str) -> &str {
     &line[..line.len() - line.trim_start().len()]
-}
-
-/// Renders a value as YAML on one line.
-fn format_inline(value: &Value) -> String {
-    match value {
-        Value::String(text) => scalar(text),
-        Value::Array(items) => {
-            format!("[{}]", items.iter().map(format_inline).collect::<Vec<_>>().join(", "))
-        }
-        Value::Object(members) => {
-            let members = members
-                .iter()
-                .map(|(name, value)| format!("{}: {}", scalar(name), format_inline(value)));
-            format!("{{{}}}", members.collect::<Vec<_>>().join(", "))
-        }
-        other => other.to_string(),
-    }
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, fmt::Write};
 use authrai_cli::{Failure, output::counted};
 use authrai_gateway::{
     config::{Config, ProtocolName, is_loopback},
-    mcp::{escape_invisible, flow_list},
+    mcp::{escape_invisible, flow},
 };
 use url::Url;
 
@@ -77,7 +77,7 @@ pub fn audit(config: &Config, name: &str) -> Result<String, Failure> {
          The log cannot be erased, so leave out secrets and personal data. Its tools often have \
          these:\n\n  audit_arguments: {}\n",
         config.path.display(),
-        escape_invisible(&flow_list(&paths))
+        escape_invisible(&flow(&paths.into()))
     ))
 }
 

@@ -33,7 +33,7 @@ mod tool;
 pub use definition::Definition;
 pub use offer::Offer;
 pub use pins::{
-    Pins, escape_invisible, flow_list, is_read_only, proposed_scope, scalar, title_of, withheld,
+    Pins, escape_invisible, flow, is_read_only, proposed_scope, scalar, title_of, withheld,
 };
 pub use server::Server;
 pub(crate) use session::Sessions;

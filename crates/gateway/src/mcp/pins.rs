@@ -233,23 +233,32 @@ fn flow_map(settings: &ToolSettings) -> String {
         members.push(format!("summary: {}", scalar(summary)));
     }
     if !units.is_empty() {
-        let units: Vec<_> = units
-            .iter()
-            .map(|(path, unit)| format!("{}: {}", scalar(path), scalar(unit)))
-            .collect();
-        members.push(format!("units: {{{}}}", units.join(", ")));
+        members.push(format!("units: {}", flow(&json!(units))));
     }
     if !audit_arguments.is_empty() {
-        members.push(format!("audit_arguments: {}", flow_list(audit_arguments)));
+        members.push(format!("audit_arguments: {}", flow(&json!(audit_arguments))));
     }
 
     format!("{{{}}}", members.join(", "))
 }
 
-/// Renders strings as a YAML list on one line.
-pub fn flow_list(items: &[String]) -> String {
-    let items: Vec<_> = items.iter().map(|item| scalar(item)).collect();
-    format!("[{}]", items.join(", "))
+/// Renders a value as YAML on one line.
+pub fn flow(value: &Value) -> String {
+    match value {
+        Value::String(string) => scalar(string),
+        Value::Array(items) => {
+            let items: Vec<_> = items.iter().map(flow).collect();
+            format!("[{}]", items.join(", "))
+        }
+        Value::Object(object) => {
+            let pairs: Vec<_> = object
+                .iter()
+                .map(|(name, member)| format!("{}: {}", scalar(name), flow(member)))
+                .collect();
+            format!("{{{}}}", pairs.join(", "))
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) => value.to_string(),
+    }
 }
 
 /// Escapes invisible characters. The caller must ensure that they occur only in double-quoted YAML

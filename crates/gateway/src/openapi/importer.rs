@@ -13,7 +13,7 @@ use super::{
 use crate::{
     config::{UpstreamConfig, parse_yaml},
     http::{Operations, headers::HeaderPolicy, operation::Operation},
-    mcp::{escape_invisible, scalar},
+    mcp::{escape_invisible, flow, scalar},
     rejection::quote,
 };
 
@@ -360,24 +360,5 @@ fn write_member(yaml: &mut String, indent: usize, key: &str, value: &Value) {
     yaml.push('\n');
     for (name, member) in members(value) {
         write_member(yaml, indent + 2, name, member);
-    }
-}
-
-/// Renders a value as YAML on one line.
-fn flow(value: &Value) -> String {
-    match value {
-        Value::String(string) => scalar(string),
-        Value::Array(items) => {
-            let items: Vec<_> = items.iter().map(flow).collect();
-            format!("[{}]", items.join(", "))
-        }
-        Value::Object(object) => {
-            let pairs: Vec<_> = object
-                .iter()
-                .map(|(name, member)| format!("{}: {}", scalar(name), flow(member)))
-                .collect();
-            format!("{{{}}}", pairs.join(", "))
-        }
-        Value::Null | Value::Bool(_) | Value::Number(_) => value.to_string(),
     }
 }
