@@ -59,13 +59,7 @@ impl Listing {
         name: &str,
         token: Option<SecretString>,
     ) -> Result<Self, Failure> {
-        let mut fetching = Box::pin(async move {
-            match token {
-                Some(token) => Box::pin(Offer::fetch_as(config, name, token)).await,
-                None => Box::pin(Offer::fetch(config, name)).await,
-            }
-        });
-
+        let mut fetching = Box::pin(Offer::fetch(config, name, token));
         let is_command = config.upstreams[name].command.is_some();
         let started = Instant::now();
         let mut progress = interval_at(started + FIRST_PROGRESS, PROGRESS_INTERVAL);

@@ -46,24 +46,21 @@ pub struct Offer {
 }
 
 impl Offer {
-    /// Connects to the upstream `name` as the gateway would, and lists its tools.
+    /// Connects to the upstream `name` as the gateway would, and lists its tools. An upstream with
+    /// personal accounts needs the operator's own `token`.
     ///
     /// # Errors
     /// If the upstream's secret cannot be read, or it does not respond as an MCP server.
-    pub async fn fetch(config: &Config, name: &str) -> Result<Self, ConfigError> {
-        Self::fetch_from(Endpoint::new(config, name)?).await
-    }
-
-    /// Like [`Offer::fetch`], with the operator's own token for an upstream with personal accounts.
-    ///
-    /// # Errors
-    /// As [`Offer::fetch`].
-    pub async fn fetch_as(
+    pub async fn fetch(
         config: &Config,
         name: &str,
-        token: SecretString,
+        token: Option<SecretString>,
     ) -> Result<Self, ConfigError> {
-        Self::fetch_from(Endpoint::new(config, name)?.with_account(token)?).await
+        let mut endpoint = Endpoint::new(config, name)?;
+        if let Some(token) = token {
+            endpoint = endpoint.with_account(token)?;
+        }
+        Self::fetch_from(endpoint).await
     }
 
     /// Like [`Offer::fetch`], for a server outside `gateway.yaml`. `name` is used in error
