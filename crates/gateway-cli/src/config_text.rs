@@ -140,12 +140,7 @@ pub fn with_upstream(file: &str, name: &str, keys: &[(&str, Value)]) -> Option<S
         match value.as_object().filter(|members| members.len() > 1) {
             Some(members) => {
                 for (member, value) in members {
-                    entry += &format!(
-                        "\n{}{}: {}",
-                        indent.repeat(3),
-                        scalar(member),
-                        flow(value)
-                    );
+                    entry += &format!("\n{}{}: {}", indent.repeat(3), scalar(member), flow(value));
                 }
             }
             None => entry += &format!(" {}", flow(value)),

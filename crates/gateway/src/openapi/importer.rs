@@ -186,7 +186,8 @@ impl<'a> Importer<'a> {
         }
 
         if !base.is_empty() {
-            self.notes.push(format!("routes start with the document's base path, {}", quote(&base)));
+            self.notes
+                .push(format!("routes start with the document's base path, {}", quote(&base)));
         }
         Ok(())
     }
