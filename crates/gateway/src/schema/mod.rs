@@ -375,7 +375,8 @@ mod tests {
 
         for (value, is_valid) in [
             (json!({"other": 1, "rows": [{"other": {}}, {"id": 1, "mode": null}, "x"]}), true),
-            (json!({"count": "1", "title": true, "tags": {"a": 1, "b": []}, "required": {}}), true),
+            (json!({"count": "1", "title": true, "tags": {"a": 1}, "required": {}}), true),
+            (json!({"tags": {"a": ["x"]}}), false),
             (json!({"count": [1], "rows": {}}), true),
             (json!({"count": 10}), false),
             (json!({"rows": [{"mode": "A"}, 1]}), false),

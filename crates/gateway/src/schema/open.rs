@@ -62,23 +62,24 @@ fn visit(schema: &mut Value, is_outermost: bool, edit: &dyn Fn(&mut Map<String, 
 /// Removes the parts of `value` whose type is left to the upstream. Returns `false` if that goes
 /// for the value itself. An error starts with a JSON Pointer.
 ///
-/// A signature has no types for a union of types, or for anything within one. There, `size` could
-/// not tell a string from a list that wraps it, so a list or object must match the schema.
+/// A signature has no types for a union of types, a map's values, or anything within those. There,
+/// `size` could not tell a string from a list that wraps it, so a list or object must match the
+/// schema.
 pub fn retain_declared_types(
     place: &Place<'_>,
     value: &mut Value,
-    is_in_union: bool,
+    is_untyped: bool,
 ) -> Result<bool, String> {
     let types = place.types();
     if types.is_empty() {
         return Ok(true);
     }
 
-    let is_in_union = is_in_union || types.iter().filter(|name| **name != "null").count() > 1;
+    let is_untyped = is_untyped || types.iter().filter(|name| **name != "null").count() > 1;
     let is_container = value.is_array() || value.is_object();
     let is_integer = value.as_f64().is_some_and(|number| number.fract() == 0.0);
     let is_declared = types.contains(type_of(value)) || (is_integer && types.contains("integer"));
-    let must_match = is_declared || (is_in_union && is_container);
+    let must_match = is_declared || (is_untyped && is_container);
     if !must_match {
         return Ok(false);
     }
@@ -90,7 +91,8 @@ pub fn retain_declared_types(
 
     if let Value::Object(members) = value {
         for (name, mut member) in std::mem::take(members) {
-            let is_kept = retain_declared_types(&place.member(&name), &mut member, is_in_union);
+            let is_untyped = is_untyped || !place.lists(&name);
+            let is_kept = retain_declared_types(&place.member(&name), &mut member, is_untyped);
             if is_kept.map_err(|why| format!("/{name}{why}"))? {
                 members.insert(name, member);
             }
@@ -100,7 +102,7 @@ pub fn retain_declared_types(
     {
         let inner = place.item();
         for (index, mut item) in std::mem::take(items).into_iter().enumerate() {
-            let is_kept = retain_declared_types(&inner, &mut item, is_in_union);
+            let is_kept = retain_declared_types(&inner, &mut item, is_untyped);
             if is_kept.map_err(|why| format!("/{index}{why}"))? {
                 items.push(item);
             }
