@@ -285,7 +285,7 @@ mod tests {
 dev
 serve
 cluster init certs join status admit remove transfer-leader raise-version confirm-clock replace replace-operator-key
-gateway add import pin run status
+gateway add import pin remove run status
 backup create verify restore suspended lift
 audit verify monitor checkpoint proof consistency keys export
 config show reference
