@@ -187,10 +187,10 @@ policies:
     rules: [{effect: allow, scopes: [vip], condition: \"agent.metadata.tier == '1'\"}]
   - name: Orders
     rules: [{effect: throttle, name: once, resources: [Store], tools: [list], per: agent, limit: 1,
-             window_seconds: 60, condition: call.arguments.limit % 2 == 1}]
+             window_seconds: 60, condition: 1 / call.arguments.limit == 1}]
 ";
     let after_error = "resource: Store, tool: list, arguments: {limit: 1}, \
-                       before: [{arguments: {limit: 1.5}}], expect: throttled";
+                       before: [{arguments: {limit: 0}}], expect: throttled";
     let malformed = "resource: Store, tool: list, arguments: {limit: many}, expect: denied";
     let too_many = "resource: Store, tool: list, arguments: {limit: 101}, expect: denied";
     let also_intern =
