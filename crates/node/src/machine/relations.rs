@@ -29,6 +29,7 @@ const _: () = assert!(STORED_ITEM_MAX_BYTES >= 8 * COMMAND_MAX_BYTES);
 const _: () = assert!(STORED_ITEM_MAX_BYTES > 2 * 2 * PROPOSED_MAX_BYTES);
 // A reply contains an item, or a stored reply with its encrypted secret.
 const _: () = assert!(STORED_ITEM_MAX_BYTES + HEAD_MAX_BYTES < REPLY_MAX_BYTES);
+// A stored reply has no limit of its own. It holds at most two items and its command's secret.
 const _: () = assert!(4 * (2 * ITEM_MAX_BYTES + PROPOSED_MAX_BYTES) <= STORED_ITEM_MAX_BYTES);
 // A non-voter must be able to forward any request that a voter accepts, and its response.
 const _: () = assert!(CONFIGURATION_MAX_BYTES + HEAD_MAX_BYTES < QUERY_MAX_BYTES);

@@ -12,6 +12,7 @@ use authrai_core::{
     billing::*,
     codec,
     dns_domain::*,
+    idempotency::IdempotencyClaim,
     limits,
     policy::*,
     testing::{client_samples::*, samples::*, world::*},
@@ -353,11 +354,18 @@ pub(super) fn snapshot_records(bytes: &[u8]) -> Vec<&[u8]> {
     records
 }
 
-/// Asserts that every record of the machine's snapshot is within the limit.
-fn assert_records_fit(machine: &AuthMachine) {
-    let longest =
-        snapshot_records(&snapshot(machine)).into_iter().map(<[u8]>::len).max().unwrap_or(0);
-    assert!(longest <= limits::ITEM_MAX_BYTES, "a record of {longest} bytes");
+/// The tag of a stored reply's snapshot record. It follows the version byte.
+const STORED_REPLY_TAG: u8 = 47;
+
+/// Asserts that every record of the machine's snapshot is within the limit for an item. A stored
+/// reply also holds its command's sealed secret, which is at most `sealed_bytes` long.
+fn assert_records_fit(machine: &AuthMachine, sealed_bytes: usize) {
+    for record in snapshot_records(&snapshot(machine)) {
+        let tag = record[1];
+        let secret = if tag == STORED_REPLY_TAG { sealed_bytes } else { 0 };
+        let bytes = record.len();
+        assert!(bytes <= limits::ITEM_MAX_BYTES + secret, "record {tag} has {bytes} bytes");
+    }
 }
 
 fn run(steps: &[(Step, Fill, bool, u8)]) {
@@ -376,7 +384,10 @@ fn run(steps: &[(Step, Fill, bool, u8)]) {
         let _ = replicas.apply(&command);
         replicas.restore(choice % 16);
     }
-    assert_records_fit(&replicas.first);
+
+    let claims = steps.iter().filter_map(|(step, ..)| step.command.idempotency.as_ref());
+    let sealed_bytes = claims.map(|claim| claim.sealed.len()).max().unwrap_or(0);
+    assert_records_fit(&replicas.first, sealed_bytes);
     replicas.assert_agreement();
 }
 
@@ -415,7 +426,7 @@ fn largest_events(fill: Fill) -> Vec<(&'static str, usize)> {
         index += 1;
         let applied = apply(&mut machine, index, T0, &command);
         applied.reply.unwrap_or_else(|rejection| panic!("{rejection:?}: {:?}", command.action));
-        assert_records_fit(&machine);
+        assert_records_fit(&machine, 0);
         applied.records.iter().map(|record| record.bytes.len()).max().unwrap_or(0)
     };
     for command in genesis() {
@@ -462,6 +473,24 @@ fn the_events_of_the_largest_commands_are_within_the_limits() {
     let longest = |what: &str| events.iter().filter(|known| known.0 == what).map(|r| r.1).max();
     assert!(longest("policy") > Some(5 * limits::POLICY_MAX_BYTES), "{events:?}");
     assert!(longest("agent") > Some(50_000), "{events:?}");
+}
+
+#[test]
+fn a_reply_with_a_secret_that_fills_its_command_is_replayed_from_a_snapshot() {
+    let mut action = Action::CreateAgent(new_agent(9));
+    enlarge(&mut action, WIDEST);
+    let sealed_bytes = limits::PROPOSED_MAX_BYTES - limits::ITEM_MAX_BYTES;
+    let claim =
+        IdempotencyClaim { record: hash(1), request: hash(2), sealed: vec![7; sealed_bytes] };
+    let command = Command { idempotency: Some(claim), ..command(ALICE, action) };
+
+    let mut replicas = Replicas::new();
+    replicas.apply(&command).expect("accepted");
+    assert_records_fit(&replicas.first, sealed_bytes);
+
+    replicas.restore(0);
+    assert!(matches!(replicas.apply(&command), Ok(reply::Outcome::Replayed(_))));
+    replicas.assert_agreement();
 }
 
 fn fill_token_request(fill: Fill, request: &mut TokenRequest) {
