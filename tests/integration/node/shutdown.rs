@@ -220,8 +220,10 @@ async fn stalled_clients_do_not_delay_a_shutdown() {
 }
 
 /// A follower forwards writes to the leader, which transfers leadership before it stops. A client
-/// may get a retryable error, but only if the write was not applied.
+/// may get a retryable error, but only if the write was not applied. The transfer has a deadline
+/// in real time, which a starved node can miss.
 #[tier::extended]
+#[tier::alone]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stopping_leader_leaves_no_forwarded_write_with_an_unknown_outcome() {
     let folder = tempfile::tempdir().expect("a folder");
