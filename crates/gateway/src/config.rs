@@ -121,6 +121,9 @@ pub struct UpstreamConfig {
     pub max_processes: Option<NonZeroUsize>,
     /// Maximum processes per agent and person. If unset, a new session replaces unused ones.
     pub processes_per_caller: Option<NonZeroUsize>,
+    /// Whether a host that can confirm must use `initialize` if the command supports it. Defaults
+    /// to true.
+    pub prefer_initialize: Option<bool>,
     /// How long an unused process keeps running.
     pub idle_seconds: Option<NonZeroU32>,
     /// How long a new process has to respond.

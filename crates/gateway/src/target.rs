@@ -34,6 +34,7 @@ impl<'a> Target<'a> {
             ("env", !config.env.is_empty()),
             ("max_processes", config.max_processes.is_some()),
             ("processes_per_caller", config.processes_per_caller.is_some()),
+            ("prefer_initialize", config.prefer_initialize.is_some()),
             ("idle_seconds", config.idle_seconds.is_some()),
             ("start_seconds", config.start_seconds.is_some()),
         ];

@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import requests
 
-from support.gateway.gateways import LEGACY, MODERN, approval_id, eventually, message, review, tool_text
+from support.gateway.gateways import LEGACY, META, MODERN, approval_id, eventually, message, review, tool_text
 from support.gateway.stdio_gateways import StdioGateway, is_running, wait_until_stopped
 from support.harness import TIMEOUT_S, free_port
 
@@ -359,3 +359,28 @@ def test_a_restart_waits_until_the_old_process_is_gone(gateway):
         client.call("run", {"code": "ignore_sigterm(), os.close(1), hang()"})
 
         assert not client.run(f"os.path.exists('/proc/{old}')")
+
+
+def discover(gateway, capabilities):
+    return gateway.caller(MODERN).request("server/discover", {"_meta": {f"{META}clientCapabilities": capabilities}})
+
+
+def test_a_host_that_can_confirm_must_use_initialize_if_the_server_supports_it(gateway):
+    forms = {"elicitation": {"form": {}}}
+    with gateway.running() as process:
+        rejected = discover(gateway, forms)
+        assert rejected.status_code == 400 and "prefer_initialize" in rejected.text
+        wait_until_stopped(*gateway.started())
+        assert discover(gateway, {}).ok
+
+        gateway.on_startup(
+            "serve = handle\n"
+            "globals()['handle'] = lambda sent, serve=serve: "
+            "send(id=sent['id'], error={'code': -32601}) if sent['method'] == 'initialize' else serve(sent)"
+        )
+        assert discover(gateway, forms).ok
+
+        gateway.on_startup("")
+        gateway.configure(prefer_initialize=False)
+        process.reload()
+        assert discover(gateway, forms).ok

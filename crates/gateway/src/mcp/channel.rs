@@ -139,6 +139,14 @@ impl Channel {
         message: &Message,
         pinned: &Handshake,
     ) -> Result<Response, Rejection> {
+        if let Some(client) = self.peer.endpoint.stdio()
+            && client.pool.program.prefers_initialize
+            && self.peer.headers.contains_key(HAS_FORMS)
+        {
+            self.exchange.admit_undecided().await?;
+            client.require_initialize().await?;
+        }
+
         let outgoing = self.peer.post(message, &[]);
         let sent = if message.method == "initialize" {
             uncancelable(self.open_session(outgoing)).await?

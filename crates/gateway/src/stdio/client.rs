@@ -81,6 +81,32 @@ impl Client {
         Ok(in_use)
     }
 
+    /// Makes a host fall back from `server/discover` to `initialize`, if the server supports that.
+    ///
+    /// On stdio, servers built on the TypeScript SDK learn a host's capabilities only from
+    /// `initialize`, and otherwise skip their confirmations. A host that starts such a server itself
+    /// usually sends `initialize`, but it prefers the modern version for a URL like ours.
+    pub async fn require_initialize(&self) -> Result<(), Rejection> {
+        let probe = self.pool.acquire(&self.owner, &Session::Implicit)?;
+        let process = Arc::clone(&probe.process);
+        let started = process.started.wait().await;
+        drop(probe);
+        process.stop_if_idle_for(Duration::ZERO);
+
+        match started {
+            Ok(_) => {
+                let detail = format!(
+                    "Connect with initialize, because a stdio server may skip its confirmations in \
+                     MCP {MODERN}. If this one does not, set its prefer_initialize to false."
+                );
+                Err(Rejection::new(StatusCode::BAD_REQUEST, "initialize_required", detail))
+            }
+            // The server supports only the modern version.
+            Err(StartError::Rejected(_)) => Ok(()),
+            Err(error) => Err(self.not_started(error)),
+        }
+    }
+
     /// Sends a request at most once. The timeout starts when the process is ready.
     pub async fn send(
         &self,

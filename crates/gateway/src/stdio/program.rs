@@ -28,6 +28,7 @@ pub struct Program {
     pub processes_per_caller: usize,
     /// Whether a new session stops its caller's unused processes.
     pub replaces_processes: bool,
+    pub prefers_initialize: bool,
     /// `None` if each process gets a temporary directory.
     pub cwd: Option<PathBuf>,
     pub idle_timeout: Duration,
@@ -76,6 +77,7 @@ impl Program {
                 .processes_per_caller
                 .map_or(limits::PROCESSES_PER_CALLER, usize::from),
             replaces_processes: config.processes_per_caller.is_none(),
+            prefers_initialize: config.prefer_initialize.unwrap_or(true),
             cwd: cwd.map_err(|why| ConfigError::at("cwd", why))?,
             idle_timeout: Duration::from_secs(idle_s.into()),
             start_timeout: Duration::from_secs(start_s.into()),
