@@ -384,3 +384,15 @@ def test_a_host_that_can_confirm_must_use_initialize_if_the_server_supports_it(g
         gateway.configure(prefer_initialize=False)
         process.reload()
         assert discover(gateway, forms).ok
+
+
+def test_a_slow_server_gets_only_messages_of_the_hosts_version(gateway):
+    gateway.on_startup(
+        "lines = [sys.stdin.buffer.readline() for _ in range(2)]\n"
+        "for line in lines: record.write(line); handle(json.loads(line))"
+    )
+    with gateway.running():
+        pid = gateway.connect(MODERN).pid()
+
+    assert gateway.methods(pid) == ["server/discover", "ping", "tools/call"]
+    assert all(sent["params"]["_meta"][f"{META}protocolVersion"] == MODERN for sent in gateway.messages(pid))

@@ -198,9 +198,10 @@ impl Supervisor {
         }
 
         // Some legacy servers ignore unknown methods. A ping distinguishes that from a slow start.
+        // Without the modern `_meta`, it would switch the server to a legacy version.
         let ignored = async {
             sleep(limits::DISCOVER_PATIENCE).await;
-            self.request("ping", "{}").await;
+            self.request("ping", &params).await;
             sleep(limits::DISCOVER_PATIENCE).await;
         };
         tokio::select! {
