@@ -72,8 +72,8 @@ def through(world, name, version=LEGACY, scope=None, **params):
     return connected(Client(url, world.gateway.token(url, scope), version), **params)
 
 
-def directly(world, name, version=LEGACY):
-    return connected(Client(world.direct[name], SECRET, version))
+def directly(world, name, version=LEGACY, **params):
+    return connected(Client(world.direct[name], SECRET, version), **params)
 
 
 def tools(client):
@@ -84,7 +84,7 @@ def tools(client):
 def test_every_tool_is_listed_as_its_server_defines_it(world, name):
     listed = tools(through(world, name))
     assert listed.pop("authrai_resume") and len(listed) > 10
-    assert listed == tools(directly(world, name))
+    assert listed == tools(directly(world, name, capabilities={"elicitation": {"form": {}}}))
 
 
 def test_every_tool_is_listed_as_its_stdio_server_defines_it(world):

@@ -396,3 +396,9 @@ def test_a_slow_server_gets_only_messages_of_the_hosts_version(gateway):
 
     assert gateway.methods(pid) == ["server/discover", "ping", "tools/call"]
     assert all(sent["params"]["_meta"][f"{META}protocolVersion"] == MODERN for sent in gateway.messages(pid))
+
+
+def test_pin_lists_the_tools_that_a_host_with_forms_gets(gateway):
+    gateway.command("pin", "local")
+    (pid,) = gateway.started()
+    assert gateway.messages(pid)[0]["params"]["capabilities"] == {"elicitation": {"form": {}}}

@@ -22,7 +22,9 @@ use crate::{
     detector,
     endpoint::{Endpoint, Outgoing},
     limits,
-    mcp_names::{CAPABILITIES_KEY, CLIENT_KEY, MODERN, SESSION, VERSION, VERSION_KEY, VERSIONS},
+    mcp_names::{
+        CAPABILITIES_KEY, CLIENT_KEY, MODERN, SESSION, VERSION, VERSION_KEY, VERSIONS, capabilities,
+    },
     rejection::Rejection,
 };
 
@@ -158,8 +160,11 @@ impl Client {
     /// Performs the legacy handshake, which most servers support, or else the modern one.
     async fn connect(&mut self) -> Result<Value, Rejection> {
         let info = json!({"name": "authrai-gateway", "version": env!("CARGO_PKG_VERSION")});
+        // A server may list some tools only for hosts with forms.
+        let has_forms = true;
+        let forms = capabilities(has_forms);
         let params =
-            json!({"protocolVersion": VERSIONS[1], "capabilities": {}, "clientInfo": info});
+            json!({"protocolVersion": VERSIONS[1], "capabilities": forms, "clientInfo": info});
         let legacy = self.request("initialize", params).await?;
 
         if let Some(result) = legacy.result() {
@@ -174,7 +179,7 @@ impl Client {
         }
 
         self.headers.insert(VERSION, HeaderValue::from_static(MODERN));
-        self.meta = Some(json!({VERSION_KEY: MODERN, CAPABILITIES_KEY: {}, CLIENT_KEY: info}));
+        self.meta = Some(json!({VERSION_KEY: MODERN, CAPABILITIES_KEY: forms, CLIENT_KEY: info}));
         let modern = self.request("server/discover", json!({})).await;
         if let Some(result) = modern.as_ref().ok().and_then(Received::result) {
             return Ok(result.clone());
