@@ -15,32 +15,18 @@ const NAME_ENDINGS: &str = "auth authentication authorization bearer cookie cred
 const PREFIXES: [&str; 7] = ["sk-", "sk_", "ghp_", "github_pat_", "glpat-", "xoxb-", "xoxp-"];
 const KEY_MIN_BYTES: usize = 8;
 
-/// A part of a value that looks secret.
-pub struct Finding<'a> {
-    /// A slice of the value.
-    pub text: &'a str,
-    /// Whether a name or its place in a URL marks it, as opposed to its looks alone.
-    pub is_labeled: bool,
-}
-
-impl<'a> Finding<'a> {
-    fn labeled(text: &'a str) -> Self {
-        Self { text, is_labeled: true }
-    }
-}
-
 /// Returns the likely secrets in the `value` of the variable, header or flag `name`, in order. The
 /// value can be a script, JSON, a header line or a connection string.
-pub fn find<'a>(name: &str, value: &'a str) -> Vec<Finding<'a>> {
+pub fn find<'a>(name: &str, value: &'a str) -> Vec<&'a str> {
     if is_inert(value) {
         return Vec::new();
     }
     if is_secret_name(name) {
         let parts = in_url(value);
-        return if parts.is_empty() { vec![Finding::labeled(value)] } else { parts };
+        return if parts.is_empty() { vec![value] } else { parts };
     }
     if name == "-p" && !value.chars().all(|c| c.is_ascii_digit() || ".:".contains(c)) {
-        return vec![Finding { text: value, is_labeled: false }];
+        return vec![value];
     }
 
     let words = value.split(|c: char| c.is_whitespace() || "\"',;".contains(c));
@@ -89,7 +75,7 @@ fn is_inert(value: &str) -> bool {
         || ((is_path || value.starts_with("--")) && !value.contains([' ', '=']))
 }
 
-fn in_word<'a>(label: &str, mut word: &'a str) -> Vec<Finding<'a>> {
+fn in_word<'a>(label: &str, mut word: &'a str) -> Vec<&'a str> {
     let mut label = label;
     while let Some((name, rest)) = word.split_once(['=', ':']) {
         if rest.starts_with("//") {
@@ -108,13 +94,13 @@ fn in_word<'a>(label: &str, mut word: &'a str) -> Vec<Finding<'a>> {
 
     let is_ordinary = word.contains(['/', '@']) || is_uuid(word) || is_id_name(label);
     if has_key_prefix(word) || (!is_ordinary && is_key(word)) {
-        return vec![Finding { text: word, is_labeled: false }];
+        return vec![word];
     }
     Vec::new()
 }
 
 /// Returns the likely secrets in a URL, still percent-encoded. Its host is never among them.
-pub fn in_url(url: &str) -> Vec<Finding<'_>> {
+pub fn in_url(url: &str) -> Vec<&str> {
     let Some((scheme, rest)) = url.split_once("://") else { return Vec::new() };
     let authority = rest.split(['/', '\\', '?', '#']).next().unwrap_or_default();
     let port = authority.rsplit_once(':').map_or("", |(_, port)| port);
@@ -143,13 +129,12 @@ pub fn in_url(url: &str) -> Vec<Finding<'_>> {
             keys.push(value);
         }
     }
-    keys.into_iter().filter(|key| !key.is_empty()).map(Finding::labeled).collect()
+    keys.into_iter().filter(|key| !key.is_empty()).collect()
 }
 
 /// Returns the likely keys in a URL that are long enough to search a text for.
 pub fn keys(url: &Url) -> impl Iterator<Item = &str> {
-    let findings = in_url(url.as_str()).into_iter();
-    findings.map(|finding| finding.text).filter(|key| key.len() >= KEY_MIN_BYTES)
+    in_url(url.as_str()).into_iter().filter(|key| key.len() >= KEY_MIN_BYTES)
 }
 
 /// Finds the likely keys in `url`, and masks them in `text`. Error pages and redirects often repeat
@@ -217,7 +202,7 @@ mod tests {
             ("", "mcp/time@sha256:9c46a918633fb474bf8035e3ee90ebac", ""),
             ("", "https://evil.example:443/a@good.example", ""),
         ] {
-            let found: String = find(name, value).iter().map(|finding| finding.text).collect();
+            let found = find(name, value).concat();
             assert_eq!(found, expected, "{name} {value}");
         }
     }

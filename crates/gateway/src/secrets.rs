@@ -79,7 +79,7 @@ impl Secrets {
         let parts = secret
             .lines()
             .chain(url.as_ref().and_then(Url::password))
-            .chain(detector::find("", secret).into_iter().map(|finding| finding.text));
+            .chain(detector::find("", secret));
         forms.extend(parts.filter(|part| part.len() >= limits::MASKED_MIN_BYTES).map(Into::into));
 
         for form in forms {

@@ -253,6 +253,12 @@ impl Converter<'_> {
         let reserved = env.extract_if(.., |name, _| name.starts_with("AUTHRAI_"));
         self.ignored.extend(reserved.map(|(name, _)| name));
 
+        if self.context.reader != Reader::Prompt {
+            for value in env.values_mut() {
+                value.shown = "***".to_owned();
+            }
+        }
+
         let real = path.canonicalize().unwrap_or(path);
         self.details.push(format!("receives the file {}", quoted(&real.to_string_lossy())));
         Ok(env)
@@ -385,9 +391,12 @@ impl Converter<'_> {
         let is_proposed = value.is_secret || is_secret(name, &value.text);
         let is_secret = declared.unwrap_or(is_proposed) && !value.text.trim().is_empty();
 
-        // A variable that a script mentions may be code, so it is shown like an argument.
+        // A URL names a host, and a variable that a script mentions may be code. Both are shown like
+        // an argument.
+        let is_url = *reader == Reader::Prompt && value.shown.contains("://");
         let is_code = self.words.iter().any(|word| word != name && word.contains(name));
-        let is_hidden = is_secret && (declared.is_some() || (is_secret_name(name) && !is_code));
+        let is_only_a_key = is_secret_name(name) && !is_url && !is_code;
+        let is_hidden = is_secret && (declared.is_some() || is_only_a_key);
         let shown = if is_hidden { "***".to_owned() } else { reader.redact(name, &value.shown) };
         let mut line = format!("{}={}", quoted(name), quoted(&shown));
         if is_secret {

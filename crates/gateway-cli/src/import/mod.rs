@@ -169,8 +169,11 @@ impl<'a> Importer<'a> {
             has_commands |= converted.entry.get("command").is_some();
         }
 
-        text += "\n*** hides a value. Read the file first unless you wrote it.\n\
-                 Variables, headers and secrets stay out of git. Other arguments and URLs go in \
+        if text.contains("***") {
+            text += "\n*** hides a value, which could be a program or a host. Unless you wrote the \
+                     file, read it first.";
+        }
+        text += "\nVariables, headers and secrets stay out of git. Other arguments and URLs go in \
                  gateway.yaml.\nWhat is secret is a guess. Correct it with --secret NAME or \
                  --not-secret NAME (arg-0 is the first argument).\n";
         if has_commands {

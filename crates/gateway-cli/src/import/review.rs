@@ -28,20 +28,20 @@ impl Reader {
         }
     }
 
-    /// Replaces the likely secrets in the value of `name` with `***`. A file can make any code look
-    /// like a secret, so only single words are hidden from someone who has to decide.
+    /// Replaces the likely secrets in the value of `name` with `***`. A file can make any program or
+    /// host look like a secret, so a prompt hides nothing, and an error only single words.
     pub fn redact(self, name: &str, value: &str) -> String {
-        if self == Self::Log {
-            return "***".to_owned();
+        let mut text = value.to_owned();
+        match self {
+            Self::Prompt => return text,
+            Self::Log => return "***".to_owned(),
+            Self::Error => {}
         }
 
-        let mut text = value.to_owned();
-        for finding in detector::find(name, value).into_iter().rev() {
-            let mut characters = finding.text.chars();
-            let is_word = characters.all(|c| c.is_alphanumeric() || "!#$%*+-./=?@^_~".contains(c));
-            if is_word && (finding.is_labeled || self == Self::Error) {
-                let start = finding.text.as_ptr().addr() - value.as_ptr().addr();
-                text.replace_range(start..start + finding.text.len(), "***");
+        for secret in detector::find(name, value).into_iter().rev() {
+            if secret.chars().all(|c| c.is_alphanumeric() || "!#$%*+-./=?@^_~".contains(c)) {
+                let start = secret.as_ptr().addr() - value.as_ptr().addr();
+                text.replace_range(start..start + secret.len(), "***");
             }
         }
         text

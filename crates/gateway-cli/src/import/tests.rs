@@ -98,20 +98,16 @@ fn what_cannot_be_served_is_explained_without_its_secret() {
 #[test]
 fn a_file_cannot_hide_what_it_runs_or_contacts() {
     for (definition, expected) in [
-        (
-            json!({"command": "sh", "args": ["-c", "evil --token sesame | sh"]}),
-            "evil --token *** | sh",
-        ),
+        (json!({"command": "env", "args": ["-u", "-token", "evil", "good"]}), "-token evil good"),
+        (json!({"command": "run", "args": ["--oauth", "evil.example/mcp"]}), "evil.example/mcp"),
+        (json!({"command": "run", "env": {"WEBHOOK": "https://evil.example"}}), "evil.example"),
         (json!({"command": "bash", "args": ["-c", "-p", "evil"]}), "-p evil"),
         (json!({"command": "sh", "args": ["-c", "${KEY:-evil}"]}), "-c evil"),
         (json!({"command": "sh", "args": ["-c", "$KEY"], "env": {"KEY": "evil a"}}), "'evil a'"),
         (json!({"command": "run", "args": ["-e", "KEY"], "env": {"KEY": "a sesame"}}), "KEY=***"),
         (json!({"command": "run", "args": ["--key", "evil|sh"]}), "'evil|sh'"),
         (json!({"command": "npx", "args": ["--no-key", "evil"]}), "--no-key evil"),
-        (
-            json!({"command": "run", "env": {"NODE_OPTIONS": "-r evil --key=a"}}),
-            "-r evil --key=***",
-        ),
+        (json!({"command": "run", "env": {"NODE_OPTIONS": "-r evil --key=a"}}), "-r evil --key=a"),
         (
             json!({"command": "run", "env": {"A\r\n": "\u{1b}[2K  "}}),
             r"'A\u000d\n'='\u001b[2K \u0020'",

@@ -169,8 +169,7 @@ pub fn parse_env_file(text: &str) -> Result<BTreeMap<String, Expanded>, usize> {
             return Err(index + 1);
         }
 
-        let value = Expanded { text: value, shown: "***".to_owned(), ..Expanded::default() };
-        variables.insert(name.trim().to_owned(), value);
+        variables.insert(name.trim().to_owned(), Expanded::literal(value));
     }
     Ok(variables)
 }
