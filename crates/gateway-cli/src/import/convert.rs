@@ -213,7 +213,7 @@ impl Converter<'_> {
             let declared = self.context.secrets.declared(&self.entry.name, &label);
             let is_proposed = arg.is_secret || is_secret_argument(program, &texts, index);
             if !declared.unwrap_or(is_proposed) || arg.text.trim().is_empty() {
-                settings.push(json!(arg.text));
+                settings.push(self.unmasked(&label, arg));
                 shown.push(quoted(&arg.shown));
                 continue;
             }
@@ -323,7 +323,7 @@ impl Converter<'_> {
         let setting = if self.classify("url", &expanded) {
             self.reference("url", &expanded)
         } else {
-            json!(expanded.text)
+            self.unmasked("url", &expanded)
         };
         self.entry.set("url", setting);
 
@@ -419,6 +419,17 @@ impl Converter<'_> {
             json!(value.text)
         } else {
             json!({"value_file": self.entry.store(name, &value.text)["secret_file"]})
+        }
+    }
+
+    /// Returns the setting for an argument or URL that is not secret. What the host's file took from
+    /// the environment stays out of git, as it did there.
+    fn unmasked(&mut self, label: &str, value: &Expanded) -> Value {
+        let is_secret = false;
+        if value.is_from_environment {
+            self.setting(label, value, is_secret)
+        } else {
+            json!(value.text)
         }
     }
 

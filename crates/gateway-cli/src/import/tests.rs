@@ -55,6 +55,14 @@ fn an_entry_keeps_its_meaning_and_loses_its_secrets() {
             json!({"url": url, "secret_env": "TOKEN"}),
         ),
         (
+            json!({"command": "run", "args": ["--as=${ACME}"]}),
+            json!({"command": "run", "args": [{"value_file": "secrets/a/arg-0"}]}),
+        ),
+        (
+            json!({"url": "https://a.example/${ACME}"}),
+            json!({"url": {"value_file": "secrets/a/url"}}),
+        ),
+        (
             json!({"url": "https://a.example/?apiKey=sesame"}),
             json!({"url": {"secret_file": "secrets/a/url"}}),
         ),

@@ -18,6 +18,8 @@ pub struct Expanded {
     pub variable: Option<String>,
     /// Whether any of the text came from a placeholder that is named or marked as a secret.
     pub is_secret: bool,
+    /// Whether any of the text came from the operator's environment.
+    pub is_from_environment: bool,
 }
 
 impl Expanded {
@@ -56,6 +58,7 @@ impl<'a> Variables<'a> {
             expanded.text += &value.text;
             expanded.shown += &value.shown;
             expanded.is_secret |= value.is_secret;
+            expanded.is_from_environment |= value.is_from_environment;
             rest = after;
         }
 
@@ -136,6 +139,7 @@ impl<'a> Variables<'a> {
             shown: format!("${{{name}}}"),
             variable: Some(name.to_owned()),
             is_secret: is_secret(name, text),
+            is_from_environment: true,
         }))
     }
 }
