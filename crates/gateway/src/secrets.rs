@@ -10,7 +10,7 @@ use serde_json::Value;
 use url::Url;
 
 use crate::{
-    config::{ConfigError, Setting, parse_url, read_secret},
+    config::{ConfigError, Setting, parse_url, read_secret, reject_our_keys},
     detector, limits,
 };
 
@@ -28,7 +28,7 @@ impl Secrets {
     /// start at `folder`.
     pub fn resolve(&mut self, folder: &Path, setting: &Setting) -> Result<String, ConfigError> {
         let secret = match setting {
-            Setting::Plain(text) => return Ok(text.clone()),
+            Setting::Plain(text) => return reject_our_keys(text).map(|()| text.clone()),
             Setting::ValueFile(path) => {
                 let value = read_secret(folder, "value", None, Some(path))?;
                 return Ok(value.unwrap_or_default().expose_secret().to_owned());

@@ -115,6 +115,7 @@ def test_no_secret_can_hold_an_authrai_key(gateway, tmp_path):
     upstreams = [{"url": url, "secret_env": "AUTHRAI_KEY"}, {"url": url, "secret_file": str(tmp_path / "key")}]
     upstreams += [{"url": url, "headers": {"X-Key": {"secret_env": "ALIAS"}}}]
     upstreams += [{"command": "server", "env": {"KEY": {"secret_file": "/proc/self/environ"}}}]
+    upstreams += [{"command": "server", "env": {"KEY": gateway.node.api_key}}]
     for upstream in upstreams:
         with gateway.editing() as config:
             config["upstreams"]["other"] = upstream
