@@ -19,8 +19,8 @@ use crate::{
 
 /// The folder for secrets, next to `gateway.yaml`.
 pub const SECRETS: &str = "secrets";
-/// What separates the paths in a flag, a list, a URL or JSON.
-const SEPARATORS: [char; 9] = ['=', ',', ':', ';', '?', '"', '\'', '[', ']'];
+/// What separates the paths in a flag, a list, a URL, JSON or a shell command.
+const SEPARATORS: &str = "=,:;?\"'[]&|<>()`";
 /// How many links Linux follows in one path.
 const LINKS_MAX: usize = 40;
 
@@ -125,12 +125,14 @@ fn paths_in(text: &str, cwd: &Path) -> Vec<PathBuf> {
     // A URL has a local path only if it has no host.
     let text = percent_decode_str(text).decode_utf8_lossy();
     let text = text.replace("file://localhost/", "=/").replace(":///", "=/").replace("://", "=");
+    let text = text.replace("\"$HOME\"", "~").replace("${HOME}", "~").replace("$HOME", "~");
 
     let mut paths = vec![whole];
-    for item in text.split(SEPARATORS) {
+    for item in text.split(|character| SEPARATORS.contains(character)) {
         for word in item.split_whitespace().chain([item]) {
-            let after_flag = word.strip_prefix('-').and_then(|flag| flag.get(1..));
-            paths.push(cwd.join(with_home(after_flag.unwrap_or(word).trim_end_matches('*'))));
+            let word = word.strip_prefix('-').and_then(|flag| flag.get(1..)).unwrap_or(word);
+            let before_wildcard = word.split_once('*').map_or(word, |(start, _)| start);
+            paths.push(cwd.join(with_home(before_wildcard)));
         }
     }
     paths

@@ -65,6 +65,7 @@ def test_no_spelling_of_a_path_leads_to_the_gateways_files(gateway, tmp_path):
     arguments = ["/", "~", "..", "~/.config/authrai/dev-keys", f"{own}/other.tools.yaml", f"{own}/new/../secrets/a"]
     arguments += ["/proc", *(f"{tmp_path}/{name}" for name in ("link", "dangling", "links", "keys"))]
     arguments += [f"--root={own}", f"-r{own}", f"file://{own}/gateway%2Eyaml", f"serve {own}", f'["/usr","{own}/*"]']
+    arguments += ["serve $HOME/..", "${HOME}/.config", f"cd {own}&& serve", f"{own}/**/*.yaml"]
     cases = [{"args": [argument]} for argument in arguments]
     cases += [{"cwd": "."}, {"cwd": "secrets/a"}, {"cwd": "work", "args": ["../gateway.yaml"]}]
     cases += [{"env": {"PATH": f"/usr/bin:{own}"}}, {"env": {"ROOT": {"secret_file": str(tmp_path / "value")}}}]
@@ -79,7 +80,7 @@ def test_no_spelling_of_a_path_leads_to_the_gateways_files(gateway, tmp_path):
 
 def test_ordinary_arguments_are_not_mistaken_for_the_gateways_files(gateway):
     words = [".", "secrets", "/mcp", "@acme/server@1.2.3", "https://example.com/", f"mysql:/{gateway.folder}"]
-    words += ["**/*.md", f"{gateway.folder}/notes", "~/shared", "/dev/stderr"]
+    words += ["**/*.md", f"{gateway.folder}/notes", "~/shared", 'serve "$HOME"/shared', "/dev/stderr"]
     env = {"HOME": gateway.env["HOME"], "PATH": "/usr/bin:/bin:"}
     gateway.configure(args=[*server_command(gateway.records)[1:], *words], env=env)
     gateway.configure("other", command="docker", args=["run", "-v", "/usr:/", "-w", "/", "image", "/"])

@@ -24,7 +24,7 @@ FILE_SECRET = 'a "quoted" key\nwith-a-second-line-4d1c'
 ARGUMENT_SECRET = "argument-secret-90be27"
 ESCAPED_SECRET = "pässword&<🔑>-71fa"
 OTHER_SECRET = "another-upstreams-secret"
-SHELL_WORDS = ["$HOME", "; touch injected", "*", "`id`", "two words", ""]
+SHELL_WORDS = ["$USER", "; touch injected", "*", "`id`", "two words", ""]
 SMUGGLED = '{"jsonrpc":"2.0","id":9,"method":"tools/call","params":{"name":"denied","arguments":{"code":"0"}}}'
 
 both_versions = pytest.mark.parametrize("version", [LEGACY, MODERN])
