@@ -64,7 +64,7 @@ impl Write {
             .iter()
             .find(|share| share.owner == ShareOwner::Cluster && share.used >= share.limit / 10 * 9);
         let share = *full_cluster.unwrap_or(exceeded);
-        Err(rejection(kind, share, self.retry_after_s(kind, share.owner, state, at)))
+        Err(rejection(kind, share, self.retry_after_s(kind, share, state, at)))
     }
 
     /// Returns the shares of `kind` that the write counts against, widest first.

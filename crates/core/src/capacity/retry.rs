@@ -3,7 +3,7 @@
 //! A flood is rejected at a high rate, so this examines only a few records. It returns a time by
 //! which one of them is gone, although another may go earlier.
 
-use super::{CapacityKind, ShareOwner, Writer, admission::Write};
+use super::{CapacityKind, ShareOwner, Writer, admission::Write, memory::Within, shares::Share};
 use crate::{
     Millis, Seconds, State, billing::rest_of_day_s, expiry::wait_s, limits, token::TokenRecord,
 };
@@ -12,31 +12,39 @@ use crate::{
 const SAMPLE: usize = 32;
 
 impl Write {
-    /// Returns the seconds until `owner`'s usage of `kind` falls, or `None` if waiting does not help.
+    /// Returns the seconds until the usage of `share` falls, or `None` if waiting does not help.
     pub(super) fn retry_after_s(
         self,
         kind: CapacityKind,
-        owner: ShareOwner,
+        share: Share,
         state: &State,
         at: Millis,
     ) -> Option<Seconds> {
+        let objects = match share.owner {
+            ShareOwner::Agent | ShareOwner::Person => 0,
+            ShareOwner::Organization => state.object_memory(Within::Organization(self.org)),
+            ShareOwner::Cluster => state.object_memory(Within::Cluster),
+        };
         let removed_at = match kind {
             CapacityKind::Objects => return None,
+            CapacityKind::Memory if objects > share.limit => return None,
             CapacityKind::DiskPerDay | CapacityKind::EventQuota => return Some(rest_of_day_s(at)),
-            CapacityKind::Memory | CapacityKind::StateQuota => self.token_removal(owner, state),
+            CapacityKind::Memory | CapacityKind::StateQuota => {
+                self.token_removal(share.owner, state)
+            }
             CapacityKind::Nonces => self.nonce_removal(state),
         };
 
         // Calls and denials are gone within a minute.
         let soon = at.saturating_add(limits::CALL_ATTEMPT_MEMORY_S * 1000);
-        let has_calls =
-            self.writer.is_some_and(|writer| state.attempts.memory.of_writer.get(&writer) > 0);
-        let removed_at = removed_at.filter(|removed_at| !has_calls || *removed_at < soon);
+        let calls = self.writer.map_or(0, |writer| state.attempts.memory.of_writer.get(&writer));
+        let do_calls_make_room = calls > share.used.saturating_sub(share.limit);
+        let removed_at = removed_at.filter(|removed_at| !do_calls_make_room || *removed_at < soon);
         Some(wait_s(at, removed_at.unwrap_or(soon)))
     }
 
     /// Returns when one of `owner`'s tokens is removed: one of the next to expire in the cluster, or
-    /// the agent's oldest.
+    /// the agent's oldest or newest.
     fn token_removal(self, owner: ShareOwner, state: &State) -> Option<Millis> {
         let tokens = &state.tokens;
         let agent = self.writer.and_then(Writer::agent);
@@ -51,8 +59,8 @@ impl Write {
             ShareOwner::Cluster => true,
         };
 
-        let oldest = agent.into_iter().flat_map(|agent| tokens.lists.oldest_of(agent));
-        let sample = tokens.in_expiry_order().map(|(_, id)| id).take(SAMPLE).chain(oldest);
+        let ends = agent.into_iter().flat_map(|agent| tokens.lists.ends_of(agent));
+        let sample = tokens.in_expiry_order().map(|(_, id)| id).take(SAMPLE).chain(ends);
         let owned = sample.filter_map(|id| tokens.get(&id)).filter(is_owners);
         let expires_at = owned.map(|token| u64::from(token.live.expires_at)).min()?;
         Some((expires_at + limits::EXPIRY_MARGIN_S) * 1000)

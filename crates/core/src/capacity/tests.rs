@@ -165,6 +165,11 @@ fn a_retry_works_after_the_announced_time_and_not_much_earlier() {
             let token = new_token(n, 3, world.state.clock / 1000, lifetime_s - 1);
             world.events(BOB, token.into());
         }
+        if lifetime_s > 60 {
+            // An older, long-lived token does not decide when there is room.
+            let now_s = world.state.clock / 1000;
+            world.events(ALICE, world.current(new_token(99, 1, now_s, 86_400)).into());
+        }
         flood(&mut world, request);
         world.tick_until(world.state.clock + 1_000);
 
@@ -179,6 +184,33 @@ fn a_retry_works_after_the_announced_time_and_not_much_earlier() {
         world.tick_until(rejected_at + wait_ms);
         assert_issued(&world, &request(&world, 10));
     }
+}
+
+fn retry_after_s(world: &World) -> Option<Seconds> {
+    match world.rejection(&issue(world, 10, 1)) {
+        Some(Rejection::CapacityExceeded(exceeded)) => exceeded.retry_after_s,
+        other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn a_call_that_frees_too_little_does_not_shorten_the_wait() {
+    let mut world = world_with(memory_capacity(2));
+    world.accepts(&by_holder(world.service_token(9, 1)));
+    world.accepts(&by_caller(world.call(1, 9)));
+    flood(&mut world, |world, n| issue(world, n, 1));
+    world.events(OPERATOR, memory_capacity(1).into());
+
+    assert!(retry_after_s(&world) > Some(2 * limits::CALL_ATTEMPT_MEMORY_S));
+}
+
+#[test]
+fn no_retry_is_announced_if_objects_alone_exceed_the_capacity() {
+    let mut world = world_with(memory_capacity(3));
+    flood(&mut world, |_, n| by_person(2, agent::CreateAgent { id: agent(n), ..new_agent(9) }));
+    world.events(OPERATOR, memory_capacity(1).into());
+
+    assert_eq!(retry_after_s(&world), None);
 }
 
 #[test]

@@ -144,9 +144,10 @@ impl TokenLists {
         self.of_agent(agent).map(|ids| ids.len() as u64).sum()
     }
 
-    /// Returns the oldest live token of `agent` for each signing key.
-    pub(crate) fn oldest_of(&self, agent: AgentId) -> impl Iterator<Item = TokenId> {
-        self.of_agent(agent).filter_map(|ids| ids.iter().next())
+    /// Returns the oldest live token of `agent` for each signing key, and its newest.
+    pub(crate) fn ends_of(&self, agent: AgentId) -> impl Iterator<Item = TokenId> {
+        let newest = live_ids::newest(self.of_agent(agent).collect(), None, 0).next();
+        self.of_agent(agent).filter_map(|ids| ids.iter().next()).chain(newest)
     }
 
     /// Whether the token is listed.
