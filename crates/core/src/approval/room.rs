@@ -4,8 +4,23 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use super::{Approval, ApprovalEvent, ApprovalStatus, Requester};
 use crate::{
-    Event, LimitReached, Millis, Rejection, State, collections::Record, expiry::wait_s, limits,
+    Event, LimitReached, Millis, Rejection, State, collections::Record, expiry::wait_s, id::OrgId,
+    limits,
 };
+
+impl Requester {
+    /// Returns how many stored bytes the requester's approvals may take. It belongs to `org`.
+    pub(crate) fn bytes_max(self, state: &State, org: OrgId) -> u64 {
+        let quota = state.plan_of(org).and_then(|plan| plan.limits.state_bytes());
+        let memory = state.capacity.memory_bytes();
+        let quota = quota.unwrap_or(u64::MAX).min(memory / limits::MEMORY_PER_STORED_BYTE);
+        match self {
+            Self::Agent(_) | Self::Person(_) => quota / 16,
+            Self::Delegate(_) => quota / 8,
+            Self::Tenant(_) => quota / 4,
+        }
+    }
+}
 
 /// Returns the events that evict old approvals so that `new` fits.
 ///
@@ -43,31 +58,44 @@ fn eviction_candidates(
     oldest.filter(move |old| state.unconsumed_token(old, at).is_none())
 }
 
+/// Returns open approvals that no retry would use: the oldest if they are stale, and those that
+/// `new` replaces. The second kind covers a newly matching rule, which the core cannot see earlier.
+fn unusable<'a>(
+    state: &'a State,
+    at: Millis,
+    requester: Requester,
+    new: &'a Approval,
+) -> impl Iterator<Item = &'a Arc<Approval>> {
+    let is_stale =
+        move |old: &&Arc<Approval>| state.approval_status(old, at) == ApprovalStatus::Stale;
+    let oldest = || {
+        state
+            .approvals
+            .open_of(requester)
+            .rev()
+            .take(limits::OPEN_APPROVALS_PER_DELEGATE_MAX as usize)
+    };
+
+    let replaced = oldest().filter(move |old| old.has_request_of(new) && !is_stale(old));
+    oldest().take_while(is_stale).chain(replaced).take(limits::APPROVALS_EVICTED_MAX)
+}
+
 /// Picks approvals to evict so that `new` fits in `requester`'s limits.
 fn evict_for_share<'a>(
     state: &'a State,
     at: Millis,
     requester: Requester,
-    new: &Approval,
+    new: &'a Approval,
 ) -> Result<Vec<&'a Arc<Approval>>, Rejection> {
     let (org, bytes) = new.quota();
-    let quota = state.plan_of(org).and_then(|plan| plan.limits.state_bytes());
-    let memory = state.capacity.memory_bytes();
-    let quota = quota.unwrap_or(u64::MAX).min(memory / limits::MEMORY_PER_STORED_BYTE);
-    let share = match requester {
-        Requester::Agent(_) | Requester::Person(_) => quota / 16,
-        Requester::Delegate(_) => quota / 8,
-        Requester::Tenant(_) => quota / 4,
-    };
+    let share = requester.bytes_max(state, org);
 
     let mut evicted = Vec::new();
     let open_max = requester.open_max();
     if state.approvals.open_counts.get(&requester) >= open_max {
-        // Nobody can decide a stale approval, so it gives way. The oldest is the likeliest.
-        let oldest = state.approvals.open_of(requester).next_back();
-        let stale = oldest.filter(|old| state.approval_status(old, at) == ApprovalStatus::Stale);
+        let old = unusable(state, at, requester, new).next();
         evicted.push(
-            stale.ok_or_else(|| backlog_full(state, at, requester, open_max, "open approvals"))?,
+            old.ok_or_else(|| backlog_full(state, at, requester, open_max, "open approvals"))?,
         );
     }
 
@@ -75,7 +103,8 @@ fn evict_for_share<'a>(
     // free only as many bytes as the new approval needs.
     let mut missing =
         (state.approvals.bytes.get(&requester) + bytes).saturating_sub(share).min(bytes);
-    let mut candidates = eviction_candidates(state, at, requester);
+    let mut candidates =
+        eviction_candidates(state, at, requester).chain(unusable(state, at, requester, new));
     while missing > 0 {
         let old = candidates
             .next()

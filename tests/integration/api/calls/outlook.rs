@@ -122,6 +122,20 @@ async fn an_approval_is_stale_everywhere_while_other_rules_decide_its_call() {
 }
 
 #[tokio::test]
+async fn a_full_backlog_can_be_requested_again_after_a_rule_is_added() {
+    let shop = Shop::with(&[approval_above(100)]).await;
+    for cents in 400..500 {
+        shop.caller.refund(cents).await;
+    }
+
+    shop.set_rules(&[approval_above(100), approval_above(200)]).await;
+
+    let again = shop.caller.refund(450).await;
+    assert_eq!(read(&shop, &again).await["status"], "pending");
+    shop.stop().await;
+}
+
+#[tokio::test]
 async fn an_added_rule_makes_the_approval_of_a_token_stale() {
     let shop = Shop::with(&[approval_above(100)]).await;
     let pending = shop.token_for("refund", &json!({"cents": 400})).await.expect(202);

@@ -137,6 +137,27 @@ fn approvals_that_a_rule_change_made_stale_give_way_to_new_ones() {
     assert!(!world.state.approvals.contains(&apr(1)));
 }
 
+/// Returns a world in which large approvals have filled their agent's share of the memory.
+fn full_of_large_approvals() -> World {
+    let mut world = small_world();
+    world.events(OPERATOR, memory_capacity(8).into());
+    let rejection = (1..50).find_map(|n| world.run(&command(ALICE, large(&world, n).into())).err());
+    let Some(Rejection::TooMany(reached)) = rejection else { panic!("{rejection:?}") };
+    assert_eq!(reached.what, "bytes of open approvals for this agent");
+    world
+}
+
+#[test]
+fn stale_approvals_also_give_up_their_memory() {
+    let mut world = full_of_large_approvals();
+    let rules =
+        Some(new_policy(1, vec![rule(Effect::RequireApproval(require_approval(900)))]).rules);
+    world.events(ALICE, UpdatePolicy { rules, ..update_policy(1) }.into());
+
+    world.events(ALICE, large(&world, 100).into());
+    assert!(world.state.approvals.contains(&apr(100)));
+}
+
 #[test]
 fn a_revocation_cancels_exactly_the_approvals_that_depend_on_it() {
     let mut world = small_world();
