@@ -299,7 +299,7 @@ impl Approvals {
 
     /// Returns a requester's open approvals. Approvals with an [`ApprovalSource`] come before the
     /// rest, and each group is sorted newest first.
-    pub(super) fn open_of(
+    pub(crate) fn open_of(
         &self,
         requester: Requester,
     ) -> impl DoubleEndedIterator<Item = &Arc<Approval>> {

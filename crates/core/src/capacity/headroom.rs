@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fmt::Display};
 
 use super::{CapacityKind, ShareOwner, Writer, admission::Write};
-use crate::{Millis, State, approval::Requester, id::Tenant, limits};
+use crate::{Millis, State, approval::Requester, collections::Record, id::Tenant, limits};
 
 const APPROVALS: &str = "open_approvals";
 
@@ -65,6 +65,11 @@ impl State {
                 Requester::Tenant(tenant) => &tenant.org,
             };
             fullest.offer(APPROVALS, Some(holder), open, requester.open_max());
+
+            let sizes = self.approvals.open_of(*requester).map(|approval| approval.quota());
+            if let Some((org, bytes)) = sizes.reduce(|(org, sum), (_, bytes)| (org, sum + bytes)) {
+                fullest.offer(APPROVALS, Some(holder), bytes, requester.bytes_max(self, org));
+            }
         }
         fullest.0
     }

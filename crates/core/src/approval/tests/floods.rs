@@ -148,6 +148,12 @@ fn full_of_large_approvals() -> World {
 }
 
 #[test]
+fn the_memory_of_open_approvals_is_watched_like_their_number() {
+    let world = full_of_large_approvals();
+    assert!(world.state.fullest_limits(T0)["open_approvals"].percent > 80);
+}
+
+#[test]
 fn stale_approvals_also_give_up_their_memory() {
     let mut world = full_of_large_approvals();
     let rules =
