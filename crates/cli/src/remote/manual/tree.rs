@@ -9,6 +9,7 @@ use serde_json::{Map, Value, json};
 use crate::{
     Failure, flag,
     model::{self, Items, Token, TokenList},
+    output,
     remote::{
         api::{
             client::Client,
@@ -26,9 +27,6 @@ use crate::{
     styled::{self, Look, Text},
 };
 
-/// Maximum pages read per delegation, at 100 tokens each.
-const PAGES_MAX: usize = 10;
-
 /// `authrai token tree`
 pub fn command() -> Command {
     let of = "Any token in the delegation, its ID, or an agent whose delegations to show";
@@ -40,12 +38,11 @@ pub fn command() -> Command {
         .arg(limit.value_parser(value_parser!(u8).range(1..=100)).default_value("10"))
 }
 
-/// The tokens of several delegations, and notes on what was omitted.
+/// The tokens of several delegations.
 #[derive(Default)]
 struct Forest {
     tokens: Vec<Value>,
     names: Map<String, Value>,
-    notes: Vec<String>,
 }
 
 /// Runs `authrai token tree`.
@@ -84,20 +81,19 @@ pub async fn run(flags: &ArgMatches) -> Result<(), Failure> {
     }
     forest.names.extend(names::of(&client, &root_tokens.into()).await);
 
-    if has_more || roots.len() > limit {
-        let shown = roots.len().min(limit);
-        forest.notes.push(format!(
-            "Showing the newest {shown}. For more, raise --limit or specify a token"
-        ));
-    }
-
     let page = json!({"data": forest.tokens, "names": forest.names});
     match Format::of(flags) {
-        Format::Table => {
-            styled::show(&draw_tree(&model::parse(&page)?, &id, &forest.notes, styled::columns()))
-        }
-        format => render::print_response(&page, true, format),
+        Format::Table => styled::show(&draw_tree(&model::parse(&page)?, &id, styled::columns()))?,
+        format => render::print_response(&page, true, format)?,
     }
+
+    if has_more || roots.len() > limit {
+        let shown = roots.len().min(limit);
+        output::note(&format!(
+            "showing the newest {shown}. For more, raise --limit or specify a token"
+        ));
+    }
+    Ok(())
 }
 
 fn list_request(filter: &str, id: &str) -> Request {
@@ -121,22 +117,16 @@ impl Forest {
     /// Fetches the tokens derived from `root`.
     async fn add(&mut self, client: &Client, root: &str) -> Result<(), Failure> {
         let mut request = Some(list_request("root_id", root));
-        for _ in 0..PAGES_MAX {
-            let Some(page) = client.next_page(&mut request).await? else { break };
+        while let Some(page) = client.next_page(&mut request).await? {
             self.tokens.extend_from_slice(items(&page["data"]));
             self.names.extend(page["names"].as_object().cloned().unwrap_or_default());
-        }
-
-        if request.is_some() {
-            let rest = format!("`authrai token list --root-id {root} --all`");
-            self.notes.push(format!("Older tokens are omitted. Run {rest} to list them all."));
         }
         Ok(())
     }
 }
 
 /// Renders a page of tokens as a table, highlighting `marked`.
-fn draw_tree(page: &Items<Token>, marked: &str, notes: &[String], room: usize) -> Vec<Text> {
+fn draw_tree(page: &Items<Token>, marked: &str, room: usize) -> Vec<Text> {
     let rows = branches(&page.data);
     if rows.is_empty() {
         return Text::from("The agent has no active tokens.").wrapped(room);
@@ -162,9 +152,7 @@ fn draw_tree(page: &Items<Token>, marked: &str, notes: &[String], room: usize) -
         Column::of("on behalf of", Fit::Cut, &tokens, |token| person(token, &reader)).optional(),
     ];
 
-    let mut lines = table(columns, room);
-    lines.extend(notes.iter().flat_map(|note| styled::footnote(note, room)));
-    lines
+    table(columns, room)
 }
 
 /// Names the person that a token acts for. Returns empty text if the subject is an agent, because
