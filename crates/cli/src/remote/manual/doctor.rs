@@ -195,7 +195,7 @@ fn check_machine(node: &ClusterNode) -> Vec<Check> {
         check_disk_forecast(node.disk_forecast.as_ref()),
         check_open_files(node.open_files_max),
     ];
-    checks.extend(node.certificates.iter().map(check_certificate));
+    checks.extend(node.certificates.iter().map(|certificate| check_certificate(node, certificate)));
     checks
 }
 
@@ -281,7 +281,7 @@ fn retention_hold(hold: &RetentionHold) -> Check {
     Check::new("retention", problem, Some(remedy.to_owned()))
 }
 
-fn check_certificate(certificate: &NodeCertificate) -> Check {
+fn check_certificate(node: &ClusterNode, certificate: &NodeCertificate) -> Check {
     let expiry = word(&certificate.expires_at);
     let expiry_s = rfc3339::parse_ms(&expiry).unwrap_or_default() / 1000;
     let remedy = (expiry_s < now_ms() / 1000 + CERTIFICATE_LEFT_MIN_S).then(|| {
@@ -291,7 +291,7 @@ fn check_certificate(certificate: &NodeCertificate) -> Check {
     });
 
     Check::new(
-        &format!("certificate for {}", word(certificate.of.as_str())),
+        &format!("node {}'s certificate for {}", node.id, word(certificate.of.as_str())),
         format!("valid until {expiry}"),
         remedy,
     )
