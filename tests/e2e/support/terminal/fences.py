@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from support.harness import ROOT
 
-FENCE = re.compile(r"(.*?)^```([^\n]*)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
+FENCE = re.compile(r"^```([^\n]*)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 ATTRIBUTE = re.compile(r' (\w+)="([^"]*)"')
 SHELLS = ("sh", "sh serve")
 
@@ -33,7 +33,8 @@ class Step(NamedTuple):
 def fences(page):
     """Returns every fenced block in a page's text."""
     found = []
-    for before, info, text in FENCE.findall(page):
+    parts = FENCE.split(page)
+    for before, info, text in zip(parts[0::3], parts[1::3], parts[2::3], strict=False):
         attributes = dict(ATTRIBUTE.findall(info))
         found.append(Fence(ATTRIBUTE.sub("", info), text, attributes.get("title"), attributes.get("tab"), before))
     return found
