@@ -37,7 +37,8 @@ class Readme(Guide):
         """Runs the REST API's commands, and starts the gateway."""
         self.run()
 
-        gateway = self.terminal(with_state(self.take("sh serve")[0]))
+        # npx looks for the locked packages above the server's temporary directory.
+        gateway = self.terminal(with_state(self.take("sh serve")[0]), TMPDIR=str(self.folder))
         gateway.expect("The gateway is listening")
         assert not self.steps
 
