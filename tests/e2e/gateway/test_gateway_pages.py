@@ -172,7 +172,7 @@ def test_the_reference_has_every_key(example):
 def test_the_reference_has_every_error_code_and_metric():
     files = (ROOT / "crates/gateway/src").rglob("*.rs")
     source = "".join(it.read_text().partition("#[cfg(test)]")[0] for it in files if it.name != "tests.rs")
-    constants = "OUTCOME_UNKNOWN|INVALID_ARGUMENTS|CREDENTIAL_REJECTED|UNREACHABLE|UPSTREAM_INVALID|UNAVAILABLE"
-    before = rf"(?:StatusCode::\w+,\s*|bad_gateway\(|(?:{constants}): &str = )"
-    assert documented("Errors", 1) == set(re.findall(rf'{before}"([a-z_]+)"', source))
+    codes = re.findall(r'(?:StatusCode::\w+,\s*|bad_gateway\()"([a-z_]+)"', source)
+    codes += re.findall(r': &str = "([a-z_]+)"', (ROOT / "crates/gateway/src/rejection.rs").read_text())
+    assert documented("Errors", 1) == set(codes)
     assert documented("Monitoring") == set(re.findall(r'"(authrai_gateway_\w+)"', source))
