@@ -49,7 +49,7 @@ def open_as(node, page, url, role):
 def consent_url(node, redirect):
     client = requests.post(f"{node.url}/oauth/register", json={"redirect_uris": [redirect]}, timeout=TIMEOUT_S)
     query = {"response_type": "code", "client_id": client.json()["client_id"], "redirect_uri": redirect}
-    query |= {"code_challenge": "A" * 43, "code_challenge_method": "S256", "scope": "files.read"}
+    query |= {"code_challenge": "A" * 43, "code_challenge_method": "S256", "scope": "files.read", "resource": RESOURCE}
     return f"{node.url}/oauth/authorize?{urlencode(query)}"
 
 
@@ -79,7 +79,7 @@ def test_a_person_consents_and_denies_without_a_script(name, node, plain_page):
     metadata = {"client_name": NAMES[name], "redirect_uris": [redirect]}
     client = requests.post(f"{node.url}/oauth/register", json=metadata, timeout=TIMEOUT_S).json()["client_id"]
     query = {"response_type": "code", "client_id": client, "redirect_uri": redirect, "scope": " ".join(SCOPES)}
-    query |= {"code_challenge": "A" * 43, "code_challenge_method": "S256", "state": "1"}
+    query |= {"code_challenge": "A" * 43, "code_challenge_method": "S256", "state": "1", "resource": RESOURCE}
     url = f"{node.url}/oauth/authorize?{urlencode(query)}"
 
     open_as(node, page, url, "member")
