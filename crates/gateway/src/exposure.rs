@@ -19,8 +19,10 @@ use crate::{
 
 /// The folder for secrets, next to `gateway.yaml`.
 pub const SECRETS: &str = "secrets";
-/// What separates the paths in a flag, a list, a URL, JSON or a shell command.
-const SEPARATORS: &str = "=,:;?\"'[]&|<>()`";
+/// What separates the paths in a flag, a list, a URL or JSON.
+const SEPARATORS: [char; 9] = ['=', ',', ':', ';', '?', '"', '\'', '[', ']'];
+/// What ends a word in a shell command, but may also be part of a directory's name.
+const SHELL_OPERATORS: [char; 7] = ['&', '|', '<', '>', '(', ')', '`'];
 /// How many links Linux follows in one path.
 const LINKS_MAX: usize = 40;
 
@@ -128,8 +130,9 @@ fn paths_in(text: &str, cwd: &Path) -> Vec<PathBuf> {
     let text = text.replace("\"$HOME\"", "~").replace("${HOME}", "~").replace("$HOME", "~");
 
     let mut paths = vec![whole];
-    for item in text.split(|character| SEPARATORS.contains(character)) {
-        for word in item.split_whitespace().chain([item]) {
+    for item in text.split(SEPARATORS) {
+        let shell_words = item.split(SHELL_OPERATORS).flat_map(str::split_whitespace);
+        for word in item.split_whitespace().chain(shell_words).chain([item]) {
             let word = word.strip_prefix('-').and_then(|flag| flag.get(1..)).unwrap_or(word);
             let before_wildcard = word.split_once('*').map_or(word, |(start, _)| start);
             paths.push(cwd.join(with_home(before_wildcard)));
