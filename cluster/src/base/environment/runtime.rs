@@ -9,6 +9,8 @@ use std::io;
 
 use tokio::runtime::{Builder, Handle};
 
+use super::descriptors::with_free_descriptors;
+
 thread_local! {
     static IS_CLUSTER_THREAD: Cell<bool> = const { Cell::new(false) };
 }
@@ -23,12 +25,14 @@ pub(crate) struct Runtime {
 impl Runtime {
     pub(crate) fn new() -> io::Result<Runtime> {
         // Only the multi-threaded scheduler can move its tasks to another thread.
-        let runtime = Builder::new_multi_thread()
+        let mut builder = Builder::new_multi_thread();
+        builder
             .worker_threads(1)
             .thread_name("cluster")
             .on_thread_start(|| IS_CLUSTER_THREAD.set(true))
-            .enable_all()
-            .build()?;
+            .enable_all();
+
+        let runtime = with_free_descriptors(|| builder.build())??;
         Ok(Runtime { handle: runtime.handle().clone(), owned: Some(runtime) })
     }
 }
