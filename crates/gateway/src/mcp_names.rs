@@ -51,3 +51,9 @@ pub fn own_response(method: &str) -> (&'static str, Value) {
         }
     }
 }
+
+/// Returns whether a response to `initialize` says that the server supports only [`MODERN`]. Its
+/// error is then "unsupported protocol version" or "method not found".
+pub fn is_modern_only(response: &Value) -> bool {
+    matches!(response["error"]["code"].as_i64(), Some(-32022 | -32601))
+}

@@ -365,6 +365,21 @@ def discover(gateway, capabilities):
     return gateway.caller(MODERN).request("server/discover", {"_meta": {f"{META}clientCapabilities": capabilities}})
 
 
+def reject_initialize(gateway, code):
+    gateway.on_startup(
+        "serve = handle\n"
+        "globals()['handle'] = lambda sent, serve=serve: "
+        f"send(id=sent['id'], error=dict(code={code})) if sent['method'] == 'initialize' else serve(sent)"
+    )
+
+
+def test_an_internal_error_in_initialize_does_not_let_a_host_skip_it(gateway):
+    with gateway.running():
+        reject_initialize(gateway, code=-32603)
+
+        assert "it rejected the handshake" in discover(gateway, {"elicitation": {"form": {}}}).text
+
+
 def test_a_host_that_can_confirm_must_use_initialize_if_the_server_supports_it(gateway):
     forms = {"elicitation": {"form": {}}}
     with gateway.running() as process:
@@ -373,11 +388,7 @@ def test_a_host_that_can_confirm_must_use_initialize_if_the_server_supports_it(g
         wait_until_stopped(*gateway.started())
         assert discover(gateway, {}).ok
 
-        gateway.on_startup(
-            "serve = handle\n"
-            "globals()['handle'] = lambda sent, serve=serve: "
-            "send(id=sent['id'], error={'code': -32601}) if sent['method'] == 'initialize' else serve(sent)"
-        )
+        reject_initialize(gateway, code=-32601)
         assert discover(gateway, forms).ok
 
         gateway.on_startup("")

@@ -23,14 +23,12 @@ use crate::{
     endpoint::{Endpoint, Outgoing},
     limits,
     mcp_names::{
-        CAPABILITIES_KEY, CLIENT_KEY, MODERN, SESSION, VERSION, VERSION_KEY, VERSIONS, capabilities,
+        CAPABILITIES_KEY, CLIENT_KEY, MODERN, SESSION, VERSION, VERSION_KEY, VERSIONS,
+        capabilities, is_modern_only,
     },
     rejection::Rejection,
 };
 
-/// The JSON-RPC errors with which a modern server rejects `initialize`: unsupported protocol
-/// version, and method not found.
-const MODERN_ONLY: [i64; 2] = [-32022, -32601];
 /// How long to wait for the first event of a server that may use the HTTP+SSE transport.
 const SSE_PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -185,8 +183,7 @@ impl Client {
             return Ok(result.clone());
         }
 
-        let code = legacy.message["error"]["code"].as_i64();
-        if code.is_some_and(|code| MODERN_ONLY.contains(&code)) {
+        if is_modern_only(&legacy.message) {
             return Err(self.explain("server/discover", &modern?));
         }
         if self.uses_legacy_sse(&legacy).await {

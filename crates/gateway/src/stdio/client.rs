@@ -21,7 +21,7 @@ use super::{
 };
 use crate::{
     limits,
-    mcp_names::{MODERN, SESSION},
+    mcp_names::{MODERN, SESSION, is_modern_only},
     media_type::JSON,
     rejection::{Rejection, UNREACHABLE, quote},
 };
@@ -101,8 +101,11 @@ impl Client {
                 );
                 Err(Rejection::new(StatusCode::BAD_REQUEST, "initialize_required", detail))
             }
-            // The server supports only the modern version.
-            Err(StartError::Rejected(_)) => Ok(()),
+            Err(StartError::Rejected(response))
+                if is_modern_only(&serde_json::from_slice(response).unwrap_or_default()) =>
+            {
+                Ok(())
+            }
             Err(error) => Err(self.not_started(error)),
         }
     }
