@@ -20,14 +20,11 @@ impl Write {
         state: &State,
         at: Millis,
     ) -> Option<Seconds> {
-        let objects = match share.owner {
-            ShareOwner::Agent | ShareOwner::Person => 0,
-            ShareOwner::Organization => state.object_memory(Within::Organization(self.org)),
-            ShareOwner::Cluster => state.object_memory(Within::Cluster),
-        };
+        let objects_fill_memory =
+            state.object_memory(Within::Cluster) > state.capacity.memory_bytes();
         let removed_at = match kind {
             CapacityKind::Objects => return None,
-            CapacityKind::Memory if objects > share.limit => return None,
+            CapacityKind::Memory if objects_fill_memory => return None,
             CapacityKind::DiskPerDay | CapacityKind::EventQuota => return Some(rest_of_day_s(at)),
             CapacityKind::Memory | CapacityKind::StateQuota => {
                 self.token_removal(share.owner, state)
