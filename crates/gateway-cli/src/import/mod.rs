@@ -173,8 +173,9 @@ impl<'a> Importer<'a> {
             text += "\n*** hides a value, which could be a program or a host. Unless you wrote the \
                      file, read it first.";
         }
-        text += "\nVariables, headers and secrets stay out of git. Other arguments and URLs go in \
-                 gateway.yaml.\nWhat is secret is a guess. Correct it with --secret NAME or \
+        text += "\nVariables, headers and secrets stay out of git, as do the arguments and URLs that \
+                 use them.\nEverything else goes in gateway.yaml.\n\
+                 What is secret is a guess. Correct it with --secret NAME or \
                  --not-secret NAME (arg-0 is the first argument).\n";
         if has_commands {
             let _ = writeln!(text, "\n{NOT_A_SANDBOX}");
