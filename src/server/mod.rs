@@ -22,9 +22,8 @@ use authrai_api_base::{
     admission::{
         auth_failures::AuthFailures,
         budget::Budgets,
-        cpu_pool::CpuPool,
+        cpu_queue::CpuQueue,
         page_renderer::PageRenderer,
-        planning::PlanQueue,
         rate::{AddressRates, KeyRates},
         signature_checks::SignatureChecks,
         tarpit::Tarpit,
@@ -57,6 +56,7 @@ use authrai_node::{
     machine::AuthMachine,
     requests::Requests,
 };
+use authrai_scheduling::{Lane, Scheduler};
 use authrai_secrets::{KeyFile, KeyHash};
 use authrai_sys::{descriptors, variables};
 use futures_util::future::join_all;
@@ -126,9 +126,11 @@ impl Server {
         let key_store = KeyStore::open(signing_keys, config.node_id, Arc::clone(&key_file))?;
         key_store.check()?;
 
-        let services = Services::new(config, node.handle(), views, key_file, network, tls);
+        let scheduler = Scheduler::new().map_err(|error| StartError::Actors(error.to_string()))?;
+        let services =
+            Services::new(config, node.handle(), views, key_file, network, tls, scheduler);
         let supervisor = services.start_actors(config, key_store).await?;
-        let app = services.into_app(config, &supervisor)?;
+        let app = services.into_app(config, &supervisor);
 
         let mut server = Self {
             app,
@@ -278,6 +280,7 @@ struct Services {
     log_signer: Signer,
     audit: AuditLog,
     host: Host,
+    scheduler: Scheduler,
 }
 
 impl Services {
@@ -288,6 +291,7 @@ impl Services {
         key_file: Arc<KeyFile>,
         network: Network,
         tls: Option<Tls>,
+        scheduler: Scheduler,
     ) -> Self {
         let cluster = handle.status().cluster_id;
         let log_signer = Signer::new(cluster, Arc::clone(&key_file));
@@ -301,7 +305,7 @@ impl Services {
         let chain_growths = move || growths(&journal, &host_views.load().state);
         let host = Host::watch(config, certificates, chain_growths);
 
-        Self { handle, views, key_file, network, log_signer, audit, host }
+        Self { handle, views, key_file, network, log_signer, audit, host, scheduler }
     }
 
     async fn start_actors(
@@ -318,6 +322,7 @@ impl Services {
             handle: self.handle.clone(),
             views: self.views.clone(),
             proposals: Proposals::new(self.handle.clone(), self.views.clone()),
+            scheduler: self.scheduler.clone(),
             key_store,
             rotate_keys_every: Duration::from_secs(config.tokens.key_rotation_hours * 3600),
             audit: self.audit.clone(),
@@ -335,13 +340,13 @@ impl Services {
         Supervisor::start(context).await.map_err(|error| StartError::Actors(error.to_string()))
     }
 
-    fn into_app(self, config: &Config, supervisor: &Supervisor) -> Result<App, StartError> {
-        let Self { handle, views, key_file, network, log_signer, audit, host } = self;
+    fn into_app(self, config: &Config, supervisor: &Supervisor) -> App {
+        let Self { handle, views, key_file, network, log_signer, audit, host, scheduler } = self;
         let fetcher = Fetcher::new(Guard::of_system(config.oauth.private_hosts.clone()), &network);
         let actors = supervisor.actors.clone();
         let budgets = Budgets::default();
 
-        Ok(App::from(Parts {
+        App::from(Parts {
             handle,
             voter: config.peers.voter,
             views: PublishedViews::new(views),
@@ -368,9 +373,10 @@ impl Services {
             public_url: config.public_url.0.as_str().into(),
             rounds: Arc::new(ReadRounds::default()),
             signature_checks: SignatureChecks::default(),
-            cpu_pool: CpuPool::new().map_err(no_threads)?,
-            plan_queue: PlanQueue::new("plans").map_err(no_threads)?,
-            apply_queue: PlanQueue::new("applies").map_err(no_threads)?,
+            input_queue: CpuQueue::for_input(&scheduler),
+            plan_queue: CpuQueue::for_configurations(&scheduler, Lane::Plan),
+            apply_queue: CpuQueue::for_configurations(&scheduler, Lane::Apply),
+            scheduler,
             tarpit: Tarpit::new(config.server.connections_per_address_max),
             stopping: CancellationToken::new(),
             aborting: CancellationToken::new(),
@@ -381,7 +387,7 @@ impl Services {
             backups: Arc::new(tokio::sync::Semaphore::new(limits::BACKUPS_MAX)),
             key_file,
             host,
-        }))
+        })
     }
 }
 
@@ -467,8 +473,4 @@ fn listen(
         Ok((Listener::start(listener, transport)?, bound))
     });
     listener.map_err(|source| StartError::Listen { address, key, source })
-}
-
-fn no_threads(error: impl std::fmt::Display) -> StartError {
-    StartError::Actors(error.to_string())
 }

@@ -57,17 +57,8 @@ capacities! {
     SIGNATURE_THREADS { total: 4, per_key: 2 }
     /// Requests queued for CPU-heavy work.
     CPU_JOBS { total: 2_048, per_key: 256 }
-    /// Slots for CPU-heavy work. A job also holds its slot during the pause after it finishes.
-    /// Excess jobs wait.
-    CPU_TURNS { total: CPU_JOBS.total, per_key: 1 }
-    /// Threads for CPU-heavy work. Also capped at half the CPUs. Excess jobs wait.
-    CPU_THREADS { total: 4, per_key: 1 }
-    /// Threads for the work that a revocation may have to wait for. Excess jobs wait.
-    URGENT_THREADS { total: 8, per_key: 2 }
     /// Plans waiting for their turn, keyed by tenant. Applies have a separate limit of the same size.
     PLANS { total: 1_024, per_key: 32 }
-    /// Threads for plans. Applies have as many again. Excess jobs wait.
-    PLAN_THREADS { total: 2, per_key: 1 }
     /// Queued or running requests for a page of a list.
     PAGES { total: 1_024, per_key: 256 }
     /// Threads rendering list pages. Excess requests wait.
@@ -113,14 +104,13 @@ pub const SHORT_BODY_JSON: Limits = Limits { values: 2_048, depth: 8 };
 /// Maximum keys to try against a signature on a request thread. Larger sets use the CPU pool.
 pub const SHORT_KEYS_MAX: usize = 2;
 
-/// How long a request waits for its CPU pool slot before it gets a 429.
+/// How long a request waits for its turn on the CPU pool before it gets a 429.
 pub const LONG_WORK_WAIT_MAX_MS: u64 = 5_000;
-/// The pause charged for each [`SHORT_BODY_MAX_BYTES`] chunk of a body, except the first.
-pub const BODY_STEP_PAUSE_MS: u64 = 1;
+/// The CPU time charged for each [`SHORT_BODY_MAX_BYTES`] chunk of a body, except the first.
+pub const BODY_STEP_CPU_US: u64 = 125;
 
-/// The CPU time that a tenant's plans can use on a node before they are throttled. Debug builds get
-/// more, because they are much slower than release builds.
-pub const PLAN_BURST_CPU_MS: u64 = if cfg!(debug_assertions) { 100_000 } else { 5_000 };
+/// The CPU time that a tenant's plans can use on a node before they are throttled.
+pub const PLAN_BURST_CPU_MS: u64 = 5_000;
 /// How long a plan waits for its turn before it gets a 429.
 pub const PLAN_WAIT_MAX_MS: u64 = 15_000;
 

@@ -34,12 +34,6 @@ capacities! {
 
     /// Queued or running policy evaluations.
     EVALUATIONS { total: 4_096, per_key: 1_024 }
-    /// Policy threads. An organization also gets at most half the CPUs. The rest wait.
-    POLICY_THREADS { total: 4, per_key: 2 }
-    /// Threads for call rules on very large arguments. The rest wait.
-    HEAVY_POLICY_THREADS { total: 2, per_key: 1 }
-    /// Queued or running call evaluations, keyed by person or agent. The rest wait.
-    CALL_EVALUATIONS { total: 2 * EVALUATIONS.total, per_key: 2 }
     /// Replays, each of which holds two compiled policy sets.
     REPLAYS { total: 8, per_key: 2 }
     /// Requests waiting on another server, for each kind of document and for calls to identity
@@ -95,11 +89,13 @@ pub const RESTORED_BLOCKS_WAITING_MAX: usize = 16;
 /// another thread.
 pub const FREED_INLINE_MAX_TOKENS: u64 = 20_000;
 
-/// Policy steps per cost unit in the policy thread queue.
+/// Concurrent call evaluations per person or agent. The rest wait.
+pub const CALL_EVALUATIONS_MAX: u32 = 2;
+/// Policy steps per cost unit in the short lane.
 pub const POLICY_STEPS_PER_COST_UNIT: u64 = 1_000;
 /// Maximum steps that call rules may take on a request thread.
 pub const INLINE_CALL_STEPS_MAX: u64 = 2_000;
-/// Bytes of a call's arguments per cost unit in the policy thread queue. A call with fewer bytes is
+/// Bytes of a call's arguments per cost unit in the short lane. A call with fewer bytes is
 /// handled inline.
 pub const ARGUMENT_BYTES_PER_COST_UNIT: u64 = 16 * 1024;
 /// The compiled policy cache's capacity, in steps. A step takes about 100 bytes of memory.
@@ -213,7 +209,7 @@ pub const FETCHED_DOCUMENTS_MAX: usize = 1_000;
 /// Maximum bytes per page, unless its first result alone is larger.
 pub const PAGE_MAX_BYTES: usize = 1024 * 1024;
 
-/// A replay's time slice on a policy thread: about one evaluation of the most expensive policies.
+/// A replay's time slice on the CPU pool: about one evaluation of the most expensive policies.
 pub const REPLAY_TURN_MS: u64 = 5;
 /// Maximum groups of changed requests in a replay response. Other changed requests are only
 /// counted.

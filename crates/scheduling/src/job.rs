@@ -19,16 +19,10 @@ impl Job {
     /// Makes the job own `guard` until it finishes, even if its caller is dropped.
     #[must_use]
     pub fn holding(self, guard: impl Send + 'static) -> Self {
-        self.around(move |job| {
+        Self(Box::new(move || {
             let _guard = guard;
-            job.run()
-        })
-    }
-
-    /// Wraps the job in `wrapper`, which must run it and return its output.
-    #[must_use]
-    pub fn around(self, wrapper: impl FnOnce(Self) -> Output + Send + 'static) -> Self {
-        Self(Box::new(move || wrapper(self)))
+            self.run()
+        }))
     }
 
     /// Starts the job on a blocking thread of the current runtime.

@@ -5,8 +5,8 @@
 //! key.
 //!
 //! - [`Limiter`] limits concurrent operations or bytes, and rejects the excess.
-//! - [`FairQueue`] makes excess operations wait for a slot, and weighs them by cost. [`Threads`] is
-//!   a thread pool fed by such a queue, and [`MeteredSlot`] limits a slot to a share of a CPU.
+//! - [`FairQueue`] makes excess operations wait for a slot, and weighs them by cost.
+//! - [`Scheduler`] runs CPU-heavy work, and [`CpuMeter`] limits a key to a share of a CPU.
 //! - [`RoundRobin`] orders items for a single consumer, without locks or wakeups.
 //! - [`RateLimiter`] limits requests per second or minute.
 //! - [`FailureCounter`] counts failures per second. Unlike a rate limit, a count can be read
@@ -20,20 +20,21 @@ pub mod check;
 mod failure_counter;
 mod job;
 mod limiter;
-mod metered;
+mod limits;
+mod meter;
 mod queue;
 mod rate_limiter;
 mod round_robin;
-mod threads;
+mod scheduler;
 mod usage;
 
 pub use capacity::{Capacity, capacities, half_the_cpus};
 pub use failure_counter::FailureCounter;
 pub use job::{Job, Output};
 pub use limiter::{Limiter, Permit};
-pub use metered::{MeteredSlot, PAUSE_FACTOR, thread_cpu_time};
+pub use meter::{CpuMeter, MeteredTurn, thread_cpu_time};
 pub use queue::{FairQueue, Slot};
 pub use rate_limiter::RateLimiter;
 pub use round_robin::RoundRobin;
-pub use threads::Threads;
+pub use scheduler::{Lane, Scheduler};
 pub use usage::Full;

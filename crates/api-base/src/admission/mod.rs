@@ -2,10 +2,9 @@
 
 pub mod auth_failures;
 pub mod budget;
-pub mod cpu_pool;
+pub mod cpu_queue;
 pub mod notes;
 pub mod page_renderer;
-pub mod planning;
 pub mod purpose;
 pub mod rate;
 pub mod signature_checks;

@@ -15,6 +15,7 @@ use authrai_node::{
     requests::Requests,
 };
 use authrai_protocol::oauth::clients::ClientDocument;
+use authrai_scheduling::Scheduler;
 use authrai_secrets::KeyFile;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
@@ -27,9 +28,7 @@ use super::admission::{
     signature_checks::SignatureChecks,
 };
 use crate::{
-    admission::{
-        cpu_pool::CpuPool, planning::PlanQueue, tarpit::Tarpit, upstreams::UpstreamRequests,
-    },
+    admission::{cpu_queue::CpuQueue, tarpit::Tarpit, upstreams::UpstreamRequests},
     app::{rounds::ReadRounds, views::PublishedViews},
     peers::{failure_log::FailureLog, wrong_secrets::WrongSecrets},
 };
@@ -112,12 +111,14 @@ pub struct Parts {
     /// The queue for signature checks of unknown tokens.
     pub signature_checks: SignatureChecks,
     /// The thread pool for CPU-heavy work.
-    pub cpu_pool: CpuPool,
+    pub scheduler: Scheduler,
+    /// The queue for expensive input, such as large bodies.
+    pub input_queue: CpuQueue,
     /// The queue for configuration plans.
-    pub plan_queue: PlanQueue,
+    pub plan_queue: CpuQueue,
     /// The queue for applying configurations. It is separate from `plan_queue`, because an apply
     /// can revoke access and must not wait behind plans.
-    pub apply_queue: PlanQueue,
+    pub apply_queue: CpuQueue,
     /// Slows down clients that ignore errors.
     pub tarpit: Tarpit,
     /// Canceled when shutdown begins. Ends open streams.

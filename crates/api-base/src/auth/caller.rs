@@ -31,7 +31,6 @@ use super::{
     principal::{Principal, SignedIn},
 };
 use crate::{
-    admission::cpu_pool::CallerKey,
     app::{App, views::LatestView},
     extract::{idempotency::IdempotencyKey, pagination::List, reply::PathId},
     freshness::{
@@ -39,7 +38,7 @@ use crate::{
         serving::unavailable,
     },
     objects::Reader,
-    problem::{ApiResult, Code, Problem, error},
+    problem::{ApiResult, Code, Problem, error, internal_error},
     request::client::Client,
 };
 
@@ -164,8 +163,17 @@ impl<P, K> Caller<P, K> {
     }
 
     /// Returns the caller's key for queues that serve an organization's callers round-robin.
-    pub fn queue_key(&self) -> CallerKey {
-        (self.client(), self.principal.id())
+    pub fn queue_key(&self) -> [u8; 16] {
+        self.principal.id()
+    }
+
+    /// Runs `work` that could hold up a revocation. Fails if `work` panics.
+    pub async fn run_urgent<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> ApiResult<T> {
+        let lane = authrai_scheduling::Lane::Urgent { caller: Some(self.queue_key()) };
+        self.app.scheduler.run(lane, self.client(), work).await.map_err(|_| internal_error())
     }
 
     /// Runs `work`, which scans many records. It shares the queue for list pages, unless the
@@ -175,7 +183,7 @@ impl<P, K> Caller<P, K> {
         work: impl FnOnce() -> T + Send + 'static,
     ) -> ApiResult<T> {
         if self.is_urgent() {
-            return self.app.cpu_pool.run_urgent(self.queue_key(), work).await;
+            return self.run_urgent(work).await;
         }
         self.app.pages.run(self.org(), work).await
     }

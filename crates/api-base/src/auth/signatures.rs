@@ -27,7 +27,7 @@ pub async fn is_signed_by_any(
 
     let text = jws.compact.to_owned();
     let job = app
-        .cpu_pool
+        .input_queue
         .run(limit_key, move || Jws::read(&text, text.len()).iter().any(|jws| check(jws, &keys)));
     Box::pin(job).await
 }

@@ -26,7 +26,7 @@ use super::{
     idempotency::{IDEMPOTENCY_KEY, digest},
 };
 use crate::{
-    admission::{budget::BodyCharge, cpu_pool::CpuPool, notes::Notes},
+    admission::{budget::BodyCharge, cpu_queue::CpuQueue, notes::Notes},
     limits,
     problem::{Code, Problem, unserializable},
     request::{body_timeout::in_time, client::Client},
@@ -94,8 +94,8 @@ impl<S: Send + Sync, T: FromFields> FromRequest<S> for OptionalBody<T> {
 pub struct LargeBody {
     /// The body's memory charge.
     pub charge: BodyCharge,
-    /// The pool that parses the body.
-    pub work: CpuPool,
+    /// The queue for parsing the body.
+    pub work: CpuQueue,
     /// The client that is charged for the memory and the parsing.
     pub client: Client,
 }
@@ -110,9 +110,9 @@ impl LargeBody {
     fn run(&self, extensions: &Extensions, job: Job) -> BoxFuture<'_, Result<Output, Problem>> {
         let limit_key = self.client.into();
         if self.is_rate_counted(extensions) {
-            Box::pin(self.work.run_job(limit_key, job))
+            Box::pin(self.work.run_unmetered(limit_key, || job.run()))
         } else {
-            Box::pin(self.work.run_metered_job(limit_key, job))
+            Box::pin(self.work.run(limit_key, || job.run()))
         }
     }
 }
@@ -256,8 +256,8 @@ async fn collect(
         while received > paid
             && let Some(large) = unpaid
         {
-            let pause = Duration::from_millis(limits::BODY_STEP_PAUSE_MS);
-            Box::pin(large.work.pay(large.client.into(), pause)).await?;
+            let turn = Box::pin(large.work.turn(large.client.into())).await?;
+            turn.charge(Duration::from_micros(limits::BODY_STEP_CPU_US));
             paid += limits::SHORT_BODY_MAX_BYTES;
         }
 

@@ -67,7 +67,7 @@ pub fn address(extensions: &Extensions) -> Option<IpAddr> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RateLimitKey {
     pub client: Client,
-    /// The tenant whose authorization server is being called, if any.
+    /// The tenant whose authorization server is being called or configured, if any.
     pub server: Option<Tenant>,
     /// Whether the request revokes access.
     pub is_urgent: bool,
@@ -76,6 +76,12 @@ pub struct RateLimitKey {
 impl From<Client> for RateLimitKey {
     fn from(client: Client) -> Self {
         Self { client, server: None, is_urgent: matches!(client, Client::Urgent(_)) }
+    }
+}
+
+impl From<Tenant> for RateLimitKey {
+    fn from(tenant: Tenant) -> Self {
+        Self { client: Client::Organization(tenant.org), server: Some(tenant), is_urgent: false }
     }
 }
 

@@ -248,7 +248,7 @@ pub fn charge_body(app: &App, share: Share, request: &mut Request) -> Option<Bod
 
     let client = client_of(app, request.headers(), request.extensions()).in_share(share);
     let charge = BodyCharge::new(&app.budgets, client);
-    let large = LargeBody { charge: charge.clone(), work: app.cpu_pool.clone(), client };
+    let large = LargeBody { charge: charge.clone(), work: app.input_queue.clone(), client };
     request.extensions_mut().insert(large);
     Some(charge)
 }

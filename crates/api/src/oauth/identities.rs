@@ -53,7 +53,7 @@ pub async fn match_identities(
     drop(view);
     let views = app.views.clone();
     let claims = jws.claims.clone();
-    Box::pin(app.cpu_pool.run(limit_key, move || {
+    Box::pin(app.input_queue.run(limit_key, move || {
         let state = &views.without_lease().state;
         filter_by_claims(state, &candidates(state, issuer, agent, usize::MAX), &claims)
     }))

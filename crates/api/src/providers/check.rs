@@ -268,7 +268,7 @@ async fn check_scim(
 ) -> ApiResult<()> {
     let views = app.views.clone();
     let IdentityProvider { org, id, .. } = *provider;
-    let job = app.cpu_pool.run(Client::Organization(org).into(), move || {
+    let job = app.input_queue.run(Client::Organization(org).into(), move || {
         unlinked_people(&views.without_lease().state, org, id, shows_names)
     });
     let (count, sample) = Box::pin(job).await?;

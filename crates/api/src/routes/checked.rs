@@ -79,8 +79,7 @@ impl<'a, P> CheckedWrite<'a, P> {
     {
         let Self { caller, context, is_emergency, expected } = self;
         let app = &caller.app;
-        let (_, id) = caller.queue_key();
-        let writer = Writer { id, is_urgent: caller.is_urgent() };
+        let writer = Writer { id: caller.queue_key(), is_urgent: caller.is_urgent() };
 
         for attempt in 0..CHECK_ATTEMPTS_MAX {
             if attempt > 0 {
@@ -134,11 +133,8 @@ async fn check<P>(
 
     // Run the check as urgent even for an ordinary write. The tenant's writes take turns, so a
     // revocation may be waiting for this one to finish.
-    let outcome = caller
-        .app
-        .cpu_pool
-        .run_urgent(caller.queue_key(), move || evaluate(&view.state, tenant, permissions, &action))
-        .await?;
+    let outcome =
+        caller.run_urgent(move || evaluate(&view.state, tenant, permissions, &action)).await?;
     Ok((epoch, outcome))
 }
 

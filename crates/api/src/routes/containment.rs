@@ -195,11 +195,7 @@ impl Scope {
         let view = caller.view();
         let at = now_ms(&caller.app, &view.state);
         caller
-            .app
-            .cpu_pool
-            .run_urgent(caller.queue_key(), move || {
-                report(Footprint { state: &view.state, org, party, since, at })
-            })
+            .run_urgent(move || report(Footprint { state: &view.state, org, party, since, at }))
             .await
     }
 

@@ -72,9 +72,9 @@ async fn check<P, T: Send + 'static>(
         return Ok(caller.app.policies.check(tenant.org, effort, validate).await?);
     }
 
-    // Validate urgent changes on the CPU pool. The agent that a deny rule is meant to stop could
-    // otherwise delay that rule by filling the policy threads' queue.
-    let validated = caller.app.cpu_pool.run_urgent(caller.queue_key(), validate).await?;
+    // Validate urgent changes in their own lane. The agent that a deny rule is meant to stop could
+    // otherwise delay that rule by filling the short lane.
+    let validated = caller.run_urgent(validate).await?;
     Ok(validated.map_err(CheckError::FieldErrors)?)
 }
 

@@ -50,12 +50,12 @@ async fn run_search(provider: &Provider, parameters: &Value) -> ApiResult<Respon
         return Ok(work());
     }
 
-    let pool = &provider.app.cpu_pool;
+    let queue = &provider.app.input_queue;
     let limit_key = Client::Organization(provider.org).into();
     if is_filtered {
-        pool.run(limit_key, work).await
+        queue.run(limit_key, work).await
     } else {
-        pool.run_unmetered(limit_key, work).await
+        queue.run_unmetered(limit_key, work).await
     }
 }
 

@@ -175,6 +175,12 @@ impl From<Full> for CommandError {
     }
 }
 
+impl From<tokio::task::JoinError> for CommandError {
+    fn from(error: tokio::task::JoinError) -> Self {
+        Self::Failed(format!("a job on the CPU pool failed: {error}"))
+    }
+}
+
 impl From<ActiveKeyMissing> for CommandError {
     fn from(ActiveKeyMissing: ActiveKeyMissing) -> Self {
         Self::NotReady(

@@ -5,6 +5,7 @@ use std::{sync::Arc, time::Duration};
 use authrai_cluster::Handle;
 use authrai_core::{Action, Decide, verify::Views};
 use authrai_net::dns::Resolver;
+use authrai_scheduling::Scheduler;
 use authrai_secrets::KeyFile;
 
 use super::{KeyStore, ProposalResult, Proposals, RequestContext};
@@ -26,6 +27,8 @@ pub struct NodeContext {
     pub views: Views,
     /// Measures this machine's memory and disk.
     pub host: Host,
+    /// Runs CPU-heavy work.
+    pub scheduler: Scheduler,
     /// Proposes commands.
     pub proposals: Proposals,
     /// On-disk storage for private signing keys.

@@ -3,14 +3,13 @@
 //! Compiling is expensive, so the actor caches compiled policies per tenant, up to a total size,
 //! and replaces them when they change. Most evaluations are cheap, and the request task runs them
 //! inline because switching threads would cost far more. Large rule sets and large arguments can be
-//! slow, so they run on dedicated policy threads and never block request threads (see `scheduling`).
-//! Those threads also compile policies and validate new rules. The core makes the final decision,
+//! slow, so they run on the CPU pool and never block request threads (see `scheduling`).
+//! That pool also compiles policies and validates new rules. The core makes the final decision,
 //! and rejects an evaluation if the policies have since changed.
 
 mod drafts;
 pub(super) mod fixed;
 pub(super) mod forecast;
-mod lanes;
 pub mod replay;
 mod scheduling;
 mod scopes;
@@ -19,9 +18,9 @@ pub(super) mod turns;
 use std::{
     borrow::Cow,
     collections::BTreeMap,
-    io,
     ops::Bound,
     sync::{Arc, LazyLock, Mutex, PoisonError},
+    time::Duration,
 };
 
 use arc_swap::ArcSwap;
@@ -39,14 +38,13 @@ use authrai_policy::{
     Baseline, CallInput, CompiledPolicy, Explanation, PolicyInput, PolicySet, RequestOrigin,
     RuleError, calendar,
 };
-use authrai_scheduling::{Limiter, Permit};
+use authrai_scheduling::{CpuMeter, Lane, Limiter, Permit, Scheduler};
 use authrai_sys::clock;
 use authrai_token::target;
 use imbl::OrdMap;
 use ractor::{Actor, ActorProcessingErr, ActorRef};
 use tokio::sync::oneshot;
 
-use self::lanes::{Lane, Lanes};
 use super::{
     CommandError,
     slot::{Slot, call},
@@ -203,8 +201,11 @@ pub struct Policies {
     limiter: Limiter<OrgId>,
     /// Limits concurrent replays.
     replays: Limiter<OrgId>,
-    /// The policy threads. Expensive conditions run here so that they never block request threads.
-    lanes: Lanes,
+    /// Runs expensive conditions, so that they never block request threads.
+    scheduler: Scheduler,
+    /// Meters evaluations per person or agent. An organization's queue is FIFO, so one caller could
+    /// otherwise starve the others.
+    callers: CpuMeter<[u8; 16]>,
     /// Serializes the writes that require a policy check.
     pub write_turns: turns::WriteTurns,
     /// The cache entries published by the actor.
@@ -212,17 +213,18 @@ pub struct Policies {
 }
 
 impl Policies {
-    /// Creates a node's handle. Fails if [`Lanes::new`] does.
-    pub(super) fn new(views: Views) -> io::Result<Self> {
-        Ok(Self {
+    /// Creates a node's handle.
+    pub(super) fn new(views: Views, scheduler: Scheduler) -> Self {
+        Self {
             slot: Slot::default(),
             views,
             limiter: Limiter::new(limits::EVALUATIONS),
             replays: Limiter::new(limits::REPLAYS),
-            lanes: Lanes::new()?,
+            scheduler,
+            callers: CpuMeter::new(limits::CALL_EVALUATIONS_MAX, Duration::ZERO),
             write_turns: turns::WriteTurns::default(),
             published: Arc::default(),
-        })
+        }
     }
 
     /// Evaluates the tenant's policies against this node's applied state, using `now_ms` as the
@@ -263,7 +265,7 @@ impl Policies {
 
     /// Evaluates the tenant's policies for `parties` as if `changes` were applied, lists the
     /// matching rules, and converts the result with `show`. Many rules may match, so `show` also
-    /// runs on a policy thread.
+    /// runs on the CPU pool.
     ///
     /// # Errors
     ///
@@ -301,14 +303,14 @@ impl Policies {
         ResolvedRequest::new(view, request, parties).check_target_length()
     }
 
-    /// Runs `work` on an ordinary policy thread. Fails if `work` panics.
+    /// Runs `work` in the short lane. Fails if `work` panics.
     pub(super) async fn run<T: Send + 'static>(
         &self,
         org: OrgId,
         cost: u64,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, CommandError> {
-        self.lanes.run(Lane::Ordinary, org, cost, work).await
+        Ok(self.scheduler.run(Lane::Short { cost }, org, work).await?)
     }
 
     async fn request_evaluation(
@@ -321,7 +323,7 @@ impl Policies {
     }
 }
 
-/// Converts evaluation steps to cost units of the policy thread queue.
+/// Converts evaluation steps to cost units of the short lane.
 const fn cost_of(steps: u64) -> u64 {
     1 + steps / limits::POLICY_STEPS_PER_COST_UNIT
 }

@@ -4,7 +4,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use authrai_scheduling::{Capacity, Threads};
+use authrai_scheduling::Lane;
 use ractor::{Actor, ActorProcessingErr, ActorRef};
 
 use super::NodeContext;
@@ -19,23 +19,23 @@ pub(super) struct SummariesActor {
 
 impl Actor for SummariesActor {
     type Msg = TakeTurn;
-    type State = Threads<()>;
+    type State = ();
     type Arguments = ();
 
     async fn pre_start(
         &self,
         myself: ActorRef<TakeTurn>,
         (): (),
-    ) -> Result<Threads<()>, ActorProcessingErr> {
+    ) -> Result<(), ActorProcessingErr> {
         myself.send_message(TakeTurn(Summarizer::new(self.node.audit.clone())))?;
-        Ok(Threads::new("summaries", Capacity::new(1, 1))?)
+        Ok(())
     }
 
     async fn handle(
         &self,
         myself: ActorRef<TakeTurn>,
         TakeTurn(mut summarizer): TakeTurn,
-        thread: &mut Threads<()>,
+        (): &mut (),
     ) -> Result<(), ActorProcessingErr> {
         if !summarizer.has_work(&self.node.views.load().state) {
             let pause = Duration::from_millis(SUMMARY_LOOK_EVERY_MS);
@@ -43,8 +43,10 @@ impl Actor for SummariesActor {
             return Ok(());
         }
 
-        let next_turn = thread
-            .run((), 1, move || {
+        let next_turn = self
+            .node
+            .scheduler
+            .run(Lane::Long, "summaries", move || {
                 summarizer.take_turn();
                 TakeTurn(summarizer)
             })

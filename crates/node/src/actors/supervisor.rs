@@ -68,8 +68,7 @@ impl Supervisor {
     }
 
     async fn spawn(node: NodeContext) -> Result<Self, SpawnErr> {
-        let policies = Policies::new(node.views.clone())
-            .map_err(|error| SpawnErr::StartupFailed(error.into()))?;
+        let policies = Policies::new(node.views.clone(), node.scheduler.clone());
         let node = Arc::new(node);
         let actors = Actors {
             agents: Agents {

@@ -2,7 +2,10 @@
 
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use authrai_api_base::limits;
+use authrai_api_base::{
+    limits,
+    request::client::{Client, RateLimitKey},
+};
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use ed25519_dalek::{Signer, SigningKey};
 use reqwest::Method;
@@ -10,14 +13,16 @@ use serde_json::{Value, json};
 
 use crate::{
     api::{
-        limits::urgent::{Agent, GRANT},
+        limits::{
+            long_work::tenant_of,
+            urgent::{Agent, GRANT},
+        },
         tokens::oauth::post,
     },
     testkit::{
         cluster::{Script, caller},
         harness::{Caller, TestNode, TestResponse, text, until_true},
         personal_account,
-        process::Node,
         tool_caller::ToolCaller,
     },
 };
@@ -132,14 +137,16 @@ async fn exchange(api: &Caller, agent: &Agent, more: &Value) -> TestResponse {
     post(&api.with_key(None), &agent.path("token"), &form, None).await
 }
 
-/// Returns whether the node has started a CPU pool thread.
-fn has_used_cpu_pool(node: &Node) -> bool {
-    let threads = std::fs::read_dir(format!("/proc/{}/task", node.id())).expect("threads");
-    let name = |thread: std::fs::DirEntry| std::fs::read_to_string(thread.path().join("comm")).ok();
-    threads.flatten().filter_map(name).any(|name| name.trim() == "long-work")
+/// Uses up this address's CPU time, so that any request that needs the CPU pool gets a 429.
+async fn exhaust_cpu_time(node: &TestNode) {
+    let client = Client::Anonymous([127, 0, 0, 1].into());
+    for server in [None, Some(tenant_of(&node.api).await)] {
+        let limit_key = RateLimitKey { client, server, is_urgent: false };
+        let turn = node.server().app().input_queue.turn(limit_key).await.expect("a turn");
+        turn.charge(Duration::from_secs(600));
+    }
 }
 
-#[tier::nightly]
 #[tokio::test(flavor = "multi_thread")]
 async fn many_keys_many_identities_and_large_bodies_leave_the_threads_that_serve_requests() {
     for (keys, identities, items, values, is_long) in [
@@ -149,21 +156,31 @@ async fn many_keys_many_identities_and_large_bodies_leave_the_threads_that_serve
         (1, 1, 9, 1, true),
         (1, 1, 0, 5_000, true),
     ] {
-        let folder = tempfile::tempdir().expect("a folder");
-        let mut node = Node::dev(folder.path(), &[]).ready().await;
-        let api = node.api();
+        let node = TestNode::start().await;
+        let api = node.api.clone();
         let (agent, issuer) = (Agent::register(&api).await, trust(&api, keys).await);
         for subject in 0..identities {
             let mut claims = json!({"sub": subject.to_string()});
             (0..items).for_each(|item| claims[format!("/more/{item}")] = "x*".into());
             add_identity(&api, &agent, &issuer, claims).await;
         }
-        exchange(&api, &agent, &json!(vec!["x".repeat(400); 10])).await.expect(200);
+        let padding = json!(vec!["x".repeat(400); 10]);
         let batch = json!({"tokens": vec!["token"; values]});
-        let verified = api.with_key(None).post("/v1/tokens/verify/batch", &batch).await;
-        verified.expect(if values > limits::VERIFY_BATCH_MAX { 422 } else { 200 });
-        assert_eq!(has_used_cpu_pool(&node), is_long, "{keys} {identities} {items} {values}");
-        node.stop();
+        let statuses = async || {
+            let exchanged = exchange(&api, &agent, &padding).await;
+            let verified = api.with_key(None).post("/v1/tokens/verify/batch", &batch).await;
+            [exchanged.status.as_u16(), verified.status.as_u16()]
+        };
+        let verified = if values > limits::VERIFY_BATCH_MAX { 422 } else { 200 };
+        assert_eq!(statuses().await, [200, verified]);
+
+        exhaust_cpu_time(&node).await;
+        assert_eq!(
+            statuses().await.contains(&429),
+            is_long,
+            "{keys} {identities} {items} {values}"
+        );
+        node.stop().await;
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::{sync::mpsc, time::Duration};
 
-use authrai_api_base::{app::App, limits, request::client::Client};
+use authrai_api_base::{app::App, request::client::Client};
 use authrai_core::id::{OrgId, Tenant};
 use authrai_scheduling::check::poll;
 use serde_json::{Value, json};
@@ -13,7 +13,7 @@ use crate::testkit::{
     tool_caller::payments,
 };
 
-async fn tenant_of(api: &Caller) -> Tenant {
+pub(super) async fn tenant_of(api: &Caller) -> Tenant {
     let session = api.get("/v1/session").await.expect(200);
     Tenant::live(text(&session, "organization_id").parse().expect("an ID"))
 }
@@ -32,15 +32,14 @@ fn endless_job(senders: &mut Vec<mpsc::Sender<()>>) -> impl FnOnce() -> bool + u
 /// Occupies every thread for plans, large bodies, lists and audit reads until the result is dropped.
 /// One poll starts a job if a thread is free, and the job outlives its future.
 async fn occupy_threads(app: &App, own: Tenant) -> Vec<mpsc::Sender<()>> {
-    let others =
-        (1..=limits::CPU_THREADS.total as u128).map(|org| Tenant::live(OrgId::from_ulid(org)));
+    let others = (1..=16).map(|org| Tenant::live(OrgId::from_ulid(org)));
 
     let mut senders = Vec::new();
     for tenant in [own].into_iter().chain(others) {
-        let turn = app.plan_queue.turn(tenant).await.expect("a turn");
+        let turn = app.plan_queue.turn(tenant.into()).await.expect("a turn");
         let client = Client::Organization(tenant.org).into();
         poll(Box::pin(turn.run(endless_job(&mut senders))).as_mut());
-        poll(Box::pin(app.cpu_pool.run_unmetered(client, endless_job(&mut senders))).as_mut());
+        poll(Box::pin(app.input_queue.run_unmetered(client, endless_job(&mut senders))).as_mut());
         poll(Box::pin(app.pages.run(tenant.org, endless_job(&mut senders))).as_mut());
         poll(Box::pin(app.audit.run(tenant, 1, endless_job(&mut senders))).as_mut());
     }
@@ -89,7 +88,9 @@ async fn a_tenant_that_has_used_its_time_for_plans_can_still_apply() {
     let node = TestNode::start().await;
     let reader = node.key("live", &["agents:read"]).await;
     let other = node.key("test", &["agents:read"]).await;
-    node.server().app().plan_queue.charge(tenant_of(&node.api).await, Duration::from_secs(600));
+    let tenant = tenant_of(&node.api).await;
+    let turn = node.server().app().plan_queue.turn(tenant.into()).await.expect("a turn");
+    turn.charge(Duration::from_secs(600));
 
     for (caller, route) in [(&node.api, "plan"), (&reader, "apply")] {
         let rejected = caller.post(&format!("/v1/configuration/{route}"), &no_agents()).await;

@@ -25,7 +25,7 @@ mod webhooks;
 use std::collections::BTreeSet;
 
 use authrai_api_base::{
-    admission::{budget::ChangesNothing, planning::PlanTurn},
+    admission::{budget::ChangesNothing, cpu_queue::CpuTurn},
     auth::{Caller, perm},
     extract::{Json, Query, Reply, WriteResult, body_limits::BodyLimit},
     freshness::catch_up::catch_up,
@@ -168,7 +168,7 @@ async fn apply(
 /// Plans `configuration` against the latest state. Also returns that state's log index.
 async fn prepare(
     caller: &Caller<perm::PerSection>,
-    turn: PlanTurn,
+    turn: CpuTurn,
     mut configuration: Configuration,
     prune: Option<bool>,
     overwrite: Option<BTreeSet<String>>,

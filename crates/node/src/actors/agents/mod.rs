@@ -208,7 +208,7 @@ impl Agents {
         let (evaluation, parties) =
             self.policies.evaluate(request.clone(), || self.node.proposals.now_ms()).await?;
 
-        // `Evaluated::new` reads every argument, so large calls run on a policy thread.
+        // `Evaluated::new` reads every argument, so large calls run on the CPU pool.
         let argument_bytes = request.to_ref().call().map_or(0, |call| call.bytes);
         let cost = argument_bytes / limits::ARGUMENT_BYTES_PER_COST_UNIT;
         if cost == 0 {

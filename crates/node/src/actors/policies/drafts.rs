@@ -10,14 +10,13 @@ use authrai_core::{
     verify::View,
 };
 use authrai_policy::{PolicySet, RuleError, ValidationCost, on_parser_stack};
+use authrai_scheduling::Lane;
 use authrai_sys::clock;
 
-use super::{
-    CheckError, CompiledPolicies, Explained, Policies, ResolvedRequest, cost_of, lanes::Lane,
-};
+use super::{CheckError, CompiledPolicies, Explained, Policies, ResolvedRequest, cost_of};
 use crate::actors::CommandError;
 
-/// How many policy changes count as one cost unit in the policy thread queue.
+/// How many policy changes count as one cost unit in the short lane.
 const CHANGES_PER_COST_UNIT: u64 = 4;
 
 fn cost_of_deciding(changes: &ApplyPolicies) -> u64 {
@@ -27,7 +26,7 @@ fn cost_of_deciding(changes: &ApplyPolicies) -> u64 {
 impl Policies {
     /// Runs `work`, which validates new rules. `effort` is its estimated cost.
     ///
-    /// Cheap checks run inline. If an agent floods the policy threads, a simple rule that blocks
+    /// Cheap checks run inline. If an agent floods the short lane, a simple rule that blocks
     /// the agent can therefore still be added without delay.
     ///
     /// # Errors
@@ -65,22 +64,20 @@ impl Policies {
         let view = self.preview(Arc::clone(&resolved.view), tenant, changes).await?;
         let draft = Arc::clone(&view);
 
-        // The cost covers one compilation and two evaluations.
-        let mut cost = 3 * cost_of_rules(&draft, tenant);
-        let mut lane = Lane::Ordinary;
         let call = resolved.request.to_ref().call();
-        if call.is_some_and(|call| call.bytes > limits::NOMINAL_ARGUMENTS_BYTES) {
-            cost += cost_of(limits::CALL_RUN_STEPS_MAX);
-            lane = Lane::Heavy;
-        }
+        let lane = if call.is_some_and(|call| call.bytes > limits::NOMINAL_ARGUMENTS_BYTES) {
+            Lane::Long
+        } else {
+            // The cost covers one compilation and two evaluations.
+            Lane::Short { cost: 3 * cost_of_rules(&draft, tenant) }
+        };
 
         let compile = self.compiler(draft, tenant);
-        self.lanes
-            .run(lane, tenant.org, cost, move || {
-                let explanation = resolved.explain(&compile());
-                Explained { explanation, view, agent: resolved.parties.agent }
-            })
-            .await
+        let job = self.scheduler.run(lane, tenant.org, move || {
+            let explanation = resolved.explain(&compile());
+            Explained { explanation, view, agent: resolved.parties.agent }
+        });
+        Ok(job.await?)
     }
 
     /// Returns `current` with `tenant`'s `changes` applied, or the reason they would be rejected.
@@ -101,7 +98,7 @@ impl Policies {
     }
 
     /// Returns a function that compiles `tenant`'s policies in `view` without storing the result in
-    /// the cache. The function must run on a policy thread.
+    /// the cache. The function must run on the CPU pool.
     pub(super) fn compiler(
         &self,
         view: Arc<View>,

@@ -5,25 +5,21 @@
 //! retried with a larger one if the budget runs out. Each operation is charged before it runs, so
 //! an attempt never exceeds its budget. The fair queue uses that budget as the attempt's cost.
 //!
-//! The first attempt runs inline, and the last in a dedicated pool. Huge arguments therefore delay
+//! The first attempt runs inline, and the last in the long lane. Huge arguments therefore delay
 //! neither the request threads nor the organization's ordinary calls. Each caller is also throttled
 //! in proportion to the CPU time that its calls use, regardless of their size.
 
 use std::sync::Arc;
 
-use authrai_core::{limits::CALL_RUN_STEPS_MAX, policy::PolicyResult};
+use authrai_core::policy::PolicyResult;
 use authrai_policy::{Explanation, PolicySet};
-use authrai_scheduling::MeteredSlot;
+use authrai_scheduling::Lane;
 
-use super::{
-    CacheEntry, ExplanationResult, Policies, ResolvedRequest, cost_of, get_or_compile, lanes::Lane,
-};
+use super::{CacheEntry, ExplanationResult, Policies, ResolvedRequest, cost_of, get_or_compile};
 use crate::{actors::CommandError, limits};
 
-/// The attempts that follow the inline one. Each has a thread pool and a step budget for call
-/// rules.
-const ATTEMPTS: [(Lane, u64); 3] =
-    [(Lane::Ordinary, 20_000), (Lane::Ordinary, 150_000), (Lane::Heavy, u64::MAX)];
+/// The call rules' step budgets for the attempts that follow the inline one. The last has none.
+const ATTEMPTS: [Option<u64>; 3] = [Some(20_000), Some(150_000), None];
 
 impl Policies {
     /// Decides the request on this thread, if its policies are already compiled and cheap to run.
@@ -47,7 +43,7 @@ impl Policies {
         Some(explanation.result)
     }
 
-    /// Evaluates the request on policy threads, and compiles the policies in `entry` if necessary.
+    /// Evaluates the request on the CPU pool, and compiles the policies in `entry` if necessary.
     pub(super) async fn evaluate_queued(
         &self,
         entry: CacheEntry,
@@ -56,22 +52,23 @@ impl Policies {
     ) -> ExplanationResult {
         let resolved = Arc::new(resolved);
         let has_call = resolved.request.to_ref().call().is_some();
-        let turn = if has_call {
-            let slot = self.lanes.callers.take(resolved.caller(), 1).await;
-            Some(Arc::new(MeteredSlot::new(slot)))
-        } else {
-            None
-        };
+        let turn = if has_call { Some(self.callers.turn(resolved.caller()).await) } else { None };
 
-        for (lane, call_steps) in ATTEMPTS {
-            let call_cost = if has_call { cost_of(call_steps.min(CALL_RUN_STEPS_MAX)) } else { 0 };
-            let cost = call_cost + fixed_cost(&entry, &resolved, lists_rules);
+        for budget in ATTEMPTS {
+            let lane = match budget {
+                Some(steps) => {
+                    let call_cost = if has_call { cost_of(steps) } else { 0 };
+                    Lane::Short { cost: call_cost + fixed_cost(&entry, &resolved, lists_rules) }
+                }
+                None => Lane::Long,
+            };
+            let call_steps = budget.unwrap_or(u64::MAX);
             let org = resolved.tenant.org;
 
             let latest = Arc::clone(&entry.latest);
             let resolved = Arc::clone(&resolved);
             let turn = turn.clone();
-            let job = self.lanes.run(lane, org, cost, move || {
+            let job = self.scheduler.run(lane, org, move || {
                 let policies = get_or_compile(&latest, &resolved.view, resolved.tenant);
                 let evaluate = || attempt(&policies.set, &resolved, lists_rules, call_steps);
                 match turn {

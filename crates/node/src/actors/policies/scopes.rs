@@ -1,7 +1,7 @@
 //! Evaluates the policies separately for each requested scope.
 //!
 //! Evaluations run sequentially, and each is charged to the organization like a token request. So a
-//! request with many scopes occupies no more policy threads than a request with one.
+//! request with many scopes occupies no more threads than a request with one.
 
 use std::{collections::BTreeSet, slice, sync::Arc};
 

@@ -4,7 +4,7 @@ use super::*;
 
 /// Caches one tenant's policies per `(organization, steps)` pair, and returns the cache.
 fn cache(tenants: impl Iterator<Item = (u128, u64)>) -> PoliciesState {
-    let handle = Policies::new(Views::default()).expect("threads");
+    let handle = Policies::new(Views::default(), Scheduler::new().expect("a runtime"));
     let mut state =
         PoliciesState { handle, entries: OrdMap::new(), size: 0, evicted: None, deleted: 0 };
     for (org, steps) in tenants {

@@ -2,7 +2,7 @@
 //!
 //! A replay reads requests newest first (`past`), evaluates each like a live request
 //! (`comparison`), counts the differences (`tally`), and names the changed rules that it could not
-//! evaluate (`skipped`). It runs in short time slices on the policy threads, and each slice goes
+//! evaluate (`skipped`). It runs in short time slices on the short lane, and each slice goes
 //! through the fair queue like any of the organization's evaluations.
 //! No task outlives its caller, so the work stops when the client disconnects.
 
@@ -44,7 +44,7 @@ use past::{Ineligible, PastRequest, Recorded};
 use skipped::Skipped;
 
 const TURN: Duration = Duration::from_millis(REPLAY_TURN_MS);
-/// The cost of one [`TURN`] in the policy thread queue.
+/// The cost of one [`TURN`] in the short lane.
 const TURN_COST: u64 = cost_of(POLICY_STEPS_PER_TENANT_MAX);
 
 /// Bounds on which requests a replay covers.
