@@ -122,7 +122,7 @@ pub const URGENT_RESERVED_PER_MINUTE: u32 = 100;
 
 /// How many requests per second from one subnet can be rejected as invalid or rate-limited before
 /// the tarpit delays further rejections.
-pub const UNDELAYED_REJECTIONS_PER_SECOND: u32 = 100;
+pub const UNDELAYED_REJECTIONS_PER_SECOND: u64 = 100;
 /// How long the tarpit delays a rejection, so that the client cannot retry immediately.
 pub const REJECTION_DELAY_MS: u64 = 500;
 

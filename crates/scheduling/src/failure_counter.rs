@@ -1,4 +1,5 @@
 //! Counts failures per key in one-second windows. A key's window starts with its first failure.
+//! Failed authentications, failed code exchanges and the tarpit each set a threshold on such a count.
 
 use std::{collections::HashMap, hash::Hash, time::Duration};
 
@@ -35,11 +36,11 @@ impl<K: Hash + Eq> FailureCounter<K> {
 
     /// Counts a failure and returns the new count, or `None` if the table has no room for `key`.
     pub fn add(&mut self, key: K, now: Instant) -> Option<u64> {
-        if !self.has_room_for(&key) || now >= self.swept_at + Self::WINDOW {
+        if now >= self.swept_at + Self::WINDOW {
             self.windows.retain(|_, window| now < window.ends_at);
             self.swept_at = now;
         }
-        if !self.has_room_for(&key) {
+        if self.windows.len() >= self.keys_max && !self.windows.contains_key(&key) {
             return None;
         }
 
@@ -62,10 +63,6 @@ impl<K: Hash + Eq> FailureCounter<K> {
                 self.windows.remove(key);
             }
         }
-    }
-
-    fn has_room_for(&self, key: &K) -> bool {
-        self.windows.len() < self.keys_max || self.windows.contains_key(key)
     }
 }
 

@@ -3,12 +3,15 @@
 //! Rejecting a request is cheap, but a client that retries immediately can still saturate the
 //! node's threads. A client waiting for a delayed response uses no CPU.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, Mutex, PoisonError},
+    time::Duration,
+};
 
-use authrai_scheduling::Limiter;
+use authrai_scheduling::{FailureCounter, Limiter};
 use axum::http::StatusCode;
+use tokio::time::Instant;
 
-use super::rate::AddressRates;
 use crate::{limits, request::client::Client};
 
 /// Returns whether `status` counts toward the tarpit, which covers rate limit errors and invalid
@@ -27,7 +30,7 @@ pub fn counts(status: StatusCode) -> bool {
 /// A node's tarpit. Clones share state.
 #[derive(Clone)]
 pub struct Tarpit {
-    at_once: Option<Arc<AddressRates>>,
+    rejections: Arc<Mutex<FailureCounter<Client>>>,
     delayed: Limiter<Client>,
 }
 
@@ -37,14 +40,19 @@ impl Tarpit {
     pub fn new(connections_per_address: u64) -> Self {
         let per_subnet = usize::try_from(connections_per_address / 4).unwrap_or(usize::MAX);
         Self {
-            at_once: AddressRates::new(limits::UNDELAYED_REJECTIONS_PER_SECOND.into()),
+            rejections: Arc::new(Mutex::new(FailureCounter::new(limits::RATED_ADDRESSES_MAX))),
             delayed: Limiter::new(limits::DELAYED_REJECTIONS.per_key_at_most(per_subnet)),
         }
     }
 
     /// Counts a rejection for `client` and waits until the response may be sent.
     pub async fn delay(&self, client: Client) {
-        if self.at_once.as_ref().is_some_and(|rates| rates.check(client).is_err())
+        let count = self
+            .rejections
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .add(client, Instant::now());
+        if count.is_some_and(|count| count > limits::UNDELAYED_REJECTIONS_PER_SECOND)
             && let Ok(_waiting) = self.delayed.enter(client)
         {
             tokio::time::sleep(Duration::from_millis(limits::REJECTION_DELAY_MS)).await;
@@ -57,7 +65,7 @@ mod tests {
     use super::*;
     use authrai_scheduling::check::poll;
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn only_floods_are_delayed_on_at_most_a_quarter_of_connections() {
         let rejections = Tarpit::new(40);
         let client = |last| Client::Anonymous([192, 0, 2, last].into());
