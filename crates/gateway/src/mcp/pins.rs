@@ -4,15 +4,11 @@
 use std::{collections::BTreeMap, fmt::Write, path::Path};
 
 use authrai_text::untrusted;
+use authrai_yaml::Yaml;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{
-    definition::{Definition, Yaml},
-    message::Feature,
-    offer::Offer,
-    tool::Tool,
-};
+use super::{definition::Definition, message::Feature, offer::Offer, tool::Tool};
 use crate::{
     config::{ConfigError, or_empty, parse_yaml},
     declared::{DeclaredTool, ToolSettings, ToolsFileError},

@@ -9,7 +9,6 @@
 mod export;
 mod files;
 pub mod findings;
-mod outline;
 mod pitfalls;
 mod plan;
 mod schema;

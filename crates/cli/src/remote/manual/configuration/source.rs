@@ -7,14 +7,12 @@ use std::{
 
 use authrai_json::Strict;
 use authrai_text::untrusted;
+use authrai_yaml::Yaml;
 use clap::ArgMatches;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::{
-    outline::Outline,
-    pitfalls::{self, QUOTE_NEGATION},
-};
+use super::pitfalls::{self, QUOTE_NEGATION};
 use crate::{Exit, Failure, output::unreadable};
 
 /// Maximum YAML nodes in a file. The parser's default is too low for 20,000 agents.
@@ -27,13 +25,13 @@ pub struct Source {
     /// The file's content.
     pub text: String,
     /// One per YAML document. Parsed only when a line number is needed.
-    outlines: OnceCell<Vec<Outline>>,
+    trees: OnceCell<Vec<Yaml>>,
 }
 
 impl Source {
     /// Wraps the text of the file at `path`, which need not exist yet.
     pub fn new(path: PathBuf, text: String) -> Self {
-        Self { path, text, outlines: OnceCell::new() }
+        Self { path, text, trees: OnceCell::new() }
     }
 
     /// Reads the files and folders in `--file`.
@@ -94,8 +92,8 @@ impl Source {
 
     /// Returns `file:line` for a path, such as `agents[3].owner`, within one document.
     pub fn place(&self, document: usize, path: &str) -> String {
-        let outlines = self.outlines.get_or_init(|| parse(&self.text).unwrap_or_default());
-        let line = outlines.get(document).and_then(|outline| outline.line_of(path));
+        let trees = self.trees.get_or_init(|| parse(&self.text).unwrap_or_default());
+        let line = trees.get(document).and_then(|tree| tree.line_of(path));
         format!("{}:{}", name_of(&self.path), line.unwrap_or(1))
     }
 }
