@@ -15,7 +15,19 @@ macro_rules! added_in {
     };
 }
 
-/// Declares an enum in which each variant has one payload and an explicit stored tag.
+/// Expands to a variant's payload, as a pattern or an expression. A unit variant's is `()`.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! payload {
+    ($binding:ident) => {
+        ()
+    };
+    ($binding:ident: $type:ty) => {
+        $binding
+    };
+}
+
+/// Declares an enum in which each variant has at most one payload and an explicit stored tag.
 ///
 /// A value is stored as a (tag, payload) pair. Never reuse a tag. Unknown tags fail to decode.
 #[macro_export]
@@ -25,13 +37,13 @@ macro_rules! stored_enum {
         $vis:vis enum $name:ident {
             $(
                 $(#[$variant_meta:meta])*
-                $tag:literal $( (since $since:literal) )? => $variant:ident($payload:ty)
+                $tag:literal $( (since $since:literal) )? => $variant:ident $( ($payload:ty) )?
             ),+ $(,)?
         }
     ) => {
         $(#[$meta])*
         $vis enum $name {
-            $( $(#[$variant_meta])* $variant($payload) ),+
+            $( $(#[$variant_meta])* $variant $( ($payload) )? ),+
         }
 
         impl $name {
@@ -42,16 +54,17 @@ macro_rules! stored_enum {
             /// Returns the name of the variant.
             #[allow(dead_code, reason = "some enums do not use it")]
             pub const fn variant(&self) -> &'static str {
-                match self { $( Self::$variant(_) => stringify!($variant) ),+ }
+                match self { $( Self::$variant { .. } => stringify!($variant) ),+ }
             }
         }
 
         impl serde::Serialize for $name {
             fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
                 match self {
-                    $( Self::$variant(payload) => {
+                    $( Self::$variant $( ($crate::payload!(value: $payload)) )? => {
                         $( $crate::added_in!($since).require(); )?
-                        serde::Serialize::serialize(&($tag as u16, payload), serializer)
+                        let pair = ($tag as u16, $crate::payload!(value $( : $payload )?));
+                        serde::Serialize::serialize(&pair, serializer)
                     } )+
                 }
             }
@@ -77,9 +90,10 @@ macro_rules! stored_enum {
                         match tag {
                             $( $tag => {
                                 $( $crate::added_in!($since).require(); )?
-                                pair.next_element::<$payload>()?
-                                    .map($name::$variant)
-                                    .ok_or_else(|| A::Error::custom("no payload"))
+                                let $crate::payload!(value $( : $payload )?) = pair
+                                    .next_element()?
+                                    .ok_or_else(|| A::Error::custom("no payload"))?;
+                                Ok($name::$variant $( ($crate::payload!(value: $payload)) )?)
                             } )+
                             other => Err(A::Error::custom(format_args!(
                                 concat!("unknown ", stringify!($name), " tag {}"),

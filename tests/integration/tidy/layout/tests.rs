@@ -19,7 +19,7 @@ struct Parsed { cache: u8 }
 #[derive(Serialize)]
 struct Json { text: String }
 stored_tags! { pub enum Permission { 1 => Read = "read", } }
-stored_enum! { enum Rejection { 1 => Stale(()), 2 => Late(Seconds), } }
+stored_enum! { enum Rejection { 1 => Stale, 2 => Late(Seconds), } }
 stored_record! { enum Join record { leader: u64, } { 1 => Busy, 2 => Moved(leader: u64), } }
 macro_rules! replies { () => { stored_enum! { enum Outcome { $( $tag => $name, )+ 6 => Issued(u8), } } }; }
 replies! { 1 => Done(()), }
@@ -77,7 +77,7 @@ fn a_change_without_a_gate_is_named() {
         ("try_from = \"Stored\"", "try_from = \"u8\"", "core::Parsed"),
         ("\"read\",", "\"read\", 2 => Write = \"write\",", "+    2 => Write = \"write\""),
         ("2 => Late", "3 => Late", "core::Rejection"),
-        ("Stale(())", "Stale(u8)", "core::Rejection"),
+        ("Stale", "Stale(u8)", "core::Rejection"),
         ("leader: u64,", "leader: u64, term: u64,", "core::Join"),
         ("1 => Busy,", "1 => Busy, 3 => Gone,", "+    3 => Gone"),
         ("Issued(u8),", "Issued(u8), 7 => Other(u8),", "core::Outcome"),
@@ -102,7 +102,7 @@ fn a_gate_hides_an_addition_only_from_older_versions() {
         ("pub AgentId", "pub AgentId, pub Since<2, bool>"),
         ("Tick;", "Tick { reason: Since<2, u8> }"),
         ("\"read\",", "\"read\", /** New. */ 2 (since 2) => Write = \"write\","),
-        ("Stale(())", "Stale(Since<2, u8>)"),
+        ("Stale", "Stale(Since<2, u8>)"),
         ("Late(Seconds)", "Late((Seconds, Since<2, u8>))"),
         ("u64, } { 1 => Busy", "u64, term: Since<2, u8> } { 1 => Busy { term: Since<2, u8> }"),
         ("Done(()),", "Done(()), 2 (since 2) => Team(Team),"),
