@@ -121,10 +121,9 @@ class Recorder:
     def issue_token(self, operation, body):
         """Issues the token that an example request expects."""
         example = body["calls"][0]["call"] if "calls" in body else body
-        request = {name: example[name] for name in ("target_service", "authorization_details") if name in example}
+        request = {"target_service": example["target_service"]} if "target_service" in example else {}
         request["agent_id"] = self.created["/v1/agents"]["id"]
         request["scope"] = ["db.write"]
-        request["single_use"] = operation["operationId"] == "consumeToken"
 
         status, response = self.send("POST", "/v1/tokens", self.keys["api_key"], request)
         if status != 201:

@@ -87,7 +87,6 @@ class Customer:
         self.live: list[Token] = []
         self.revoked: list[Token] = []
         self.expired: list[Token] = []
-        self.single_use: list[Token] = []
         #: The ids of pending approvals, and the calls that they hold.
         self.held: list[tuple[str, Token, dict[str, Any]]] = []
         #: Each agent's secret, by id.
@@ -165,12 +164,6 @@ class Customer:
             key = token.agent, self.secrets[token.agent]
             return request(f"POST {self.server}/oauth/revoke", form={"token": token.text}, key=key)
         return request("POST /v1/tokens/revoke", {"token": token.text}, key=self.api.key)
-
-    def consume(self, token: Token) -> Request:
-        """Consumes a single-use token."""
-        body = {"token": token.text, "target_service": token.service.url, "attempt_id": uuid.uuid4().hex}
-        body |= {"environment": "live", "organization_id": self.id}
-        return request("POST /v1/tokens/consume", body, expected='"valid":true')
 
     def _verification(self, token: Token) -> dict[str, Any]:
         conditions = {

@@ -104,7 +104,7 @@ class Training:
         return range(self._scaled(count, self._share))
 
     def _issue_tokens(self, node: Node) -> None:
-        say("issuing, delegating, consuming and revoking tokens")
+        say("issuing, delegating and revoking tokens")
 
         def each(requests: Callable[[Customer], list[Request]]) -> None:
             send(Lane(node.port, [it for customer in self.customers for it in requests(customer)], 24))
@@ -118,8 +118,6 @@ class Training:
             service = customer.services[0]
             text = people.consented_token(node, customer.id, customer.api, service.url, service.scopes)
             customer.live += [Token(text, "", service, service.scopes)] * len(self.times(100))
-        each(lambda it: [it.issue(it.single_use, single_use=True) for _ in self.times(60)])
-        each(lambda it: [it.consume(token) for token in it.single_use])
         each(lambda it: [it.issue(it.revoked) for _ in self.times(100)])
         each(lambda it: [it.revoke(token) for token in it.revoked])
         each(lambda it: [it.call_for_approval() for _ in self.times(30) if it.has_call_rules])

@@ -106,8 +106,7 @@ fn arguments(json: &str) -> Arc<Visible> {
 }
 
 fn with_call<'a>(input: &PolicyInput<'a>, arguments: &'a Arc<Visible>) -> PolicyInput<'a> {
-    let call =
-        CallInput { tool: "refund", listed: None, arguments, delegators: &[], has_token: true };
+    let call = CallInput { tool: "refund", listed: None, arguments, delegators: &[] };
     PolicyInput { call: Some(call), ..*input }
 }
 
@@ -176,7 +175,6 @@ fn evaluate(criterion: &mut Criterion) {
         origin: &authrai_policy::RequestOrigin::default(),
         person: None,
         call: None,
-        single_use: false,
         now_ms: 1_780_000_000_000,
     };
     check_cost_model(&input);

@@ -53,8 +53,8 @@ const ROOTS: &[&str] = &[
 ];
 
 /// Schemas that stay untyped. `Approvers` is passed as JSON to a sentence template, and
-/// `src/verbatim.rs` replaces `AuthorizationDetails` with a placeholder.
-const UNTYPED: &[&str] = &["Approvers", "AuthorizationDetails"];
+/// `src/verbatim.rs` replaces `ApprovalCall` with a placeholder.
+const UNTYPED: &[&str] = &["Approvers", "ApprovalCall"];
 
 fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo::rerun-if-changed={DOCUMENT}");

@@ -226,14 +226,12 @@ test("a rule offers only its stage's fields, and a draft is replayed and simulat
 }) => {
   const { key, api, call } = await shop(root);
   for (const cents of [50, 500]) await call("refund", { cents, reason: "late" });
-  const rules = [
-    { effect: "require_approval", scopes: [SCOPE], target_services: [TARGET], single_use: true, signed: true },
-  ];
+  const rules = [{ effect: "require_approval", scopes: [SCOPE], target_services: [TARGET], signed: true }];
   const { id } = await api.post("/policies", { name: "Mixed up", rules, is_active: true });
   await visit(`/policies/${id}/edit`, { key });
   const rule = region(page, "Rule 1");
   await rule.getByRole("radio", { name: "Tool calls" }).check();
-  await expect(rule.getByText(/Single-use token|Signature|Resources by URL|^Scopes$|^Allow$/)).toHaveCount(0);
+  await expect(rule.getByText(/Signature|Resources by URL|^Scopes$|^Allow$/)).toHaveCount(0);
   await pick(page, "Tools", /^refund/);
   await rule.getByText("Deny", { exact: true }).click();
   await rule.getByLabel("Message to the caller").fill("Ask a colleague");

@@ -24,7 +24,7 @@ pub use self::{
     requirement::{ApprovalRequirement, ApprovalRule},
     viewer::Viewer,
 };
-use super::{evaluation_error::EvaluationError, schema, time, token::details::shown};
+use super::{call::ApprovalCall, evaluation_error::EvaluationError, schema, time};
 
 /// A token request that is waiting for approval. Retry it until you get the token.
 #[derive(Debug, Serialize, ToSchema)]
@@ -78,9 +78,7 @@ pub struct ApprovalRequest {
     /// The call to approve, with all its arguments. Omitted if the request has none.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub authorization_details: Option<schema::AuthorizationDetails>,
-    /// Whether the approval can be used only once: for a call, or for a single-use token.
-    pub single_use: bool,
+    pub call: Option<ApprovalCall>,
     /// The ID of the agent or person on whose behalf the token would act. Omitted if that is the
     /// agent itself.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -118,8 +116,7 @@ impl ApprovalRequest {
                 .map(|source| source.subject.clone())
                 .filter(|subject| *subject != agent),
             subject_name: subject_name(state, approval),
-            authorization_details: approval.call.as_deref().and_then(shown),
-            single_use: approval.single_use || approval.call.is_some(),
+            call: approval.call.as_deref().and_then(ApprovalCall::new),
             parent_token_id: parent.map(|parent| schema::TokenId(parent.to_string())),
             may_act: may_act.map(|id| schema::AgentId(id.to_string())),
             agent_id: schema::AgentId(agent),

@@ -138,6 +138,31 @@ pub fn needed_scope(
     Ok(required)
 }
 
+/// A call that needs approval.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct ApprovalCall {
+    /// The name of the tool.
+    pub tool: String,
+    /// The call's `call_id`. Omitted if it has none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub call_id: Option<String>,
+    /// The arguments exactly as the tool would receive them.
+    pub arguments: schema::Arguments,
+}
+
+impl ApprovalCall {
+    /// Describes a call. Returns `None` if its arguments were not kept.
+    pub(crate) fn new(call: &Call) -> Option<Self> {
+        let arguments = RawValue::from_string(call.arguments.as_deref()?.to_owned()).ok()?;
+        Some(Self {
+            tool: call.tool.clone(),
+            call_id: call.call_id.clone(),
+            arguments: schema::Arguments(arguments),
+        })
+    }
+}
+
 /// The decision on a call. Run the tool only if it is `allowed`.
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(untagged)]
@@ -306,15 +331,15 @@ pub struct HeldCall {
 impl HeldCall {
     /// Describes the approval's call, if it has one.
     pub fn new(approval: &Approval, status: ApprovalStatus) -> Option<Self> {
-        let Call { tool, call_id, arguments, .. } = approval.call.as_deref()?;
-        let arguments = RawValue::from_string(arguments.as_deref()?.to_owned()).ok()?;
+        let ApprovalCall { tool, call_id, arguments } =
+            ApprovalCall::new(approval.call.as_deref()?)?;
 
         Some(Self {
             approval_id: schema::ApprovalId(approval.id.to_string()),
             status: schema::ApprovalStatus(status.as_str()),
-            tool: tool.clone(),
-            arguments: schema::Arguments(arguments),
-            call_id: call_id.clone(),
+            tool,
+            arguments,
+            call_id,
             target_service: approval.target_service.clone(),
             required_scope: approval.scope.clone(),
             reason: if status == ApprovalStatus::Denied { approval.reason.clone() } else { None },

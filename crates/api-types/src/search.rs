@@ -118,7 +118,7 @@ pub struct SearchResult {
     /// address, URL or scopes, or a tool's title and resource. May be null.
     #[schema(required, examples("sales"))]
     pub detail: Option<String>,
-    /// The object's status, or null if its kind has none. A token is `valid`, `paused`, `consumed`,
+    /// The object's status, or null if its kind has none. A token is `valid`, `paused`,
     /// `revoked` or `expired`. A pasted secret that has been rotated is `replaced`, and an object
     /// found only in the audit log is `deleted`.
     #[schema(required, examples("active"))]

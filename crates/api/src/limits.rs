@@ -25,11 +25,8 @@ pub const AUDIT_STREAM_GATHER_MS: u64 = 20;
 /// `Retry-After` for a rejected export, check or stream.
 pub const AUDIT_RETRY_AFTER_S: u64 = 10;
 
-/// Maximum OAuth request body size, not counting `authorization_details`.
+/// Maximum OAuth request body size.
 pub const FORM_MAX_BYTES: usize = 64 * 1024;
-/// Maximum size of `authorization_details` in a form. It leaves room for escaping, which can make
-/// the arguments four times as large as the text shown to a reviewer.
-pub const FORM_DETAILS_MAX_BYTES: usize = 256 * 1024;
 
 /// Maximum query string size for an authorization request.
 pub const AUTHORIZATION_QUERY_MAX_BYTES: usize = 8 * 1024;

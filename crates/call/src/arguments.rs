@@ -41,7 +41,7 @@ impl CallError {
         Self { field: field.to_owned(), message: message.into() }
     }
 
-    pub(crate) fn under(self, parent: &str) -> Self {
+    fn under(self, parent: &str) -> Self {
         Self { field: format!("{parent}{}", self.field), ..self }
     }
 }
@@ -253,7 +253,7 @@ pub fn folded(name: &str) -> String {
 }
 
 /// Returns a path segment that is short and safe to display.
-pub(crate) fn member(name: &str) -> String {
+fn member(name: &str) -> String {
     format!(".{}", shown_name(name))
 }
 

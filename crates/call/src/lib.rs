@@ -6,12 +6,11 @@ pub mod visible;
 use std::sync::Arc;
 
 use authrai_codec::Sha256;
-use authrai_json::verbatim::Verbatim;
 use serde_json::json;
 
 pub use crate::arguments::{ARGUMENTS_DEPTH_MAX, CallError, folded, folds_to, shown_name};
 use crate::{
-    arguments::{Arguments, ORDER_ID_PREFIX, member},
+    arguments::{Arguments, ORDER_ID_PREFIX},
     visible::Visible,
 };
 
@@ -74,48 +73,6 @@ impl ToolCall {
             .chain_update("]");
         Ok(Self { tool, call_id, arguments: json, visible, digest: digest.finalize() })
     }
-
-    /// Reads a call from the JSON of `authorization_details` (RFC 9396), which must hold exactly
-    /// one object. Its `type` is the tool. Its `arguments` member holds the arguments.
-    ///
-    /// # Errors
-    ///
-    /// The first invalid value, with a path such as `[0].type`.
-    pub fn from_details(details: &str) -> Result<Self, CallError> {
-        if let Some(Verbatim::Array(items)) = Verbatim::parse(details)
-            && let [detail @ Verbatim::Object(_)] = items.as_slice()
-        {
-            return Self::from_detail(detail).map_err(|error| error.under("[0]"));
-        }
-        Err(CallError::new("", "must be an array of exactly one object"))
-    }
-
-    fn from_detail(detail: &Verbatim<'_>) -> Result<Self, CallError> {
-        let Some(Verbatim::String(tool)) = detail.get("type") else {
-            return Err(CallError::new(".type", "must be a string that names the tool"));
-        };
-        check_tool_name(tool).map_err(|rule| CallError::new(".type", rule))?;
-
-        let Some(arguments) = detail.get("arguments") else {
-            let rule = "is required; put the call's arguments in this object, as in \
-                        {\"type\": \"refund\", \"arguments\": {\"cents\": 5}}";
-            return Err(CallError::new(".arguments", rule));
-        };
-        let call_id = match detail.get("call_id") {
-            None => None,
-            Some(Verbatim::String(id)) => Some(id.to_string()),
-            Some(_) => return Err(CallError::new(".call_id", "must be a string")),
-        };
-        for (name, _) in detail.members() {
-            if !["type", "arguments", "call_id"].contains(&name.as_ref()) {
-                let rule = "is not allowed next to arguments; only type and call_id are";
-                return Err(CallError::new(&member(name), rule));
-            }
-        }
-
-        Self::new(tool.to_string(), &arguments.to_string(), call_id)
-            .map_err(|error| error.under("."))
-    }
 }
 
 fn check_call_id(id: &str, arguments: &Arguments<'_>) -> Result<(), String> {
@@ -173,29 +130,5 @@ mod tests {
 
         let error = ToolCall::new("find".into(), r#"{"sort":{"a":1,"b":1.0}}"#, id).unwrap_err();
         assert_eq!(error.field, "call_id");
-    }
-
-    #[test]
-    fn details_hold_exactly_one_call() {
-        let expected = call(r#"{"cents":5}"#).map(|call| call.digest);
-        let details = json!([{"type": "refund", "arguments": {"cents": 5}}]);
-        assert_eq!(ToolCall::from_details(&details.to_string()).map(|call| call.digest), expected);
-        let with_id = json!([{"type": "refund", "arguments": {"cents": 5}, "call_id": "1"}]);
-        assert_ne!(ToolCall::from_details(&with_id.to_string()).map(|call| call.digest), expected);
-        for (details, field) in [
-            (json!([]), ""),
-            (json!([{"type": "a"}, {"type": "b"}]), ""),
-            (json!([{"type": "a b"}]), "[0].type"),
-            (json!([{"type": "a", "arguments": {}, "cents": 5}]), "[0].cents"),
-            (json!([{"type": "a", "arguments": 5}]), "[0].arguments"),
-            (json!([{"type": "a", "arguments": {"N": 1, "n": 1}}]), "[0].arguments.n"),
-            (json!([{"type": "a", "cents": 5}]), "[0].arguments"),
-            (json!([{"type": "a", "Arguments": {}}]), "[0].arguments"),
-        ] {
-            assert_eq!(
-                ToolCall::from_details(&details.to_string()).map_err(|error| error.field),
-                Err(field.into())
-            );
-        }
     }
 }

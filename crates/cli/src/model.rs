@@ -106,7 +106,7 @@ mod tests {
 
     fn required_fields() -> Value {
         json!({
-            "agent_id": "a", "scope": [], "target_service": "t", "single_use": false,
+            "agent_id": "a", "scope": [], "target_service": "t",
             "ttl": null, "intent": null, "resource_id": null,
         })
     }
@@ -126,7 +126,7 @@ mod tests {
     #[test]
     fn an_approval_may_hold_a_verbatim_call() {
         let mut request = required_fields();
-        request["authorization_details"] = crate::verbatim::wrap("[{}]");
+        request["call"] = crate::verbatim::wrap("{}");
         parse::<ApprovalRequest>(&request).unwrap();
     }
 }

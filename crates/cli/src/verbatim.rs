@@ -3,12 +3,11 @@
 //! Parsing the call into a `Value` would sort its members and round its numbers. Instead, its text
 //! is stored in a placeholder object, which [`expanded`] replaces with the original JSON.
 
-use authrai_call::arguments::ORDER_ID_PREFIX;
 use authrai_json::verbatim::Verbatim;
 use serde_json::{Value, json};
 
-/// The field that holds a call.
-pub const DETAILS: &str = "authorization_details";
+/// The field of an approval's `request` that holds its call.
+pub const CALL: &str = "call";
 /// The name of a placeholder's only member. Nodes reject member names with this prefix, so an agent
 /// cannot forge a placeholder.
 const PLACEHOLDER: &str = "$serde_json::private::verbatim";
@@ -24,9 +23,9 @@ pub fn unwrapped(value: &Value) -> Option<Verbatim<'_>> {
 }
 
 /// Replaces each call in `document` with a placeholder that holds the call's original text from
-/// `source`. The document is a token, an approval, or a list of either.
+/// `source`. The document is an approval, or a list of them.
 pub fn keep_calls(document: &mut Value, source: &str) {
-    if source.contains(DETAILS)
+    if source.contains(CALL)
         && let Some(source) = Verbatim::parse(source)
     {
         keep_calls_of(document, &source);
@@ -37,7 +36,7 @@ fn keep_calls_of(object: &mut Value, source: &Verbatim<'_>) {
     for (name, original) in source.members() {
         let name: &str = name;
         match (name, object.get_mut(name), original) {
-            (DETAILS, Some(details), Verbatim::Array(_)) => *details = wrap(&original.to_string()),
+            (CALL, Some(call), Verbatim::Object(_)) => *call = wrap(&original.to_string()),
             ("request", Some(request), _) => keep_calls_of(request, original),
             ("data", Some(Value::Array(items)), Verbatim::Array(originals)) => {
                 for (item, original) in items.iter_mut().zip(originals) {
@@ -67,35 +66,18 @@ pub fn expanded(value: &Value) -> Verbatim<'_> {
     }
 }
 
-/// Returns the JSON of the call in `details`. Omits the `call_id` if it was generated only to bind
-/// the order of the call's members.
-pub fn for_reviewer(details: &Value) -> String {
-    let mut details = expanded(details);
-    if let Verbatim::Array(calls) = &mut details
-        && let [Verbatim::Object(members)] = calls.as_mut_slice()
-    {
-        members.retain(
-            |(_, value)| !matches!(value, Verbatim::String(id) if id.starts_with(ORDER_ID_PREFIX)),
-        );
-        return Verbatim::Object(std::mem::take(members)).to_string();
-    }
-    details.to_string()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn a_listed_call_keeps_its_order_and_its_numbers() {
-        let call = r#"{"type":"find","arguments":{"sort":{"z":1.50,"a":18446744073709551617}}}"#;
-        let sent = call.replacen(',', r#","call_id":"member-order:x","#, 1);
-        let source = r#"{"data":[{"request":{"authorization_details":[@]}}]}"#.replace('@', &sent);
+        let call = r#"{"tool":"find","arguments":{"sort":{"z":1.50,"a":18446744073709551617}}}"#;
+        let source = r#"{"data":[{"request":{"call":@}}]}"#.replace('@', call);
 
         let mut page: Value = source.parse().unwrap();
         keep_calls(&mut page, &source);
 
         assert_eq!(expanded(&page).to_string(), source);
-        assert_eq!(for_reviewer(&page["data"][0]["request"][DETAILS]), call);
     }
 }

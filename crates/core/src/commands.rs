@@ -48,7 +48,7 @@ use super::{
     scim_user::{EndScimSubject, EndScimUser, PutScimUser},
     session::{EndSession, SignIn, SignInWithLink},
     signing_key::{RegisterSigningKey, RetireSigningKey, RevokeSigningKey},
-    token::{ConsumeToken, DenyToken, IssueToken, RecordRejection, RevokeToken, UseAssertion},
+    token::{DenyToken, IssueToken, RecordRejection, RevokeToken, UseAssertion},
     trust::{
         AddIdentity, CreateTrustedIssuer, DeleteTrustedIssuer, RemoveIdentity, UpdateTrustedIssuer,
     },
@@ -286,9 +286,6 @@ commands! { command;
     30  IssueToken: &[Key(TokensIssue), Agent], Committed, Harmless, AtQuota;
     31  RevokeToken: &[Key(TokensRevoke), Agent], Everywhere, Harmless, Never;
     32  DenyToken: &[Key(TokensIssue), Agent], Committed, Harmless, AtQuota;
-    // Followers need not see this before the reply. A stale follower cannot accept the token again,
-    // because verifying a single-use token without consuming it always fails.
-    33  ConsumeToken: &[Node], Committed, Harmless, Never;
     36  UseAssertion: &[Agent], Committed, Harmless, AtQuota;
     37  RecordRejection: &[Key(TokensIssue), Agent], Committed, Harmless, AtQuota;
     38  DecideCall: &[Agent], Committed, Harmless, AtQuota;

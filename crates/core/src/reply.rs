@@ -149,7 +149,6 @@ replies! {
     66 => Grant(Arc<Grant>),
     /// The SCIM user after the command.
     67 => ScimUser(Arc<ScimUser>),
-    68 => Consumption(Consumption),
     /// The cluster was restored from a backup.
     50 => Restored(Arc<Restoration>),
     /// The number of suspensions that were lifted.
@@ -188,13 +187,6 @@ pub struct SignedIn {
     pub person: Arc<Person>,
     /// `None` if the sign-in removed the person's last role.
     pub session: Option<Arc<Session>>,
-}
-
-/// The reply to [`super::token::ConsumeToken`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Consumption {
-    /// Whether the token is valid for this attempt. If it is not, verify the token to find out why.
-    pub is_won: bool,
 }
 
 /// A throttle that denied a token or a call.

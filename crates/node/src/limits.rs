@@ -21,16 +21,6 @@ capacities! {
     TOKEN_REJECTIONS { total: 16_384, per_key: 16_384 }
     /// Queued or in-flight calls, keyed by person or agent. They also count as token requests.
     CALLS { total: 4 * TOKEN_REQUESTS.total, per_key: TOKEN_BATCH_MAX_REQUESTS }
-    /// Pending consumptions of single-use tokens.
-    CONSUMPTIONS { total: 4_096, per_key: 4_096 }
-    /// Consumptions in progress, keyed by token to serialize attempts on the same token. The rest
-    /// wait.
-    CONSUMPTION_TURNS { total: CONSUMPTIONS.total, per_key: 1 }
-    /// Consumptions being proposed. Capped to leave room for revocations. The rest wait.
-    CONSUMPTIONS_PROPOSED {
-        total: COMMANDS_PROPOSED.total / 2,
-        per_key: COMMANDS_PROPOSED.per_key / 2
-    }
 
     /// Queued or running policy evaluations.
     EVALUATIONS { total: 4_096, per_key: 1_024 }

@@ -73,8 +73,6 @@ pub struct RuleDraft {
     pub per: Option<String>,
     /// For `require_approval`: the approval's TTL, in seconds.
     pub approval_ttl: Option<u64>,
-    /// For `require_approval`: whether the token is single-use.
-    pub single_use: Option<bool>,
     /// For `require_approval`: who may approve.
     pub approvers: Option<Approvers>,
 }
@@ -361,7 +359,6 @@ fn foreign_fields(draft: &RuleDraft) -> Vec<(&'static str, bool, &'static str)> 
 
     vec![
         ("signed", draft.signed.is_some(), FOR_TOKENS),
-        ("single_use", draft.single_use.is_some(), FOR_TOKENS),
         (
             "scopes",
             draft.scopes.is_some(),
@@ -437,7 +434,6 @@ fn check_effect(draft: &RuleDraft, errors: &mut FieldErrors) -> Option<Effect> {
         "throttle" => check_throttle(draft, errors).map(Effect::Throttle),
         "require_approval" => Some(Effect::RequireApproval(RequireApproval {
             approval_ttl_s: draft.approval_ttl.unwrap_or(limits::APPROVAL_TTL_DEFAULT_S),
-            single_use: draft.single_use.unwrap_or(false),
             approvers: draft.approvers.clone().unwrap_or_default(),
         })),
         other => {
@@ -462,7 +458,6 @@ fn check_effect(draft: &RuleDraft, errors: &mut FieldErrors) -> Option<Effect> {
         ("name", draft.name.is_some(), "throttle"),
         ("cost", draft.cost.is_some(), "throttle"),
         ("approval_ttl", draft.approval_ttl.is_some(), "require_approval"),
-        ("single_use", draft.single_use.is_some(), "require_approval"),
         ("approvers", draft.approvers.is_some(), "require_approval"),
     ] {
         if is_given && draft.effect != owner {

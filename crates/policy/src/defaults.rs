@@ -92,7 +92,7 @@ impl Baseline {
         {
             return Self::Excluded(exclusion);
         }
-        if request.bearer().is_some() && parties.on_approval.is_empty() {
+        if request.call().is_some() && parties.on_approval.is_empty() {
             return Self::Covered;
         }
 

@@ -327,7 +327,7 @@ impl PolicySet {
 /// Returns the input for the token rules, if they apply. For a call made with an access token, they
 /// apply only to the scopes that the token lacks.
 fn token_stage<'a>(input: &PolicyInput<'a>) -> Option<PolicyInput<'a>> {
-    if !input.call.is_some_and(|call| call.has_token) {
+    if input.call.is_none() {
         return Some(*input);
     }
     let scope = input.origin.on_approval.as_slice();

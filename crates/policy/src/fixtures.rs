@@ -58,7 +58,7 @@ pub fn recorded(arguments: &Value, names: &[&str]) -> Arc<Visible> {
 
 /// Returns a call made with an undelegated access token.
 pub const fn call<'a>(tool: &'a str, arguments: &'a Arc<Visible>) -> CallInput<'a> {
-    CallInput { tool, listed: None, arguments, delegators: &[], has_token: true }
+    CallInput { tool, listed: None, arguments, delegators: &[] }
 }
 
 /// Returns `agent`'s unsigned request for a token that is valid at any target.
@@ -66,7 +66,7 @@ pub fn request<'a>(agent: &'a Agent, scope: &'a [String]) -> PolicyInput<'a> {
     let (ttl_s, target_service, intent) = (300, "any", None);
     static ORIGIN: LazyLock<RequestOrigin> = LazyLock::new(RequestOrigin::default);
     let (signed, origin, now_ms) = (false, &*ORIGIN, 0);
-    let (person, call, single_use) = (None, None, false);
+    let (person, call) = (None, None);
     PolicyInput {
         agent,
         scope,
@@ -78,7 +78,6 @@ pub fn request<'a>(agent: &'a Agent, scope: &'a [String]) -> PolicyInput<'a> {
         origin,
         person,
         call,
-        single_use,
         now_ms,
     }
 }

@@ -51,7 +51,6 @@ impl ApprovalForecast {
             listed: Some(tool),
             arguments: &arguments,
             delegators: &[],
-            has_token: true,
         };
         let input = PolicyInput { call: Some(call), ..*token };
         let lowercase_name = tool.name.to_ascii_lowercase();

@@ -26,7 +26,7 @@ pub struct RequestOrigin {
     pub subject: String,
     /// The agent that holds the subject token.
     pub parent_agent: String,
-    /// Requested scopes that the subject token lacks and only an approval can grant.
+    /// A call's scopes that its token lacks and only an approval can grant.
     pub on_approval: Vec<String>,
     /// Whether an exchange replaces the subject token's specific target with another one.
     pub changes_target: bool,
@@ -78,8 +78,6 @@ pub struct CallInput<'a> {
     pub arguments: &'a Arc<Visible>,
     /// The other agents in the delegation chain.
     pub delegators: &'a [Arc<Agent>],
-    /// Whether the call is made with an access token, which has already passed the token rules.
-    pub has_token: bool,
 }
 
 /// A token request or a call, as seen by policies.
@@ -103,10 +101,8 @@ pub struct PolicyInput<'a> {
     pub origin: &'a RequestOrigin,
     /// The person on whose behalf the agent would act.
     pub person: Option<&'a PersonFacts>,
-    /// The tool call, if the request includes one.
+    /// The tool call, or `None` for a token request.
     pub call: Option<CallInput<'a>>,
-    /// Whether the request asks for a single-use token.
-    pub single_use: bool,
     /// The current time in milliseconds since the Unix epoch.
     pub now_ms: u64,
 }

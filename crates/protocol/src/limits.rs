@@ -28,5 +28,5 @@ pub const FILTER_MAX_BYTES: usize = 4 * 1024;
 /// How long a person has to return from the identity provider.
 pub const ATTEMPT_TTL_S: u64 = 600;
 
-/// JSON limits for `authorization_details`.
-pub const DETAILS_JSON: Limits = Limits { values: 8_192, depth: 32 };
+/// JSON limits for a call's arguments on the command line.
+pub const ARGUMENTS_JSON: Limits = Limits { values: 8_192, depth: 32 };

@@ -2,8 +2,7 @@
 //! which an agent asks for a token ([`signature`]).
 //!
 //! Once the `rai_live_` or `rai_test_` prefix is stripped, any JWT library can read a token (RFC
-//! 7519, RFC 8037, RFC 9068), unless it is an [`OpaqueToken`]. This crate is stateless so that SDKs
-//! can reuse it.
+//! 7519, RFC 8037, RFC 9068). This crate is stateless so that SDKs can reuse it.
 
 mod claims;
 #[cfg(any(test, feature = "testing"))]
@@ -11,7 +10,6 @@ pub mod fixtures;
 mod jwk;
 mod jws;
 mod key;
-mod opaque;
 mod parse;
 pub mod scope;
 mod sign;
@@ -22,7 +20,6 @@ pub use claims::{Actor, Claims, ContextClaims, Entropy, PersonClaims, SubjectId}
 pub use jwk::{JWK_ID_MAX_BYTES, KeySet, SkippedKey, check_public, strong_ed25519};
 pub use jws::{Jws, Malformed};
 pub use key::{Algorithm, NamedKey, P384_BYTES, Point, PublicKey, RSA_BYTES, RsaKey, thumbprint};
-pub use opaque::OpaqueToken;
 pub use parse::{ParsedToken, parse, peek_id, read_claims};
 pub use sign::{Signer, signed_len};
 

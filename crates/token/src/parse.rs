@@ -106,13 +106,7 @@ pub fn peek_id(token: &str) -> Option<[u8; ID_BYTES]> {
     // Including the closing quote makes the length a multiple of 3, a whole number of Base64
     // groups.
     let mut start = [0; BEFORE_ID.len() + ID_BYTES + 1];
-    let (head, claims) = token.split_once('.')?;
-    // An opaque token's first part is just its prefix and id. A JWT's first part is much longer, so
-    // the length tells the two apart.
-    if head.len() == Prefix::Live.as_str().len() + ID_BYTES {
-        return head.as_bytes().last_chunk().copied();
-    }
-
+    let (_, claims) = token.split_once('.')?;
     let encoded = claims.as_bytes().get(..start.len() / 3 * 4)?;
     URL_SAFE_NO_PAD.decode_slice(encoded, &mut start).ok()?;
     start.strip_prefix(BEFORE_ID)?.first_chunk().copied()

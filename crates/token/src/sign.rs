@@ -8,7 +8,7 @@ use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use ed25519_dalek::{Signature, Signer as _, SigningKey};
 use serde::Serialize;
 
-use super::{Claims, Entropy, Prefix, TYP, claims::json, opaque};
+use super::{Claims, Prefix, TYP, claims::json};
 
 #[derive(Serialize)]
 struct Header<'a> {
@@ -27,7 +27,6 @@ impl<'a> Header<'a> {
 pub struct Signer {
     /// The encoded header, which is the same for every token.
     header: String,
-    kid: String,
     key: SigningKey,
 }
 
@@ -35,7 +34,7 @@ impl Signer {
     /// Creates a signer from a `kid` and an Ed25519 private key (RFC 8032, section 5.1.5).
     pub fn new(kid: &str, seed: &[u8; 32]) -> Self {
         let header = URL_SAFE_NO_PAD.encode(json(&Header::new(kid)));
-        Self { header, kid: kid.to_owned(), key: SigningKey::from_bytes(seed) }
+        Self { header, key: SigningKey::from_bytes(seed) }
     }
 
     /// Returns the public key.
@@ -60,11 +59,6 @@ impl Signer {
         token.push('.');
         URL_SAFE_NO_PAD.encode_string(signature.to_bytes(), &mut token);
         token
-    }
-
-    /// Signs an [`super::OpaqueToken`] that expires at `exp`.
-    pub fn sign_opaque(&self, prefix: Prefix, id: &str, exp: u64, entropy: &Entropy) -> String {
-        opaque::sign(&self.key, prefix, id, &self.kid, exp, entropy)
     }
 }
 

@@ -7,7 +7,7 @@ import createClient, { type Client, type Middleware } from "openapi-fetch";
 import type { components, paths } from "../schema";
 import { word } from "../ui/format";
 import { fetchAndSync } from "./clock";
-import { keepArguments, stringify } from "./verbatim";
+import { keepArguments } from "./verbatim";
 
 export type Schema<Name extends keyof components["schemas"]> = components["schemas"][Name];
 export type Api = Client<paths>;
@@ -55,7 +55,7 @@ function deadlineOf({ method, url }: Request): AbortSignal | undefined {
   return AbortSignal.timeout(TIMEOUT_MS[pathname === "/readyz" ? "readiness" : method === "GET" ? "read" : "write"]);
 }
 
-const options = { baseUrl: location.origin, headers, bodySerializer: (body: unknown) => stringify(body) };
+const options = { baseUrl: location.origin, headers };
 const api = createClient<paths>({ ...options, fetch: (request) => fetchAndSync(request, deadlineOf(request)) });
 
 let pinned: Schema<"Identity"> | undefined;

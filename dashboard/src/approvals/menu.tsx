@@ -39,7 +39,6 @@ export function ApprovalMenu({ of, inRow = false }: { of: Approval; inRow?: bool
   const canDeny = useCanDeny(of);
   // A stale approval becomes usable again if the change is reverted.
   const isUnused = status === "approved" || (status === "stale" && of.decided_at !== null);
-  const canWithdraw = isUnused || (of.token_id !== null && status === "consumed" && of.request.single_use);
   const items = [
     status === "pending" && {
       label: "Copy reviewer link",
@@ -49,7 +48,7 @@ export function ApprovalMenu({ of, inRow = false }: { of: Approval; inRow?: bool
       label: "Copy approval as curl",
       onClick: () => copyAsCurl(decisionRequest(id, { verb: "approve", note: "" })),
     },
-    canWithdraw &&
+    isUnused &&
       canDeny && {
         label: "Withdraw approval…",
         danger: true,

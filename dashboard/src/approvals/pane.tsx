@@ -34,7 +34,7 @@ export function RequestPane({ approval, isOpen, report, takesFocus = false, onDe
     scroller.current?.parentElement?.scrollIntoView({ block: "nearest" });
   }, [takesFocus, scroller]);
 
-  const offer = summary || request.single_use ? "You are allowing exactly this, once" : "You are allowing";
+  const offer = summary ? "You are allowing exactly this, once" : "You are allowing";
   return (
     <article
       className="request-pane"

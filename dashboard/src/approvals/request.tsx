@@ -144,16 +144,14 @@ function Call({ of, tool }: { of: Approval; tool: string }) {
 /** Shows everything that an approval would allow. */
 export function Requested({ of, title }: { of: Approval; title?: string }) {
   const { request, tool, client, agent } = of;
-  const { scope, ttl, single_use, may_act, parent_token_id } = request;
+  const { scope, ttl, may_act, parent_token_id } = request;
   // The client may have delegated its token. Without that, all registered clients share the agent `unverified`.
   const isOtherAgent = client && agent?.name !== (client.verified ? client.name : "unverified");
   const facts = {
     Resource: !tool && <Resource of={request} />,
-    [scope.length === 1 ? "Scope" : "Scopes"]: (!tool || ttl !== null) && (
-      <Scopes scopes={widestLast(scope)} most={scope.length} />
-    ),
+    [scope.length === 1 ? "Scope" : "Scopes"]: !tool && <Scopes scopes={widestLast(scope)} most={scope.length} />,
     Agent: isOtherAgent && <Name id={request.agent_id} name={agent?.name} owner={agent?.owner} />,
-    "Valid for": !tool && ttl && `${duration(ttl)}, ${single_use ? "single use" : "reusable"}`,
+    "Valid for": !tool && ttl && `${duration(ttl)}, reusable`,
     "Derived from": !tool && parent_token_id && <Name id={parent_token_id} />,
     "Delegable to": may_act && <Name id={may_act} />,
   };

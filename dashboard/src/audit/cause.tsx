@@ -151,7 +151,8 @@ export function Cause({ event, log }: { event: Stopped; log: Log }) {
   const { policy_id, rule } = data.evaluation_error ?? { policy_id: event.policy_id, rule: data.rule };
   const explanation = isDenial(event) && REASONS[event.data.reason];
 
-  const { scope, target_service, tool } = data;
+  const { scope, target_service } = data;
+  const tool = "tool" in data ? data.tool : undefined;
   const ttl = "ttl" in data && !tool ? String(data.ttl) : undefined;
   const search = { agent_id, scope: scope.join(" "), target_service, tool, ttl };
   const retry = useCan()("policies:read") && (

@@ -38,7 +38,6 @@ const RULE: Record<keyof Rule, Shape> = {
   per: /^(agent|person|owner|organization)$/,
   approvers: { count: "number", groups: ["string"], allow_local: "boolean", subject: "boolean" },
   approval_ttl: "number",
-  single_use: "boolean",
   message: "string",
 };
 
@@ -89,7 +88,6 @@ export function shapeErrors(value: unknown, shape: Shape, field = ""): FieldErro
 
 const DEFAULTS: Record<string, unknown> = {
   approval_ttl: 3_600,
-  single_use: false,
   count: 1,
   allow_local: false,
 };

@@ -94,13 +94,6 @@ function Approval({ rule, set, findings }: Fields) {
         {...findingProps(findings("approval_ttl"))}
       />
       <Stack gap={8} justify="end" pb={8}>
-        {!rule.tools && (
-          <Checkbox
-            label="Single-use token"
-            checked={rule.single_use ?? false}
-            onChange={({ target }) => set({ single_use: target.checked })}
-          />
-        )}
         {!approvers.subject && (
           <Checkbox
             label="Trust whoever issues sign-in links"

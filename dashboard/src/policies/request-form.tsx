@@ -1,6 +1,6 @@
 // The form for a simulated token request or call.
 
-import { Autocomplete, Checkbox, MultiSelect, Select, Stack, Textarea, TextInput } from "@mantine/core";
+import { Autocomplete, Checkbox, MultiSelect, Select, Stack, TextInput } from "@mantine/core";
 import { useState } from "react";
 import type { Schema } from "../api/client";
 import { get } from "../api/hooks";
@@ -17,11 +17,8 @@ import type { Stage } from "./rules";
 
 type Call = { tool: string; arguments: string };
 
-/** A request as entered in the form. `details` and a call's `arguments` are JSON strings. */
-export type Request = Partial<Omit<Schema<"Simulate">, "changes" | "authorization_details" | "call">> & {
-  details?: string;
-  call?: Call;
-};
+/** A request as entered in the form. A call's `arguments` are a JSON string. */
+export type Request = Partial<Omit<Schema<"Simulate">, "changes" | "call">> & { call?: Call };
 
 const SOURCES: Record<NonNullable<Request["source"]>, string> = {
   api_key: "An API key",
@@ -100,7 +97,7 @@ export function RequestForm({ request, onChange, fieldErrors }: Props) {
         </>
       ) : (
         <ExpandButton
-          label={call ? "Delegation and person" : "Lifetime, details and person"}
+          label={call ? "Delegation and person" : "Lifetime, intent and person"}
           onClick={() => open(true)}
         />
       )}
@@ -165,22 +162,10 @@ const TokenFields = ({ request, set, error }: Fields) => (
       onChange={({ target }) => set({ intent: target.value || undefined })}
       error={error("intent")}
     />
-    <Textarea
-      label="Authorization details"
-      placeholder='[{"type": "refund", "arguments": {"cents": 500}}]'
-      value={request.details ?? ""}
-      onChange={({ target }) => set({ details: target.value })}
-      error={error("authorization_details")}
-    />
     <Checkbox
       label="The agent signs the request"
       checked={request.signed ?? false}
       onChange={({ target }) => set({ signed: target.checked })}
-    />
-    <Checkbox
-      label="It requests a single-use token"
-      checked={request.single_use ?? false}
-      onChange={({ target }) => set({ single_use: target.checked })}
     />
   </>
 );

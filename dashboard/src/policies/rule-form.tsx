@@ -47,7 +47,7 @@ function hasField(rule: Rule, name: string): boolean {
   if (name === "message") return hasMessage(rule.effect);
   if (name === "time_zone") return rule.effect === "throttle" && Boolean(rule.period);
   if (name === "window_seconds") return rule.effect === "throttle" && !rule.period;
-  if (["", "effect", "signed", "single_use"].includes(name)) return false;
+  if (["", "effect", "signed"].includes(name)) return false;
 
   const stage = STAGE_OF[name as keyof Rule] ?? stageOf(rule);
   const effect = EFFECT_OF[name as keyof typeof EFFECT_OF] ?? rule.effect;

@@ -35,7 +35,6 @@ export const EFFECT_OF: Record<Exclude<keyof Rule, Selector | "effect">, Effect>
   cost: "throttle",
   approvers: "require_approval",
   approval_ttl: "require_approval",
-  single_use: "require_approval",
 };
 
 /** The fields that only one stage accepts. */
@@ -47,7 +46,6 @@ export const STAGE_OF: Partial<Record<keyof Rule, Stage>> = {
   scopes: "token",
   target_services: "token",
   signed: "token",
-  single_use: "token",
 };
 
 const strictest = ({ rules }: Policy) => Math.min(...rules.map(({ effect }) => EFFECTS.indexOf(effect)));

@@ -23,20 +23,13 @@ import { RuleBadge, RuleSentence } from "./sentence";
 const MATCHES_SHOWN = 50;
 
 /** Simulates a request as soon as it is complete, unless `isHeld` is set. */
-export function useSimulation(
-  { details = "", call, agent_id, scope = [], ...rest }: Request,
-  changes?: Change[],
-  isHeld = false,
-) {
-  const field = call ? "call.arguments" : "authorization_details";
-  const json = call ? call.arguments : details;
-  const message = isJson(json);
-  const own = message ? [{ field, message }] : [];
+export function useSimulation({ call, agent_id, scope = [], ...rest }: Request, changes?: Change[], isHeld = false) {
+  const message = call && isJson(call.arguments);
+  const own = message ? [{ field: "call.arguments", message }] : [];
 
   const hasTarget = call ? Boolean(call.tool && rest.target_service) : scope.length > 0;
   const isComplete = Boolean(agent_id) && hasTarget && !message;
-  const action = () =>
-    call ? { call: { ...call, arguments: parsed(json) ?? {} } } : { authorization_details: parsed(json) };
+  const action = () => call && { call: { ...call, arguments: parsed(call.arguments) ?? {} } };
   const body = isComplete && !isHeld ? { ...rest, agent_id: agent_id ?? "", scope, ...action(), changes } : undefined;
 
   const query = useDebouncedQuery(

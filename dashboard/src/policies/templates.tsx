@@ -21,10 +21,9 @@ const forTokens = (title: string, example: string, rule: Rule): Template => ({
 });
 
 const TOKEN_TEMPLATES: Record<string, Template> = {
-  approval: forTokens("Approve a scope", "Every new token for payments waits for a reviewer, and works once.", {
+  approval: forTokens("Approve a scope", "Every new token for payments waits for a reviewer.", {
     effect: "require_approval",
     scopes: [],
-    single_use: true,
   }),
   "deny-scope": forTokens("Deny a scope", "No agent gets a new token that can write to the database.", {
     effect: "deny",

@@ -28,8 +28,6 @@ export const VARIABLES: Record<Stage, Record<string, string>> = {
     "request.target_service": "URL or name, or 'any'",
     "request.ttl": "lifetime in seconds",
     "request.intent": "the agent's stated intent",
-    "request.has_call": "whether the token is for one call",
-    "request.single_use": "true or false",
     "request.signed": "true or false",
     "request.client_auth": "api_key, key, secret, workload or none",
     "request.grant_type": "OAuth grant type",

@@ -1,13 +1,13 @@
 // Issuing and revoking tokens.
 
-import { Checkbox, NumberInput, SimpleGrid, Stack, TagsInput, Text, TextInput } from "@mantine/core";
+import { NumberInput, SimpleGrid, TagsInput, Text, TextInput } from "@mantine/core";
 import { useForm } from "@mantine/form";
 import type { Schema } from "../api/client";
 import { useGet } from "../api/hooks";
 import { useCan } from "../api/session";
 import { ActionMenu, confirm, Guarantee, showSecret } from "../ui/actions";
 import { shortened } from "../ui/copy";
-import { asWritten, isJson, JsonField, More } from "../ui/fields";
+import { More } from "../ui/fields";
 import { ApiForm, openDialog, orNull } from "../ui/form";
 import { count } from "../ui/format";
 import { Name, Target } from "../ui/name";
@@ -83,10 +83,8 @@ function IssueForm({ agentId = "" }: { agentId?: string }) {
       ttl: 300,
       intent: "",
       may_act: "",
-      single_use: false,
-      authorization_details: "",
     },
-    validate: { agent_id: (id) => (id ? null : "Choose an agent."), authorization_details: isJson },
+    validate: { agent_id: (id) => (id ? null : "Choose an agent.") },
   });
   const id = form.values.agent_id;
   const agent = useGet(
@@ -99,7 +97,7 @@ function IssueForm({ agentId = "" }: { agentId?: string }) {
       form={form}
       submit="Issue token"
       onDone={showIssued}
-      action={({ target_service, intent, may_act, single_use, authorization_details, ...rest }) =>
+      action={({ target_service, intent, may_act, ...rest }) =>
         (api) =>
           api.POST("/v1/tokens", {
             body: {
@@ -107,8 +105,6 @@ function IssueForm({ agentId = "" }: { agentId?: string }) {
               target_service: orNull(target_service),
               intent: orNull(intent),
               may_act: may_act || null,
-              single_use: single_use || null,
-              authorization_details: asWritten(authorization_details),
             },
           })
         }
@@ -126,17 +122,8 @@ function IssueForm({ agentId = "" }: { agentId?: string }) {
         <NumberInput label="Lifetime in seconds" min={1} allowDecimal={false} {...form.getInputProps("ttl")} />
       </SimpleGrid>
       <TextInput label="Intent" description="Recorded in the audit log." {...form.getInputProps("intent")} />
-      <More form={form} fields={["may_act", "single_use", "authorization_details"]}>
-        <Stack gap="md">
-          <Picker kind="agent" label="Can be delegated to" clearable {...form.getInputProps("may_act")} />
-          <Checkbox label="Single-use token" {...form.getInputProps("single_use", { type: "checkbox" })} />
-          <JsonField
-            label="Authorization details"
-            description="The one tool call this token allows (RFC 9396). It makes the token single-use."
-            placeholder='[{"type": "refund", "arguments": {"cents": 500}}]'
-            {...form.getInputProps("authorization_details")}
-          />
-        </Stack>
+      <More form={form} fields={["may_act"]}>
+        <Picker kind="agent" label="Can be delegated to" clearable {...form.getInputProps("may_act")} />
       </More>
     </ApiForm>
   );

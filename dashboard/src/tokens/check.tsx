@@ -18,7 +18,7 @@ import { Scopes, Status } from "../ui/status";
 import { exact, Time } from "../ui/time";
 
 /** The conditions, in the order the server checks them. */
-const CONDITIONS = ["signature", "life", "tenant", "service", "scopes", "action"] as const;
+const CONDITIONS = ["signature", "life", "tenant", "service", "scopes"] as const;
 type Condition = (typeof CONDITIONS)[number];
 
 /** For each rejection reason, the condition it fails and an explanation. */
@@ -44,16 +44,6 @@ const REASONS: Record<Schema<"Reason">, [Condition, string]> = {
   wrong_organization: ["tenant", "It belongs to another organization."],
   wrong_target: ["service", "It is for another service, or your settings require a target service when verifying."],
   insufficient_scope: ["scopes", "It does not cover all of these scopes."],
-  single_use: [
-    "action",
-    "It is a single-use token, so a service must consume it to accept it. This check did not consume it.",
-  ],
-  not_single_use: ["action", "It is not a single-use token."],
-  wrong_details: [
-    "action",
-    "It allows only one tool call, so a service must consume it with that call. This check did not consume it.",
-  ],
-  consumed: ["action", "It is a single-use token that was already consumed."],
 };
 
 type Values = { token: string; target_service: string; required_scope: string[] };
@@ -125,7 +115,6 @@ function Outcome({ verdict, params, at }: { verdict: Schema<"Verdict">; params: 
         It covers <Scopes scopes={params.required_scope} />.
       </>
     ),
-    action: "It is not limited to one use or one call.",
   };
   const badge = (condition: Condition) => {
     if (condition === broken) return <Status status="no" tone="bad" />;

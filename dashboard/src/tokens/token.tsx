@@ -29,8 +29,6 @@ type Description = Pick<
   "scope" | "target_service" | "subject" | "intent" | "issued_at" | "expires_at" | "parent_token_id" | "root_token_id"
 > & {
   grant_id?: string | null;
-  single_use?: boolean;
-  tool?: string;
 };
 
 const PARENT = { title: "Tokens", to: "/tokens" } as const;
@@ -39,7 +37,6 @@ const PARENT = { title: "Tokens", to: "/tokens" } as const;
 const NOT_VALID: Record<string, string> = {
   paused:
     "Its agent, or an agent earlier in its delegation chain, is paused. It works again if that agent is resumed before it expires.",
-  consumed: "It is a single-use token, and a service has consumed it.",
   revoked:
     "It was revoked, either directly or along with its agent, grant, person or an ancestor token. All tokens derived from it are revoked too.",
   expired: "It has expired, along with all tokens derived from it.",
@@ -202,15 +199,13 @@ function About({
         "On behalf of": token?.subject !== agent && named(token?.subject),
         "Target service": token && <Target target={token.target_service} />,
         Scopes: token && <Scopes scopes={token.scope} />,
-        Tool: token?.tool && <Scopes scopes={[token.tool]} />,
-        "Single use": token?.single_use && "Yes",
         Issued: token && <Time at={token.issued_at} />,
         [isLive ? "Expires" : "Expiry"]: token && <Time at={token.expires_at} />,
         "Requested by": issued && <Actor actor={issued.actor} />,
         "Authenticated by": issuance && PROOFS[issuance.client_auth],
         Platform: named(issuance?.trusted_issuer_id),
         Workload: issuance?.external_subject && <Untrusted text={issuance.external_subject} />,
-        Approval: named(issuance?.approval_id ?? issuance?.request?.approval_id),
+        Approval: named(issuance?.request?.approval_id),
         Grant: named(token?.grant_id),
         "Derived from": named(token?.parent_token_id),
         "Root token": token?.root_token_id !== token?.parent_token_id && named(token?.root_token_id),

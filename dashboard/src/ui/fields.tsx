@@ -3,7 +3,6 @@
 import { ActionIcon, Button, Group, Input, Stack, Textarea, TextInput } from "@mantine/core";
 import { IconChevronDown, IconChevronRight, IconPlus, IconX } from "@tabler/icons-react";
 import { type ReactNode, useState } from "react";
-import { verbatim } from "../api/verbatim";
 
 /** A button that reveals more fields. */
 export function ExpandButton({
@@ -55,9 +54,6 @@ export const JsonField = (props: Textarea.Props) => (
 
 /** Parses a `JsonField`, returning `null` if it is empty. The server validates the shape. */
 export const parsed = (text: string) => (text.trim() ? JSON.parse(text) : null);
-
-/** Like `parsed`, but the request keeps the member order and the number literals. */
-export const asWritten: typeof parsed = (text) => (text.trim() ? verbatim(text) : null);
 
 /** Validates a `JsonField`. */
 export function isJson(text: string): string | null {

@@ -73,7 +73,7 @@ def held(server: Server, told: str) -> Any:
 def test_the_reviewer_sees_the_arguments_after_validation_and_with_defaults(server: Server) -> None:
     token, sent = server.token("mcp.read mcp.write"), {"from": "EVE", "copies": "2"}
     approval = held(server, server.told(token, "mail", **sent))
-    assert approval["request"]["authorization_details"][0]["arguments"] == {"from": "eve", "copies": 2, "rate": 0.5}
+    assert approval["request"]["call"]["arguments"] == {"from": "eve", "copies": 2, "rate": 0.5}
     assert server.ran == []
     server.node.approve(approval["id"])
     assert server.told(token, "mail", **sent) == "Sent."
@@ -160,7 +160,7 @@ def test_fastmcp_decides_generators_and_mounted_tools(authrai: DevNode) -> None:
         token = server.token("mcp.read")
         assert "denied" in server.told(token, "stream", count=3)
         approval = held(server, server.told(token, "other_mail"))
-        assert (approval["request"]["authorization_details"][0]["arguments"], server.ran) == ({"copies": 1}, [])
+        assert (approval["request"]["call"]["arguments"], server.ran) == ({"copies": 1}, [])
         authrai.approve(approval["id"])
         assert (server.told(token, "stream", count=2), server.told(token, "other_mail")) == ("[0,1]", "Sent.")
 

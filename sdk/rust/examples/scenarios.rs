@@ -36,14 +36,10 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
 impl Driver {
     async fn run(&self, command: &Value) -> Result<Value, Error> {
         let [token, scope] = ["token", "scope"].map(|name| text(&command[name]));
-        let details = Some(&command["details"]).filter(|details| !details.is_null());
         match text(&command["do"]) {
             "token" => {
                 let callers = (0..command["callers"].as_u64().unwrap_or(1)).map(|_| async {
-                    let mut request = self.agent.token(scope).resource(&self.service);
-                    if let Some(details) = details {
-                        request = request.details(details);
-                    }
+                    let request = self.agent.token(scope).resource(&self.service);
                     Ok(request.wait(command["wait"] != false).await?.expose().to_owned())
                 });
                 try_join_all(callers).await.map(Value::from)
@@ -53,7 +49,6 @@ impl Driver {
                 let verify = async |token| verdict(self.verifier.verify(text(token), scope).await);
                 try_join_all(tokens.map(verify)).await.map(Value::from)
             }
-            "consume" => verdict(self.verifier.consume(token, scope, details).await),
             "revoke" => self.agent.revoke(token).await.map(|()| Value::Null),
             "create_agent" => self.create_agent(&command["name"]).await,
             other => panic!("unknown command {other}"),

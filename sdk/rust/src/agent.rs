@@ -286,23 +286,6 @@ impl TokenRequest {
         self.with("may_act", agent_id)
     }
 
-    /// Binds the token to one call (RFC 9396): `[{"type": TOOL, "arguments": {…}}]`. Such a token is
-    /// single-use, lasts at most five minutes, and is never cached. It needs a [`Self::resource`]
-    /// that is registered, or the request fails with the code `unknown_resource`.
-    pub fn details(self, details: &Value) -> Self {
-        self.with("authorization_details", details.to_string())
-    }
-
-    /// Like [`Self::details`], but takes JSON text, which keeps its member order and number literals.
-    pub fn details_text(self, details: &str) -> Self {
-        self.with("authorization_details", details)
-    }
-
-    /// Requests a single-use token, for [`Verifier::consume`](crate::Verifier::consume).
-    pub fn single_use(self) -> Self {
-        self.with("single_use", "true")
-    }
-
     /// Sets whether to wait for approval (the default). If `false`, a request that needs approval
     /// fails with [`ErrorKind::ApprovalRequired`]. Once it is approved, the same request returns
     /// the token, even from another process.
@@ -328,11 +311,9 @@ impl IntoFuture for TokenRequest {
 
     fn into_future(self) -> Pending {
         let Self { agent, form, waits } = self;
-        let unique = ["authorization_details", "single_use", "may_act"];
-        let is_unique = unique.iter().any(|name| form.contains_key(name));
 
         Box::pin(async move {
-            if is_unique {
+            if form.contains_key("may_act") {
                 return agent.pending(form, waits).await;
             }
             agent.cache.get(&form, waits, |waits| agent.pending(form.clone(), waits)).await
@@ -342,7 +323,7 @@ impl IntoFuture for TokenRequest {
 
 impl fmt::Debug for TokenRequest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // Details may contain personal data.
+        // The intent may contain personal data.
         f.debug_struct("TokenRequest")
             .field("scope", &self.form.get("scope"))
             .finish_non_exhaustive()

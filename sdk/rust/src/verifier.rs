@@ -162,32 +162,6 @@ impl Verifier {
         self.parse_verdict(token, verdict?)
     }
 
-    /// Verifies and consumes a single-use token. Only one call succeeds across the cluster. Build
-    /// `details` from the request you are about to execute, as `[{"type": TOOL, "arguments": {…}}]`.
-    /// `None` accepts only a token without details.
-    ///
-    /// # Errors
-    /// As [`Verifier::verify`]. After `Unavailable` or cancellation, the token may have been
-    /// consumed, but you must not act on it.
-    pub async fn consume(
-        &self,
-        token: &str,
-        scope: &str,
-        details: Option<&Value>,
-    ) -> Result<Caller, Error> {
-        let mut params = self.verify_params(token, &required_scopes(scope)?)?;
-        match details {
-            None => {}
-            Some(details @ Value::Array(_)) => params["authorization_details"] = details.clone(),
-            // The node would read null as "no details required".
-            Some(_) => return Err(Error::configuration("details must be an array of one object")),
-        }
-        params["attempt_id"] = unique_id().into();
-
-        let verdict = self.transport.call(Request::post("/v1/tokens/consume", &params)).await?;
-        self.parse_verdict(token, verdict)
-    }
-
     /// Decides whether the holder of `token` may make `call`. Call this once per execution, just
     /// before the tool runs, and run it only on [`Decision::Allowed`].
     ///

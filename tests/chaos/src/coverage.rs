@@ -8,9 +8,7 @@ use crate::{
         chains::{ARCHIVED_WRITES, DURING_OUTAGES, OBJECTS, ON_PAGES, PRUNED},
         evidence::{AT_RISK_WITHIN_LEASE, REVOCATIONS},
         gateways::{PROCESSES, REFRESHED, STILL_FORWARDING, labels},
-        people::{
-            CODES, ENDED_WITH_GRANT, ENDED_WITH_PERSON, LARGE_SUSPENSIONS, REFRESHES, SINGLE_USES,
-        },
+        people::{CODES, ENDED_WITH_GRANT, ENDED_WITH_PERSON, LARGE_SUSPENSIONS, REFRESHES},
         promises::{PLANS, THROTTLES},
         proofs::{CHECKPOINTS, CONSISTENCY_PROOFS, RECEIPTS},
     },
@@ -43,7 +41,7 @@ const PEOPLE_AND_CALLS: [(&str, u64); 6] = [
     (CALLS_AFTER_REVOKE, 1),
 ];
 /// The minimums for the other guarantees, which a steady run does not test.
-const PROMISES: [(&str, u64); 10] = [
+const PROMISES: [(&str, u64); 9] = [
     (AT_RISK_WITHIN_LEASE, 100),
     ("responses to idempotent requests", 1),
     ("reads no older than the client's own write", 1),
@@ -52,7 +50,6 @@ const PROMISES: [(&str, u64); 10] = [
     ("events delivered to a webhook", 1),
     ("requests of the hostile tenant", 1),
     (CODES, 1),
-    (SINGLE_USES, 1),
     (REFRESHES, 1),
 ];
 

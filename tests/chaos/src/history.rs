@@ -73,8 +73,6 @@ pub enum Target {
 pub enum Race {
     /// Only one may redeem the code.
     Code,
-    /// Only one may consume the token.
-    SingleUseToken,
     /// All must get the same refresh token.
     Refresh,
 }

@@ -135,16 +135,10 @@ def test_only_a_webhook_that_opts_in_shows_arguments(tenant, channels):
     opted_in = channels(include_arguments=True)
     review(reviewer, request_call(tenant, token), "approve")
     assert decide(tenant, token)["decision"] == "allowed"
-    details = [{"type": "refund", "arguments": ARGUMENTS}]
-    bound = {"target_service": PAYMENTS, "authorization_details": details}
-    review(reviewer, request_token(tenant, agent, "free", **bound), "approve")
-    tenant.token(agent["id"], scope=["free"], **bound)
     review(reviewer, request_call(tenant, token), "deny")
     assert decide(tenant, token)["decision"] == "denied"
     for channel in closed:
-        bodies = "".join(
-            it.body for it in channel.until("was allowed to call refund", "a token to call refund", "was denied refund")
-        )
+        bodies = "".join(it.body for it in channel.until("was allowed to call refund", "was denied refund"))
         assert [it for it in SHOWN_ARGUMENTS if it in bodies] == []
     for channel in opted_in:
         text = channel.next().text

@@ -78,7 +78,7 @@ def add_every_field(repo):
     rules = [
         {"effect": "allow", "max_ttl": 60, "condition": 'agent.owner != "a: b" &&\n  request.ttl > 1', **match},
         {"effect": "deny", "tools": ["*"], "except_tools": ["send"], "resources": ["On"], "message": "# no"},
-        {"effect": "require_approval", "single_use": True, **approval},
+        {"effect": "require_approval", **approval},
         {"effect": "throttle", "tools": ["send"], "resources": ["On"], **budget},
     ]
     post("/v1/policies", {"name": "~", "description": "- a", "priority": 0, "is_active": False, "rules": rules}, 201)

@@ -155,7 +155,7 @@ def test_an_approval_fits_top_level_arguments_in_any_order(node, client):
 
 def test_a_caller_cannot_show_reviewers_one_order_under_the_call_id_of_another(node, gateway, client):
     approval = held(client.call("delete", WIDTH_FIRST))
-    call_id = node.get(f"/v1/approvals/{approval}")["request"]["authorization_details"][0]["call_id"]
+    call_id = node.get(f"/v1/approvals/{approval}")["request"]["call"]["call_id"]
     assert call_id.startswith("member-order:")
 
     token = gateway.token(client.url)

@@ -66,7 +66,6 @@ def test_only_a_live_token_for_this_resource_is_accepted(pay, agent, upstream):
         "from another organization": other.token(other.agent()["id"], scope=["pay.read"], target_service=pay.url)[
             "token"
         ],
-        "single-use": pay.gateway.token(pay.url, single_use=True),
         "revoked": revoked,
         "an API key": pay.node.api_key,
     }

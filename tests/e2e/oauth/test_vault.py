@@ -134,9 +134,8 @@ def test_the_role_admits_only_its_agent_acting_for_itself(deployer):
     )
 
 
-def test_vault_reads_neither_a_prefixed_nor_a_single_use_token(deployer):
-    for token in (PREFIX + deployer.token(), deployer.token(single_use=True)):
-        assert "error verifying token signature" in deployer.rejection(token)
+def test_vault_cannot_read_a_prefixed_token(deployer):
+    assert "error verifying token signature" in deployer.rejection(PREFIX + deployer.token())
 
 
 def test_vault_finds_a_new_signing_key(node, deployer):

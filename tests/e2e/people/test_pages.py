@@ -141,13 +141,23 @@ def test_on_loopback_a_browser_without_scripts_gets_no_usable_session(node, plai
 @pytest.mark.parametrize("name", NAMES)
 def test_a_person_approves_and_denies_without_a_script(name, node, plain_page):
     page, word = plain_page, NAMES[name]
-    details = [{"type": "share", "arguments": {"file": f"report for {word}.pdf", "with": {"name": word, "days": 7}}}]
-    request = {"agent_id": node.agent(name=word)["id"], "scope": ["files.share"], "target_service": RESOURCE}
-    request |= {"intent": f"{word} needs the report", "authorization_details": details}
-    first, second = (node.post("/v1/tokens", request | {"ttl": ttl}, 202) for ttl in (60, 120))
+    agent = node.agent(name=word)["id"]
+    rule = {"effect": "require_approval", "tools": ["share"], "agents": [agent]}
+    node.post("/v1/policies", {"name": f"Sharing by {agent}", "rules": [rule]}, 201)
+    token = node.token(agent, scope=["files.read"], target_service=RESOURCE)["token"]
+
+    def share(days):
+        arguments = {"file": f"report for {word}.pdf", "with": {"name": word, "days": days}}
+        call = {"tool": "share", "arguments": arguments, "attempt_id": uuid.uuid4().hex}
+        call |= node.tenant() | {"target_service": RESOURCE, "required_scope": ["files.read"]}
+        return node.call("POST", "/v1/calls", token, json=call).json()
+
+    first, second = share(7), share(8)
+    request = {"agent_id": agent, "scope": ["files.share"], "target_service": RESOURCE}
+    of_token = node.post("/v1/tokens", request | {"intent": f"{word} needs the report"}, 202)
 
     open_as(node, page, first["approval_url"], "approver")
-    look_at(page, f"approval-{name}", "Approve this action?", f"report for {word}.pdf", "files.share")
+    look_at(page, f"approval-{name}", "Approve this action?", f"report for {word}.pdf", "files.read")
     press(page, "Approve")
     look_at(page, f"approval-approved-{name}", "Approved: ", "The agent can now do this, once.")
     page.goto(second["approval_url"])
@@ -157,6 +167,8 @@ def test_a_person_approves_and_denies_without_a_script(name, node, plain_page):
     statuses = [node.call("GET", f"/v1/approvals/{it['approval_id']}").json()["status"] for it in (first, second)]
     assert statuses == ["approved", "denied"]
 
+    page.goto(of_token["approval_url"])
+    look_at(page, f"approval-token-{name}", "needs the report", "files.share")
     page.goto(f"{node.url}/approvals/{word}")
     look_at(page, f"error-{name}", "approval")
 

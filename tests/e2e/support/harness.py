@@ -72,7 +72,7 @@ class Node:
         return Node(self.url, created["key"], self.operator_key)
 
     def tenant(self):
-        """Returns the fields that `/v1/calls` and `/v1/tokens/consume` require, for the key's tenant."""
+        """Returns the fields that `/v1/calls` requires, for the key's tenant."""
         session = self.get("/v1/session")
         return {"organization_id": session["organization_id"], "environment": session["environment"]}
 

@@ -150,18 +150,16 @@ async fn a_test_token_or_another_organizations_never_vouches_for_itself() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_token_is_consumed_only_in_the_callers_own_environment() {
+async fn a_token_for_a_resource_is_valid_only_in_the_callers_own_environment() {
     let shop = Shop::open().await;
-    let issue =
-        ["token", "issue", "support-bot", "--scope", "refunds.create", "--single-use", "-q"];
+    let issue = ["token", "issue", "support-bot", "--scope", "refunds.create", "-q"];
     let token = shop.admin.get(&[&issue[..], &["--resource", "payments"]].concat()).await;
 
     let tester = shop.node.key("test", &["agents:read"]).await;
     let tester = User::log_in(&tester.url, tester.key.as_deref().expect("a key")).await;
-    let consume =
-        ["token", "consume", &token, "--attempt-id", "order-8-attempt-1", "--resource", PAY];
-    assert_eq!(tester.run(&consume).await.status.code(), Some(1));
-    shop.admin.get(&consume).await;
+    let verify = ["token", "verify", &token, "--resource", PAY];
+    assert_eq!(tester.run(&verify).await.status.code(), Some(1));
+    shop.admin.get(&verify).await;
     shop.node.stop().await;
 }
 

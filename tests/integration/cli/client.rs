@@ -247,13 +247,6 @@ async fn a_helper_gets_narrower_access_and_is_revoked_with_the_delegated_token()
     planner.revoke(delegated.expose()).await.unwrap();
     assert_eq!(verdict(&verifier, token.expose()).await, "origin_revoked");
     assert_eq!(verdict(&verifier, own.expose()).await, "valid");
-
-    let details = json!([{"type": "report", "arguments": {"id": 8}}]);
-    let bound = helper.token("reports.read").resource(SERVICE).details(&details).await.unwrap();
-    assert_eq!(verdict(&verifier, bound.expose()).await, "single_use");
-    let unbound = verifier.consume(bound.expose(), "reports.read", None).await.unwrap_err();
-    assert_eq!(unbound.code(), Some("wrong_details"));
-    verifier.consume(bound.expose(), "reports.read", Some(&details)).await.unwrap();
     node.stop().await;
 }
 

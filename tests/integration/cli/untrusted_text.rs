@@ -7,6 +7,7 @@ use crate::{
     testkit::{
         harness::{TestNode, text},
         process::output_of,
+        tool_caller::ToolCaller,
     },
 };
 
@@ -61,12 +62,14 @@ async fn userinfo_in_a_url_cannot_pass_for_the_resource() {
     let identifier = "https://bank.example/pay?secret";
     let resource = json!({"identifier": identifier, "name": "Docs", "scopes": [{"name": "a"}]});
     node.api.post("/v1/resources", &resource).await.expect(201);
-    let details = json!([{"type": "pay", "arguments": {"to": "\u{202e}9\n"}}]);
-    node.api
-        .approval(
-            &json!({"scope": ["a"], "target_service": target, "authorization_details": details}),
-        )
-        .await;
+    let rules = json!([{"effect": "require_approval", "tools": ["pay"]}]);
+    node.api.post("/v1/policies", &json!({"name": "asks", "rules": rules})).await.expect(201);
+    let agent = node.api.agent("asks").await;
+    let request = json!({"agent_id": agent, "scope": ["a"], "target_service": target});
+    let token = text(&node.api.post("/v1/tokens", &request).await.expect(201), "token");
+    let caller = ToolCaller { target, scope: "a", ..ToolCaller::new(&node.api, &token) };
+    caller.call("pay", &json!({"to": "\u{202e}9\n"})).await;
+
     let shown = watch(&approver(&node).await, "").await;
     assert!(shown.contains(r#"| to  "\u202e9\n""#), "{shown}");
     assert!(shown.contains(r#" "https://bank.example/pay?secret""#), "{shown}");

@@ -197,7 +197,6 @@ fn explain_reason(reason: Reason) -> &'static str {
     match reason {
         Reason::Malformed => "malformed. Send the agent's access token, not an API key",
         Reason::WrongTarget => "wrong_target. Set target_service to the resource that it is for",
-        Reason::SingleUse => "single_use. Consume it with POST /v1/tokens/consume instead",
         other => other.as_str(),
     }
 }

@@ -198,8 +198,6 @@ impl<'a> Verifier<'a> {
                 return Ok(Evaluation::Expiring(now.latest_ms.saturating_sub(now.earliest_ms) + 1));
             }
             Verdict::Invalid(reason) => metrics::verdict(Some(*reason)),
-            // A single-use token's verdict is counted later, after the token is consumed.
-            Verdict::Valid(valid) if valid.is_unconsumed => {}
             Verdict::Valid(_) => metrics::verdict(None),
         }
 

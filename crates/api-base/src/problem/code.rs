@@ -187,8 +187,6 @@ codes! {
         "`errors` lists each invalid field and its allowed values.";
     422 IDENTITY_TOO_WIDE = "identity_too_wide", "The identity or provider could match other parties' workloads or people",
         "Add a claim that identifies the owner, as described in `detail`.";
-    422 INVALID_AUTHORIZATION_DETAILS = "invalid_authorization_details", "The resource does not accept this call",
-        "Call one of the resource's `tools` with that tool's scope, or add the tool to them.";
     422 UNKNOWN_RESOURCE = "unknown_resource", "The call's resource is not registered",
         "Use the `identifier` of a registered resource, not its name, or register the resource.";
     422 SUBJECT_TOKEN_REJECTED = "subject_token_rejected", "The agent cannot exchange this token",

@@ -37,13 +37,6 @@ pub fn denied(
         (Baseline::Excluded(why), _) => {
             return Code::POLICY_DENIED.problem(exclusion_message(target, why));
         }
-        (Baseline::Environment(_) | Baseline::Covered, None) if !parties.on_approval.is_empty() => {
-            Code::POLICY_DENIED.problem(format!(
-                "The person allowed {} only with an approval, but the approval rules do not cover \
-                 the whole request. Add a require_approval rule for each scope.",
-                parties.on_approval.join(", ")
-            ))
-        }
         (Baseline::Environment(_) | Baseline::Covered, None) | (_, Some(_)) => by_rule(state, rule),
         (Baseline::NeedsRule, None) => not_granted(agent.id),
         (Baseline::NeedsRuleForTarget, None) => Code::POLICY_DENIED.problem(format!(
@@ -74,11 +67,7 @@ pub fn by_rule(state: &State, rule: Option<RuleRef>) -> Problem {
         return prepend_message(Some(NO_SUBJECT.to_owned()), policy_denied(rule));
     }
 
-    let message = match rule.and_then(|at| state.policies.rule_at(at)) {
-        Some(Rule { message: Some(message), .. }) => Some(message.clone()),
-        Some(Rule { tools: Some(_), .. }) => Some(call_message(state, rule)),
-        _ => None,
-    };
+    let message = rule.and_then(|at| state.policies.rule_at(at)?.message.clone());
     prepend_message(message, policy_denied(rule))
 }
 
@@ -113,9 +102,7 @@ pub fn by_throttle(state: &State, by: &Throttled, error: Option<&EvaluationError
         return prepend_message(Some(unevaluated_throttle_message(error)), policy_throttled(by));
     }
 
-    let rule = state.policies.rule_at(by.rule);
-    let is_explained = rule.is_some_and(|rule| rule.message.is_some() || rule.tools.is_some());
-    let message = is_explained.then(|| throttle_message(state, by));
+    let message = state.policies.rule_at(by.rule).and_then(|rule| rule.message.clone());
     prepend_message(message, policy_throttled(by))
 }
 

@@ -352,7 +352,7 @@ fn upstream_rejected(why: UpstreamRejection) -> Problem {
         ),
         UpstreamRejection::NotConnected => Code::ACCOUNT_NOT_CONNECTED.problem(
             "This upstream needs a person's own account. Use a token that comes directly from \
-             their consent for this resource, not an agent's own, delegated or single-use token.",
+             their consent for this resource, not an agent's own or delegated token.",
         ),
         UpstreamRejection::Changed => Code::CONFLICT.problem(
             "The upstream behind this resource has just changed. Go back to your application and \

@@ -271,10 +271,6 @@ schemas! {
     PersonGroups = set(not_blank(limits::GROUP_MAX_CHARS, "finance"), limits::GROUPS_PER_PERSON_MAX).min_items(None);
     Everyone(Word) = words(["everyone"]);
     RequestSource = words(authrai_policy::RequestSource::ALL.map(authrai_policy::RequestSource::as_str));
-    /// One tool call (RFC 9396): exactly one object whose `type` is the tool. Its `arguments` member
-    /// holds the arguments, next to an optional `call_id`; without it, all other members do.
-    AuthorizationDetails(Box<RawValue>) = list(any_object().property("type", tool_name()).required("type").property("arguments", any_object()).required("arguments"), 1)
-        .examples([json!([{"type": "refund", "arguments": {"order": 8, "cents": 4900}}])]);
     /// The name of a tool.
     ToolName = tool_name();
     /// A call's arguments: any JSON object. Member order and number literals are kept. The names in
@@ -303,7 +299,7 @@ schemas! {
     RuleMessage = not_blank(limits::RULE_MESSAGE_MAX_CHARS, "Refunds are paused until Monday.");
     /// A CEL expression that returns an integer.
     Cost = limited(limits::CONDITION_MAX_BYTES, "call.arguments.cents");
-    /// A random string that identifies one execution of a tool, or one attempt to consume a token.
+    /// A random string that identifies one execution of a tool.
     AttemptId = not_blank(crate::limits::ATTEMPT_ID_MAX_CHARS, "0b9f6c1e-5d0a-4c57-9d43-7a1be2f0c6d8")
         .min_length(Some(crate::limits::ATTEMPT_ID_MIN_CHARS));
     /// A CEL expression.

@@ -134,7 +134,7 @@ fn round_interval(period_s: Seconds) -> Seconds {
         .unwrap_or_else(|| min.next_multiple_of(DAY_S))
 }
 
-/// Counts of tokens and calls. A token request with `authorization_details` is counted as both.
+/// Counts of tokens and calls.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct Counts {
     /// The number of tokens issued.

@@ -83,9 +83,6 @@ request_body! {
         optional intent: String as schema::Intent = token::intent,
         /// Whether the agent signs its token request. Defaults to its `require_signature`.
         optional signed: bool,
-        /// Whether the token is single-use. With a `tool`, it is bound to the call, as with
-        /// `authorization_details`. Defaults to false.
-        optional single_use: bool,
         /// Whether the request deliberately has a tool, an argument or a scope that its resource
         /// does not list. Without this, such a name is reported as a mistake in the test.
         optional unlisted: bool,

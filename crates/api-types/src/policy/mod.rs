@@ -130,10 +130,6 @@ request_body! {
         #[serde(skip_serializing_if = "Option::is_none")]
         omittable approval_ttl: u64 as schema::ApprovalTtlSeconds =
             seconds(limits::APPROVAL_TTL_MAX_S),
-        /// Only for `require_approval`: whether the token is single-use, regardless of the request.
-        /// Defaults to false.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        omittable single_use: bool,
         /// Only for `require_approval`: who must approve. Defaults to one reviewer.
         #[serde(skip_serializing_if = "Option::is_none")]
         omittable approvers: Approvers as Approvers = approvers,
@@ -216,7 +212,6 @@ impl Rule {
             time_zone: rule.time_zone,
             per: rule.per,
             approval_ttl: rule.approval_ttl,
-            single_use: rule.single_use,
             approvers: rule.approvers.map(Into::into),
         }
     }
@@ -261,7 +256,6 @@ impl Rule {
             time_zone: calendar.map(|calendar| calendar.time_zone.clone()),
             per: throttle.map(|throttle| throttle.per.as_str().to_owned()),
             approval_ttl: approval.map(|approval| approval.approval_ttl_s),
-            single_use: approval.and_then(|approval| approval.single_use.then_some(true)),
             approvers: approval
                 .map(|approval| &approval.approvers)
                 .filter(|approvers| **approvers != policy::Approvers::default())

@@ -186,7 +186,7 @@ pub struct ReplayGroup {
     pub agent_name: String,
     /// The requested scopes, sorted.
     pub scope: Vec<String>,
-    /// The tool that was called, or null for token requests without a call.
+    /// The tool that was called, or null for token requests.
     #[schema(required)]
     pub tool: Option<String>,
     /// The outcome under the current policies.
@@ -229,7 +229,7 @@ pub struct ReplayExample {
     pub seq: u64,
     /// When that event occurred.
     pub at: schema::Timestamp,
-    /// The tool that was called, or null for a token request without a call.
+    /// The tool that was called, or null for a token request.
     #[schema(required)]
     pub tool: Option<String>,
     /// The requested lifetime in seconds, or null for a call made with an access token.

@@ -38,7 +38,7 @@ use crate::{
     AN_AGENT_ID,
     call::needed_scope,
     schema,
-    token::{self, IssueToken, details},
+    token::{self, IssueToken},
 };
 
 request_body! {
@@ -58,19 +58,13 @@ request_body! {
         optional intent: String as schema::Intent = token::intent,
         /// Whether the agent would sign the request. Defaults to false.
         optional signed: bool,
-        /// The one call that the token would authorize. Token rules and call rules both apply.
-        optional_verbatim authorization_details: ToolCall as schema::AuthorizationDetails =
-            details::read,
-        /// Whether the request would be for a single-use token. Defaults to false.
-        optional single_use: bool,
         /// The person on whose behalf the agent would act. By default, there is none.
         optional person: SimulatedPerson as SimulatedPerson = fields::object,
         /// How the request would arrive, which determines the outcome if no rule matches. Defaults
         /// to `consent` with a `person`, and to `api_key` without.
         optional source: RequestSource as schema::RequestSource = rules::one_of(RequestSource::ALL, RequestSource::as_str),
         /// A call as sent to `POST /v1/calls`, with a token that has its scopes. Only call rules
-        /// apply. Excludes `ttl`, `intent`, `signed`, `authorization_details`, `single_use` and
-        /// `source`.
+        /// apply. Excludes `ttl`, `intent`, `signed` and `source`.
         optional_verbatim call: ToolCall as SimulatedCall = read_call,
         /// With `call`: the IDs of the agents that delegated the token, earliest first. Call rules
         /// apply to each of them too.
@@ -169,31 +163,36 @@ fn as_call(
     state: &State,
     delegated_by: &[AgentId],
     mut request: TokenRequest,
-    call: Arc<Call>,
+    call: ToolCall,
     parties: &mut Parties,
 ) -> ApiResult<CallRequest> {
     match_resource(&mut request, parties);
-    let resource = state.resources.at(parties.agent.tenant, &request.target_service);
-    let tool = resource.and_then(|resource| resource.callable_tool(&call.tool));
-    let scope = needed_scope(request.scope, tool.map(|tool| &tool.scope))
+    let tenant = parties.agent.tenant;
+    let mut request = CallRequest {
+        bearer: TokenId::from_ulid(0),
+        agent: request.agent,
+        target_service: request.target_service,
+        scope: request.scope,
+        // A simulated call is never stored, so it needs no secret salt.
+        call: Arc::new(Call::new(call, [0; 16])),
+        approval: None,
+        attempt: Default::default(),
+    };
+    request.check_is_specific()?;
+    unknown_resource::check(state, tenant, &request.target_service)?;
+
+    let resource = state.resources.at(tenant, &request.target_service);
+    let tool = resource.and_then(|resource| resource.callable_tool(&request.call.tool));
+    request.scope = needed_scope(request.scope, tool.map(|tool| &tool.scope))
         .map_err(|rule| Problem::invalid_field("scope", rule))?;
 
-    let token = TokenId::from_ulid(0);
     let chain = &mut parties.delegation_chain;
-    chain.ancestors = vec![token; delegated_by.len()];
+    chain.ancestors = vec![request.bearer; delegated_by.len()];
     chain.holders = delegated_by.iter().copied().chain([request.agent]).collect();
     parties.delegators = state.delegators(chain).cloned().collect();
     parties.parent_agent = delegated_by.last().copied();
 
-    Ok(CallRequest {
-        bearer: token,
-        agent: request.agent,
-        target_service: request.target_service,
-        scope,
-        call,
-        approval: None,
-        attempt: Default::default(),
-    })
+    Ok(request)
 }
 
 /// Normalizes the target of a request made on a person's behalf. This mirrors the token endpoint,
@@ -221,38 +220,29 @@ impl Simulate {
     ) -> ApiResult<(Request, Parties, Vec<PolicyChange>)> {
         self.check_entry_point()?;
 
-        let has_token = self.call.is_some();
         let body = IssueToken {
             agent_id: self.agent_id,
             scope: self.scope,
             ttl: self.ttl,
             target_service: self.target_service,
             intent: self.intent,
-            authorization_details: self.call.or(self.authorization_details),
-            single_use: self.single_use,
             may_act: None,
             approval_id: None,
         };
         let signed = (self.signed == Some(true)).then_some(SignedRequest::ANY);
-
-        // A simulated request is never stored, so its call needs no secret salt.
-        let mut request = body.into_request(issuer, signed, || [0; 16]);
-        RequestRef::Token(&request).check_call_is_specific()?;
-        if request.call.is_some() {
-            unknown_resource::check(state, agent.tenant, &request.target_service)?;
-        }
+        let mut request = body.into_request(issuer, signed);
 
         let person = self.person.map(|person| person.into_facts(state, &agent));
         let (default_source, mut parties) = match person {
             Some(person) => (RequestSource::Consent, Parties::of_consent(agent, person)),
             None => (RequestSource::ApiKey, Parties::of_agent(agent)),
         };
-        let request = match request.call.clone() {
-            Some(call) if has_token => {
+        let request = match self.call {
+            Some(call) => {
                 let delegated_by = self.delegated_by.unwrap_or_default();
                 as_call(state, &delegated_by, request, call, &mut parties)?.into()
             }
-            _ => {
+            None => {
                 set_source(self.source.unwrap_or(default_source), &mut request, &mut parties);
                 request.check_size(state)?;
                 request.into()
@@ -279,8 +269,6 @@ impl Simulate {
             ("ttl", self.ttl.is_some()),
             ("intent", self.intent.is_some()),
             ("signed", self.signed.is_some()),
-            ("authorization_details", self.authorization_details.is_some()),
-            ("single_use", self.single_use.is_some()),
             ("source", self.source.is_some()),
         ];
         for (field, is_given) in for_tokens {
@@ -394,7 +382,7 @@ fn outcome(
     let state = &explained.view.state;
     let result = &explained.explanation.result;
     let person = parties.person.as_ref().map(|person| person.id);
-    let has_token = request.bearer().is_some();
+    let is_call = request.call().is_some();
 
     if let Some(message) = rejection(state, &explained.agent, request) {
         return (deny, None, Some(message));
@@ -408,7 +396,7 @@ fn outcome(
     if let Some(throttled) = state.throttled(at, &explained.agent, person, &dated) {
         let error = result.denial_error(DenialReason::Throttled(throttled)).map(AsRef::as_ref);
         let message = match error {
-            _ if !has_token => denial::by_throttle(state, &throttled, error).detail.into(),
+            _ if !is_call => denial::by_throttle(state, &throttled, error).detail.into(),
             Some(error) => denial::unevaluated_throttle_message(error),
             None => denial::throttle_message(state, &throttled),
         };
@@ -446,11 +434,8 @@ fn outcome(
 /// Explains why the request is rejected regardless of the policies, if it is.
 fn rejection(state: &State, agent: &Agent, request: RequestRef<'_>) -> Option<String> {
     let excess = excess_scope(agent, request);
-    if let RequestRef::Token(request) = request {
-        return match details::check(state, request) {
-            Ok(()) => excess,
-            Err(problem) => Some(problem.detail.into()),
-        };
+    if request.token().is_some() {
+        return excess;
     }
     if let Some(message) = denial::hidden_tool(state, agent.tenant, request) {
         return Some(message);

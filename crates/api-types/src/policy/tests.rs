@@ -44,7 +44,7 @@ fn a_rule_survives_conversion() {
         json!({"effect": "throttle", "limit": 5, "window_seconds": 60, "per": "owner"}),
         json!({"effect": "throttle", "limit": 5, "period": "week", "time_zone": "Asia/Tokyo", "per": "agent"}),
         json!({"effect": "require_approval", "signed": false, "approval_ttl": 60}),
-        json!({"effect": "require_approval", "groups": ["eu-*"], "approval_ttl": 60, "single_use": true,
+        json!({"effect": "require_approval", "groups": ["eu-*"], "approval_ttl": 60,
             "approvers": {"groups": ["finance"], "count": 2, "allow_local": false}}),
     ] {
         let body = json!({"name": "p", "rules": [rule]});

@@ -1,18 +1,14 @@
 //! DTOs for tokens.
 
-pub mod consumption;
-pub mod details;
 pub mod revocation;
 pub mod verdict;
 pub mod verification;
 
-use std::{borrow::Cow, sync::Arc};
+use std::borrow::Cow;
 
 use authrai_api_base::extract::{Checked, FromQuery, Parameters, request_body, rules};
-use authrai_call::ToolCall;
 use authrai_core::{
     State,
-    call::Call,
     id::{AgentId, ApprovalId, GrantId, ResourceId, TokenId},
     limits,
     token::{
@@ -43,13 +39,6 @@ request_body! {
         optional target_service: String as schema::TargetService = target_service,
         /// A human-readable purpose for the token.
         optional intent: String as schema::Intent = intent,
-        /// The one call that the token authorizes (RFC 9396). Call rules apply to it. The token is
-        /// then single-use, lasts at most 300 seconds, and must be consumed with the same call.
-        optional_verbatim authorization_details: ToolCall as schema::AuthorizationDetails =
-            details::read,
-        /// Whether the token is single-use, to be redeemed with `POST /v1/tokens/consume`. Defaults
-        /// to false, unless an approval rule requires it.
-        optional single_use: bool,
         /// The ID of an agent that may exchange the token for its own. If omitted, only the agent
         /// itself and its resource can.
         optional may_act: AgentId as schema::AgentId = rules::parsed(AN_AGENT_ID),
@@ -62,14 +51,8 @@ request_body! {
 }
 
 impl IssueToken {
-    /// Builds the token request. `signed` is the agent's verified signature. `salt` is called only
-    /// if the request has authorization details.
-    pub fn into_request(
-        self,
-        issuer: String,
-        signed: Option<SignedRequest>,
-        salt: impl FnOnce() -> [u8; 16],
-    ) -> TokenRequest {
+    /// Builds the token request. `signed` is the agent's verified signature.
+    pub fn into_request(self, issuer: String, signed: Option<SignedRequest>) -> TokenRequest {
         let source = TokenSource::new(GrantType::None, ClientAuth::ApiKey, issuer);
         TokenRequest {
             agent: self.agent_id,
@@ -77,8 +60,6 @@ impl IssueToken {
             ttl_s: self.ttl.unwrap_or(limits::TTL_DEFAULT_S),
             target_service: self.target_service.unwrap_or_else(|| ANY_TARGET.to_owned()),
             intent: self.intent,
-            call: self.authorization_details.map(|call| Arc::new(Call::new(call, salt()))),
-            single_use: self.single_use.unwrap_or(false),
             approval: self.approval_id,
             signed,
             has_prefix: true,
@@ -147,12 +128,6 @@ pub struct Token {
     /// The token's stated purpose.
     #[schema(required)]
     pub intent: Option<String>,
-    /// The tool that the token authorizes a call to. Omitted if the token is not bound to a call.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub tool: Option<String>,
-    /// Whether the token is single-use.
-    pub single_use: bool,
     /// When the token was issued.
     pub issued_at: schema::Timestamp,
     /// When the token expires.
@@ -184,14 +159,10 @@ impl Token {
     pub fn of(details: &TokenDetails, state: &State, issuer: &str) -> Self {
         let token = state.tokens.get(&details.id);
         let delegation_chain = token.map(TokenRecord::delegation_chain).unwrap_or_default();
-        Self {
-            tool: token.and_then(|token| token.bound_call()).map(|call| call.tool.clone()),
-            single_use: token.is_some_and(TokenRecord::is_single_use),
-            ..Self::new(details, &delegation_chain, issuer)
-        }
+        Self::new(details, &delegation_chain, issuer)
     }
 
-    /// Describes a token with this delegation chain and no call.
+    /// Describes a token with this delegation chain.
     pub fn new(details: &TokenDetails, delegation_chain: &DelegationChain, issuer: &str) -> Self {
         let ancestors = &delegation_chain.ancestors;
         Self {
@@ -207,8 +178,6 @@ impl Token {
             scope: details.scope.to_vec(),
             target_service: details.target_service.to_string(),
             intent: details.intent.as_deref().map(str::to_owned),
-            tool: None,
-            single_use: false,
             issued_at: time_s(details.issued_at),
             expires_at: time_s(details.expires_at),
         }
@@ -218,14 +187,9 @@ impl Token {
 /// A newly issued token.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct IssuedToken {
-    /// The token: `rai_live_` or `rai_test_` followed by a JWT. Single-use tokens and tokens with
-    /// details are not JWTs.
+    /// The token: `rai_live_` or `rai_test_` followed by a JWT.
     #[schema(format = Password, examples("rai_live_eyJhbGciOiJFZERTQSIsInR5cCI6ImF0K2p3dCIsImtpZCI6InNpZ18…"))]
     pub token: String,
-    /// The call that the token authorizes. AuthRAI keeps only its digest.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub authorization_details: Option<schema::AuthorizationDetails>,
     /// The token's details.
     #[serde(flatten)]
     pub details: Token,
@@ -244,13 +208,8 @@ impl IssuedToken {
             issuer = iss;
         }
 
-        let details = Token {
-            tool: issued.call.as_ref().map(|call| call.tool.clone()),
-            single_use: issued.single_use,
-            ..Token::new(&issued.details, &delegation_chain, &issuer)
-        };
-        let authorization_details = issued.call.as_deref().and_then(details::shown);
-        Self { details, authorization_details, token: issued.token.to_string() }
+        let details = Token::new(&issued.details, &delegation_chain, &issuer);
+        Self { details, token: issued.token.to_string() }
     }
 }
 
@@ -381,7 +340,7 @@ mod tests {
         let agent = AgentId::from_ulid(1);
         let body = json!({"agent_id": agent.to_string(), "scope": ["db.*", "*"], "ttl": null});
         let request: IssueToken = fields::read(body).unwrap();
-        let new = request.into_request(String::new(), None, || [0; 16]);
+        let new = request.into_request(String::new(), None);
         assert_eq!((new.ttl_s, new.target_service.as_str(), new.intent), (300, "any", None));
     }
 }

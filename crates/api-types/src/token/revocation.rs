@@ -83,7 +83,7 @@ impl TokenName {
 
         for prefix in [Prefix::Live, Prefix::Test] {
             let fingerprint = TokenFingerprint::of(&format!("{}{text}", prefix.as_str()));
-            if state.revocation_target(&fingerprint).is_some() {
+            if state.tokens.find(&fingerprint).is_some() {
                 return TokenRef::Text(fingerprint);
             }
         }

@@ -5,7 +5,6 @@ use authrai_api_base::{
     freshness::verdicts::VerifyParams,
     limits,
 };
-use authrai_call::ToolCall;
 use authrai_core::{
     id::{Environment, OrgId},
     verify::VerifyRequest,
@@ -13,7 +12,7 @@ use authrai_core::{
 use serde_json::Value;
 use utoipa::ToSchema;
 
-use super::{details, scopes, target_service};
+use super::{scopes, target_service};
 use crate::{AN_ORGANIZATION_ID, environment, schema};
 
 request_body! {
@@ -34,10 +33,6 @@ request_body! {
         /// accepted.
         optional organization_id: OrgId as schema::OrganizationId =
             rules::parsed(AN_ORGANIZATION_ID),
-        /// The call that the resource was asked to run. Only single-use tokens are bound to a call,
-        /// so this makes every verification fail; use `POST /v1/tokens/consume` instead.
-        optional_verbatim authorization_details: ToolCall as schema::AuthorizationDetails =
-            details::read,
         /// How many seconds after losing its lease a node may still respond from its last known
         /// state. Such a result has `stale_seconds` and may miss a revocation. By default, the node
         /// responds with 503 instead.
@@ -45,7 +40,7 @@ request_body! {
     }
 }
 
-pub(super) fn staleness(value: Value) -> Checked<u64> {
+fn staleness(value: Value) -> Checked<u64> {
     rules::integer(0..=limits::STALENESS_MAX_S, "seconds")(value)
 }
 
@@ -58,7 +53,6 @@ impl VerifyToken {
             target_service: self.target_service.as_deref(),
             environment: self.environment,
             organization: self.organization_id,
-            call: self.authorization_details.as_ref().map(|call| call.digest),
             ..VerifyRequest::default()
         };
         VerifyParams { request, max_staleness: self.max_staleness }

@@ -129,9 +129,7 @@ impl Observation {
     /// Treats a rejection as a denial if the configuration does not grant the required access.
     fn of_rejection(stage: Stage, rejection: Rejection) -> ApiResult<Self> {
         let is_denial = match &rejection {
-            Rejection::Invalid((field, _)) => {
-                ["scope", "subject_token", "authorization_details"].contains(&field.as_str())
-            }
+            Rejection::Invalid((field, _)) => ["scope", "subject_token"].contains(&field.as_str()),
             other => matches!(
                 other,
                 Rejection::Forbidden(_)

@@ -1,7 +1,5 @@
 //! Makes a test's requests as real clients would: gets a token, delegates it, and makes the call.
 
-use std::sync::Arc;
-
 use authrai_api_base::{
     auth::access_token::AccessToken,
     extract::{PathId, fields},
@@ -13,7 +11,6 @@ use authrai_api_types::{
 };
 use authrai_core::{
     Actor, Rejection,
-    call::Call,
     id::{AgentId, TokenId},
     limits::TTL_DEFAULT_S,
     token::{Basis, ClientAuth, GrantType, SignedRequest, TokenRequest, TokenSource},
@@ -55,7 +52,7 @@ impl Requests {
     pub(super) fn prepare(&mut self, step: &Step) -> ApiResult<Access> {
         self.sandbox.advance_to(step.time);
 
-        let hops = step.holders.len() - usize::from(step.bearer_call().is_none());
+        let hops = step.holders.len() - usize::from(step.call.is_none());
         let mut token: Option<IssuedToken> = None;
         let mut decisions = Vec::new();
 
@@ -93,7 +90,7 @@ impl Requests {
             Access::Rejected(rejection) => return Ok(rejection.clone()),
         };
 
-        let mut decided = if let Some(call) = step.bearer_call()
+        let mut decided = if let Some(call) = &step.call
             && let Some(token) = token
         {
             self.call(step, call, token)?
@@ -142,9 +139,7 @@ impl Requests {
         let decided = self
             .token_request(step, hop, parent)
             .and_then(|request| self.sandbox.decide(actor_of(&request), &request.into()));
-
-        let is_bound = step.bound_call(hop).is_some();
-        self.observe(if is_bound { Stage::Call } else { Stage::Token }, decided)
+        self.observe(decided)
     }
 
     /// Gets a token as if the token rules had granted it.
@@ -157,15 +152,11 @@ impl Requests {
         let decided = self
             .token_request(step, hop, parent)
             .and_then(|request| self.sandbox.grant(actor_of(&request), request));
-        self.observe(Stage::Token, decided)
+        self.observe(decided)
     }
 
-    fn observe(
-        &self,
-        stage: Stage,
-        decided: Result<SandboxDecision, CommandError>,
-    ) -> ApiResult<Observation> {
-        Observation::of(stage, self.sandbox.state(), decided)
+    fn observe(&self, decided: Result<SandboxDecision, CommandError>) -> ApiResult<Observation> {
+        Observation::of(Stage::Token, self.sandbox.state(), decided)
     }
 
     /// Builds the token request for the holder at `hop`. `parent` is the previous holder's token.
@@ -193,10 +184,6 @@ impl Requests {
             ttl_s: step.ttl_s.unwrap_or(TTL_DEFAULT_S),
             target_service: step.target_service.clone(),
             intent: step.intent.clone(),
-            call: step
-                .bound_call(hop)
-                .map(|call| Arc::new(Call::new(call.parsed.clone(), [0; 16]))),
-            single_use: step.single_use && step.call.is_none() && next.is_none(),
             approval: None,
             signed,
             has_prefix: grant == GrantType::None,

@@ -42,7 +42,6 @@ pub(super) struct Step {
     pub(super) ttl_s: Option<Seconds>,
     pub(super) intent: Option<String>,
     pub(super) signed: Option<bool>,
-    pub(super) single_use: bool,
 }
 
 /// The call of a step.
@@ -61,21 +60,10 @@ impl TestCall {
 }
 
 impl Step {
-    /// Returns the call, if it is made with an access token.
-    pub(super) fn bearer_call(&self) -> Option<&TestCall> {
-        if self.single_use { None } else { self.call.as_ref() }
-    }
-
     pub(super) fn calls_hidden_tool(&self) -> bool {
         let Some(resource) = &self.resource else { return false };
         let Some(call) = &self.call else { return false };
         resource.tool(&call.parsed.tool).is_some_and(|tool| tool.hidden)
-    }
-
-    /// Returns the call if the agent at index `hop` of `holders` requests a token bound to it.
-    pub(super) fn bound_call(&self, hop: usize) -> Option<&TestCall> {
-        let is_last_hop = hop + 1 == self.holders.len();
-        if self.single_use && is_last_hop { self.call.as_ref() } else { None }
     }
 
     /// Resolves `request`, and adds the agents that it describes to `sandbox`.
@@ -142,7 +130,6 @@ impl Step {
             ttl_s: request.ttl,
             intent: request.intent,
             signed: request.signed,
-            single_use: request.single_use == Some(true),
         })
     }
 }
@@ -180,7 +167,6 @@ pub(super) fn inherit(earlier: TestRequest, test: &TestRequest) -> TestRequest {
         ttl: earlier.ttl.or(base.ttl),
         intent: earlier.intent.or(base.intent),
         signed: earlier.signed.or(base.signed),
-        single_use: earlier.single_use.or(base.single_use),
         unlisted: earlier.unlisted,
     }
 }

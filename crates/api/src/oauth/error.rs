@@ -60,8 +60,6 @@ const TABLE: &[(u16, &str, &[Code])] = &[
     ),
     (404, "invalid_request", &[Code::NO_SUCH_ROUTE]),
     (405, "invalid_request", &[Code::METHOD_NOT_ALLOWED]),
-    (400, "invalid_authorization_details", &[Code::INVALID_AUTHORIZATION_DETAILS]),
-    (400, "invalid_target", &[Code::UNKNOWN_RESOURCE]),
     (400, "invalid_scope", &[Code::INSUFFICIENT_SCOPE]),
     (
         503,
@@ -89,9 +87,7 @@ const TABLE: &[(u16, &str, &[Code])] = &[
 pub fn oauth_for(challenge: Option<&'static str>, mut problem: Problem) -> Problem {
     let (status, error) = match problem.errors.first().map(|error| error.field.as_str()) {
         Some(field) if field.starts_with("scope") => (400, "invalid_scope"),
-        Some(field) if field.starts_with("authorization_details") => {
-            (400, "invalid_authorization_details")
-        }
+        Some("authorization_details") => (400, "invalid_authorization_details"),
         Some("resource" | "audience" | "target_service") => (400, "invalid_target"),
         // RFC 8693, section 2.2.2, has no dedicated error, so only the code distinguishes this from
         // a malformed request.

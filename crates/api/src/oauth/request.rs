@@ -96,13 +96,17 @@ const PARAMETERS: &[&str] = &[
     "client_assertion_type",
 ];
 
+/// Why `authorization_details` (RFC 9396) and `single_use` are rejected.
+pub(super) const NOT_SUPPORTED: &str = "is not supported, because a token works for any number of \
+    calls. Omit it, and have the resource decide each call with POST /v1/calls";
+
 /// Parses a request's form body.
 ///
 /// # Errors
 ///
 /// If part of the request would be ignored: a known parameter in the query, a duplicate parameter,
-/// or a second `Authorization` header. The token could then grant more access than the client asked
-/// for.
+/// an unsupported restriction, or a second `Authorization` header. The token could then grant more
+/// access than the client asked for.
 pub fn read_form(parts: &Parts, body: &[u8]) -> Result<Form, Problem> {
     let query = url::form_urlencoded::parse(parts.uri.query().unwrap_or_default().as_bytes());
     for (name, value) in query {
@@ -118,7 +122,10 @@ pub fn read_form(parts: &Parts, body: &[u8]) -> Result<Form, Problem> {
         ));
     }
 
-    check_size(body)?;
+    let max = limits::FORM_MAX_BYTES;
+    if body.len() > max {
+        return Err(invalid_request(format!("The form exceeds {max} bytes.")));
+    }
     if let Some(why) = why_not_form(body) {
         return Err(invalid_request(format!(
             "The body is not a form: {why}. Send application/x-www-form-urlencoded in UTF-8."
@@ -129,7 +136,7 @@ pub fn read_form(parts: &Parts, body: &[u8]) -> Result<Form, Problem> {
         return Err(invalid_request(format!("The form has more than {max} parameters.")));
     }
 
-    Form::read(body).map_err(|name| match name.as_str() {
+    let form = Form::read(body).map_err(|name| match name.as_str() {
         // The RFCs allow repeating both (RFC 8707, section 2; RFC 8693, section 2.1), but our
         // tokens have one target.
         "resource" | "audience" => Problem::invalid_field(name, "can specify only one resource"),
@@ -139,31 +146,14 @@ pub fn read_form(parts: &Parts, body: &[u8]) -> Result<Form, Problem> {
             invalid_request(format!("{name} occurs more than once."))
         }
         _ => invalid_request("A parameter occurs more than once."),
-    })
-}
+    })?;
 
-fn check_size(body: &[u8]) -> Result<(), Problem> {
-    let max = limits::FORM_MAX_BYTES;
-    if body.len() <= max {
-        return Ok(());
+    for name in ["authorization_details", "single_use"] {
+        if form.get(name).is_some() {
+            return Err(Problem::invalid_field(name, NOT_SUPPORTED));
+        }
     }
-
-    let details_max = limits::FORM_DETAILS_MAX_BYTES;
-    let details_len = body
-        .split(|byte| *byte == b'&')
-        .find_map(|pair| pair.strip_prefix(b"authorization_details="))
-        .map_or(0, <[u8]>::len);
-    if details_len > details_max {
-        return Err(Problem::invalid_field(
-            "authorization_details",
-            format!("must be at most {details_max} bytes in a form; use POST /v1/calls instead"),
-        ));
-    }
-
-    if body.len() - details_len > max {
-        return Err(invalid_request(format!("The form exceeds {max} bytes.")));
-    }
-    Ok(())
+    Ok(form)
 }
 
 /// Detects a body in another format, which would otherwise parse as a form with missing parameters.

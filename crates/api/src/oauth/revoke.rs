@@ -164,7 +164,7 @@ fn find_own(request: &Request<'_>, text: &str) -> ApiResult<Found> {
     }
 
     let fingerprint = TokenFingerprint::of(text);
-    let Some(token) = state.revocation_target(&fingerprint) else { return Ok(Found::Nothing) };
+    let Some(token) = state.tokens.find(&fingerprint) else { return Ok(Found::Nothing) };
     if state.agents.tenant_of(token.live.agent) != Some(tenant) {
         return Ok(Found::Nothing);
     }

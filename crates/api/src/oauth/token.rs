@@ -9,9 +9,7 @@ use authrai_api_base::{
     extract::{Json, LOG_INDEX, body::receive},
     freshness::catch_up::catch_up_for_min_index,
     problem::{ApiResult, Code, Extension, OAuthError, Problem, denial, error},
-    schema,
 };
-use authrai_api_types::token::details::shown;
 use authrai_core::{
     Credential, GrantRejection, Rejection,
     approval::{Approval, ApprovalStatus},
@@ -92,7 +90,6 @@ async fn respond(
 
     let TokenRequest { agent, approval, .. } = token;
     let kind = token.source.grant;
-    let has_call = token.call.is_some();
     let is_delegated = token.source.basis != Basis::Own(());
     let delegated = is_delegated.then(|| Box::new(token.clone()));
     let consent = match &token.source.basis {
@@ -113,9 +110,6 @@ async fn respond(
         CommandError::Rejected(Rejection::ApprovalWrongStatus(ApprovalStatus::Pending)) => {
             still_pending(request, client, approval)
         }
-        // Omit the advice on requesting a new approval. A guard passes this error to the model,
-        // which must not be told how to ask again.
-        _ if has_call => error.into(),
         _ => error::with_approval_advice(error.into(), approval.is_some()),
     })?;
 
@@ -139,9 +133,7 @@ async fn respond(
         TokenOutcome::Throttled(by, error) => {
             Err(denial::by_throttle(&client.view(app).state, &by, error.as_deref()))
         }
-        TokenOutcome::Unlisted(name) => {
-            Err(Code::INVALID_AUTHORIZATION_DETAILS.problem(name.to_string()))
-        }
+        TokenOutcome::Unlisted(name) => Err(Code::POLICY_DENIED.problem(name.to_string())),
         TokenOutcome::NotAllowed(part) => {
             Err(Code::POLICY_DENIED.problem(denial::not_allowed(part)))
         }
@@ -224,11 +216,6 @@ struct Success<'a> {
     /// (draft-ietf-oauth-identity-assertion-authz-grant).
     #[serde(skip_serializing_if = "Option::is_none")]
     resource: Option<&'a str>,
-    /// RFC 9396, section 7.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    authorization_details: Option<schema::AuthorizationDetails>,
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    single_use: bool,
 }
 
 fn success(
@@ -237,7 +224,7 @@ fn success(
     kind: GrantType,
     index: u64,
 ) -> Response {
-    let SignedToken { token, details, call, single_use } = issued;
+    let SignedToken { token, details } = issued;
     let target = &*details.target_service;
     let body = Success {
         access_token: token,
@@ -249,8 +236,6 @@ fn success(
         issued_token_type: (kind == GrantType::TokenExchange).then_some(ACCESS_TOKEN),
         resource: (kind == GrantType::JwtBearer && resource_key(target).is_some())
             .then_some(target),
-        authorization_details: call.as_deref().and_then(shown),
-        single_use: *single_use,
     };
 
     ([(LOG_INDEX.clone(), HeaderValue::from(index))], Json(body)).into_response()

@@ -22,11 +22,6 @@ pub fn body_of(operation_id: &str) -> Option<Value> {
             "token": TOKEN, "required_scope": ["db.write"], "target_service": "reports",
             "environment": "live",
         }),
-        "consumeToken" => json!({
-            "token": TOKEN, "target_service": PAYMENTS, "attempt_id": "0b9f6c1e-5d0a-4c57-9d43-7a1be2f0c6d8",
-            "organization_id": ORGANIZATION, "environment": "live",
-            "authorization_details": [{"type": "refund", "arguments": {"order": 8, "cents": 4900}}],
-        }),
         "decideCall" => json!({
             "tool": "refund", "arguments": {"order": 8, "cents": 4900},
             "target_service": PAYMENTS, "required_scope": ["db.write"],

@@ -18,7 +18,7 @@ const SCHEMAS: [&str; Effect::NAMES.len()] =
 const RESTRICTING: &[&str] = &["deny", "throttle", "require_approval"];
 
 /// Fields that only some effects allow, and whether each is required.
-const OWN_FIELDS: [(&str, &[&str], bool); 14] = [
+const OWN_FIELDS: [(&str, &[&str], bool); 13] = [
     ("tools", RESTRICTING, false),
     ("except_tools", RESTRICTING, false),
     ("except_scopes", RESTRICTING, false),
@@ -31,7 +31,6 @@ const OWN_FIELDS: [(&str, &[&str], bool); 14] = [
     ("window_seconds", &["throttle"], false),
     ("per", &["throttle"], false),
     ("approval_ttl", &["require_approval"], false),
-    ("single_use", &["require_approval"], false),
     ("approvers", &["require_approval"], false),
 ];
 
@@ -88,8 +87,7 @@ fn sentences() -> [Value; Effect::NAMES.len()] {
             ("approval", Tone::Waiting),
             &format!("{TOKENS} need {approvers}"),
             Some(format!("{CALLS} need [{{approvers.subject:if}}|approval by ]{approvers}")),
-            "[{single_use:if}; the token works once]\
-             [; the request expires after {approval_ttl:seconds}]",
+            "[; the request expires after {approval_ttl:seconds}]",
         ),
     ]
 }

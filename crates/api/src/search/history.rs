@@ -113,7 +113,7 @@ impl<'a> History<'a> {
     }
 
     async fn find_token(&mut self, id: TokenId) -> ApiResult<Option<SearchResult>> {
-        let events = vec!["token.issued", "token.consumed", "token.revoked"];
+        let events = vec!["token.issued", "token.revoked"];
         let span = Span::new(0, events.len());
         let filter = Filter { token: Some(id), events, ..Filter::default() };
         let (events, _) = self.read_page(filter, Order::Ascending, span).await?;
@@ -129,11 +129,10 @@ impl<'a> History<'a> {
             return Ok(None);
         };
 
-        let status = match (named("token.consumed"), named("token.revoked")) {
-            (Some(_), _) => "consumed",
-            (None, Some(_)) => "revoked",
-            (None, None) if self.has_revoked_all(agent, issued).await? => "revoked",
-            (None, None) => "expired",
+        let status = match named("token.revoked") {
+            Some(_) => "revoked",
+            None if self.has_revoked_all(agent, issued).await? => "revoked",
+            None => "expired",
         };
         let scope: Vec<_> = issued["data"]["scope"]
             .as_array()

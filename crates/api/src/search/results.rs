@@ -112,7 +112,6 @@ impl<'a> CallerView<'a> {
 
         let live = record.live;
         let status = match self.state.effective_status(record) {
-            _ if self.state.tokens.is_consumed(live.id) => "consumed",
             EffectiveStatus::Ended => "revoked",
             _ if u64::from(live.expires_at) <= self.at / 1000 => "expired",
             EffectiveStatus::Paused => "paused",

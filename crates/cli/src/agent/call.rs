@@ -2,7 +2,7 @@
 
 use authrai_client::{Request, Transport};
 use authrai_core::id::Environment;
-use authrai_protocol::limits::DETAILS_JSON;
+use authrai_protocol::limits::ARGUMENTS_JSON;
 use authrai_text::untrusted;
 use clap::{Arg, ArgMatches, Command};
 use reqwest::Method;
@@ -133,7 +133,7 @@ fn parse_arguments(given: &str) -> Result<Value, Failure> {
         None => given.into(),
     };
 
-    authrai_json::parse(&bytes, DETAILS_JSON).map_err(|why| {
+    authrai_json::parse(&bytes, ARGUMENTS_JSON).map_err(|why| {
         Failure::new(Exit::Usage, format!("--arguments is not valid JSON: {why}"))
     })?;
     Ok(verbatim::wrap(&String::from_utf8_lossy(&bytes)))

@@ -12,7 +12,6 @@ mod flags;
 use std::time::Duration;
 
 use authrai_client::{Agent, Identity, Request, Transport};
-use authrai_protocol::limits::DETAILS_JSON;
 use authrai_text::untrusted::word;
 use clap::{ArgMatches, Command};
 use serde_json::{Value, json};
@@ -80,12 +79,6 @@ fn with_request(command: Command) -> Command {
             "AGENT",
             "Agent that may exchange the token; looking it up by name requires an API key",
         ))
-        .arg(flag::with_value(
-            "authorization-details",
-            "JSON",
-            "Bind the token to a single call (RFC 9396)",
-        ))
-        .arg(flag::switch("single-use", "Get a single-use token"))
         .arg(format.value_parser(["token", "json", "headers", "env"]).default_value("token"))
         .arg(flag::switch("no-wait", "Exit with code 75 instead of waiting for approval"))
 }
@@ -101,11 +94,8 @@ pub async fn token(flags: &ArgMatches) -> Result<(), Failure> {
     let helper = resolve_may_act(flags).await?;
     let resource = resource(flags).await?;
 
-    // Do not cache a token that is bound to one action. It cannot be reused, and its details may
-    // contain personal data.
-    let is_bound = flags.get_flag("single-use") || flags.contains_id("authorization-details");
     let parameters = json!([scope(flags), resource, helper, flags.get_one::<u64>("ttl")]);
-    let cache = if is_bound { None } else { Cache::of(&issuer, &identity, &parameters) };
+    let cache = Cache::of(&issuer, &identity, &parameters);
     if !flags.get_flag("no-cache")
         && let Some(response) = cache.as_ref().and_then(Cache::read)
         && !is_rejected(&transport, &response).await
@@ -186,15 +176,6 @@ async fn request_token(
     }
     if let Some(helper) = &helper {
         request = request.may_act(helper);
-    }
-    if let Some(details) = text(flags, "authorization-details") {
-        authrai_json::parse(details.as_bytes(), DETAILS_JSON).map_err(|why| {
-            Failure::new(Exit::Usage, format!("--authorization-details is not valid JSON: {why}"))
-        })?;
-        request = request.details_text(details);
-    }
-    if flags.get_flag("single-use") {
-        request = request.single_use();
     }
 
     let token = request.await.map_err(token_failure)?;

@@ -10,7 +10,6 @@ use crate::{
     Event, Fact, Millis, State,
     id::{AgentId, OrgId},
     limits,
-    token::{TokenFingerprint, TokenRecord},
 };
 
 pub(crate) fn cancel(approval: &Approval) -> Event {
@@ -99,28 +98,5 @@ impl State {
 
         let Some(parent) = source.parent else { return true };
         self.tokens.get(&parent).is_some_and(|token| !self.has_ended(token, at / 1000))
-    }
-
-    /// Returns the approval's single-use token if it was collected and could still be consumed.
-    pub fn unconsumed_token(&self, approval: &Approval, at: Millis) -> Option<&TokenRecord> {
-        let is_collected = approval.single_use && approval.status == ApprovalStatus::Consumed;
-        let id = approval.token?;
-        if !is_collected || self.tokens.consumed.contains_key(&id) {
-            return None;
-        }
-
-        self.tokens.get(&id).filter(|token| !self.has_ended(token, at / 1000))
-    }
-
-    /// Returns the record to revoke when a caller revokes `token`.
-    ///
-    /// Collecting an approval again replaces its token. If `token` was replaced in this way,
-    /// returns the newest replacement, even if `token` itself has expired.
-    pub fn revocation_target(&self, token: &TokenFingerprint) -> Option<&TokenRecord> {
-        self.approvals
-            .of_token(token.id)
-            .filter(|approval| approval.replaced.contains(token))
-            .and_then(|approval| self.tokens.get(&approval.token?))
-            .or_else(|| self.tokens.find(token))
     }
 }

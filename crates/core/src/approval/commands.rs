@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{Approval, ApprovalEvent, ApprovalStatus, Review, reviews::with_review_by};
 use crate::{
-    Decide, Decided, Decision, Event, Millis, Party, Permission, Rejection, ResourceKind, State,
-    authority::caller::Caller, id::ApprovalId, text, token::TokenEvent,
+    Decide, Decided, Decision, Millis, Party, Permission, Rejection, ResourceKind, State,
+    authority::caller::Caller, id::ApprovalId, text,
 };
 
 /// Adds a review to a token request or a call, which is approved once every requirement is met.
@@ -68,8 +68,7 @@ pub(super) fn review(
 
 /// Denies a request. A single denial is final.
 ///
-/// An approved request can still be denied until the approval is used. If it is for a single-use
-/// token, it can be denied until that token is consumed.
+/// An approved request can still be denied until the approval is used.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DenyApproval {
     pub id: ApprovalId,
@@ -84,10 +83,8 @@ impl Decide for DenyApproval {
         let (old, by) = find(state, caller, self.id)?;
         text::reason(self.reason.as_deref())?;
 
-        let unconsumed = state.unconsumed_token(old, at);
         match old.status_at(at) {
             ApprovalStatus::Pending | ApprovalStatus::Approved => {}
-            ApprovalStatus::Consumed if unconsumed.is_some() => {}
             ApprovalStatus::Denied => return Ok(Decision::unchanged(Arc::clone(old))),
             other => return Err(Rejection::ApprovalWrongStatus(other)),
         }
@@ -99,15 +96,7 @@ impl Decide for DenyApproval {
             reason: self.reason.clone(),
             ..Approval::clone(old)
         };
-        let mut decision = Decision::storing(old.tenant, approval, ApprovalEvent::Denied);
-
-        // Revoke the single-use token too. Consuming a token also goes through the log, so no node
-        // can accept it once this denial is committed.
-        if let Some(token) = unconsumed {
-            let revoked = TokenEvent::Revoked(token.live.id, old.agent, at);
-            decision.events.push(Event::new(old.tenant, revoked));
-        }
-        Ok(decision)
+        Ok(Decision::storing(old.tenant, approval, ApprovalEvent::Denied))
     }
 }
 

@@ -62,7 +62,6 @@ fn data(approval: &Approval) -> Data {
         "ttl": approval.ttl_s.unwrap_or(0),
         "target_service": without_secrets(&approval.target_service),
         "intent": approval.intent,
-        "single_use": approval.single_use,
         "rule": approval.rule.rule,
         "requirements": progress.iter().map(requirement).collect::<Vec<_>>(),
         "waiting_for": waiting_for(&progress),

@@ -25,7 +25,7 @@ pub use commands::{Approve, DenyApproval};
 pub use events::ApprovalEvent;
 pub use records::{Approval, ApprovalSource, Approvals, Requirement, Review, RuleDigests};
 pub(crate) use requester::Requester;
-pub(crate) use requests::{Collected, collect, find_settled, request};
+pub(crate) use requests::{collect, find_settled, request};
 pub(crate) use requirements::Terms;
 pub use requirements::{Progress, waiting_for};
 pub use reviewer::Reviewer;

@@ -16,7 +16,6 @@ use crate::{
     limits,
     person::OnBehalfOf,
     policy::{Approvers, EvaluationError, RuleRef},
-    token::TokenFingerprint,
 };
 
 /// One condition for an approval. Rules with equal approvers share a requirement.
@@ -77,7 +76,7 @@ pub struct Approval {
     pub agent: AgentId,
     /// The requested scopes.
     pub scope: Vec<String>,
-    /// The requested lifetime, or `None` for a call that gets no token.
+    /// The requested lifetime, or `None` for a call.
     pub ttl_s: Option<Seconds>,
     /// The requested target.
     pub target_service: String,
@@ -93,8 +92,6 @@ pub struct Approval {
     pub rule_digests: RuleDigests,
     /// The call to approve, with all its arguments.
     pub call: Option<Arc<Call>>,
-    /// Whether the token is single-use.
-    pub single_use: bool,
     /// Who must approve, according to the rules. Never empty, and all must be met.
     pub requirements: Vec<Requirement>,
     /// The evaluation error, if a rule requires approval only because it failed to evaluate.
@@ -124,8 +121,6 @@ pub struct Approval {
     pub context_digest: Hash,
     /// Who the agent is acting for. `None` if it acts for itself, without delegation.
     pub source: Option<ApprovalSource>,
-    /// Earlier tokens that were replaced when the approval was collected again.
-    pub replaced: Vec<TokenFingerprint>,
     /// The resource that was registered at the target when the request was made.
     pub resource: Option<ResourceId>,
 }
@@ -175,11 +170,6 @@ impl Approval {
         )
     }
 
-    /// Returns every token that was issued for the approval.
-    fn tokens(&self) -> impl Iterator<Item = TokenId> {
-        self.replaced.iter().map(|token| token.id).chain(self.token)
-    }
-
     fn request(&self) -> impl Serialize + PartialEq {
         // An approval must not cover a request that differs in a new field, so list every field.
         let Self {
@@ -190,7 +180,6 @@ impl Approval {
             intent,
             source,
             call,
-            single_use,
             id: _,
             tenant: _,
             policy_epoch: _,
@@ -209,12 +198,11 @@ impl Approval {
             token: _,
             reason: _,
             context_digest: _,
-            replaced: _,
             resource: _,
         } = self;
 
         let call_digest = call.as_ref().map(|call| call.digest);
-        (agent, scope, ttl_s, target_service, intent, source, call_digest, single_use)
+        (agent, scope, ttl_s, target_service, intent, source, call_digest)
     }
 
     /// Hashes the request, rules and context. Identical requests have the same digest.
@@ -259,7 +247,7 @@ impl Record for Approval {
 pub struct Approvals {
     pub(crate) table: Table<Approval>,
     /// Indexes approvals by whether they are open, then by tenant and [`Approval::digest`].
-    /// Excludes consumed approvals that cannot be used again.
+    /// Excludes consumed approvals, which cannot be used again.
     by_digest: OrdSet<(bool, Tenant, Hash, ApprovalId)>,
     /// Closed approvals in removal order, by requester.
     pub(crate) ended: OrdSet<(Requester, Millis, ApprovalId)>,
@@ -268,7 +256,6 @@ pub struct Approvals {
     pub(crate) open_counts: Counts<Requester>,
     /// State bytes used by each requester's approvals, open or closed.
     pub(super) bytes: Counts<Requester>,
-    by_token: OrdSet<(TokenId, ApprovalId)>,
 }
 
 deref_to_table!(Approvals, Approval);
@@ -282,12 +269,6 @@ impl Approvals {
     /// Counts the tenant's approvals.
     pub(super) fn count_of(&self, tenant: Tenant) -> usize {
         ApprovalStatus::ALL.iter().map(|status| self.count(&(tenant, *status))).sum()
-    }
-
-    /// Returns the approval for which `token` was issued.
-    pub fn of_token(&self, token: TokenId) -> Option<&Arc<Approval>> {
-        let all = (token, ApprovalId([0; 16]))..=(token, ApprovalId([u8::MAX; 16]));
-        self.by_token.range(all).next_back().and_then(|(_, id)| self.get(id))
     }
 
     /// Returns one requester's closed approvals, in removal order.
@@ -338,7 +319,7 @@ impl Approvals {
     pub(crate) fn insert(&mut self, approval: Arc<Approval>) {
         self.remove(approval.id);
 
-        if approval.status != ApprovalStatus::Consumed || approval.single_use {
+        if approval.status != ApprovalStatus::Consumed {
             self.by_digest.insert(digest_index_entry(&approval));
         }
 
@@ -353,7 +334,6 @@ impl Approvals {
             }
         }
 
-        self.by_token.extend(approval.tokens().map(|token| (token, approval.id)));
         self.table.insert(approval);
     }
 
@@ -370,10 +350,6 @@ impl Approvals {
             } else {
                 self.ended.remove(&(requester, old.due(), id));
             }
-        }
-
-        for token in old.tokens() {
-            self.by_token.remove(&(token, id));
         }
     }
 }

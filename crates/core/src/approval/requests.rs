@@ -6,7 +6,7 @@ use authrai_codec::Sha256;
 
 use super::{Approval, ApprovalEvent, ApprovalStatus, room::make_room};
 use crate::{
-    Decided, Decision, Event, Fact, Hash, Millis, Rejection, ResourceKind, State,
+    Decided, Decision, Event, Hash, Millis, Rejection, ResourceKind, State,
     agent::Agent,
     call::Call,
     codec,
@@ -14,13 +14,10 @@ use crate::{
     limits,
     protected_resource::ProtectedResource,
     reply::TokenReply,
-    token::{EffectiveStatus, Provenance, TokenEvent, TokenFingerprint},
+    token::Provenance,
 };
 
 const KIND: ResourceKind = ResourceKind::Approval(());
-
-/// A consumed approval, and the audited events that consume it.
-pub(crate) type Collected = (Arc<Approval>, Vec<Fact>);
 
 /// Creates the pending approval `new`. If an identical approval is already pending, adds the
 /// requesters to that one instead.
@@ -81,22 +78,6 @@ fn find_open<'a>(
     state.approvals.open_like(new).find(|open| state.approval_status(open, at) == status)
 }
 
-/// Returns the token of a single-use approval if that token can still be replaced. The response
-/// that carried the token may have been lost, so a client that collects the approval again gets a
-/// new token in place of the unconsumed one.
-fn find_replaceable_token(
-    state: &State,
-    at: Millis,
-    approval: &Approval,
-) -> Option<TokenFingerprint> {
-    let token = state.unconsumed_token(approval, at)?;
-    let is_replaceable = at < approval.expires_at
-        && approval.replaced.len() < limits::APPROVAL_REPLACEMENTS_MAX
-        && state.effective_status(token) == EffectiveStatus::Valid
-        && state.are_requirements_met(approval, at);
-    is_replaceable.then_some(TokenFingerprint { id: token.live.id, hash: token.hash })
-}
-
 /// Finds an earlier, identical request whose outcome also applies to `new`. That request was either
 /// approved and can still be collected, or was recently denied or expired. Reusing the outcome
 /// tells a retrying client about a denial, and spares reviewers an immediate second request.
@@ -109,12 +90,6 @@ pub(crate) fn find_settled(state: &State, at: Millis, new: &Approval) -> Option<
     }
 
     let ended = state.approvals.ended_like(new);
-    if let Some(collected) = ended
-        && find_replaceable_token(state, at, collected).is_some()
-    {
-        return Some(collected.id);
-    }
-
     let rejected = ended
         .filter(|ended| matches!(ended.status, ApprovalStatus::Denied | ApprovalStatus::Expired));
     // An expired approval stays open until the next tick.
@@ -130,22 +105,21 @@ fn cooldown_end(approval: &Approval) -> Millis {
     }
 }
 
-/// Marks approval `id` as consumed, and returns it with the resulting events. `token` is the token
-/// being issued, if any. The approval must have the same request and rules as `requested`.
+/// Returns approval `id` marked as consumed. `token` is the token being issued, if any. The
+/// approval must have the same request and rules as `requested`.
 pub(crate) fn collect(
     state: &State,
     at: Millis,
     id: ApprovalId,
     requested: &Approval,
     token: Option<TokenId>,
-) -> Result<Collected, Rejection> {
+) -> Result<Arc<Approval>, Rejection> {
     let approval = state.approvals.find(requested.tenant, id).ok_or(Rejection::NotFound(KIND))?;
     if !approval.has_request_of(requested) {
         return Err(Rejection::ApprovalMismatch(()));
     }
 
-    let replaced = find_replaceable_token(state, at, approval);
-    if !approval.status_at(at).is_open() && replaced.is_none() {
+    if !approval.status_at(at).is_open() {
         return Err(approval.rejection(at));
     }
     if approval.rule_digests != requested.rule_digests || state.is_approval_stale(approval, at) {
@@ -168,16 +142,7 @@ pub(crate) fn collect(
 
     let reviews = state.valid_reviews(approval, at);
     let status = ApprovalStatus::Consumed;
-    let mut new = Approval { status, token, reviews, ..Approval::clone(approval) };
-    let mut facts = Vec::new();
-    if let Some(old) = replaced {
-        new.replaced.push(old);
-        facts.push(TokenEvent::Revoked(old.id, approval.agent, at).into());
-    }
-
-    let new = Arc::new(new);
-    facts.push(ApprovalEvent::Consumed(Arc::clone(&new)).into());
-    Ok((new, facts))
+    Ok(Arc::new(Approval { status, token, reviews, ..Approval::clone(approval) }))
 }
 
 impl Approval {

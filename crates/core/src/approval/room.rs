@@ -35,7 +35,7 @@ pub(super) fn make_room(
     let mut evicted = Vec::new();
     if state.approvals.count_of(new.tenant) >= limits::APPROVALS_PER_TENANT_MAX {
         let tenant = Requester::Tenant(new.tenant);
-        let oldest = eviction_candidates(state, at, tenant).next();
+        let oldest = state.approvals.ended_of(tenant).next();
         let max = limits::APPROVALS_PER_TENANT_MAX as u64;
         evicted.push(oldest.ok_or_else(|| backlog_full(state, at, tenant, max, "open approvals"))?);
     }
@@ -45,17 +45,6 @@ pub(super) fn make_room(
 
     let unique: BTreeSet<_> = evicted.iter().map(|old| old.id).collect();
     Ok(unique.into_iter().map(|id| Event::new(new.tenant, ApprovalEvent::Forgotten(id))).collect())
-}
-
-/// Returns the oldest closed approvals, skipping those with an unconsumed token. Otherwise a flood
-/// of requests could detach a token from its approval and let it escape revocation.
-fn eviction_candidates(
-    state: &State,
-    at: Millis,
-    requester: Requester,
-) -> impl Iterator<Item = &Arc<Approval>> {
-    let oldest = state.approvals.ended_of(requester).take(limits::APPROVALS_EVICTED_MAX);
-    oldest.filter(move |old| state.unconsumed_token(old, at).is_none())
 }
 
 /// Returns open approvals that no retry would use: the oldest if they are stale, and those that
@@ -103,8 +92,8 @@ fn evict_for_share<'a>(
     // free only as many bytes as the new approval needs.
     let mut missing =
         (state.approvals.bytes.get(&requester) + bytes).saturating_sub(share).min(bytes);
-    let mut candidates =
-        eviction_candidates(state, at, requester).chain(unusable(state, at, requester, new));
+    let closed = state.approvals.ended_of(requester).take(limits::APPROVALS_EVICTED_MAX);
+    let mut candidates = closed.chain(unusable(state, at, requester, new));
     while missing > 0 {
         let old = candidates
             .next()

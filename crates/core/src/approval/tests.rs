@@ -1,6 +1,5 @@
 //! Tests for reviewer eligibility. The policy tests cover the approval lifecycle.
 
-mod actions;
 mod floods;
 mod requirements;
 
@@ -11,7 +10,7 @@ use crate::{
     grant::*,
     id::*,
     policy::*,
-    testing::{call_samples::*, client_samples::*, people_samples::*, samples::*, world::*},
+    testing::{client_samples::*, people_samples::*, samples::*, world::*},
     token::*,
     trust::*,
     *,
@@ -19,12 +18,12 @@ use crate::{
 
 /// Builds a world with a rule requiring these approvers. People 2 to 4 are administrators, and only
 /// person 4 is in `finance`.
-fn world(approvers: Approvers, single_use: bool) -> World {
+fn world(approvers: Approvers) -> World {
     let mut world = World::with_people();
     for (n, group) in [(2, "other"), (3, "other"), (4, "finance")] {
         world.join(n, &["admin", group]);
     }
-    let effect = RequireApproval { approval_ttl_s: 600, single_use, approvers };
+    let effect = RequireApproval { approval_ttl_s: 600, approvers };
     world.events(ALICE, new_policy(1, vec![rule(Effect::RequireApproval(effect))]).into());
     world
 }
@@ -107,7 +106,7 @@ fn doubles() -> Vec<(&'static str, Vec<Command>, Author)> {
 #[test]
 fn nobody_is_on_both_sides_of_a_request_or_counts_twice() {
     for (case, setup, double) in doubles() {
-        let mut world = world(reviewers(2, false), false);
+        let mut world = world(reviewers(2, false));
         for command in &setup {
             world.accepts(command);
         }
@@ -139,7 +138,7 @@ fn nobody_is_on_both_sides_of_a_request_or_counts_twice() {
 #[test]
 fn root_key_is_its_only_secret_holder_and_a_rule_can_trust_local_people() {
     for allow_local in [false, true] {
-        let mut world = world(reviewers(1, allow_local), false);
+        let mut world = world(reviewers(1, allow_local));
         world.accepts(&by_key(1, live_key(9)));
         world.accepts(&by_person(2, new_person(9, &[Role::Approver])));
         world.accepts(&sign_in_with_link(9, 9, 9));
@@ -160,7 +159,7 @@ fn whoever_set_an_agents_credential_cannot_review_its_requests() {
     let keys = ClientChanges { keys: Some(vec![named_key(7)]), ..ClientChanges::default() };
     let rotate = RotateAgentKey { id: agent(1), public_key: [50; 32], secret_hash: [50; 32] };
     let issuer = new_issuer(1, IssuerKind::Workload);
-    let mut base = world(reviewers(1, false), false);
+    let mut base = world(reviewers(1, false));
     base.accepts(&by_person(2, rotate));
     base.accepts(&by_person(3, update_client(1, keys)));
     base.accepts(&by_person(3, issuer));
@@ -187,8 +186,7 @@ fn whoever_set_an_agents_credential_cannot_review_its_requests() {
 #[test]
 fn a_reviewer_is_in_a_group_of_the_rule_and_is_not_the_subject() {
     let groups = Some(texts(&["finance"]));
-    let mut world =
-        world(Approvers::Reviewers(Reviewers { groups, count: 1, allow_local: false }), false);
+    let mut world = world(Approvers::Reviewers(Reviewers { groups, count: 1, allow_local: false }));
     world.join(5, &["auditor", "finance"]);
     world.join(6, &["approver", "finance"]);
     world.events(Actor::Agent(agent(1)), ask(&world, 1, world.asserted_token(2, 4)).into());
@@ -198,7 +196,7 @@ fn a_reviewer_is_in_a_group_of_the_rule_and_is_not_the_subject() {
 
 #[test]
 fn only_the_subject_confirms_and_without_one_the_rule_denies() {
-    let mut world = world(Approvers::Subject(()), false);
+    let mut world = world(Approvers::Subject(()));
     assert_eq!(
         world.events(ALICE, ask(&world, 9, world.service_token(2, 1)).into()),
         ["token.denied"]
@@ -218,7 +216,7 @@ fn only_the_subject_confirms_and_without_one_the_rule_denies() {
 
 #[test]
 fn one_denial_overrides_earlier_reviews() {
-    let mut world = world(reviewers(3, false), false);
+    let mut world = world(reviewers(3, false));
     world.events(ALICE, ask(&world, 1, world.service_token(2, 1)).into());
     assert_eq!([2, 3].map(|n| world.accepts(&approve(n))), [["approval.reviewed"]; 2]);
     let token = command(ALICE, collect(&world, world.service_token(2, 1)).into());
@@ -233,8 +231,8 @@ fn one_denial_overrides_earlier_reviews() {
 }
 
 #[test]
-fn ask_each_time_scope_needs_an_approval_that_survives_refresh() {
-    let mut world = world(Approvers::Subject(()), true);
+fn the_approval_of_an_exchange_survives_a_refresh_of_its_grant() {
+    let mut world = world(Approvers::Subject(()));
     world.accepts(&by_person(1, new_consent(1)));
     world.accepts(&by_person(1, new_consent(2)));
     for (n, grant, presented) in [
@@ -244,24 +242,44 @@ fn ask_each_time_scope_needs_an_approval_that_survives_refresh() {
     ] {
         world.accepts(&by_holder(world.grant_token(n, grant, presented)));
     }
-    let write = |world: &World, parent| {
-        let mut token = exchanged(world.service_token(9, 1), tok(parent))
-            .with(|it| it.scope = texts(&["db.write"]));
+    let exchange = |world: &World, parent| {
+        let mut token = exchanged(world.service_token(9, 1), tok(parent));
         token.evaluation.person = person_digest(&world.state, &token.request);
         token
     };
-    assert_eq!(invalid_field(world.state.decide(T0, &by_holder(write(&world, 2)))), "scope");
-    world.events(ALICE, ask(&world, 1, write(&world, 2)).into());
+    world.events(ALICE, ask(&world, 1, exchange(&world, 2)).into());
     world.accepts(&approve(1));
-    let of_other_grant = by_holder(collect(&world, write(&world, 4)));
+    let of_other_grant = by_holder(collect(&world, exchange(&world, 4)));
     assert_eq!(world.rejection(&of_other_grant), Some(Rejection::ApprovalMismatch(())));
-    world.accepts(&by_holder(collect(&world, write(&world, 3))));
+    world.accepts(&by_holder(collect(&world, exchange(&world, 3))));
     assert!(world.is_valid(9));
 }
 
 #[test]
+fn no_exchange_yields_an_on_approval_scope_or_opens_an_approval_for_it() {
+    let mut world = world(Approvers::Subject(()));
+    world.events(ALICE, new_client(4).into());
+    world.accepts(&by_person(1, new_consent(1)));
+    let parent = world.grant_token(2, 1, Presented::Code);
+    world.accepts(&by_holder(parent.with(|request| request.source.may_act = Some(agent(4)))));
+
+    for holder in [1, 4] {
+        let mut read = exchanged(world.service_token(9, holder), tok(2));
+        read.evaluation.person = person_digest(&world.state, &read.request);
+        assert_eq!(world.rejection(&by_holder(read.clone())), None);
+
+        let write = read.with(|request| request.scope = texts(&["db.read", "db.write"]));
+        let asked = command(ALICE, ask(&world, 1, write.clone()).into());
+        let collected = by_holder(collect(&world, write.clone()));
+        for attempt in [by_holder(write), asked, collected] {
+            assert_eq!(invalid_field(world.state.decide(T0, &attempt)), "scope", "{attempt:?}");
+        }
+    }
+}
+
+#[test]
 fn the_review_of_a_suspended_person_no_longer_counts() {
-    let mut world = world(reviewers(2, false), false);
+    let mut world = world(reviewers(2, false));
     world.events(ALICE, ask(&world, 1, world.service_token(2, 1)).into());
     assert_eq!(world.accepts(&approve(2)), ["approval.reviewed"]);
     world.events(ALICE, suspend_person(2, true));
@@ -279,7 +297,7 @@ fn the_review_of_a_suspended_person_no_longer_counts() {
 fn revoking_a_reviewers_sessions_permanently_voids_the_review() {
     let reactivated = vec![suspend_person(2, true), suspend_person(2, false)];
     for actions in [vec![crate::person::RevokePersonTokens(usr(2)).into()], reactivated] {
-        let mut world = world(reviewers(1, false), false);
+        let mut world = world(reviewers(1, false));
         world.events(ALICE, ask(&world, 1, world.service_token(2, 1)).into());
         assert_eq!(world.accepts(&approve(2)), ["approval.approved"]);
         for action in actions {
@@ -296,7 +314,7 @@ fn revoking_a_reviewers_sessions_permanently_voids_the_review() {
 #[test]
 fn retry_racing_with_a_decision_creates_no_new_approval() {
     for is_denied in [false, true] {
-        let mut world = world(reviewers(1, false), false);
+        let mut world = world(reviewers(1, false));
         let request = |world: &World, n| by_key(1, ask(world, n, world.service_token(2, 1)));
         world.accepts(&request(&world, 1));
         let repeated = request(&world, 2);

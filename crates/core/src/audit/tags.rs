@@ -201,7 +201,6 @@ fn token_access(event: &TokenEvent) -> Vec<Vec<u8>> {
             access_tags(&target, &scopes).into_iter().chain(tool.as_deref().map(tool_tag)).collect()
         }
         TokenEvent::Revoked(..)
-        | TokenEvent::Consumed(..)
         | TokenEvent::NonceUsed(..)
         | TokenEvent::NonceForgotten(..)
         | TokenEvent::DenialCounted(..)

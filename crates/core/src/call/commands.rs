@@ -96,7 +96,7 @@ fn find_violation(
         return Some(Rejected::Scope);
     }
 
-    let lacks_approval_rule = checked.needs_approval
+    let lacks_approval_rule = checked.needs_approval()
         && matches!(granting.evaluation.result.decision, PolicyDecision::Allow(_));
     lacks_approval_rule.then_some(Rejected::UnapprovedScope)
 }

@@ -1,5 +1,4 @@
-//! The call data recorded in events, both for call requests and for token requests that carry a
-//! call.
+//! The call data recorded in events.
 
 use std::sync::Arc;
 
@@ -16,15 +15,15 @@ use crate::{
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CallFacts {
     pub call: Arc<Call>,
-    /// The caller's access token, or `None` if the call requests a token.
-    pub bearer: Option<TokenId>,
+    /// The caller's access token.
+    pub bearer: TokenId,
     /// The name of the client that the person consented to.
     pub client_name: Option<String>,
     /// Whether that client registered itself, and so could choose any name.
     pub is_client_unverified: bool,
     /// The call's cost. If it is charged to several budgets, this is the largest charge.
     pub cost: Option<u64>,
-    /// The rule that allowed the token or required the approval.
+    /// The rule that required the approval.
     pub rule: Option<RuleRef>,
     /// The approval that the call consumed, and its reviewers.
     pub approval: Option<(ApprovalId, Vec<Party>)>,

@@ -1,8 +1,8 @@
 //! Tool calls: deciding them, and recording what was decided.
 //!
-//! A call reaches the core in one of two ways. A [`CallRequest`] asks only for a decision. A token
-//! request with `authorization_details` asks for a token that is bound to the call. Both go through
-//! the same policies, throttles, approvals and denial handling as ordinary token requests.
+//! A resource sends each call with its caller's access token, and gets a decision, never a token. A
+//! [`CallRequest`] goes through the same policies, throttles, approvals and denial handling as a
+//! token request. One log entry admits the call, charges its budgets and consumes its approval.
 
 mod attempts;
 mod audited_argument;

@@ -52,7 +52,7 @@ impl Call {
     /// arguments for the reviewers, provided that they are small enough.
     #[must_use]
     pub fn for_log(&self, audited: &[String], opens_approval: bool) -> Self {
-        let mut call = self.without_arguments();
+        let mut call = Self { arguments: None, audited: Vec::new(), visible: None, ..self.clone() };
         let Some(arguments) = &self.arguments else { return call };
 
         call.audited = AuditedArgument::pick(arguments, audited);
@@ -60,11 +60,6 @@ impl Call {
             call.arguments = Some(Arc::clone(arguments));
         }
         call
-    }
-
-    /// Returns a copy without arguments, which is enough to bind a token to the call.
-    pub(crate) fn without_arguments(&self) -> Self {
-        Self { arguments: None, audited: Vec::new(), visible: None, ..self.clone() }
     }
 
     /// Whether the arguments are small enough for an approval to store.

@@ -136,7 +136,7 @@ shapes! {
 
     /// Additional request attributes seen by policies. An omitted field is false, zero, empty, or the same as in the event.
     RequestAttributes {
-        scope: Optional(&TEXTS), ttl: Optional(&Integer), signed: Optional(&Boolean), single_use: Optional(&Boolean),
+        scope: Optional(&TEXTS), ttl: Optional(&Integer), signed: Optional(&Boolean),
         trusted_issuer: Optional(&Text), depth: Optional(&Integer), parent_agent_id: Optional(&Text),
         on_approval: Optional(&TEXTS), has_asserted_scope: Optional(&Boolean), changes_target: Optional(&Boolean),
         is_target_shortened: Optional(&Boolean), approval_id: Optional(&Text),
@@ -161,17 +161,17 @@ shapes! {
         count: Integer, first_at: Optional(&Time), last_at: Optional(&Time), repeat_of: Optional(&Integer), rejected: Optional(&Text),
         retry_after: Optional(&Integer), subject: Text, act: Optional(&Schema("Act")), grant_id: Optional(&Text), request: REQUEST,
     }
-    /// A new token. `ttl` is in seconds. A token for a call also has the deciding `rule`.
-    TokenIssued about A_CALL extends CallFields {
-        rule: Optional(&INTEGER_OR_NULL), resource_id: Optional(&Text),
+    /// A new token. `ttl` is in seconds.
+    TokenIssued about A_TOKEN {
+        resource_id: Optional(&Text),
         scope: TEXTS, target_service: Text, intent: TEXT_OR_NULL, ttl: Integer, expires_at: Time, issuer: Text, kid: Text,
         subject: Text, act: Nullable(&Schema("Act")), may_act: TEXT_OR_NULL, parent_token_id: TEXT_OR_NULL,
         root_token_id: TEXT_OR_NULL, client_auth: Text, grant_type: TEXT_OR_NULL, external_subject: TEXT_OR_NULL,
         trusted_issuer_id: TEXT_OR_NULL, identity_provider_id: Optional(&Text), grant_id: Optional(&Text),
-        approval_id: Optional(&Text), approved_by: Optional(&TEXTS), single_use: Optional(&Boolean), request: REQUEST,
+        request: REQUEST,
     }
-    /// `count` denied token requests. `reason` is `policy_denied`, `evaluation_error`, `policy_throttled`, `scope_not_allowed`, `target_not_allowed`, `subject_token_not_allowed`, `tool_not_allowed`, `arguments_not_allowed`, `argument_name_not_allowed`, `approval_not_allowed` or `summarized`.
-    TokenDenied about A_DENIAL extends CallFields {
+    /// `count` denied token requests. `reason` is `policy_denied`, `evaluation_error`, `policy_throttled`, `scope_not_allowed`, `target_not_allowed`, `subject_token_not_allowed`, `approval_not_allowed` or `summarized`.
+    TokenDenied about A_DENIAL {
         evaluation_error: UNEVALUATED, act: Optional(&Schema("Act")), grant_id: Optional(&Text), resource_id: Optional(&Text),
         reason: Text, rule: INTEGER_OR_NULL, scope: TEXTS, target_service: Text, intent: TEXT_OR_NULL, ttl: Integer,
         count: Integer, first_at: Optional(&Time), last_at: Optional(&Time), repeat_of: Optional(&Integer), rejected: Optional(&Text),
@@ -179,18 +179,16 @@ shapes! {
     }
     /// A revoked token.
     TokenRevoked about A_TOKEN { revoked_at: Time }
-    /// A single-use token that a resource consumed.
-    TokenConsumed about A_TOKEN {}
 
     /// A rule that requires approval. `rule` is its index in the policy.
     RequiringRule { policy_id: Text, rule: Integer }
     /// One requirement of an approval: who counts for it, and how many approvals are `missing`.
     RequirementProgress { approvers: Schema("Approvers"), rules: List(&Record(&RequiringRule)), approved_by: TEXTS, missing: Integer }
-    /// A token request or call that requires approval. All `requirements` must be met, and `waiting_for` describes the open ones. `rule` is the first rule's index in its policy. `ttl` is 0 for a call that gets no token.
+    /// A token request or call that requires approval. All `requirements` must be met, and `waiting_for` describes the open ones. `rule` is the first rule's index in its policy. `ttl` is 0 for a call.
     Approval about AN_APPROVAL extends CallFields {
         evaluation_error: UNEVALUATED, resource_id: Optional(&Text),
         approval_id: Text, status: Text, scope: TEXTS, target_service: Text, intent: TEXT_OR_NULL, ttl: Integer,
-        single_use: Boolean, rule: Integer, requirements: List(&Record(&RequirementProgress)), waiting_for: TEXT_OR_NULL,
+        rule: Integer, requirements: List(&Record(&RequirementProgress)), waiting_for: TEXT_OR_NULL,
         expires_at: Time,
     }
     /// A new approval request, with the URL of its review page.

@@ -57,12 +57,12 @@ macro_rules! caller {
 event_types! {
     Authentication => {
         "token.issued": TokenIssued,
-            sentence(issued, Good, "{agent_id} got [a token to call {data.tool:code}|{data.scope:code}|a token][ ({data.arguments:pairs})] at {data.target_service}\
+            sentence(issued, Good, "{agent_id} got [{data.scope:code}|a token] at {data.target_service}\
                 [{data.grant_id:if} for {data.subject}|{data.identity_provider_id:if} for {data.subject}]\
                 [, delegated by {data.request.parent_agent_id}]"),
             ocsf(Logon, Informational, "obtained the token {token_id} for {subject}");
         "token.denied": TokenDenied,
-            sentence(denied, Bad, "{agent_id} was denied [{data.tool:code}|{data.scope:code}|a token][ at {data.target_service}]\
+            sentence(denied, Bad, "{agent_id} was denied [{data.scope:code}|a token][ at {data.target_service}]\
                 [{data.last_at:if} {data.count:count more time}]\
                 [ by {policy_id}|, because it may not use that {data.rejected:words}|{data.scope:if}, because no rule allows it]\
                 [{data.retry_after:if}, for exceeding a budget]\
@@ -79,9 +79,6 @@ event_types! {
                 [{data.retry_after:if}, for exceeding a budget]\
                 [. A rule could not be evaluated: {data.evaluation_error.detail:quote}]")),
             ocsf(Other("Call"), Low, "was denied a call for {agent_id}", Failure);
-        "token.consumed": TokenConsumed,
-            sentence(used, Neutral, "{agent_id} redeemed a single-use token"),
-            ocsf(Other("Use"), Informational, "redeemed the token {token_id} of {agent_id}");
         "token.revoked": TokenRevoked,
             sentence(revoked, Bad, "{actor} revoked [a token of {agent_id:other}|one of its tokens]"),
             ocsf(Logoff, Informational, "revoked the token {token_id} of {agent_id}");

@@ -165,8 +165,6 @@ pub const APPROVALS_EVICTED_MAX: usize =
 pub const APPROVALS_RECHECKED_MAX: usize = 1_000;
 /// Maximum denied approvals searched when matching a retried call.
 pub const DENIED_APPROVALS_SEARCHED_MAX: usize = 200;
-/// Maximum number of times an approval's single-use token can be replaced.
-pub const APPROVAL_REPLACEMENTS_MAX: usize = 20;
 /// Maximum secret holders (keys and people) for one credential, or for the requests behind one
 /// approval.
 pub const SECRET_HOLDERS_MAX: usize = 400;
@@ -213,8 +211,6 @@ pub const UNITS_MAX: usize = 16;
 pub const UNIT_LABEL_MAX_CHARS: usize = 16;
 /// Maximum zeros in a unit's divisor.
 pub const UNIT_DECIMALS_MAX: usize = 18;
-/// Maximum lifetime of a token that is bound to a call.
-pub const CALL_TOKEN_TTL_MAX_S: u64 = 300;
 /// How long an admitted call can be retried without being charged again.
 pub const CALL_ATTEMPT_MEMORY_S: u64 = 60;
 /// How long an approval is kept after it is decided or expires.

@@ -100,7 +100,6 @@ pub fn rule_data(rule: &Rule) -> Value {
         }),
         Effect::RequireApproval(approval) => json!({
             "approval_ttl": approval.approval_ttl_s,
-            "single_use": rule.tools.is_none().then_some(approval.single_use),
             "approvers": approval.approvers.to_json(),
         }),
     }));

@@ -55,8 +55,6 @@ pub struct Throttle {
 pub struct RequireApproval {
     /// The time allowed for deciding the approval and using it.
     pub approval_ttl_s: Seconds,
-    /// Forces the token to be single-use, regardless of the request.
-    pub single_use: bool,
     pub approvers: Approvers,
 }
 

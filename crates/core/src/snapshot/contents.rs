@@ -189,10 +189,6 @@ contents! { state, no_other;
         id.0, state.restore_context(id, context),
         needs state.tokens.get(id).is_some_and(|token| state.tokens.lists.contains(&token.live)),
         "the context of a token that is not listed";
-    14 TokenConsumed((id, attempt) => (TokenId, Hash)):
-        state.tokens.consumed.iter().map(|(id, attempt)| (*id, *attempt)),
-        id.0, state.tokens.consumed.insert(id, attempt),
-        needs state.tokens.get(id).is_some(), "the consumption of an unknown token";
     15 LastToken((id, at) => (AgentId, Seconds)):
         state.agents.last_token.iter().map(|(id, at)| (*id, *at)),
         id.0, state.agents.note_token(id, at),

@@ -3,8 +3,6 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use serde_json::json;
-
 use super::contents::{Record, records};
 use crate::{
     audit::{Retention, SetAuditSettings, SetRetention},
@@ -20,7 +18,7 @@ use crate::{
         world::*,
     },
     tests::golden_webhook::a_delivery,
-    token::{ConsumeToken, IssueToken, RevokeToken, TokenRef},
+    token::{IssueToken, RevokeToken, TokenRef},
     trust::IssuerKind,
     webhook::OpenRetry,
     *,
@@ -62,7 +60,6 @@ const LIFETIMES: &[(&str, Lasts, Lasts)] = &[
     ("Tokens", AnHour, AnHour),
     ("TokenRevokedAt", AnHour, AnHour),
     ("TokenOrigin", AnHour, AnHour),
-    ("TokenConsumed", AnHour, AnHour),
     ("Nonce", AnHour, AnHour),
     ("Denied", AnHour, AnHour),
     ("Attempt", AnHour, AnHour),
@@ -162,10 +159,7 @@ fn add_people(world: &mut World) {
 
 fn add_requests(world: &mut World) {
     let rule = |rule| RuleRef { policy: pol(1), rule };
-    let once = world.asserted_token(2, 1).with(|it| it.call = logged_refund(json!({}), 1));
-    let consume = ConsumeToken { token: once.fingerprint(), attempt: hash(1) };
-    world.accepts(&by_holder(once));
-    world.events(NODE, consume.into());
+    world.accepts(&by_holder(world.asserted_token(2, 1)));
     world.accepts(&by_holder(world.service_token(4, 1)));
     world.accepts(&by_caller(world.call(4, 4)));
     let evaluation = world.evaluate(1, vec![rule(0)], PolicyDecision::Allow(None));

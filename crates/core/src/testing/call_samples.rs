@@ -16,8 +16,8 @@ pub fn refund(arguments: impl Into<Value>, salt: u8) -> Call {
 }
 
 /// Returns that call as it enters the log when it opens an approval.
-pub fn logged_refund(arguments: Value, salt: u8) -> Option<Arc<Call>> {
-    Some(Arc::new(refund(arguments, salt).for_log(&[], true)))
+pub fn logged_refund(arguments: Value, salt: u8) -> Arc<Call> {
+    Arc::new(refund(arguments, salt).for_log(&[], true))
 }
 
 /// Returns arguments that are `bytes` long as compact JSON.
@@ -50,7 +50,7 @@ pub fn new_call(n: u128, of: u128, bearer: u128) -> DecideCall {
         agent: agent(of),
         target_service: SERVICE.into(),
         scope: texts(&["db.read"]),
-        call: Arc::new(refund(json!({ "cents": 5 }), n as u8).for_log(&[], true)),
+        call: logged_refund(json!({ "cents": 5 }), n as u8),
         approval: None,
         attempt: hash_for(b'a', n),
     };

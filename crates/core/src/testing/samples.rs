@@ -61,7 +61,7 @@ pub fn approval_rule() -> Rule {
 
 /// Returns the parameters of a rule that requires one reviewer.
 pub fn require_approval(approval_ttl_s: Seconds) -> RequireApproval {
-    RequireApproval { approval_ttl_s, single_use: false, approvers: Approvers::default() }
+    RequireApproval { approval_ttl_s, approvers: Approvers::default() }
 }
 
 pub fn new_policy(n: u128, rules: Vec<Rule>) -> CreatePolicy {

@@ -163,8 +163,6 @@ pub fn new_request(of: u128, ttl_s: Seconds) -> TokenRequest {
         ttl_s,
         target_service: "any".into(),
         intent: None,
-        call: None,
-        single_use: false,
         approval: None,
         signed: None,
         has_prefix: true,

@@ -87,17 +87,6 @@ fn oldest_closed_approval_is_evicted_at_the_limit_but_never_an_open_one() {
 }
 
 #[test]
-fn approval_with_an_unconsumed_token_is_not_evicted() {
-    let mut world = with_approvals();
-    let collected = Approval::clone(&world.state.approvals[&apr(2)]);
-    world.state.approvals.insert(Arc::new(Approval { token: Some(tok(1)), ..collected }));
-    let others = (0..limits::APPROVALS_PER_TENANT_MAX as u128 - 5).map(|n| apr(1_000 + n));
-    world.state.approvals.table.fill_list((ALICE_TENANT, ApprovalStatus::Pending), others);
-    assert_eq!(request_approval(&mut world, 50), Ok(vec!["-", "approval.requested"]));
-    assert_eq!(remaining(&world), [2, 3, 4, 5, 6]);
-}
-
-#[test]
 fn a_denial_is_remembered_only_while_its_command_can_be_retried() {
     let mut world = with_approval_rule();
     let denied = PolicyDecision::Deny(None);

@@ -100,11 +100,6 @@ fn rows() -> Vec<Row> {
         row(new_token(9, 1, S0, 300), &[TokensIssue], &[AGENT]),
         row(RevokeToken(TokenRef::Id(tok(1))), &[TokensRevoke], &[AGENT]),
         row(deny_token(1, 1, denied), &[TokensIssue], &[AGENT]),
-        row(
-            ConsumeToken { token: new_token(9, 1, S0, 300).fingerprint(), attempt: hash(1) },
-            &[],
-            &[NODE],
-        ),
         row(record_rejection(1, 1), &[TokensIssue], &[AGENT]),
         row(new_call(1, 1, 1), &[], &[AGENT]),
         row(UseAssertion(signed(1, S0)), &[], &[AGENT]),

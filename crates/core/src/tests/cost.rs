@@ -108,7 +108,6 @@ fn pending(n: u128, of: AgentId) -> Arc<Approval> {
         created_at: T0,
         expires_at: T0 + 600_000,
         call: None,
-        single_use: false,
         reviews: Vec::new(),
         decided_by: None,
         decided_at: None,

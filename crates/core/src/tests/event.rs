@@ -60,13 +60,13 @@ fn the_event_of_an_issued_token_shows_its_claims() {
 fn the_event_of_a_token_shows_the_request_where_it_differs_from_the_token() {
     let mut world = World::new();
     let new = new_token(2, 1, S0, 300).with(|it| {
-        (it.ttl_s, it.single_use) = (900, true);
+        it.ttl_s = 900;
         it.target_service = "https://a.example/?key=secret".into();
         it.source.requested_scope = vec!["db.read".into(), "db.write".into()];
     });
     let events = audited(&mut world, ALICE, new.into());
     let asked = json!({
-        "scope": ["db.read", "db.write"], "ttl": 900, "single_use": true, "is_target_shortened": true,
+        "scope": ["db.read", "db.write"], "ttl": 900, "is_target_shortened": true,
     });
     assert_eq!((&events[0].1["ttl"], &events[0].1["request"]), (&json!(300), &asked));
 }

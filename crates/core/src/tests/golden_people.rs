@@ -227,7 +227,6 @@ fn people_action_encodings_are_stable() {
 #[test]
 fn grant_action_encodings_are_stable() {
     let used = use_of(1, Presented::RefreshToken(2));
-    let token = TokenFingerprint { id: tok(1), hash: hash(2) };
     check::<Action>(&[
         (
             new_consent(1).into(),
@@ -245,10 +244,6 @@ fn grant_action_encodings_are_stable() {
         (
             ReportReuse(used).into(),
             "01d50000000000000000000000000000000102024e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e4e01",
-        ),
-        (
-            ConsumeToken { token, attempt: hash(3) }.into(),
-            "01210000000000000000000000000000000102020202020202020202020202020202020202020202020202020202020202020303030303030303030303030303030303030303030303030303030303030303",
         ),
     ]);
     let asserted = AssertedPerson {
@@ -333,7 +328,6 @@ fn people_outcome_encodings_are_stable() {
             Outcome::ScimUser(Arc::new(a_scim_user())),
             "014300000000000000000000000000000001000000000000000000000000000000010000000000000000000000000000000201610101620103030303030303030303030303030303030303030303030303030303030303030201027b7d040506",
         ),
-        (Outcome::Consumption(Consumption { is_won: true }), "014401"),
     ]);
     check(&[([PersonStatus::Active, PersonStatus::Suspended, PersonStatus::Erased], "01010203")]);
     check(&[([ScimStatus::Active, ScimStatus::Inactive, ScimStatus::Deleted], "01010203")]);

@@ -17,7 +17,6 @@ use crate::{
         call_samples::*, client_samples::*, people_samples::*, samples::*,
         upstream_samples::CONNECTING, world::*,
     },
-    token::*,
     *,
 };
 
@@ -26,10 +25,6 @@ const PERSONAL: &str = "private";
 
 /// A lifecycle step for person 1, who has a provider, or person 2, who is local.
 type Step = fn(&World) -> Command;
-
-fn with_call(request: &mut TokenRequest) {
-    request.call = logged_refund(json!({ "to": PERSONAL }), 1);
-}
 
 fn lives() -> Vec<Step> {
     vec![
@@ -61,24 +56,14 @@ fn lives() -> Vec<Step> {
             )
         },
         |_| command(Actor::Agent(agent(1)), ReportReuse(use_of(1, Presented::Code(()))).into()),
-        |world| by_holder(world.asserted_token(3, 1).with(with_call)),
-        |world| {
-            command(
-                NODE,
-                ConsumeToken { token: world.asserted_token(3, 1).fingerprint(), attempt: hash(1) }
-                    .into(),
-            )
-        },
+        |world| by_holder(world.asserted_token(3, 1)),
         |_| command(ALICE, new_policy(1, vec![approval_rule()]).into()),
         |world| {
-            let IssueToken { request, mut evaluation, .. } =
-                world.asserted_token(4, 1).with(with_call);
-            evaluation.result.decision =
+            let mut call = world.call(1, 3);
+            call.request.call = logged_refund(json!({ "to": PERSONAL }), 1);
+            call.evaluation.result.decision =
                 PolicyDecision::RequireApproval(RuleRef { policy: pol(1), rule: 0 }.into());
-            command(
-                Actor::Agent(agent(1)),
-                DenyToken { request, ..deny_token(1, 1, evaluation) }.into(),
-            )
+            by_caller(call)
         },
         |_| command(ALICE, Approve::new(apr(1)).into()),
         |_| by_person(2, EndSession(ses(2))),
@@ -128,9 +113,8 @@ fn no_event_shows_a_name_an_address_a_subject_a_group_of_a_person_or_arguments()
             seen.extend(world.accepts(&command));
         }
     }
-    let is_of_people = |name: &&&str| {
-        ["person.", "grant.", "scim_user.", "token.consumed"].iter().any(|it| name.starts_with(it))
-    };
+    let is_of_people =
+        |name: &&&str| ["person.", "grant.", "scim_user."].iter().any(|it| name.starts_with(it));
     let missing: Vec<_> =
         event_names().iter().filter(is_of_people).filter(|it| !seen.contains(*it)).collect();
     assert!(missing.is_empty(), "no step causes {missing:?}");

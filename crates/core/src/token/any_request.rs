@@ -11,7 +11,7 @@ use crate::{
     audited::without_secrets,
     call::{Call, CallRequest},
     codec::stored_enum,
-    id::{AgentId, ApprovalId, TokenId},
+    id::{AgentId, ApprovalId},
 };
 
 stored_enum! {
@@ -89,11 +89,10 @@ impl<'a> RequestRef<'a> {
         }
     }
 
-    /// Returns the call to be decided. For a token request, this is the call that the token would
-    /// be bound to, if any.
+    /// Returns the call to be decided, or `None` for a token request.
     pub const fn call(self) -> Option<&'a Arc<Call>> {
         match self {
-            Self::Token(request) => request.call.as_ref(),
+            Self::Token(_) => None,
             Self::Call(request) => Some(&request.call),
         }
     }
@@ -111,14 +110,6 @@ impl<'a> RequestRef<'a> {
         match self {
             Self::Token(request) => Some(request),
             Self::Call(_) => None,
-        }
-    }
-
-    /// Returns the access token with which the call is made.
-    pub const fn bearer(self) -> Option<TokenId> {
-        match self {
-            Self::Token(_) => None,
-            Self::Call(request) => Some(request.bearer),
         }
     }
 

@@ -30,7 +30,7 @@ pub struct RequestAttributes {
     /// Whether userinfo, a query or a fragment was stripped from the target in the event.
     #[serde(skip_serializing_if = "is_default")]
     pub is_target_shortened: bool,
-    /// Requested scopes that the subject token lacks and only an approval can grant.
+    /// A call's scopes that its token lacks and only an approval can grant.
     #[serde(skip_serializing_if = "is_default")]
     pub on_approval: Vec<String>,
     /// The subject token's holder.
@@ -42,9 +42,6 @@ pub struct RequestAttributes {
     /// Whether the agent signed the request or an assertion.
     #[serde(skip_serializing_if = "is_default")]
     pub signed: bool,
-    /// Whether the request itself, rather than a rule, asked for a single-use token.
-    #[serde(skip_serializing_if = "is_default")]
-    pub single_use: bool,
     /// The URL of the identity provider that asserted the person. If there is no such provider, the
     /// URL of the trusted issuer that vouches for the agent.
     #[serde(skip_serializing_if = "is_default")]

@@ -36,7 +36,6 @@ impl CallRequest {
             .presented(at / 1000, agent.tenant, &self.bearer)
             .ok_or(Rejection::CallerUnknown(()))?;
         let can_call = bearer.token.live.agent == agent.id
-            && !bearer.token.is_single_use()
             && *bearer.access.target_service == self.target_service
             && self.target_service != ANY_TARGET;
         if !can_call {
@@ -51,7 +50,7 @@ impl CallRequest {
         if !is_unlisted_tool {
             check_scope(&self.scope)?;
         }
-        bearer.check_scope(&self.scope)?;
+        bearer.check_call_scope(&self.scope)?;
 
         let chain = &bearer.delegation_chain;
         let attributes = RequestAttributes {
@@ -66,11 +65,9 @@ impl CallRequest {
             exchange: None,
             grant: None,
             nonces: Vec::new(),
-            needs_approval: !attributes.on_approval.is_empty(),
-            single_use: false,
             provenance: Arc::new(Provenance {
                 resource: state.resources.id_at(agent.tenant, &self.target_service),
-                call: request.call_facts(state, chain, evaluation)?,
+                call: Some(Box::new(self.facts(state, chain, evaluation)?)),
                 requesters: bearer.access.requesters.clone(),
                 attributes,
                 ..Provenance::of_call(bearer.delegation_chain)
@@ -106,7 +103,7 @@ impl State {
                 && approval.agent == token.live.agent
                 && approval.source == caller
                 && approval.target_service == *bearer.access.target_service
-                && bearer.check_scope(&approval.scope).is_ok()
+                && bearer.check_call_scope(&approval.scope).is_ok()
         })
     }
 

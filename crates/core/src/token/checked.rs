@@ -18,7 +18,6 @@ use crate::{
     id::{AgentId, PersonId},
     limits,
     person::OnBehalfOf,
-    policy::Evaluation,
     text::{self, invalid},
     trust::{is_unused, remembered_until},
 };
@@ -30,9 +29,6 @@ pub(crate) struct Checked<'a> {
     pub(super) grant: Option<Grant>,
     /// Nonces of single-use external tokens, and how long to remember them.
     pub(super) nonces: Vec<(Hash, Millis)>,
-    /// Whether the person's consent requires an approval for any of the requested scopes.
-    pub(crate) needs_approval: bool,
-    pub(super) single_use: bool,
     pub(super) provenance: Arc<Provenance>,
 }
 
@@ -44,7 +40,6 @@ impl TokenRequest {
         at: Millis,
         agent: &Agent,
         caller: Caller<'_>,
-        evaluation: &Evaluation,
     ) -> Result<Checked<'a>, Rejection> {
         let source = &self.source;
         text::filled("issuer", &source.issuer, limits::ISSUER_MAX_CHARS)?;
@@ -97,21 +92,11 @@ impl TokenRequest {
             may_act: source.may_act,
             attributes: self.attributes(state, exchange.as_ref()),
             resource: state.resources.id_at(agent.tenant, &self.target_service),
-            call: RequestRef::Token(self).call_facts(state, &delegation_chain, Some(evaluation))?,
             requesters: requesters.bounded()?,
             is_replayable: caller.can_replay(),
             ..Provenance::new(source, delegation_chain)
         };
-        Ok(Checked {
-            needs_approval: exchange
-                .as_ref()
-                .is_some_and(|subject| subject.needs_approval(&self.scope)),
-            single_use: self.is_single_use(state, agent.tenant, evaluation),
-            exchange,
-            grant,
-            nonces,
-            provenance: Arc::new(provenance),
-        })
+        Ok(Checked { exchange, grant, nonces, provenance: Arc::new(provenance) })
     }
 
     /// Returns the request attributes recorded for policy replay.
@@ -121,12 +106,6 @@ impl TokenRequest {
         exchange: Option<&Exchange<'_>>,
     ) -> RequestAttributes {
         let source = &self.source;
-        let on_approval = match exchange {
-            Some(subject) => {
-                self.scope.iter().filter(|scope| !subject.covers(scope)).cloned().collect()
-            }
-            None => Vec::new(),
-        };
         let depth = exchange.map_or(0, |subject| subject.delegation_chain.ancestors.len() + 1);
 
         RequestAttributes {
@@ -136,11 +115,10 @@ impl TokenRequest {
             depth: u8::try_from(depth).unwrap_or(u8::MAX),
             has_asserted_scope: source.has_asserted_scope,
             is_target_shortened: RequestRef::Token(self).is_target_shortened(),
-            on_approval,
+            on_approval: Vec::new(),
             parent_agent_id: exchange.map(|subject| subject.token.live.agent.to_string()),
             scope: source.requested_scope.clone(),
             signed: self.signed.is_some(),
-            single_use: self.single_use,
             trusted_issuer: self.vouching_issuer(state).map(without_secrets),
             ttl: Some(self.ttl_s),
         }
@@ -262,6 +240,11 @@ fn check_may_act(state: &State, agent: &Agent, may_act: Option<AgentId>) -> Resu
 }
 
 impl Checked<'_> {
+    /// Whether the person's consent requires an approval for any of a call's scopes.
+    pub(crate) fn needs_approval(&self) -> bool {
+        !self.provenance.attributes.on_approval.is_empty()
+    }
+
     /// Returns the person on whose behalf the token would act.
     pub(super) fn person(&self) -> Option<PersonId> {
         self.provenance.person()
@@ -277,13 +260,11 @@ impl Checked<'_> {
 
     /// Returns the new token's context, or `None` for a plain agent token.
     pub(super) fn context(&self) -> Option<TokenContext> {
-        let Provenance { delegation_chain, may_act, call, .. } = &*self.provenance;
+        let Provenance { delegation_chain, may_act, .. } = &*self.provenance;
         let context = TokenContext {
             ancestors: self.exchange.iter().flat_map(|subject| subject.token.chain()).collect(),
             may_act: *may_act,
             on_behalf_of: delegation_chain.on_behalf_of,
-            call: call.as_ref().map(|facts| Arc::new(facts.call.without_arguments())),
-            single_use: self.single_use,
         };
         (context != TokenContext::default()).then_some(context)
     }

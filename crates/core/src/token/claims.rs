@@ -34,7 +34,7 @@ impl TokenRequest {
             aud: self.target_service.as_str().into(),
             scope: self.scope.join(" ").into(),
             iat: issued_at,
-            exp: issued_at.saturating_add(self.lifetime_s()).min(*expires_by),
+            exp: issued_at.saturating_add(self.ttl_s).min(*expires_by),
             org: agent.tenant.org.to_string().into(),
             env: agent.tenant.environment.as_str().into(),
             intent: self.intent.as_deref().map(Into::into),

@@ -66,7 +66,7 @@ impl Decide for IssueToken {
         let granting = self.granting(agent, caller);
         let nonce = granting.admit(state, at)?;
         if self.expires_at <= at / 1000
-            && let Err(ended) = self.request.check(state, at, agent, caller, &self.evaluation)
+            && let Err(ended) = self.request.check(state, at, agent, caller)
         {
             // Report the real cause: the subject token or the grant has just expired.
             return Decision::with_nonce(nonce, Err(ended));
@@ -160,7 +160,7 @@ impl IssueToken {
         live: LiveToken,
         checked: Checked<'_>,
     ) -> Decided<TokenReply> {
-        let requested_expiry = self.issued_at.saturating_add(self.request.lifetime_s());
+        let requested_expiry = self.issued_at.saturating_add(self.request.ttl_s);
         if self.expires_at > requested_expiry.min(checked.expires_by()) {
             return Err(invalid("ttl", "exceeds the requested lifetime or the subject token's"));
         }
@@ -301,31 +301,18 @@ stored_enum! {
 }
 
 impl TokenRef {
-    const fn id(&self) -> TokenId {
-        match self {
-            Self::Id(id) => *id,
-            Self::Text(fingerprint) => fingerprint.id,
-        }
-    }
-
-    /// Returns the record to revoke: the token's newest replacement, or else the token itself.
     fn resolve<'a>(&self, state: &'a State) -> Option<&'a TokenRecord> {
         match self {
-            Self::Id(id) => state
-                .approvals
-                .of_token(*id)
-                .and_then(|approval| state.tokens.get(&approval.token?))
-                .or_else(|| state.tokens.get(id)),
-            Self::Text(fingerprint) => state.revocation_target(fingerprint),
+            Self::Id(id) => state.tokens.get(id),
+            Self::Text(fingerprint) => state.tokens.find(fingerprint),
         }
     }
 }
 
 /// Revokes a token. An already revoked token keeps its original revocation time.
 ///
-/// If the token was issued through an approval, this revokes the approval's newest token, and
-/// cancels the approval if that token is still unused. Revoking a grant's access token also revokes
-/// the grant, unless the client itself is discarding the token.
+/// Revoking a grant's access token also revokes the grant, unless the client itself is discarding
+/// the token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RevokeToken(pub TokenRef);
 
@@ -339,12 +326,12 @@ impl Decide for RevokeToken {
         }
 
         let Self(reference) = self;
-        let id = reference.id();
         let token = reference
             .resolve(state)
             .filter(|token| state.agents.tenant_of(token.live.agent) == Some(tenant))
             .ok_or(Rejection::NotFound(KIND))?;
         let record = &token.live;
+        let id = record.id;
 
         // Snapshots omit the ancestors of expired and revoked tokens, so return before the check
         // below reads them.
@@ -363,11 +350,6 @@ impl Decide for RevokeToken {
 
         let event = TokenEvent::Revoked(record.id, record.agent, at);
         let mut decision = Decision::one(tenant, event, TokenRevoked { id, at });
-        if let Some(approval) = state.approvals.of_token(id)
-            && state.unconsumed_token(approval, at).is_some()
-        {
-            decision.events.push(approval::cancel(approval));
-        }
         // Check `has_ended` first. `renewed_by` reads the token's context, which snapshots omit for
         // expired and revoked tokens.
         if caller.agent().is_none()

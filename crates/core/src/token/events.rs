@@ -4,15 +4,15 @@ use std::sync::Arc;
 
 use authrai_token::Actor;
 use serde::Serialize;
-use serde_json::{Value, json, value::RawValue};
+use serde_json::{Value, json};
 
 use super::{
     Denial, DenialSeries, EffectiveStatus, LiveToken, Provenance, RequestAttributes, RequestId,
     TokenContext, TokenDetails, TokenRecord, denial_budget,
 };
 use crate::{
-    Data, Hash, Millis, Seconds, State, Subject,
-    audited::{Canonical, SortedFields, Text, events, object, time, without_secrets},
+    Hash, Millis, Seconds, State, Subject,
+    audited::{SortedFields, Text, events, object, time, without_secrets},
     billing::TokenCount,
     capacity::{Writer, stored::Size},
     id::{
@@ -32,13 +32,10 @@ events! {
             count: TokenCount,
             context: Option<Arc<TokenContext>>,
             provenance: Arc<Provenance>
-        ) = "token.issued" about issued_subject(details, provenance), WithCall(IssuedData::new(details, context.as_deref(), provenance), provenance);
+        ) = "token.issued" about token(details.id, details.agent), IssuedData::new(details, provenance);
         /// The agent's token was revoked at this time.
         Revoked(id: TokenId, agent: AgentId, at: Millis) =
             "token.revoked" about token(*id, *agent), object(json!({ "revoked_at": time(*at) }));
-        /// This attempt consumed the agent's single-use token.
-        Consumed(id: TokenId, agent: AgentId, attempt: Hash) =
-            "token.consumed" about token(*id, *agent), Data::new();
         /// A request was denied. Identical denials are counted in this new series.
         Denied(denial: Arc<Denial>, series: Arc<DenialSeries>) =
             "token.denied" about series.subject(), denial.first_data();
@@ -76,13 +73,8 @@ fn token(id: TokenId, agent: AgentId) -> Subject {
     Subject { agent: Some(agent), token: Some(id), policy: None }
 }
 
-fn issued_subject(details: &TokenDetails, provenance: &Provenance) -> Subject {
-    let policy = provenance.call_rule().map(|rule| rule.policy);
-    Subject { policy, ..token(details.id, details.agent) }
-}
-
 /// The data of `token.issued`, by far the most common event. Most fields are null when they do not
-/// apply. The fields for people, resources, single-use tokens and replay are omitted instead.
+/// apply. The fields for people, resources and replay are omitted instead.
 #[derive(Serialize)]
 struct IssuedData<'a> {
     /// Stored as a `Value` so that the nested fields are sorted. For most tokens the value is null,
@@ -107,8 +99,6 @@ struct IssuedData<'a> {
     resource_id: Option<Text<ResourceId>>,
     root_token_id: Option<Text<TokenId>>,
     scope: &'a [String],
-    #[serde(skip_serializing_if = "Option::is_none")]
-    single_use: Option<bool>,
     subject: String,
     target_service: String,
     trusted_issuer_id: Option<Text<TrustedIssuerId>>,
@@ -117,27 +107,8 @@ struct IssuedData<'a> {
 
 impl SortedFields for IssuedData<'_> {}
 
-/// Adds the fields of the request's call, if it has one.
-struct WithCall<'a>(IssuedData<'a>, &'a Provenance);
-
-impl Canonical for WithCall<'_> {
-    fn canonical(&self) -> serde_json::Result<Box<RawValue>> {
-        let Self(issued, provenance) = self;
-        let Some(call) = &provenance.call else { return issued.canonical() };
-
-        let mut data = object(serde_json::to_value(issued)?);
-        data.extend(call.data());
-        data.insert("rule".into(), call.rule.map(|rule| rule.rule).into());
-        data.canonical()
-    }
-}
-
 impl<'a> IssuedData<'a> {
-    fn new(
-        details: &'a TokenDetails,
-        context: Option<&TokenContext>,
-        provenance: &'a Provenance,
-    ) -> Self {
+    fn new(details: &'a TokenDetails, provenance: &'a Provenance) -> Self {
         let Provenance {
             client_auth, issuer, workload, provider, delegation_chain, may_act, ..
         } = provenance;
@@ -147,7 +118,6 @@ impl<'a> IssuedData<'a> {
         Self {
             grant_id: delegation_chain.grant().map(Text),
             identity_provider_id: provider.map(Text),
-            single_use: context.and_then(|context| context.single_use.then_some(true)),
             act: json!(Actor::chain(delegation_chain.actors())),
             client_auth: client_auth.as_str(),
             expires_at: rfc3339::seconds(details.expires_at),
@@ -177,7 +147,6 @@ impl TokenEvent {
             Self::Issued(.., provenance) => Some(provenance),
             Self::Denied(denial, _) | Self::CallDenied(denial, _) => Some(&denial.provenance),
             Self::Revoked(..)
-            | Self::Consumed(..)
             | Self::NonceUsed(..)
             | Self::NonceForgotten(..)
             | Self::DenialsCoalesced(_)
@@ -198,7 +167,6 @@ impl TokenEvent {
                 Size::uncounted("scope", series)
             }
             Self::Revoked(..)
-            | Self::Consumed(..)
             | Self::NonceUsed(..)
             | Self::NonceForgotten(..)
             | Self::DenialsCoalesced(_)
@@ -220,11 +188,6 @@ impl TokenEvent {
             Self::Revoked(id, agent, at) => {
                 if let Some(tenant) = state.agents.tenant_of(*agent) {
                     state.tokens.revoke(tenant, *id, *at);
-                }
-            }
-            Self::Consumed(id, _, attempt) => {
-                if state.tokens.get(id).is_some() {
-                    state.tokens.consumed.insert(*id, *attempt);
                 }
             }
             Self::Denied(denial, series)

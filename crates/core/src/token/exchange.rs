@@ -32,7 +32,7 @@ pub struct Exchange<'a> {
     /// Whether the agent is the token's target resource, and received the token from another party.
     pub is_service: bool,
     /// Scopes that the subject token lacks, but that the person allows if each call is approved.
-    /// Empty unless the token was issued directly from a grant.
+    /// Empty unless the token was issued directly from a grant. No exchange yields them.
     pub on_approval: &'a [String],
 }
 
@@ -61,10 +61,6 @@ impl State {
 
     /// See [`Exchange::on_approval`].
     pub(crate) fn on_approval(&self, token: &TokenRecord) -> &[String] {
-        if token.is_single_use() {
-            return &[];
-        }
-
         let grant = token.renewed_by().and_then(|id| self.grants.get(&id));
         grant.map_or(&[], |grant| &grant.on_approval)
     }
@@ -82,9 +78,6 @@ impl State {
     ) -> Result<Exchange<'_>, Rejection> {
         let subject = self.presented(now, client.tenant, id).ok_or_else(Exchange::not_valid)?;
         let Exchange { token, access, .. } = subject;
-        if token.is_single_use() {
-            return Err(invalid(SUBJECT_TOKEN, "is single-use and cannot be exchanged"));
-        }
 
         let target = &*access.target_service;
         let is_holder = token.live.agent == client.id;
@@ -154,14 +147,9 @@ impl Exchange<'_> {
         self.access.scope.iter().any(|held| scope::covers(held, requested))
     }
 
-    /// Whether any requested scope is missing from the subject token, and therefore needs approval.
-    pub fn needs_approval(&self, requested: &[String]) -> bool {
-        !requested.iter().all(|scope| self.covers(scope))
-    }
-
-    /// Checks that each requested scope is either covered by the token, or allowed by the token's
+    /// Checks that each of a call's scopes is either covered by the token, or allowed by the token's
     /// grant subject to approval.
-    pub(super) fn check_scope(&self, requested: &[String]) -> Result<(), Rejection> {
+    pub(super) fn check_call_scope(&self, requested: &[String]) -> Result<(), Rejection> {
         for scope in requested {
             if !self.covers(scope) && !self.on_approval.contains(scope) {
                 return Err(invalid_scope("scope", scope, "exceeds the subject token's scope"));
@@ -170,14 +158,18 @@ impl Exchange<'_> {
         Ok(())
     }
 
-    /// Checks that the new token grants no more than the subject token plus
-    /// [`Exchange::on_approval`].
+    /// Checks that the new token grants no more than the subject token.
     ///
     /// # Errors
     ///
     /// [`Rejection::Invalid`] on `scope` or `target_service`.
     pub fn check(&self, requested: &[String], target: &str) -> Result<(), Rejection> {
-        self.check_scope(requested)?;
+        self.check_call_scope(requested)?;
+        if let Some(scope) = requested.iter().find(|scope| !self.covers(scope)) {
+            let problem =
+                "needs approval for each call, so no token can have it; use POST /v1/calls";
+            return Err(invalid_scope("scope", scope, problem));
+        }
 
         let old = &*self.access.target_service;
         if old == ANY_TARGET {
@@ -193,11 +185,8 @@ impl Exchange<'_> {
         }
 
         // The new token must name the downstream resource. If it were also valid here, the
-        // downstream resource could send it back and impersonate the client. A resource may only
-        // name itself as the target to request approval for a single call.
-        let is_allowed =
-            if target == old { self.needs_approval(requested) } else { target != ANY_TARGET };
-        if !is_allowed {
+        // downstream resource could send it back and impersonate the client.
+        if target == old || target == ANY_TARGET {
             return Err(invalid("target_service", "must name the next resource, not this one"));
         }
         Ok(())

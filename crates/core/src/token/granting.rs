@@ -11,7 +11,7 @@ use super::{
 use crate::{
     Decided, Decision, Event, Fact, Millis, Rejection, Seconds, SecretHolders, State,
     agent::{Agent, check_active},
-    approval::{self, Approval, ApprovalStatus, Collected, Terms},
+    approval::{self, Approval, ApprovalEvent, ApprovalStatus, Terms},
     authority::caller::Caller,
     call::CallFacts,
     id::{ApprovalId, TokenId},
@@ -75,9 +75,11 @@ impl Granting<'_> {
         let Self { request, agent, caller, evaluation, .. } = *self;
         let checked = match request {
             RequestRef::Call(request) => request.check(state, at, agent, Some(evaluation)),
-            RequestRef::Token(request) => request.check(state, at, agent, caller, evaluation),
+            RequestRef::Token(request) => request.check(state, at, agent, caller),
         }?;
-        request.check_call_is_registered(state, agent.tenant)?;
+        if request.call().is_some() && checked.provenance.resource.is_none() {
+            return Err(Rejection::UnknownResource(()));
+        }
 
         let person = checked
             .person()
@@ -125,10 +127,6 @@ impl Granting<'_> {
         }
         self.check_allowed_scope()?;
 
-        if let Some(part) = self.request.rejected_by_resource(state, self.agent.tenant) {
-            let message = format!("has a {} that the resource does not accept", part.as_str());
-            return Err(invalid("authorization_details", message));
-        }
         text::target_service(self.request.target_service())?;
         text::intent(self.request.intent())
     }
@@ -165,13 +163,12 @@ impl Granting<'_> {
             tenant,
             agent: self.agent.id,
             scope: self.request.scope().to_vec(),
-            ttl_s: self.request.token().map(TokenRequest::lifetime_s),
+            ttl_s: self.request.ttl_s(),
             target_service: self.request.target_service().to_owned(),
             intent: self.request.intent().map(str::to_owned),
             rule: rules.first(),
             rule_digests: terms.digests,
             call: self.request.call().cloned(),
-            single_use: checked.single_use,
             requirements: terms.requirements,
             error: self.evaluation.result.approval_error().cloned(),
             requesters: checked.requesters(state),
@@ -184,7 +181,6 @@ impl Granting<'_> {
             decided_at: None,
             reason: None,
             token: None,
-            replaced: Vec::new(),
             policy_epoch: self.evaluation.policy_epoch,
             context_digest: state.approval_digest(
                 self.agent,
@@ -208,26 +204,21 @@ impl Granting<'_> {
         checked: &Checked<'_>,
         record: impl FnOnce(Granted) -> Result<(Fact, TokenReply), Rejection>,
     ) -> Decided<TokenReply> {
-        let (approval, mut facts) = match self.collect(state, at, approval, token, checked)? {
-            Some((approval, facts)) => (Some(approval), facts),
-            None => (None, Vec::new()),
-        };
+        let approval = self.collect(state, at, approval, token, checked)?;
+        let mut facts: Vec<Fact> = Vec::new();
+        if let Some(approval) = &approval {
+            facts.push(ApprovalEvent::Consumed(Arc::clone(approval)).into());
+        }
         let earlier_events = facts.len() as u64;
 
-        // Replacing a call's token is free: the call was charged when the first one was issued.
-        let is_paid = approval
-            .as_ref()
-            .is_some_and(|approval| approval.call.is_some() && !approval.replaced.is_empty());
-        if !is_paid {
-            let windows = match self.throttles(state, at, checked)? {
-                ThrottleCheck::Passed(windows) => windows,
-                ThrottleCheck::Exceeded(by) => {
-                    return self.deny(state, at, checked, DenialReason::Throttled(by));
-                }
-            };
-            for (key, window) in windows {
-                facts.push(PolicyEvent::ThrottleCounted(key, window).into());
+        let windows = match self.throttles(state, at, checked)? {
+            ThrottleCheck::Passed(windows) => windows,
+            ThrottleCheck::Exceeded(by) => {
+                return self.deny(state, at, checked, DenialReason::Throttled(by));
             }
+        };
+        for (key, window) in windows {
+            facts.push(PolicyEvent::ThrottleCounted(key, window).into());
         }
 
         let mut provenance = Arc::clone(&checked.provenance);
@@ -240,9 +231,6 @@ impl Granting<'_> {
             }
             if let Some(call) = &mut provenance.call {
                 attach_approval(call, approval);
-                if is_paid {
-                    call.cost = None;
-                }
             }
         }
 
@@ -268,14 +256,8 @@ impl Granting<'_> {
         approval: Option<ApprovalId>,
         token: Option<TokenId>,
         checked: &Checked<'_>,
-    ) -> Result<Option<Collected>, Rejection> {
+    ) -> Result<Option<Arc<Approval>>, Rejection> {
         match (self.evaluation.result.decision, approval) {
-            (PolicyDecision::Allow(_), _) if checked.needs_approval => Err(invalid(
-                "scope",
-                "requires approval for each call under the person's consent, but no policy \
-                 requires approval for this agent; add such a rule, or have the person reconnect \
-                 the host",
-            )),
             (PolicyDecision::Allow(_), None) => Ok(None),
             // The rule that required the approval no longer applies.
             (PolicyDecision::Allow(_), Some(_)) => {

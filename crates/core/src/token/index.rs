@@ -35,8 +35,6 @@ pub struct Tokens {
     pub(super) accesses: OrdMap<Arc<TokenAccess>, u64>,
     /// When each individually revoked token was revoked. Descendants look up their ancestors here.
     pub(crate) revoked_at: OrdMap<TokenId, Millis>,
-    /// The attempt that consumed each single-use token.
-    pub(crate) consumed: OrdMap<TokenId, Hash>,
     /// Records in expiry order.
     pub(super) by_expiry: Tree<(u32, TokenId)>,
     /// The last entry in `by_expiry` that has been unlisted because it expired.
@@ -60,11 +58,6 @@ impl Tokens {
     /// does not help recover the token.
     pub fn find(&self, fingerprint: &TokenFingerprint) -> Option<&TokenRecord> {
         self.get(&fingerprint.id).filter(|record| record.hash == fingerprint.hash)
-    }
-
-    /// Returns whether an attempt has consumed the token.
-    pub fn is_consumed(&self, id: TokenId) -> bool {
-        self.consumed.contains_key(&id)
     }
 
     /// Counts all records, including revoked and expired tokens.
@@ -193,7 +186,6 @@ impl Tokens {
             self.relations.remove(tenant, id, &context);
         }
         self.revoked_at.remove(&id);
-        self.consumed.remove(&id);
         self.by_expiry.remove(&(live.expires_at, id));
 
         self.counts.subtract(tenant, 1);
@@ -230,7 +222,6 @@ impl PartialEq for Tokens {
 
         ours.eq(theirs)
             && self.revoked_at == other.revoked_at
-            && self.consumed == other.consumed
             && self.expired_through == other.expired_through
             && self.counts == other.counts
             && self.memory == other.memory

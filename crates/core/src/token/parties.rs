@@ -24,7 +24,7 @@ pub struct Parties {
     pub delegation_chain: DelegationChain,
     /// The subject token's holder.
     pub parent_agent: Option<AgentId>,
-    /// Requested scopes that the subject token lacks. A grant may allow them with approval.
+    /// A call's scopes that its token lacks. A grant may allow them with approval.
     pub on_approval: Vec<String>,
     /// Whether an exchange replaces the subject token's specific target with another one.
     pub changes_target: bool,
@@ -89,7 +89,6 @@ impl Parties {
                     self.delegation_chain =
                         parent.delegation_chain().extended(parent.live.id, request.agent);
                     self.parent_agent = Some(parent.live.agent);
-                    self.on_approval = parent.missing_scopes(&request.scope);
                     self.expires_by = parent.live.expires_at.into();
                     self.changes_target = parent
                         .access
@@ -113,6 +112,7 @@ impl Parties {
         self.delegation_chain = bearer.delegation_chain();
         self.parent_agent = bearer.ancestors().last().map(|parent| parent.agent);
         self.on_approval = bearer.missing_scopes(&request.scope);
+        self.delegators = state.delegators(&self.delegation_chain).cloned().collect();
     }
 }
 
@@ -133,9 +133,6 @@ impl RequestRef<'_> {
             Self::Call(request) => parties.add_call(state, request),
         }
 
-        if self.call().is_some() {
-            parties.delegators = state.delegators(&parties.delegation_chain).cloned().collect();
-        }
         let on_behalf_of = parties.delegation_chain.on_behalf_of;
         let person = on_behalf_of.and_then(|authority| state.people.get(&authority.person));
         parties.person = person.map(|person| Box::new(state.facts_of(person)));

@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Hash, Seconds, SecretHolders,
-    call::Call,
     id::{AgentId, PersonId, SigningKeyId, TokenId},
     person::OnBehalfOf,
 };
@@ -92,7 +91,7 @@ pub struct TokenCharge {
     pub person: Option<PersonId>,
 }
 
-/// Extra data for delegated, on-behalf-of and single-use tokens.
+/// Extra data for delegated and on-behalf-of tokens.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TokenContext {
     /// The token's ancestors, root first.
@@ -101,10 +100,6 @@ pub struct TokenContext {
     pub may_act: Option<AgentId>,
     /// The authority to act on behalf of a person.
     pub on_behalf_of: Option<OnBehalfOf>,
-    /// The one call that the token allows, without its arguments.
-    pub call: Option<Arc<Call>>,
-    /// Whether the token is consumed on first use.
-    pub single_use: bool,
 }
 
 impl TokenContext {
@@ -209,16 +204,6 @@ impl TokenRecord {
             .filter(|name| !held.iter().any(|held| scope::covers(held, name)))
             .cloned()
             .collect()
-    }
-
-    /// Returns the call that the token is bound to.
-    pub fn bound_call(&self) -> Option<&Arc<Call>> {
-        self.context.as_ref()?.call.as_ref()
-    }
-
-    /// Whether the token is single-use.
-    pub fn is_single_use(&self) -> bool {
-        self.context.as_ref().is_some_and(|context| context.single_use)
     }
 
     /// Returns the token as shown by the API, or `None` if the record has no `access`.

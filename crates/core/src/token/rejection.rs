@@ -11,7 +11,7 @@ use super::{
     granting::{check_requested_scope, check_scope, check_ttl},
 };
 use crate::{
-    Decide, Decided, Decision, Millis, Rejection, State,
+    Decide, Decided, Decision, Millis, State,
     agent::{self, Agent, check_active},
     authority::caller::Caller,
     text,
@@ -57,7 +57,7 @@ impl Decide for RecordRejection {
             RequestRef::Token(request) => {
                 check_requested_scope(request)?;
                 check_ttl(request.ttl_s)?;
-                Arc::new(build_provenance(request, state, at, agent)?)
+                Arc::new(build_provenance(request, state, at, agent))
             }
         };
         text::target_service(request.target_service())?;
@@ -90,7 +90,7 @@ fn build_provenance(
     state: &State,
     at: Millis,
     agent: &Agent,
-) -> Result<Provenance, Rejection> {
+) -> Provenance {
     let mut delegation_chain = DelegationChain::of_agent(agent.id);
     let mut exchange = None;
     match &request.source.basis {
@@ -107,14 +107,7 @@ fn build_provenance(
             exchange.delegation_chain.clone().extended(exchange.token.live.id, agent.id);
     }
 
-    let mut attributes = request.attributes(state, exchange.as_ref());
-    attributes.on_approval.clear();
-    let call = RequestRef::Token(request).call_facts(state, &delegation_chain, None)?;
+    let attributes = request.attributes(state, exchange.as_ref());
     let resource = state.resources.id_at(agent.tenant, &request.target_service);
-    Ok(Provenance {
-        attributes,
-        resource,
-        call,
-        ..Provenance::new(&request.source, delegation_chain)
-    })
+    Provenance { attributes, resource, ..Provenance::new(&request.source, delegation_chain) }
 }

@@ -180,7 +180,7 @@ impl Provenance {
 
     /// Returns the access token with which the call was made.
     pub(crate) fn bearer(&self) -> Option<TokenId> {
-        self.call.as_ref()?.bearer
+        Some(self.call.as_ref()?.bearer)
     }
 
     /// Returns the event's `grant_type`, or `None` for API key requests.

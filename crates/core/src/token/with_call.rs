@@ -1,18 +1,15 @@
-//! Checks for requests that contain a call. They apply both to calls made with an access token and
-//! to requests for a token that is bound to a call.
+//! Checks a call against its resource, and prepares it for the log.
 
 use std::{collections::BTreeSet, sync::Arc};
 
 use authrai_call::visible::Visible;
 use authrai_codec::Sha256;
 
-use super::{
-    ANY_TARGET, DelegationChain, Rejected, Request, RequestRef, TokenRecord, TokenRequest,
-};
+use super::{ANY_TARGET, DelegationChain, Rejected, Request, RequestRef};
 use crate::{
     Hash, Rejection, State,
     agent::Agent,
-    call::{Call, CallFacts, CallRequest},
+    call::{CallFacts, CallRequest},
     codec,
     id::Tenant,
     limits,
@@ -21,39 +18,48 @@ use crate::{
     text::{invalid, invalid_scope},
 };
 
-impl RequestRef<'_> {
+impl CallRequest {
     /// Checks that a call names one resource and only specific scopes.
     ///
     /// # Errors
     ///
     /// [`Rejection::Invalid`] on `target_service` or `scope`.
-    pub fn check_call_is_specific(self) -> Result<(), Rejection> {
-        if self.call().is_none() {
-            return Ok(());
-        }
-
-        if self.target_service() == ANY_TARGET {
+    pub fn check_is_specific(&self) -> Result<(), Rejection> {
+        if self.target_service == ANY_TARGET {
             return Err(invalid("target_service", "must name the resource that runs the call"));
         }
-        if let Some(wildcard) = self.scope().iter().find(|scope| scope.contains('*')) {
+        if let Some(wildcard) = self.scope.iter().find(|scope| scope.contains('*')) {
             let problem = "has a *; list the scopes that the call needs";
             return Err(invalid_scope("scope", wildcard, problem));
         }
         Ok(())
     }
 
-    /// Checks that a call's target is a resource of `tenant`.
-    ///
-    /// # Errors
-    ///
-    /// [`Rejection::UnknownResource`].
-    pub fn check_call_is_registered(self, state: &State, tenant: Tenant) -> Result<(), Rejection> {
-        if self.call().is_some() && state.resources.at(tenant, self.target_service()).is_none() {
-            return Err(Rejection::UnknownResource(()));
-        }
-        Ok(())
-    }
+    /// Validates the call, and returns what events record about it.
+    pub(super) fn facts(
+        &self,
+        state: &State,
+        chain: &DelegationChain,
+        evaluation: Option<&Evaluation>,
+    ) -> Result<CallFacts, Rejection> {
+        self.call.check()?;
+        self.check_is_specific()?;
 
+        let grant = chain.grant().and_then(|id| state.grants.get(&id));
+        Ok(CallFacts {
+            call: Arc::clone(&self.call),
+            bearer: self.bearer,
+            client_name: grant.map(|grant| grant.client.name.clone()),
+            is_client_unverified: grant.is_some_and(|grant| grant.client.is_registered()),
+            cost: evaluation
+                .and_then(|evaluation| highest_cost(state, &evaluation.result.throttles)),
+            rule: evaluation.and_then(|evaluation| evaluation.result.decision.rule()),
+            approval: None,
+        })
+    }
+}
+
+impl RequestRef<'_> {
     /// Checks the call against its resource's tool list, and returns the rejected part, if any.
     pub fn rejected_by_resource(self, state: &State, tenant: Tenant) -> Option<Rejected> {
         let call = self.call()?;
@@ -86,58 +92,19 @@ impl RequestRef<'_> {
         }
     }
 
-    /// Returns the request as it enters the log. See [`Call::for_log`].
+    /// Returns the request as it enters the log. See [`crate::call::Call::for_log`].
     #[must_use]
     pub fn for_log(self, state: &State, tenant: Tenant, opens_approval: bool) -> Request {
-        match self {
-            Self::Token(request) => {
-                let call = request
-                    .call
-                    .as_ref()
-                    .map(|call| self.prepare_call_for_log(call, state, tenant, opens_approval));
-                TokenRequest { call, ..request.clone() }.into()
-            }
-            Self::Call(request) => {
-                let call = self.prepare_call_for_log(&request.call, state, tenant, opens_approval);
-                CallRequest { call, ..request.clone() }.into()
-            }
-        }
-    }
+        let request = match self {
+            Self::Token(request) => return request.clone().into(),
+            Self::Call(request) => request,
+        };
 
-    fn prepare_call_for_log(
-        self,
-        call: &Call,
-        state: &State,
-        tenant: Tenant,
-        opens_approval: bool,
-    ) -> Arc<Call> {
-        let resource = state.resources.at(tenant, self.target_service());
-        let tool = resource.and_then(|resource| resource.tool(&call.tool));
-        Arc::new(call.for_log(tool.map_or(&[], |tool| &tool.audit_arguments), opens_approval))
-    }
-
-    /// Validates the call, and returns what events record about it.
-    pub(super) fn call_facts(
-        self,
-        state: &State,
-        chain: &DelegationChain,
-        evaluation: Option<&Evaluation>,
-    ) -> Result<Option<Box<CallFacts>>, Rejection> {
-        let Some(call) = self.call() else { return Ok(None) };
-        call.check()?;
-        self.check_call_is_specific()?;
-
-        let grant = chain.grant().and_then(|id| state.grants.get(&id));
-        Ok(Some(Box::new(CallFacts {
-            call: Arc::clone(call),
-            bearer: self.bearer(),
-            client_name: grant.map(|grant| grant.client.name.clone()),
-            is_client_unverified: grant.is_some_and(|grant| grant.client.is_registered()),
-            cost: evaluation
-                .and_then(|evaluation| highest_cost(state, &evaluation.result.throttles)),
-            rule: evaluation.and_then(|evaluation| evaluation.result.decision.rule()),
-            approval: None,
-        })))
+        let resource = state.resources.at(tenant, &request.target_service);
+        let tool = resource.and_then(|resource| resource.tool(&request.call.tool));
+        let call =
+            request.call.for_log(tool.map_or(&[], |tool| &tool.audit_arguments), opens_approval);
+        CallRequest { call: Arc::new(call), ..request.clone() }.into()
     }
 }
 
@@ -154,18 +121,6 @@ fn highest_cost(state: &State, charges: &[Charge]) -> Option<u64> {
 }
 
 impl State {
-    /// Whether the token is bound to a call whose tool has since been hidden or removed.
-    pub(crate) fn is_tool_withdrawn(&self, token: &TokenRecord) -> bool {
-        let Some(call) = token.bound_call() else { return false };
-        let Some(access) = &token.access else { return false };
-
-        let tenant = self.agents.tenant_of(token.live.agent);
-        let resource = tenant.and_then(|tenant| self.resources.at(tenant, &access.target_service));
-        resource.is_some_and(|resource| {
-            resource.tools.is_some() && resource.callable_tool(&call.tool).is_none()
-        })
-    }
-
     /// Returns the distinct agents in `chain`, other than its last holder.
     pub fn delegators(
         &self,

@@ -14,16 +14,15 @@
 
 use std::sync::Arc;
 
-use authrai_token::{Claims, OpaqueToken, ParsedToken, scope, target::is_same};
+use authrai_token::{Claims, ParsedToken, scope, target::is_same};
 
 use super::{Reason, View};
 use crate::{
-    Hash, State,
+    State,
     agent::{Agent, AgentStatus},
     id::{AgentId, Environment, OrgId, PersonId, SigningKeyId, TokenId},
     limits::{TOKEN_MAX_BYTES, TTL_MAX_S},
     organization::OrganizationStatus,
-    signing_key::SigningKey,
     token::{
         ANY_TARGET, DelegationChain, EffectiveStatus, LiveToken, TokenAccess, TokenFingerprint,
         TokenRecord,
@@ -48,11 +47,6 @@ pub struct VerifyRequest<'a> {
     pub environment: Option<Environment>,
     /// The expected organization. `None` skips the check.
     pub organization: Option<OrgId>,
-    /// The digest of the call that the resource is being asked to run. If set, the token must be
-    /// bound to this call. If `None`, the token must not be bound to any call.
-    pub call: Option<Hash>,
-    /// The id of the attempt to consume the token, or `None` for a plain verification.
-    pub attempt: Option<Hash>,
 }
 
 impl<'a> VerifyRequest<'a> {
@@ -83,9 +77,6 @@ pub struct Valid<'a> {
     pub may_act: Option<AgentId>,
     /// Further scopes that the token's calls may use, each time with an approval.
     pub on_approval: &'a [String],
-    /// Whether the token is single-use and has not been consumed yet. If so, the token is valid
-    /// only if this attempt is the first to consume it in the log.
-    pub is_unconsumed: bool,
 }
 
 /// The result of verifying a token.
@@ -160,7 +151,6 @@ fn check_issued<'a>(
 ) -> Result<Valid<'a>, Reason> {
     let agent = check_status(state, issued, now_s)?;
     let access = check_conditions(state, issued, agent, request)?;
-    let is_unconsumed = check_action(state, issued, request)?;
 
     Ok(Valid {
         token_id: issued.live.id,
@@ -172,7 +162,6 @@ fn check_issued<'a>(
         delegation_chain: issued.context.is_some().then(|| issued.delegation_chain()),
         may_act: issued.context.as_ref().and_then(|context| context.may_act),
         on_approval: state.on_approval(issued),
-        is_unconsumed,
     })
 }
 
@@ -250,31 +239,6 @@ fn check_conditions<'a>(
     Ok(access)
 }
 
-/// Checks a token's call and single-use status. Returns [`Valid::is_unconsumed`].
-fn check_action(
-    state: &State,
-    issued: &TokenRecord,
-    request: &VerifyRequest<'_>,
-) -> Result<bool, Reason> {
-    if issued.is_single_use() && request.attempt.is_none() {
-        return Err(Reason::SingleUse);
-    }
-    if !issued.is_single_use() && request.attempt.is_some() {
-        return Err(Reason::NotSingleUse);
-    }
-    if issued.bound_call().map(|call| call.digest) != request.call {
-        return Err(Reason::WrongDetails);
-    }
-
-    let Some(attempt) = request.attempt else { return Ok(false) };
-    match state.tokens.consumed.get(&issued.live.id) {
-        Some(winner) if *winner == attempt => Ok(false),
-        Some(_) => Err(Reason::Consumed),
-        None if state.is_tool_withdrawn(issued) => Err(Reason::WrongDetails),
-        None => Ok(true),
-    }
-}
-
 /// Checks the token epoch, which advances when an agent's tokens are all revoked or the agent
 /// itself is revoked. Only tokens from the last epoch before the agent's revocation report
 /// `agent_revoked`; older ones had already been revoked.
@@ -294,12 +258,9 @@ fn explain_miss(
     now_s: u64,
     token: &str,
 ) -> Result<Verdict<'static>, Reason> {
-    if let Some(opaque) = OpaqueToken::parse(token) {
-        return explain_opaque_miss(state, now_s, &opaque);
-    }
-
     let parsed = authrai_token::parse(token).map_err(|_| Reason::Malformed)?;
-    let key = signing_key(state, &parsed.kid)?;
+    let kid = parsed.kid.parse::<SigningKeyId>().map_err(|_| Reason::UnknownKey)?;
+    let key = state.signing_keys.by_id(kid).ok_or(Reason::UnknownKey)?;
     if !parsed.is_signed_by(&key.public_key) {
         return Err(Reason::BadSignature);
     }
@@ -324,34 +285,6 @@ fn explain_miss(
         return Err(Reason::NotIssued);
     }
     Ok(Verdict::Unseen)
-}
-
-/// Like `explain_miss`, but for an opaque token, which does not identify its agent.
-fn explain_opaque_miss(
-    state: &State,
-    now_s: u64,
-    token: &OpaqueToken<'_>,
-) -> Result<Verdict<'static>, Reason> {
-    let key = signing_key(state, token.kid)?;
-    if !token.is_signed_by(&key.public_key) {
-        return Err(Reason::BadSignature);
-    }
-    if key.revoked_at.is_some() {
-        return Err(Reason::Revoked);
-    }
-    if token.exp <= now_s {
-        return Err(Reason::Expired);
-    }
-    if token.id.parse::<TokenId>().is_err() {
-        return Err(Reason::NotIssued);
-    }
-
-    Ok(Verdict::Unseen)
-}
-
-fn signing_key<'a>(state: &'a State, kid: &str) -> Result<&'a SigningKey, Reason> {
-    let id = kid.parse::<SigningKeyId>().map_err(|_| Reason::UnknownKey)?;
-    Ok(state.signing_keys.by_id(id).ok_or(Reason::UnknownKey)?)
 }
 
 /// Whether this cluster could have produced these claims. `agent` is the agent they name, if it is

@@ -50,13 +50,4 @@ reasons! {
     WrongTarget = "wrong_target",
     /// The token does not cover all required scopes.
     InsufficientScope = "insufficient_scope",
-    /// The token is single-use, so it must be consumed rather than verified.
-    SingleUse = "single_use",
-    /// The token cannot be consumed because it is not single-use.
-    NotSingleUse = "not_single_use",
-    /// The token's authorization details do not match the request's, or name a tool that has since
-    /// been hidden or removed.
-    WrongDetails = "wrong_details",
-    /// Another attempt already consumed the token.
-    Consumed = "consumed",
 }

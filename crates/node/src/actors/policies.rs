@@ -31,7 +31,7 @@ use authrai_core::{
     id::{OrgId, PolicyId, Tenant},
     policy::{ApplyPolicies, Evaluation, Policy, PolicyResult},
     protected_resource::ProtectedResource,
-    token::{Parties, Request, TokenRequest},
+    token::{Parties, Request},
     verify::{View, Views},
 };
 use authrai_policy::{
@@ -162,7 +162,7 @@ impl ResolvedRequest {
             resource,
             agent: &parties.agent,
             scope: request.scope(),
-            ttl_s: token.map_or(0, TokenRequest::lifetime_s),
+            ttl_s: request.ttl_s().unwrap_or(0),
             target_service: normal_target.as_deref().unwrap_or(request.target_service()),
             intent: request.intent(),
             signed: token.is_some_and(|token| token.signed.is_some()),
@@ -173,9 +173,7 @@ impl ResolvedRequest {
                 listed: resource.and_then(|resource| resource.tool(&call.tool)),
                 arguments: call.visible.as_ref().unwrap_or(&NOTHING_VISIBLE),
                 delegators: &parties.delegators,
-                has_token: request.bearer().is_some(),
             }),
-            single_use: token.is_some_and(|token| token.single_use),
             now_ms: at.unwrap_or_else(clock::now_ms),
         }
     }

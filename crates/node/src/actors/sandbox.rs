@@ -187,7 +187,7 @@ impl Sandbox {
 
         let evaluated = Evaluated::in_state(state, || now_ms, request, evaluation, parties);
         let public_url = &Self::URL.into();
-        let builder = CommandBuilder { signer: Some(&self.signer), state, now_ms, public_url };
+        let builder = CommandBuilder { signer: Some(&self.signer), now_ms, public_url };
         let (action, token) = builder.command(evaluated, id, &id.0)?;
 
         let reply = into_typed_reply(self.commit(actor, None, action))?;

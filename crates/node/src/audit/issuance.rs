@@ -21,14 +21,11 @@ use super::{
 use crate::limits::{AUDIT_CHUNK_MAX_RECORDS, AUDIT_ISSUANCE_MAX_RECORDS};
 
 /// The events with a `token_id`, except `token.issued`.
-const OTHER_EVENTS: [&str; 8] = [
-    "approval.canceled",
+const OTHER_EVENTS: [&str; 5] = [
     "approval.consumed",
-    "approval.denied",
     "call.allowed",
     "call.denied",
     "grant.upstream_token_released",
-    "token.consumed",
     "token.revoked",
 ];
 
@@ -97,9 +94,7 @@ mod tests {
         let events =
             EVENT_TYPES.iter().filter(|it| it.shape.subjects.iter().any(|it| it.0 == "token_id"));
         // An approval has a token only once it is consumed.
-        let is_early = |name: &str| {
-            ["approval.requested", "approval.reviewed", "approval.approved"].contains(&name)
-        };
+        let is_early = |name: &str| name.starts_with("approval.") && name != "approval.consumed";
         let mut names: Vec<_> = events.map(|event| event.name).collect();
         names.retain(|name| !is_early(name) && *name != "token.issued");
         names.sort_unstable();

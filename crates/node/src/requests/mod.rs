@@ -4,7 +4,6 @@
 //! command, and returns its reply. Other commands go straight to [`Requests::propose`]. Used by the
 //! API, cluster setup and the CLI.
 
-mod consumption;
 mod domains;
 mod keys;
 mod people;
@@ -43,7 +42,6 @@ pub struct Requests {
     /// Limits concurrent calls to [`Requests::check_domain`].
     pub domain_checks: Limiter<OrgId>,
     webhook_tests: Limiter<OrgId>,
-    consumptions: consumption::Consumptions,
 }
 
 /// A resource with its new secret.
@@ -64,7 +62,6 @@ impl Requests {
             actors,
             domain_checks: Limiter::new(limits::DOMAIN_CHECKS),
             webhook_tests: Limiter::new(limits::WEBHOOK_TESTS),
-            consumptions: consumption::Consumptions::default(),
         }
     }
 

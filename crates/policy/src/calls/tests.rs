@@ -139,6 +139,12 @@ fn decide(set: &PolicySet, call: CallInput<'_>) -> PolicyResult {
     with_input(Some(call), |input| set.decide(&input, DefaultEffect::Allow))
 }
 
+/// Like [`with_input`], for a call whose scope needs approval, so that token rules apply too.
+fn in_both_stages<T>(call: CallInput<'_>, work: impl FnOnce(PolicyInput<'_>) -> T) -> T {
+    let origin = &RequestOrigin { on_approval: vec!["pay".into()], ..RequestOrigin::default() };
+    with_input(Some(call), |input| work(PolicyInput { origin, ..input }))
+}
+
 #[test]
 fn the_example_policy_holds_large_refunds_and_charges_all() {
     let set = set(&refunds());
@@ -184,26 +190,27 @@ fn padding_neither_skips_an_approval_nor_lowers_a_cost() {
 #[test]
 fn each_kind_of_rule_applies_only_to_its_own_stage() {
     let arguments = cents(5);
-    let with_token = call("refund", &arguments);
-    let for_token = CallInput { has_token: false, ..with_token };
+    let call = call("refund", &arguments);
     for (rule, expected) in [
         (on_refunds("deny"), [ALLOWED, denied_by(0), denied_by(0)]),
         (on_tokens("deny"), [denied_by(0), ALLOWED, denied_by(0)]),
-        (when("!request.has_call", on_tokens("deny")), [denied_by(0), ALLOWED, ALLOWED]),
     ] {
         let set = set(std::slice::from_ref(&rule));
-        let decisions = [None, Some(with_token), Some(for_token)].map(|call| {
-            with_input(call, |input| set.decide(&input, DefaultEffect::Allow).decision)
-        });
+        let decide = |input: PolicyInput<'_>| set.decide(&input, DefaultEffect::Allow).decision;
+        let decisions = [
+            with_input(None, decide),
+            with_input(Some(call), decide),
+            in_both_stages(call, decide),
+        ];
         assert_eq!(decisions, expected, "{rule:?}");
     }
 }
 
 #[test]
-fn a_call_rule_never_grants_a_token() {
+fn a_call_rule_never_grants_a_scope() {
     let (set, arguments) = (set(&[on_refunds("require_approval")]), cents(5));
-    let call = CallInput { has_token: false, ..call("refund", &arguments) };
-    let result = with_input(Some(call), |input| set.decide(&input, DefaultEffect::Deny));
+    let result =
+        in_both_stages(call("refund", &arguments), |input| set.decide(&input, DefaultEffect::Deny));
     assert_eq!(result.decision, PolicyDecision::Deny(None));
 }
 
@@ -224,8 +231,10 @@ fn any_denial_wins_and_approval_requirements_add_up_whatever_the_priority() {
         // Priority still selects among token rules.
         (vec![of_token(1, &[]), of_token(2, &[]), of_call(1, &[])], held_by_all([0, 2])),
     ] {
-        let call = CallInput { has_token: false, ..call("refund", &arguments) };
-        assert_eq!(decide(&set(&rules), call).decision, expected, "{rules:?}");
+        let result = in_both_stages(call("refund", &arguments), |input| {
+            set(&rules).decide(&input, DefaultEffect::Allow)
+        });
+        assert_eq!(result.decision, expected, "{rules:?}");
     }
 }
 
@@ -257,8 +266,8 @@ fn every_matching_throttle_of_both_stages_counts() {
     let (set, arguments) = (set(&[budget(), of_tokens, failing, skipped]), cents(5));
     let call = call("refund", &arguments);
     assert_eq!(decide(&set, call).throttles, [charge(0, 5), charge(2, 1)]);
-    let for_token = decide(&set, CallInput { has_token: false, ..call });
-    assert_eq!(for_token.throttles, [charge(1, 1), charge(0, 5), charge(2, 1)]);
+    let of_both = in_both_stages(call, |input| set.decide(&input, DefaultEffect::Allow));
+    assert_eq!(of_both.throttles, [charge(1, 1), charge(0, 5), charge(2, 1)]);
 }
 
 #[test]
@@ -329,8 +338,9 @@ fn token_rules_are_listed_before_call_rules() {
     let listed: Vec<_> = rules_for(&agent(), listed.iter()).iter().map(|it| it.0).collect();
     assert_eq!(listed, [at(2), at(0), at(1)]);
     let (set, arguments) = (set(&rules), cents(5));
-    let call = CallInput { has_token: false, ..call("refund", &arguments) };
-    let explained = with_input(Some(call), |input| set.explain(&input, DefaultEffect::Allow));
+    let explained = in_both_stages(call("refund", &arguments), |input| {
+        set.explain(&input, DefaultEffect::Allow)
+    });
     let matched: Vec<_> = explained.matched.iter().map(|it| (it.at, it.cost)).collect();
     assert_eq!(matched, [(at(2), None), (at(0), Some(5)), (at(1), None)]);
 }

@@ -74,13 +74,13 @@ fn a_field_or_variable_of_the_other_stage_is_rejected() {
     let seen = "request.delegation.depth > 0 && has(person.id)";
     for (rule, expected) in [
         (when(seen, on_tools("deny")), vec![]),
-        (when("request.has_call", draft("deny")), vec![]),
+        (when("request.signed", draft("deny")), vec![]),
         (costing("call.arguments.cents", budget.clone()), vec![]),
         (on_tools("allow"), vec!["effect"]),
         (when("call.tool == 'a'", draft("deny")), vec!["condition"]),
         (when("has(request.details)", draft("deny")), vec!["condition"]),
         (when("request.ttl > 1", on_tools("deny")), vec!["condition"]),
-        (when("request.has_call", on_tools("deny")), vec!["condition"]),
+        (when("request.signed", on_tools("deny")), vec!["condition"]),
         (costing("request.ttl", budget.clone()), vec!["cost"]),
         (costing("1", on_tools("deny")), vec!["cost"]),
         (costing("1", limited(draft("throttle"))), vec!["cost"]),
@@ -89,7 +89,6 @@ fn a_field_or_variable_of_the_other_stage_is_rejected() {
         (RuleDraft { target_services: list("a"), ..on_tools("deny") }, vec!["target_services"]),
         (RuleDraft { except_tools: list("a"), ..draft("deny") }, vec!["except_tools"]),
         (RuleDraft { signed: Some(true), ..on_tools("deny") }, vec!["signed"]),
-        (RuleDraft { single_use: Some(true), ..on_tools("require_approval") }, vec!["single_use"]),
         (RuleDraft { tools: list("a b"), ..draft("deny") }, vec!["tools[0]"]),
         (RuleDraft { tools: Some(Vec::new()), ..draft("deny") }, vec!["tools"]),
         (RuleDraft { message: Some("a\nb".into()), ..draft("deny") }, vec!["message"]),

@@ -19,10 +19,8 @@ const NOTE: &str = "This rule applies only to new tokens, so existing ones work 
 /// Returns `None` if no call rule corresponds to the rule, or the policy already has it.
 pub fn offer(task: &Task<'_>, inventory: &mut Inventory<'_>) -> Option<Issue<'static>> {
     let Task { policy, rule, .. } = *task;
-    let mut effect = rule.effect.clone();
-    match &mut effect {
-        Effect::Deny(()) => {}
-        Effect::RequireApproval(terms) => terms.single_use = false,
+    match rule.effect {
+        Effect::Deny(()) | Effect::RequireApproval(_) => {}
         Effect::Allow(_) | Effect::Throttle(_) => return None,
     }
     // Call rules see only the delegation of a token request.
@@ -54,7 +52,6 @@ pub fn offer(task: &Task<'_>, inventory: &mut Inventory<'_>) -> Option<Issue<'st
     let is_narrow =
         rule.resources.is_some() || rule.target_services.is_some() || rule.scopes.is_some();
     let call_rule = Rule {
-        effect,
         tools: Some(vec!["*".to_owned()]),
         except_scopes: (!exempt.is_empty()).then(|| exempt.iter().copied().cloned().collect()),
         resources: is_narrow.then(|| resources.iter().map(|resource| resource.id).collect()),

@@ -22,9 +22,7 @@ impl Stage {
     pub(super) fn check_field(self, record: &str, field: &str) -> Result<(), String> {
         match (self, record, field) {
             (Self::Token, "call", _) => {
-                Err("`call` is only available to call rules; add `tools` to this rule, or use \
-                 `request.has_call`"
-                    .to_owned())
+                Err("`call` is only available to call rules; add `tools` to this rule".to_owned())
             }
             (Self::Call | Self::Cost, "request", "target_service") => Err(
                 "`request.target_service` is only available to token rules; select the resource \
@@ -68,8 +66,6 @@ const REQUEST_FIELDS: &[Field] = &[
     ("grant_type", || Shape::Text(limits::NAME_MAX_CHARS as u64)),
     ("client_auth", || Shape::Text(limits::NAME_MAX_CHARS as u64)),
     ("trusted_issuer", || Shape::text_of_chars(limits::ISSUER_MAX_CHARS)),
-    ("has_call", || Shape::Bool),
-    ("single_use", || Shape::Bool),
 ];
 
 const CALL_FIELDS: &[Field] = &[

@@ -60,8 +60,6 @@ static VARIABLES: &[Variable] = &[
     plain("request.grant_type", |input| input.origin.grant_type.into()),
     plain("request.client_auth", |input| input.origin.client_auth.into()),
     plain("request.trusted_issuer", |input| input.origin.trusted_issuer.as_str().into()),
-    plain("request.has_call", |input| Value::Bool(input.call.is_some())),
-    plain("request.single_use", |input| Value::Bool(input.single_use || input.call.is_some())),
     plain("request.delegation.depth", |input| Value::Int(input.origin.depth.into())),
     plain("request.delegation.subject", |input| input.origin.subject.as_str().into()),
     plain("request.delegation.parent_agent", |input| input.origin.parent_agent.as_str().into()),

@@ -44,7 +44,6 @@ const THROTTLE: Effect = Effect::Throttle(Throttle {
 });
 const APPROVAL: Effect = Effect::RequireApproval(RequireApproval {
     approval_ttl_s: 60,
-    single_use: false,
     approvers: Approvers::Subject(()),
 });
 const EFFECTS: [Effect; 4] = [ALLOW, DENY, THROTTLE, APPROVAL];
@@ -309,9 +308,9 @@ fn a_rule_with_groups_matches_only_a_person_in_one_of_them() {
 }
 
 /// Returns a rule that requires `count` reviewers for a scope.
-fn needs(scope: &str, count: u8, single_use: bool) -> Rule {
+fn needs(scope: &str, count: u8) -> Rule {
     let approvers = Approvers::Reviewers(Reviewers { groups: None, count, allow_local: false });
-    let effect = RequireApproval { approval_ttl_s: 60, single_use, approvers };
+    let effect = RequireApproval { approval_ttl_s: 60, approvers };
     Rule { scopes: Some(vec![scope.into()]), ..rule(Effect::RequireApproval(effect)) }
 }
 
@@ -324,7 +323,7 @@ fn making_a_condition_fail_never_weakens_an_approval() {
     let failing = |rule| Rule { condition: Some("agent.metadata.tier == '1'".into()), ..rule };
     let at = |id| RuleRef { policy: PolicyId::from_ulid(id), rule: 0 };
     let (agent, scope) = (agent(), ["pay.send".to_owned()]);
-    let (weak, strict) = (needs("pay.*", 1, false), needs("pay.*", 2, true));
+    let (weak, strict) = (needs("pay.*", 1), needs("pay.*", 2));
     let (allow, deny) = (DefaultEffect::Allow, DefaultEffect::Deny);
     for (later, default, expected) in [
         (vec![strict.clone()], allow, held_by([1, 2].map(at))),
@@ -350,8 +349,8 @@ fn asking_for_more_than_a_condition_means_never_weakens_an_approval() {
         ("!('db.drop' in request.scope)", PolicyInput { scope: &all, ..narrow() }),
         ("request.target_service != 'pay'", PolicyInput { target_service: "any", ..narrow() }),
     ] {
-        let weak = Rule { condition: Some(condition.into()), ..needs("*", 1, false) };
-        let set = PolicySet::new([&policy(1, 100, vec![weak, needs("*", 3, true)])]);
+        let weak = Rule { condition: Some(condition.into()), ..needs("*", 1) };
+        let set = PolicySet::new([&policy(1, 100, vec![weak, needs("*", 3)])]);
         let decide = |input| set.decide(&input, DefaultEffect::Allow).decision;
         let at = |rule| RuleRef { policy: PolicyId::from_ulid(1), rule };
         assert_eq!(decide(narrow()), held_by([at(0)]), "{condition}");
@@ -365,13 +364,13 @@ fn adding_a_scope_never_weakens_an_approval() {
     let both = held_by([0, 1].map(at));
     let (agent, scope) = (agent(), ["mail.send".to_owned(), "pay.send".to_owned()]);
     let condition = Some("'mail.send' in request.scope".into());
-    let by_condition = Rule { scopes: None, condition, ..needs("", 1, false) };
+    let by_condition = Rule { scopes: None, condition, ..needs("", 1) };
     for (first, second, expected) in [
-        (needs("mail.*", 1, false), needs("pay.*", 3, false), both),
-        (needs("mail.*", 2, false), needs("pay.*", 1, true), both),
-        (Rule { effect: APPROVAL, ..needs("mail.*", 1, false) }, needs("pay.*", 1, false), both),
-        (by_condition, needs("pay.*", 3, false), both),
-        (needs("*", 1, false), needs("pay.*", 3, true), held_by([at(0)])),
+        (needs("mail.*", 1), needs("pay.*", 3), both),
+        (needs("mail.*", 2), needs("pay.*", 1), both),
+        (Rule { effect: APPROVAL, ..needs("mail.*", 1) }, needs("pay.*", 1), both),
+        (by_condition, needs("pay.*", 3), both),
+        (needs("*", 1), needs("pay.*", 3), held_by([at(0)])),
     ] {
         let set = PolicySet::new([&policy(1, 100, vec![first, second])]);
         assert_eq!(set.decide(&request(&agent, &scope), DefaultEffect::Allow).decision, expected);
@@ -382,11 +381,11 @@ fn adding_a_scope_never_weakens_an_approval() {
 fn among_policies_of_one_priority_approval_requirements_add_up() {
     let (agent, scope) = (agent(), ["pay.send".to_owned()]);
     let at = |id| RuleRef { policy: PolicyId::from_ulid(id), rule: 0 };
-    let older = policy(1, 100, vec![needs("*", 2, false)]);
+    let older = policy(1, 100, vec![needs("*", 2)]);
     for (priority, rules, expected) in [
-        (100, vec![needs("pay.*", 1, true)], held_by([1, 2].map(at))),
-        (100, vec![needs("*", 1, false), needs("*", 3, true)], held_by([1, 2].map(at))),
-        (99, vec![needs("pay.*", 3, true)], held_by([at(1)])),
+        (100, vec![needs("pay.*", 1)], held_by([1, 2].map(at))),
+        (100, vec![needs("*", 1), needs("*", 3)], held_by([1, 2].map(at))),
+        (99, vec![needs("pay.*", 3)], held_by([at(1)])),
     ] {
         let set = PolicySet::new([&older, &policy(2, priority, rules)]);
         assert_eq!(set.decide(&request(&agent, &scope), DefaultEffect::Allow).decision, expected);
@@ -397,7 +396,7 @@ fn among_policies_of_one_priority_approval_requirements_add_up() {
 fn adding_a_scope_that_needs_an_approval_escapes_no_throttle() {
     let (agent, scope) = (agent(), ["mail.send".to_owned(), "db.migrate".to_owned()]);
     let throttle = Rule { scopes: Some(vec!["db.*".into()]), ..rule(THROTTLE) };
-    let set = PolicySet::new([&policy(1, 100, vec![needs("mail.*", 1, false), throttle])]);
+    let set = PolicySet::new([&policy(1, 100, vec![needs("mail.*", 1), throttle])]);
     let at = |rule| RuleRef { policy: PolicyId::from_ulid(1), rule };
     assert_eq!(
         set.decide(&request(&agent, &scope), DefaultEffect::Allow),
@@ -406,9 +405,9 @@ fn adding_a_scope_that_needs_an_approval_escapes_no_throttle() {
 }
 
 #[test]
-fn an_exchange_gets_a_scope_beyond_its_token_only_by_a_rule_that_names_it() {
+fn a_call_gets_a_scope_beyond_its_token_only_by_a_rule_that_names_it() {
     let (agent, scope) = (agent(), ["mail.send".to_owned(), "pay.send".to_owned()]);
-    let set = PolicySet::new([&policy(1, 100, vec![needs("mail.*", 1, false)])]);
+    let set = PolicySet::new([&policy(1, 100, vec![needs("mail.*", 1)])]);
     let at = RuleRef { policy: PolicyId::from_ulid(1), rule: 0 };
     for (beyond, expected) in
         [("mail.send", held_by([at])), ("pay.send", PolicyDecision::Deny(None))]

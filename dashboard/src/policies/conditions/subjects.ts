@@ -34,7 +34,6 @@ const VARIABLES: Record<string, Variable> = {
   "request.ttl": { words: "the token's lifetime", type: "integer", stage: "token", unit: "seconds" },
   "request.target_service": { words: "the requested resource", type: "string", stage: "token" },
   "request.intent": { words: "the stated intent", type: "string", stage: "token" },
-  "request.single_use": { words: "single use", type: "boolean", stage: "token" },
   "request.client_auth": {
     words: "the client's authentication",
     type: "string",

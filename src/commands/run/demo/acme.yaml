@@ -229,7 +229,9 @@ steps:
     body:
       name: Destructive actions
       description: A person looks before anything is deleted
-      rules: [{effect: require_approval, scopes: [wiki.delete, db.delete]}]
+      rules:
+        - {effect: require_approval, scopes: [wiki.delete]}
+        - {effect: require_approval, tools: [delete_order]}
   - by: dana
     path: /v1/policies
     body:
@@ -312,10 +314,11 @@ steps:
     body: &outdated {resource: *wiki, scope: wiki.delete, ttl: 600, intent: The page about the old office is a duplicate.}
   - {by: alex, path: "/v1/approvals/${asked.approval_id}/approve"}
   - {by: wiki-gardener, body: *outdated}
+  - &cleaning {keep: janitor, by: data-janitor, body: {resource: *orders, scope: db.delete, ttl: 3600}}
   - keep: asked
-    by: data-janitor
-    body: {resource: *orders, scope: db.delete, ttl: 120, intent: This order is older than a year.,
-      authorization_details: '[{"type": "delete_order", "arguments": {"order": 3}}]'}
+    by: janitor
+    path: /v1/calls
+    body: {target_service: *orders, tool: delete_order, arguments: {order: 3}}
   - {by: alex, path: "/v1/approvals/${asked.approval_id}/deny", body: {reason: We must keep orders for ten years.}}
 
   # Claude works in the wiki for Sam, but may not move a page.
@@ -387,9 +390,8 @@ duties:
         body: {resource: *wiki, scope: wiki.delete, ttl: 300, intent: "Page ${n} describes a product that we no longer sell."}
   - every_s: 60
     calls:
-      - by: data-janitor
-        body: {resource: *orders, scope: db.delete, ttl: 120, intent: "The customer has sent this order twice.",
-          authorization_details: '[{"type": "delete_order", "arguments": {"order": ${n}}}]'}
+      - *cleaning
+      - {by: janitor, path: /v1/calls, body: {target_service: *orders, tool: delete_order, arguments: {order: "${n}"}}}
   - every_s: 60
     calls:
       - by: support-for-sam

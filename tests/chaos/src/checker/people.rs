@@ -1,5 +1,4 @@
-//! Checks races on codes, single-use tokens and refreshes, and measures the coverage of grant
-//! revocation.
+//! Checks races on codes and refreshes, and measures the coverage of grant revocation.
 //!
 //! A grant is treated like any other credential, and is the parent of its tokens. The common rules
 //! therefore already catch a token or grant that works after revocation, and a refresh that logs a
@@ -12,7 +11,6 @@ use crate::history::{Credential, Event, Outcome, Race, Target};
 
 /// Report labels.
 pub const CODES: &str = "codes that one of three nodes accepted";
-pub const SINGLE_USES: &str = "single-use tokens that one of three nodes accepted";
 pub const REFRESHES: &str = "races of eight refreshes that all succeeded";
 pub const ENDED_WITH_PERSON: &str = "tokens that ended only with their person";
 pub const ENDED_WITH_GRANT: &str = "tokens that ended only with their grant";
@@ -34,8 +32,7 @@ fn races(history: &[Event], verdict: &mut Verdict) {
         let what = || format!("{winners} requests won the race {race:?} at {}", seconds(at));
         match (race, winners) {
             (Race::Code, 1) => verdict.count(CODES),
-            (Race::SingleUseToken, 1) => verdict.count(SINGLE_USES),
-            (Race::Code | Race::SingleUseToken, 2..) => verdict.violation(Rule::UsedTwice, what),
+            (Race::Code, 2..) => verdict.violation(Rule::UsedTwice, what),
             (Race::Refresh, _) if refresh_tokens > 1 => verdict.violation(Rule::RefreshSplit, what),
             (Race::Refresh, RACING_REFRESHES) => verdict.count(REFRESHES),
             _ => {}
@@ -139,7 +136,6 @@ mod tests {
             (Race::Code, 0, 0, None),
             (Race::Code, 1, 1, None),
             (Race::Code, 2, 1, Some(Rule::UsedTwice)),
-            (Race::SingleUseToken, 3, 0, Some(Rule::UsedTwice)),
             (Race::Refresh, 8, 1, None),
             (Race::Refresh, 8, 2, Some(Rule::RefreshSplit)),
         ] {

@@ -24,7 +24,7 @@ pub enum Rule {
     Fork,
     /// One idempotency key created two objects.
     CreatedTwice,
-    /// A code or single-use token was redeemed twice.
+    /// A code was redeemed twice.
     UsedTwice,
     /// Concurrent refreshes returned different refresh tokens, leaving some of a host's processes
     /// with an outdated one.
@@ -82,7 +82,7 @@ impl Rule {
         (Self::Archive, "an event missing or doubled in the archive"),
         (Self::Fork, "a checkpoint or a proof of another log"),
         (Self::CreatedTwice, "an idempotency key that created two things"),
-        (Self::UsedTwice, "a code or a single-use token that worked twice"),
+        (Self::UsedTwice, "a code that worked twice"),
         (Self::RefreshSplit, "racing refreshes with different refresh tokens"),
         (Self::StaleRead, "a read older than its client's own write"),
         (Self::LimitNotKept, "a throttle or plan limit that was not exact"),

@@ -1,24 +1,23 @@
-//! A client that races the same code, single-use token or refresh across several nodes.
+//! A client that races the same code or refresh across several nodes.
 
 use std::{collections::HashSet, sync::Arc, time::Duration};
 
-use serde_json::json;
 use tokio::{task::JoinSet, time::sleep};
 
-use super::{World, grants::SCOPE, pool::Grant};
+use super::{World, pool::Grant};
 use crate::{
     checker::people::RACING_REFRESHES,
-    client::{Extra, Written, oauth::Host},
+    client::{Written, oauth::Host},
     history::{Event, Race},
 };
 
-/// The number of nodes that receive the same code or token.
+/// The number of nodes that receive the same code.
 const NODES: usize = 3;
 /// Consents per person, well below the limit at which a new grant evicts an old one.
 const CONSENTS: usize = 20;
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// Runs the three races in turn until the load stops.
+/// Runs the two races in turn until the load stops.
 pub async fn race(world: World, mut rng: fastrand::Rng) {
     let Some(host) = world.host(&mut rng).await else { return };
     while let Some(mut person) = world.person(&mut rng).await {
@@ -29,7 +28,6 @@ pub async fn race(world: World, mut rng: fastrand::Rng) {
             if let Some(grant) = world.grant(&host, &mut person, &mut rng).await {
                 race_refreshes(&world, grant, &mut rng).await;
             }
-            race_single_use(&world, &host, &mut rng).await;
             sleep(PAUSE).await;
         }
     }
@@ -55,28 +53,6 @@ async fn race_refreshes(world: &World, grant: Grant, rng: &mut fastrand::Rng) {
     concurrently(world, Race::Refresh, RACING_REFRESHES, rng, send).await;
 }
 
-async fn race_single_use(world: &World, host: &Host, rng: &mut fastrand::Rng) {
-    let (agent, target) = (&host.service.0, &host.resource);
-    let body =
-        json!({"agent_id": agent, "scope": [SCOPE], "target_service": target, "single_use": true});
-    let Some(issued) = world.create(&world.api().api_key, "/tokens", &body, rng).await else {
-        return;
-    };
-    let send = |world: World, node| {
-        let attempt = format!("{:032x}", fastrand::u128(..));
-        let body = json!({
-            "token": issued.body["token"], "target_service": target, "attempt_id": attempt,
-            "organization_id": world.api().organization, "environment": "live",
-        });
-        async move {
-            world
-                .post(&world.api().api_key, node, "/tokens/consume", &body, &Extra::default())
-                .await
-        }
-    };
-    concurrently(world, Race::SingleUseToken, NODES, rng, send).await;
-}
-
 /// Sends `count` concurrent requests, spread across the nodes, and records the result.
 async fn concurrently<F: Future<Output = Written> + Send + 'static>(
     world: &World,
@@ -89,7 +65,7 @@ async fn concurrently<F: Future<Output = Written> + Send + 'static>(
     rng.shuffle(&mut nodes);
     let requests = nodes.into_iter().cycle().take(count).map(|node| send(world.clone(), node));
     let responses = requests.collect::<JoinSet<_>>().join_all().await;
-    let has_won = |it: &&Written| it.body["valid"] == true || it.body["access_token"].is_string();
+    let has_won = |it: &&Written| it.body["access_token"].is_string();
     let winners = responses.iter().filter(has_won).count();
     let refresh_tokens: HashSet<_> =
         responses.iter().filter_map(|it| it.text("refresh_token")).collect();

@@ -35,7 +35,6 @@ fn only_health_keys_and_routes_that_take_tokens_are_public() {
             "GET /v1/forward-auth",
             "GET /v1/resources/{id}/metadata",
             "DELETE /v1/session",
-            "POST /v1/tokens/consume",
             "POST /v1/tokens/verify",
             "POST /v1/tokens/verify/batch",
         ]

@@ -12,6 +12,7 @@ use crate::{
     testkit::{
         dns::DnsServer,
         harness::{Caller, TestNode, text},
+        tool_caller::ToolCaller,
     },
 };
 
@@ -78,11 +79,11 @@ impl Resources {
         let resource = json!({"identifier": "https://hidden.example", "name": "r", "scopes": scopes, "allowed_people": "everyone"});
         let issuer = json!({"name": "i", "kind": "workload", "issuer": node.api.url});
         let resource = made("/v1/resources", resource).await;
-        let call = json!({
-            "agent_id": agent, "scope": ["a"], "target_service": "https://hidden.example",
-            "authorization_details": [{"type": "hidden", "arguments": {}}],
-        });
-        owner.post("/v1/tokens", &call).await.expect(201);
+        let target = "https://hidden.example";
+        let request = json!({"agent_id": agent, "scope": ["a"], "target_service": target});
+        let bearer = text(&owner.post("/v1/tokens", &request).await.expect(201), "token");
+        let caller = ToolCaller { target, scope: "a", ..ToolCaller::new(owner, &bearer) };
+        caller.call("hidden", &json!({})).await;
         let calls = owner.get("/v1/activity").await.expect(200);
         let mut ids = vec![
             ("resources", resource),

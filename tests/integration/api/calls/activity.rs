@@ -54,12 +54,12 @@ async fn totals(caller: &Caller, filter: &str) -> [u64; 4] {
 }
 
 #[tokio::test]
-async fn totals_agree_with_the_rows_at_both_entry_points_and_for_every_filter() {
+async fn totals_agree_with_the_rows_for_every_filter() {
     let rules = [deny_if("call.arguments.cents == 13"), approval_above(100), budget(1_000)];
     let shop = shop(&rules).await;
     for (decision, cents) in [("allowed", 5), ("denied", 13), ("pending", 101), ("throttled", 999)]
     {
-        shop.assert_both(decision, "refund", &json!({"cents": cents})).await;
+        shop.assert_decision(decision, "refund", &json!({"cents": cents})).await;
     }
     let other = shop.another_caller("other").await;
     decided("denied", other.call("wipe", &json!({})).await);
@@ -70,12 +70,12 @@ async fn totals_agree_with_the_rows_at_both_entry_points_and_for_every_filter() 
     let repeats = newest(&shop).await;
     let policy = shop.policy.replace("/v1/policies/", "");
     for (filter, expected) in [
-        (String::new(), [2, 6, 2, 2]),
-        (format!("agent_id={}", shop.bot.id), [2, 5, 2, 2]),
-        (format!("resource={}", text(&repeats, "resource_id")), [2, 6, 2, 2]),
+        (String::new(), [1, 5, 1, 1]),
+        (format!("agent_id={}", shop.bot.id), [1, 4, 1, 1]),
+        (format!("resource={}", text(&repeats, "resource_id")), [1, 5, 1, 1]),
         (format!("resource={}:443&tool=wipe", PAY.to_uppercase()), [0, 1, 0, 0]),
         ("resource=res_01j1qz4zk8e6m2v7x9c3b5n0ah".to_owned(), [0; 4]),
-        (format!("policy_id={policy}"), [0, 5, 2, 2]),
+        (format!("policy_id={policy}"), [0, 4, 1, 1]),
         ("to=2020-01-01T00:00:00Z".to_owned(), [0; 4]),
         ("from=2099-01-01T00:00:00Z".to_owned(), [0; 4]),
     ] {
@@ -89,7 +89,7 @@ async fn totals_agree_with_the_rows_at_both_entry_points_and_for_every_filter() 
     })
     .await;
     assert_fields(&get(&shop, &repeats).await, json!({"count": repeats["count"], "rule": 0}));
-    assert_eq!(totals(&shop.api, "").await, [2, 6, 2, 2]);
+    assert_eq!(totals(&shop.api, "").await, [1, 5, 1, 1]);
 
     let all = calls(&shop.api, "/v1/activity").await;
     let ids: Vec<_> = all.iter().map(|call| text(call, "id")).collect();
@@ -130,14 +130,10 @@ async fn a_held_call_is_listed_once_with_what_became_of_it() {
     shop.caller.send(&shop.caller.resuming(&denied, 201)).await.expect(200);
     assert_fields(&newest(&shop).await, json!({"approval_id": null, "reviewed_by": []}));
 
-    // A reviewer can withdraw an approval until its token is consumed.
-    let arguments = json!({"cents": 300});
-    let pending = shop.token_for("refund", &arguments).await.expect(202);
+    // A reviewer can withdraw an approval until it is used.
+    let pending = shop.caller.refund(300).await;
     shop.approve(&pending).await;
-    for _ in 0..2 {
-        shop.token_for("refund", &arguments).await.expect(201);
-    }
-    assert_eq!(totals(&shop.api, "").await, [2, 3, 0, 0]);
+    assert_eq!(totals(&shop.api, "").await, [1, 3, 0, 1]);
     shop.deny(&pending, "Withdrawn").await;
     assert_eq!(newest(&shop).await["reason"], r#"A reviewer denied this call: "Withdrawn""#);
 

@@ -27,8 +27,8 @@ async fn repeating_an_approved_call_consumes_the_approval() {
     });
     assert_fields(&caller.held(&pending).await.expect(200), held);
     let shown = shop.api.get(&format!("/v1/approvals/{id}")).await.expect(200);
-    let details = json!([{"type": "refund", "arguments": {"cents": 4_900}}]);
-    assert_fields(&shown["request"], json!({"authorization_details": details, "ttl": null}));
+    let call = json!({"tool": "refund", "arguments": {"cents": 4_900}});
+    assert_fields(&shown["request"], json!({"call": call, "ttl": null}));
 
     shop.approve(&pending).await;
     let renewed = shop.holder(&json!({})).await;
@@ -75,12 +75,13 @@ async fn an_approval_fits_no_other_call_scope_target_caller_or_entry_point() {
     }
     let outsider = ToolCaller::of(&of_others, &of_others.agent("outsider").await).await;
     outsider.held(&pending).await.expect_problem(404, "not_found");
-    let details = json!([{"type": "refund", "arguments": {"cents": 1}}]);
-    let as_token = json!({"authorization_details": details, "approval_id": pending["approval_id"]});
+    let of_tokens = json!({"name": "tokens", "rules": [{"effect": "require_approval"}]});
+    shop.api.post("/v1/policies", &of_tokens).await.expect(201);
+    let as_token = json!({"approval_id": pending["approval_id"]});
     shop.issue(&as_token).await.expect_problem(422, "validation_failed");
     assert_eq!(shop.api.count("approval.requested").await, 1, "none of these opens another");
 
-    let of_token = shop.token_for("refund", &json!({"cents": 5})).await.expect(202);
+    let of_token = shop.issue(&json!({})).await.expect(202);
     shop.approve(&of_token).await;
     caller.held(&of_token).await.expect_problem(404, "not_found");
     decided("denied", caller.send(&caller.resuming(&of_token, 5)).await.expect(200));
@@ -89,7 +90,7 @@ async fn an_approval_fits_no_other_call_scope_target_caller_or_entry_point() {
 }
 
 #[tokio::test]
-async fn the_reviewers_reason_reaches_the_caller_at_both_entry_points() {
+async fn the_reviewers_reason_reaches_the_caller_of_a_call_and_of_a_token_request() {
     let shop = Shop::with(&[approval_above(0)]).await;
     let (caller, reason) = (&shop.caller, "Order 8 was already refunded");
     let pending = caller.refund(1).await;
@@ -104,13 +105,12 @@ async fn the_reviewers_reason_reaches_the_caller_at_both_entry_points() {
     let held = caller.held(&pending).await.expect(200);
     assert_fields(&held, json!({"status": "denied", "reason": reason}));
 
-    let arguments = json!({"cents": 2});
-    shop.deny(&shop.token_for("refund", &arguments).await.expect(202), reason).await;
-    let denied = shop.token_for("refund", &arguments).await;
+    shop.set_rules(&[json!({"effect": "require_approval"})]).await;
+    shop.deny(&shop.issue(&json!({})).await.expect(202), reason).await;
+    let denied = shop.issue(&json!({})).await;
     assert_mentions(&denied.expect_problem(409, "approval_denied"), "detail", reason);
 
-    let details = json!([{"type": "refund", "arguments": {"cents": 3}}]).to_string();
-    let form = [("resource", PAY), ("authorization_details", details.as_str())];
+    let form = [("resource", PAY), ("intent", "another request")];
     shop.deny(&shop.bot.ask(&form).await, reason).await;
     assert_mentions(&shop.bot.ask(&form).await, "error_description", reason);
     shop.stop().await;

@@ -3,13 +3,13 @@
 use std::path::Path;
 
 use authrai_core::limits::REVIEWED_ARGUMENTS_MAX_BYTES;
-use authrai_node::limits::{BODY_MAX_BYTES, CALL_BODY_MAX_BYTES};
+use authrai_node::limits::CALL_BODY_MAX_BYTES;
 use serde_json::{Value, json};
 
 use super::shop::{Shop, assert_mentions, deny_if, invalid};
 use crate::testkit::{
     harness::text,
-    tool_caller::{PAY, approval_above, budget, decided, in_tenant},
+    tool_caller::{approval_above, budget, decided},
 };
 
 /// Returns the arguments of a refund that take exactly `bytes` as JSON.
@@ -51,8 +51,6 @@ async fn an_invalid_call_names_the_field_and_the_limit_and_spends_nothing() {
         assert_mentions(&problem, "detail", "in arguments");
         assert_mentions(&problem, "detail", rule);
     }
-    let as_details = shop.token_for("refund", &json!({"cents": 1, "N": 1, "n": 1})).await;
-    invalid(&as_details, "authorization_details[0].arguments.n");
 
     assert_eq!((shop.spent().await, shop.api.count("call.denied").await), (0, 0));
     assert_eq!(shop.caller.held(&pending).await.expect(200)["status"], "approved");
@@ -73,43 +71,25 @@ async fn the_largest_request_is_still_charged_and_audited() {
     let too_large = shop.caller.send(&shop.caller.body("refund", &more)).await;
     assert_mentions(&too_large.expect_problem(413, "body_too_large"), "detail", "8650752 bytes");
 
-    let arguments = padded(3, BODY_MAX_BYTES - 1_000);
-    let issued = shop.token_for("refund", &arguments).await.expect(201);
-    let body = json!({
-        "token": issued["token"], "target_service": PAY, "attempt_id": "the-only-attempt",
-        "authorization_details": [{"type": "refund", "arguments": arguments}],
-    });
-    let body = in_tenant(&shop.api, body).await;
-    assert_eq!(shop.api.post("/v1/tokens/consume", &body).await.expect(200)["valid"], true);
-    assert_eq!(shop.spent().await, 10);
+    assert_eq!(shop.spent().await, 7);
     shop.stop().await;
 }
 
 #[tokio::test]
-async fn a_reviewer_sees_all_of_a_long_email_at_every_entry_point() {
+async fn a_reviewer_sees_all_of_a_long_email() {
     let shop = Shop::with(&[json!({"effect": "require_approval", "tools": ["send_email"]})]).await;
     let letter = |ending: &str| json!({"to": "sam", "body": "Grüße, Sam! ".repeat(4_400) + ending});
     let email = letter("Bye");
     assert!(email.to_string().len() > 60 * 1024);
-    let details = json!([{"type": "send_email", "arguments": email}]);
-    let form = [("resource", PAY), ("authorization_details", &details.to_string())];
 
     let pending = shop.caller.call("send_email", &email).await;
     assert!(shop.caller.held(&pending).await.expect(200)["arguments"] == email);
-    for pending in [pending, shop.bot.ask(&form).await] {
-        let path = format!("/v1/approvals/{}", text(&pending, "approval_id"));
-        let shown = shop.api.get(&path).await.expect(200);
-        assert!(shown["request"]["authorization_details"] == details);
-        shop.approve(&pending).await;
-    }
-    shop.assert_both("pending", "send_email", &letter("Eve")).await;
-    decided("allowed", shop.caller.call("send_email", &email).await);
-    assert!(shop.bot.ask(&form).await["access_token"].is_string());
+    let path = format!("/v1/approvals/{}", text(&pending, "approval_id"));
+    assert!(shop.api.get(&path).await.expect(200)["request"]["call"]["arguments"] == email);
+    shop.approve(&pending).await;
 
-    let huge = json!([{"type": "a", "arguments": {"body": "x".repeat(300_000)}}]).to_string();
-    let rejected = shop.bot.ask(&[("resource", PAY), ("authorization_details", &huge)]).await;
-    assert_eq!(rejected["error"], "invalid_authorization_details");
-    assert_mentions(&rejected, "error_description", "262144 bytes");
+    shop.assert_decision("pending", "send_email", &letter("Eve")).await;
+    decided("allowed", shop.caller.call("send_email", &email).await);
     shop.stop().await;
 }
 
@@ -117,11 +97,10 @@ async fn a_reviewer_sees_all_of_a_long_email_at_every_entry_point() {
 async fn a_call_that_is_too_large_to_review_is_denied() {
     let shop = Shop::with(&[approval_above(0)]).await;
     let most = REVIEWED_ARGUMENTS_MAX_BYTES as usize;
-    shop.assert_both("pending", "refund", &padded(1, most)).await;
+    shop.assert_decision("pending", "refund", &padded(1, most)).await;
     let more = padded(1, most + 1);
-    shop.assert_both("denied", "refund", &more).await;
+    shop.assert_decision("denied", "refund", &more).await;
     assert_mentions(&shop.caller.call("refund", &more).await, "message", "64 KiB");
-    assert_mentions(&shop.token_for("refund", &more).await.json(), "detail", "64 KiB");
     shop.stop().await;
 }
 
@@ -168,7 +147,7 @@ async fn arguments_reach_the_disk_only_if_a_reviewer_must_see_them() {
     let shop = Shop::with(&[approval_above(10), budget(100)]).await;
     for (cents, decision) in [(1, "allowed"), (-1, "denied"), (11, "pending")] {
         let iban = format!("DE89370400440532013{cents}QZXJ");
-        shop.assert_both(decision, "refund", &json!({"cents": cents, "iban": iban})).await;
+        shop.assert_decision(decision, "refund", &json!({"cents": cents, "iban": iban})).await;
         assert_eq!(is_stored(shop.node.folder(), &iban), decision == "pending", "{decision}");
     }
     shop.stop().await;

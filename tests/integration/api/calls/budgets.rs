@@ -29,14 +29,14 @@ async fn splitting_a_denied_refund_stops_at_the_budget() {
 #[tokio::test]
 async fn a_call_is_admitted_only_if_all_of_its_cost_fits() {
     let shop = Shop::with(&[budget(100)]).await;
-    shop.assert_both("allowed", "refund", &json!({"cents": 30})).await;
+    shop.assert_decision("allowed", "refund", &json!({"cents": 60})).await;
     let throttled = decided("throttled", shop.caller.refund(41).await);
     assert_eq!(throttled["remaining"], 40);
     assert!(throttled["retry_after"].as_u64().is_some_and(|it| (80_000..=86_400).contains(&it)));
     assert_mentions(&throttled, "message", "daily-refunds has 40 left");
     decided("allowed", shop.caller.refund(40).await);
-    shop.assert_both("throttled", "refund", &json!({"cents": 1})).await;
-    shop.assert_both("allowed", "refund", &json!({"cents": 0})).await;
+    shop.assert_decision("throttled", "refund", &json!({"cents": 1})).await;
+    shop.assert_decision("allowed", "refund", &json!({"cents": 0})).await;
 
     let usage = budgets(&shop.api, &shop.policy).await;
     let counter = json!({
@@ -59,7 +59,7 @@ async fn a_budget_that_moves_to_the_calendar_keeps_what_was_spent_and_names_its_
     daily.as_object_mut().expect("a rule").remove("window_seconds");
     shop.set_rules(&[daily]).await;
 
-    shop.assert_both("throttled", "refund", &json!({"cents": 41})).await;
+    shop.assert_decision("throttled", "refund", &json!({"cents": 41})).await;
     let throttled = shop.caller.refund(41).await;
     assert_mentions(&throttled, "message", &format!(" 00:00 ({time_zone})."));
     assert_eq!(throttled["remaining"], 40);
@@ -81,7 +81,7 @@ async fn a_missing_negative_fractional_or_overflowing_cost_denies_the_call() {
     let costs = [json!(-99_999), json!(0.5), json!("1"), json!([1]), json!(true), Value::Null];
     let arguments = costs.map(|it| json!({"cents": it}));
     for arguments in arguments.into_iter().chain([json!({}), json!({"Cents": 1})]) {
-        shop.assert_both("denied", "refund", &arguments).await;
+        shop.assert_decision("denied", "refund", &arguments).await;
     }
     assert_mentions(&shop.caller.refund(-99_999).await, "message", "call.arguments.cents");
     assert_eq!((shop.spent().await, shop.api.count("approval.requested").await), (0, 0));
@@ -89,10 +89,10 @@ async fn a_missing_negative_fractional_or_overflowing_cost_denies_the_call() {
     let product = json!({"cost": "call.arguments.cents * call.arguments.count"});
     shop.set_rules(&[with(&budget(THROTTLE_LIMIT_MAX), &product)]).await;
     let overflowing = json!({"cents": 1_u64 << 32, "count": 1_u64 << 32});
-    shop.assert_both("denied", "refund", &overflowing).await;
+    shop.assert_decision("denied", "refund", &overflowing).await;
     let all = json!({"cents": THROTTLE_LIMIT_MAX, "count": 1});
     decided("allowed", shop.caller.call("refund", &all).await);
-    shop.assert_both("throttled", "refund", &all).await;
+    shop.assert_decision("throttled", "refund", &all).await;
     shop.stop().await;
 }
 
@@ -117,7 +117,7 @@ async fn every_budget_is_charged_or_none() {
 #[tokio::test]
 async fn an_approval_is_no_way_around_a_budget() {
     let shop = Shop::with(&[approval_above(50), budget(100)]).await;
-    shop.assert_both("throttled", "refund", &json!({"cents": 101})).await;
+    shop.assert_decision("throttled", "refund", &json!({"cents": 101})).await;
     assert_eq!(shop.api.count("approval.requested").await, 0);
 
     let pending = shop.caller.refund(100).await;
@@ -179,10 +179,8 @@ async fn every_spelling_of_the_target_and_no_other_target_spends_a_budget() {
     assert_eq!(shop.spent().await, 0);
 
     let odd = "HTTPS://Pay.Example.:443/";
-    let details = json!([{"type": "refund", "arguments": {"cents": 1}}]);
-    shop.issue(&json!({"target_service": odd, "authorization_details": details})).await.expect(201);
     decided("allowed", shop.holder(&json!({"target_service": odd})).await.refund(1).await);
     decided("allowed", ToolCaller { target: odd, ..shop.caller.clone() }.refund(1).await);
-    assert_eq!(shop.spent().await, 3);
+    assert_eq!(shop.spent().await, 2);
     shop.stop().await;
 }

@@ -33,11 +33,6 @@ async fn the_rules_of_every_agent_in_the_chain_apply() {
         decided("denied", caller.call(tool, &none).await);
     }
     decided("pending", caller.refund(101).await);
-
-    let parent = shop.holder(&json!({"may_act": helper.id})).await;
-    let details = json!([{"type": "payout", "arguments": {}}]).to_string();
-    let exchanged = helper.exchange(parent.token(), &[("authorization_details", &details)]).await;
-    assert_eq!(exchanged["error"], "access_denied", "{exchanged}");
     shop.stop().await;
 }
 
@@ -46,10 +41,7 @@ async fn helpers_spend_the_budget_of_the_agent_that_delegates() {
     let shop = Shop::with(&[budget(100)]).await;
     let (one, two) = (Bot::new(&shop.api, "one").await, Bot::new(&shop.api, "two").await);
     decided("allowed", delegated_to(&shop, &one).await.refund(60).await);
-    let parent = shop.holder(&json!({"may_act": two.id})).await;
-    let details = json!([{"type": "refund", "arguments": {"cents": 40}}]).to_string();
-    let exchanged = two.exchange(parent.token(), &[("authorization_details", &details)]).await;
-    assert!(exchanged["access_token"].is_string(), "{exchanged}");
+    decided("allowed", delegated_to(&shop, &two).await.refund(40).await);
     decided("throttled", delegated_to(&shop, &two).await.refund(1).await);
     decided("throttled", shop.caller.refund(1).await);
     assert_eq!(ToolCaller::of(&shop.api, &one.id).await.refund(41).await["remaining"], 40);

@@ -1,7 +1,6 @@
-//! What each entry point accepts: credentials, conditions, details and retries.
+//! What `POST /v1/calls` accepts, and that no other endpoint takes a call.
 
-use authrai_core::limits::CALL_TOKEN_TTL_MAX_S;
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::{
     io::{AsyncBufReadExt, AsyncWriteExt, BufReader},
     net::TcpStream,
@@ -9,10 +8,10 @@ use tokio::{
 
 use super::shop::{Shop, assert_mentions, invalid};
 use crate::{
-    api::people::actions::with,
+    api::{people::actions::with, tokens::oauth},
     testkit::{
-        harness::{Caller, assert_fields, text},
-        tool_caller::{PAY, ToolCaller, approval_above, budget, decided, in_tenant},
+        harness::Caller,
+        tool_caller::{PAY, ToolCaller, budget, decided},
     },
 };
 
@@ -29,7 +28,7 @@ async fn an_allowed_call_reports_its_caller_like_a_verification_and_signs_nothin
 }
 
 #[tokio::test]
-async fn only_a_reusable_token_for_the_resource_and_scope_can_call() {
+async fn only_a_valid_token_for_the_resource_and_scope_can_call() {
     let shop = Shop::with(&[budget(100)]).await;
     let (api, caller) = (&shop.api, &shop.caller);
     let body = caller.body("refund", &json!({"cents": 1}));
@@ -38,12 +37,9 @@ async fn only_a_reusable_token_for_the_resource_and_scope_can_call() {
     api.post("/v1/tokens/revoke", &json!({"token": revoked.token()})).await.expect(200);
     let of_paused = ToolCaller::of(api, &paused).await;
     api.patch(&format!("/v1/agents/{paused}"), &json!({"status": "paused"})).await.expect(200);
-    let details = json!([{"type": "lookup", "arguments": {}}]);
     for other in [
         revoked,
         of_paused,
-        shop.holder(&json!({"single_use": true})).await,
-        shop.holder(&json!({"authorization_details": details})).await,
         shop.holder(&json!({"target_service": "any"})).await,
         shop.holder(&json!({"target_service": "https://other.example"})).await,
         ToolCaller::new(api, api.key.as_deref().expect("a key")),
@@ -180,71 +176,51 @@ async fn an_attempt_and_its_charge_survive_a_restart() {
 }
 
 #[tokio::test]
-async fn details_hold_exactly_one_call_to_one_resource() {
+async fn a_request_to_limit_a_token_to_one_call_is_rejected_and_never_ignored() {
     let shop = Shop::with(&[budget(100)]).await;
-    let one = json!({"type": "refund", "arguments": {"cents": 1}});
-    for (changes, field) in [
-        (json!({"authorization_details": []}), "authorization_details"),
-        (json!({"authorization_details": [one, one]}), "authorization_details"),
-        (
-            json!({"authorization_details": [{"type": "refund", "arguments": {"cents": 1}, "cents": 9}]}),
-            "authorization_details[0].cents",
-        ),
-        (
-            json!({"authorization_details": [{"type": "refund", "cents": 1}]}),
-            "authorization_details[0].arguments",
-        ),
-        (json!({"authorization_details": [{"type": "a b"}]}), "authorization_details[0].type"),
-        (json!({"authorization_details": [one], "target_service": "any"}), "target_service"),
-        (json!({"authorization_details": [one], "scope": ["*"]}), "scope"),
+    let token = shop.caller.token();
+    let request = json!({"agent_id": shop.bot.id, "scope": ["refund"], "target_service": PAY});
+    let details = json!([{"type": "refund", "arguments": {"cents": 1}}]);
+
+    for (name, value, error) in [
+        ("authorization_details", details, "invalid_authorization_details"),
+        ("single_use", json!(true), "invalid_request"),
     ] {
-        invalid(&shop.issue(&changes).await, field);
+        let limit = json!({name: value});
+        for (path, body) in [
+            ("/v1/tokens", &request),
+            ("/v1/policies/simulate", &request),
+            ("/v1/tokens/verify", &json!({"token": token})),
+        ] {
+            invalid(&shop.api.post(path, &with(body, &limit)).await, name);
+        }
+        let verification = json!({"token": token, name: value});
+        let anonymous = shop.api.with_key(None);
+        invalid(&anonymous.post("/v1/tokens/verify", &verification).await, name);
+        let batch =
+            anonymous.post("/v1/tokens/verify/batch", &json!({"tokens": [verification]})).await;
+        invalid(&batch, &format!("tokens[0].{name}"));
+
+        let rules = json!({"rules": [{"effect": "require_approval", name: value}]});
+        invalid(&shop.api.patch(&shop.policy, &rules).await, &format!("rules[0].{name}"));
+
+        let value = value.to_string();
+        let parameter = (name, value.as_str());
+        let client = Some((shop.bot.id.as_str(), shop.bot.secret.as_str()));
+        let form = [("token", token), parameter];
+        for rejected in [
+            shop.bot.ask(&[parameter]).await,
+            shop.bot.exchange(token, &[parameter]).await,
+            oauth::post(&anonymous, "/oauth/introspect", &form, client).await.json(),
+            oauth::post(&anonymous, "/oauth/revoke", &form, client).await.json(),
+        ] {
+            assert_eq!(rejected["error"], error, "{rejected}");
+            assert_mentions(&rejected, "error_description", "POST /v1/calls");
+        }
+
+        let form = [("grant_type", "client_credentials"), ("scope", "refund")];
+        oauth::post(&anonymous, &format!("/oauth/token?{name}=x"), &form, client).await.expect(400);
     }
-    let details = json!([one]).to_string();
-    let without_target = shop.bot.ask(&[("authorization_details", &details)]).await;
-    assert_eq!(without_target["error"], "invalid_target", "{without_target}");
-    assert_eq!(shop.spent().await, 0);
-    shop.stop().await;
-}
-
-#[tokio::test]
-async fn a_token_with_details_is_single_use_short_lived_and_charged_when_issued() {
-    let shop = Shop::with(&[budget(100)]).await;
-    let details = json!([{"type": "refund", "arguments": {"cents": 30, "rate": 1.5}}]);
-    let request = json!({"authorization_details": details, "single_use": false, "ttl": 3_600});
-    let issued = shop.issue(&request).await.expect(201);
-    assert_fields(&issued, json!({"authorization_details": details, "single_use": true}));
-    assert_eq!(lifetime_s(&issued), CALL_TOKEN_TTL_MAX_S);
-    assert_eq!(shop.spent().await, 30);
-
-    let respelled = json!([{"type": "refund", "arguments": {"rate": 1.5, "cents": 30.0}}]);
-    let body = json!({
-        "token": issued["token"], "target_service": PAY, "attempt_id": "the-only-attempt", "authorization_details": respelled,
-    });
-    let body = in_tenant(&shop.api, body).await;
-    assert_eq!(shop.api.post("/v1/tokens/consume", &body).await.expect(200)["valid"], true);
-    assert_eq!(shop.spent().await, 30);
-    shop.stop().await;
-}
-
-fn lifetime_s(token: &Value) -> u64 {
-    let seconds = |field| {
-        let time = text(token, field);
-        time[11..19].split(':').fold(0, |sum, part| 60 * sum + part.parse::<u64>().expect("digits"))
-    };
-    (seconds("expires_at") + 86_400 - seconds("issued_at")) % 86_400
-}
-
-#[tokio::test]
-async fn replacing_an_approved_token_charges_nothing() {
-    let shop = Shop::with(&[approval_above(0), budget(100)]).await;
-    let arguments = json!({"cents": 100});
-    shop.approve(&shop.token_for("refund", &arguments).await.expect(202)).await;
-    let lost = shop.token_for("refund", &arguments).await.expect(201);
-    shop.token_for("refund", &arguments).await.expect(201);
-    assert_eq!(shop.api.verdict(&text(&lost, "token")).await, "revoked");
-    assert_eq!(shop.spent().await, 100);
-    let more = shop.token_for("refund", &json!({"cents": 1})).await;
-    assert_mentions(&more.expect_problem(429, "policy_throttled"), "detail", "daily-refunds");
+    assert_eq!(shop.api.count("token.issued").await, 1);
     shop.stop().await;
 }

@@ -32,7 +32,7 @@ async fn a_long_harmless_insert_passes_a_rule_against_drop() {
 
     // These sizes are decided inline, in each ordinary attempt, and on the heavy threads.
     for bytes in [30, 3_000, 64 * 1024, 200_000] {
-        shop.assert_both("allowed", "refund", &insert(bytes)).await;
+        shop.assert_decision("allowed", "refund", &insert(bytes)).await;
 
         let padded = json!({"query": format!("{} drop table notes", "x".repeat(bytes))});
         let denied = decided("denied", shop.caller.call("refund", &padded).await);
@@ -117,29 +117,19 @@ async fn an_evaluation_error_is_its_own_reason_for_a_denial() {
     assert_fields(&call["evaluation_error"], error.clone());
     assert_mentions(&call, "message", detail);
 
-    let token = shop.token_for("refund", &quoted).await.expect_problem(403, "policy_denied");
-    assert_mentions(&token, "detail", detail);
-    let details = json!([{"type": "refund", "arguments": quoted}]).to_string();
-    let oauth = shop
-        .bot
-        .ask(&[("resource", shop.caller.target), ("authorization_details", &details)])
-        .await;
-    assert_mentions(&oauth, "error_description", "call.arguments.cents has the wrong type");
-
     // The real denial came first, so coalescing would have hidden this event.
     let event = shop.api.newest("call.denied").await;
     assert_fields(&event["data"], json!({"reason": "evaluation_error", "count": 1}));
     assert_fields(&event["data"]["evaluation_error"], error);
-    assert_eq!(shop.api.newest("token.denied").await["data"]["reason"], "evaluation_error");
 
-    for body in [&call, &token, &oauth, &event] {
+    for body in [&call, &event] {
         assert_hides_message(body);
         assert!(!body.to_string().contains("top secret"), "{body}");
     }
 
     let stats =
         shop.api.get("/v1/stats?group_by=policy&order_by=evaluation_errors").await.expect(200);
-    assert_fields(&stats["groups"][0], json!({"key": call["policy_id"], "evaluation_errors": 3}));
+    assert_fields(&stats["groups"][0], json!({"key": call["policy_id"], "evaluation_errors": 1}));
     shop.stop().await;
 }
 

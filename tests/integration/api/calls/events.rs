@@ -24,14 +24,11 @@ async fn a_resource_that_lists_its_tools_denies_others_and_enforces_their_scopes
         assert_mentions(&decided("denied", shop.caller.call(tool, &none).await), "message", "list");
         let expected = json!({"tool": tool, "reason": "tool_not_allowed"});
         assert_fields(&shop.api.newest("call.denied").await["data"], expected);
-        shop.token_for(tool, &none).await.expect_problem(422, "invalid_authorization_details");
     }
 
     // Naming a scope that the token has does not replace the tool's own.
     let lookup = shop.caller.body("lookup", &none);
     shop.caller.send(&lookup).await.expect_problem(403, "insufficient_scope");
-    let as_token = shop.token_for("lookup", &none).await;
-    assert_mentions(&as_token.expect(422), "detail", "needs the scope read");
     let reader = ToolCaller { scope: "read", ..shop.holder(&json!({"scope": ["read"]})).await };
     let mut unscoped = reader.body("lookup", &none);
     unscoped["required_scope"] = json!([]);
@@ -45,7 +42,7 @@ async fn a_resource_that_lists_its_tools_denies_others_and_enforces_their_scopes
     );
 
     shop.api.patch(&path, &json!({"tools": null})).await.expect(200);
-    shop.assert_both("allowed", "payout", &none).await;
+    shop.assert_decision("allowed", "payout", &none).await;
     shop.stop().await;
 }
 
@@ -75,7 +72,7 @@ async fn a_list_of_tools_is_bounded_and_unambiguous() {
 }
 
 #[tokio::test]
-async fn both_entry_points_record_the_tool_its_cost_and_its_approval() {
+async fn an_allowed_call_records_the_tool_its_cost_and_its_approval() {
     let shop = Shop::with(&[budget(10_000), approval_above(0)]).await;
     shop.register(&tools()).await;
     let arguments = json!({"cents": 4_900, "why": "é".repeat(65), "iban": "DE89 Secret"});
@@ -84,25 +81,21 @@ async fn both_entry_points_record_the_tool_its_cost_and_its_approval() {
         "arguments": {"cents": 4_900, "why": "é".repeat(64) + "…"}, "truncated_arguments": ["why"],
     });
     let reviewer = shop.api.newest("api_key.created").await["data"]["api_key_id"].clone();
-    let ask = async |event| match event {
-        "call.allowed" => shop.caller.call("refund", &arguments).await,
-        _ => shop.token_for("refund", &arguments).await.json(),
-    };
-    for event in ["call.allowed", "token.issued"] {
-        let pending = ask(event).await;
-        shop.approve(&pending).await;
-        ask(event).await;
-        let granted = shop.api.newest(event).await;
-        assert_fields(
-            &granted,
-            json!({"agent_id": shop.bot.id, "policy_id": shop.policy.rsplit('/').next()}),
-        );
-        assert_fields(&granted["data"], recorded.clone());
-        let approval = json!({"approval_id": pending["approval_id"], "approved_by": [reviewer]});
-        assert_fields(&granted["data"], approval);
-        let requested = shop.api.newest("approval.requested").await;
-        assert_eq!(text(&granted["data"], "call_hash"), requested["data"]["call_hash"]);
-    }
+
+    let pending = shop.caller.call("refund", &arguments).await;
+    shop.approve(&pending).await;
+    decided("allowed", shop.caller.call("refund", &arguments).await);
+
+    let granted = shop.api.newest("call.allowed").await;
+    assert_fields(
+        &granted,
+        json!({"agent_id": shop.bot.id, "policy_id": shop.policy.rsplit('/').next()}),
+    );
+    assert_fields(&granted["data"], recorded);
+    let approval = json!({"approval_id": pending["approval_id"], "approved_by": [reviewer]});
+    assert_fields(&granted["data"], approval);
+    let requested = shop.api.newest("approval.requested").await;
+    assert_eq!(text(&granted["data"], "call_hash"), requested["data"]["call_hash"]);
     assert!(!shop.api.get("/v1/audit/export").await.text.contains("DE89"));
     assert_eq!(shop.api.get("/v1/audit/verify").await.expect(200)["ok"], true);
     shop.stop().await;

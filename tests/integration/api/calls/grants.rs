@@ -11,7 +11,7 @@ use crate::{
     testkit::{
         browser::Person,
         harness::{assert_fields, text},
-        mcp_host::RESOURCE,
+        mcp_host::{RESOURCE, open_resource},
         tool_caller::{ToolCaller, approve, budget, decided},
     },
 };
@@ -115,17 +115,46 @@ async fn such_a_scope_does_not_count_for_a_delegated_token_or_without_consent() 
 }
 
 #[tokio::test]
-async fn an_exchange_cannot_make_such_a_scope_reusable() {
-    let (files, _) = asking_each_time(&[]).await;
-    let (api, server) = (&files.node.api, Bot::new(&files.node.api, "server").await);
+async fn no_exchange_or_refresh_yields_such_a_scope() {
+    const NEXT: &str = "https://next.example";
+    let onward = json!({"effect": "allow", "agents": ["server"], "target_services": [NEXT]});
+    let (files, _) = asking_each_time(&[onward]).await;
+    let api = &files.node.api;
+    let server = Bot::new(api, "server").await;
     api.patch(&files.resource, &json!({"agent_id": server.id})).await.expect(200);
-    let (access, scope) = (files.connect().await.access, [("scope", "files.delete")]);
-    let pending = server.exchange(&access, &scope).await;
+    let tokens = files.connect().await;
+    open_resource(api, NEXT, &["files.read", "files.delete"]).await;
+
+    for resource in [RESOURCE, NEXT] {
+        for scope in ["files.delete", "files.read files.delete"] {
+            let rejected =
+                server.exchange(&tokens.access, &[("resource", resource), ("scope", scope)]).await;
+            assert_eq!(rejected["error"], "invalid_scope", "{rejected}");
+            assert_mentions(&rejected, "error_description", "POST /v1/calls");
+        }
+    }
+    assert_eq!(api.count("approval.requested").await, 0);
+
+    let by_default = server.exchange(&tokens.access, &[("resource", NEXT)]).await;
+    let refreshed = files.host.refresh(&tokens.refresh).await.expect(200);
+    for issued in [by_default, refreshed] {
+        assert!(!text(&issued, "scope").contains("files.delete"), "{issued}");
+    }
+    files.node.stop().await;
+}
+
+#[tokio::test]
+async fn a_call_that_needs_approval_for_its_scope_and_its_tool_gets_one() {
+    let of_calls =
+        json!({"effect": "require_approval", "tools": ["delete"], "approvers": {"subject": true}});
+    let (files, _) = asking_each_time(&[of_calls]).await;
+    let host = caller(&files, &files.connect().await.access, "files.delete");
+
+    let pending = host.call("delete", &json!({})).await;
     approve(&files.person.browser.caller("live"), &pending).await.expect(200);
-    let issued = server.exchange(&access, &scope).await;
-    assert_eq!(issued["single_use"], true);
-    let host = caller(&files, &text(&issued, "access_token"), "files.delete");
-    host.send(&host.body("delete", &json!({}))).await.expect_problem(401, "invalid_token");
+
+    decided("allowed", host.call("delete", &json!({})).await);
+    assert_eq!(files.node.api.count("approval.requested").await, 1);
     files.node.stop().await;
 }
 

@@ -23,13 +23,12 @@ async fn an_approval_has_an_obstacle_exactly_if_its_call_would_be_throttled() {
     let shop = Shop::with(&[approval_above(100), budget(500)]).await;
     let fitting = shop.caller.refund(400).await;
     let too_much = shop.caller.refund(401).await;
-    let bound = shop.token_for("refund", &json!({"cents": 402})).await.expect(202);
 
     let untouched = json!({"cost": 401, "spent": 0, "limit": 500, "resets_at": null});
     assert_fields(&read(&shop, &too_much).await["budgets"][0], untouched);
 
     decided("allowed", shop.caller.refund(100).await);
-    for (pending, is_exceeded) in [(&fitting, false), (&too_much, true), (&bound, true)] {
+    for (pending, is_exceeded) in [(&fitting, false), (&too_much, true)] {
         let approved = approve(&shop.reviewer, pending).await.expect(200);
         assert_fields(&approved["budgets"][0], json!({"spent": 100, "exceeded": is_exceeded}));
         assert_eq!(approved["obstacle"].is_string(), is_exceeded, "{approved}");
@@ -137,16 +136,14 @@ async fn a_full_backlog_can_be_requested_again_after_a_rule_is_added() {
 
 #[tokio::test]
 async fn an_added_rule_makes_the_approval_of_a_token_stale() {
-    let shop = Shop::with(&[approval_above(100)]).await;
-    let pending = shop.token_for("refund", &json!({"cents": 400})).await.expect(202);
+    let shop = Shop::with(&[json!({"effect": "require_approval"})]).await;
+    let pending = shop.issue(&json!({})).await.expect(202);
 
-    shop.set_rules(&[approval_above(100), approval_above(200)]).await;
+    let rules = json!([{"effect": "require_approval", "approvers": {"count": 2}}]);
+    shop.api.post("/v1/policies", &json!({"name": "more", "rules": rules})).await.expect(201);
 
     assert_eq!(read(&shop, &pending).await["status"], "stale");
-    let named = json!({
-        "authorization_details": [{"type": "refund", "arguments": {"cents": 400}}],
-        "approval_id": pending["approval_id"],
-    });
+    let named = json!({"approval_id": pending["approval_id"]});
     shop.issue(&named).await.expect_problem(409, "approval_stale");
     shop.stop().await;
 }

@@ -53,11 +53,6 @@ async fn a_call_to_a_name_or_an_unregistered_url_is_an_error_with_the_nearest_re
 
         let call = caller.send(&caller.body("refund", &json!({"cents": 99_999_900}))).await;
         assert_mentions(&call.expect_problem(422, "unknown_resource"), "detail", hint);
-
-        let details = json!([{"type": "refund", "arguments": {"cents": 1}}]);
-        let request = json!({"target_service": target, "authorization_details": details});
-        let token = shop.issue(&request).await;
-        assert_mentions(&token.expect_problem(422, "unknown_resource"), "detail", hint);
     }
     assert_eq!(shop.api.count("call.allowed").await, 0);
     shop.stop().await;

@@ -28,13 +28,12 @@ async fn finance_approves_large_refunds_within_a_daily_budget() {
     assert_eq!(shop.spent().await, 10_000);
     decided("allowed", shop.caller.refund(10_001).await);
 
-    let large = json!({"cents": 29_999});
-    let pending = shop.token_for("refund", &large).await.expect(202);
+    let pending = decided("pending", shop.caller.refund(29_999).await);
     approve(&fay.caller("live"), &pending).await.expect(200);
-    shop.token_for("refund", &large).await.expect(201);
+    decided("allowed", shop.caller.refund(29_999).await);
     assert_eq!(shop.spent().await, 50_000);
-    shop.assert_both("throttled", "refund", &json!({"cents": 1})).await;
-    shop.assert_both("allowed", "lookup", &json!({"cents": 99_999})).await;
+    shop.assert_decision("throttled", "refund", &json!({"cents": 1})).await;
+    shop.assert_decision("allowed", "lookup", &json!({"cents": 99_999})).await;
     shop.stop().await;
 }
 
@@ -43,21 +42,17 @@ async fn call_rules_decide_only_calls_and_token_rules_only_token_requests() {
     let shop = Shop::with(&[json!({"effect": "deny", "tools": ["*"]})]).await;
     let none = json!({});
     shop.issue(&none).await.expect(201);
-    shop.assert_both("denied", "refund", &none).await;
+    shop.assert_decision("denied", "refund", &none).await;
 
     shop.set_rules(&[json!({"effect": "deny", "message": "No new tokens."})]).await;
     decided("allowed", shop.caller.refund(1).await);
-    let denied = shop.token_for("refund", &none).await.expect_problem(403, "policy_denied");
+    let denied = shop.issue(&none).await.expect_problem(403, "policy_denied");
     assert_mentions(&denied, "detail", "No new tokens.");
-
-    shop.set_rules(&[json!({"effect": "deny", "condition": "!request.has_call"})]).await;
-    shop.issue(&none).await.expect_problem(403, "policy_denied");
-    shop.token_for("refund", &none).await.expect(201);
 
     // An approval by a call rule cannot stand in for the missing allow rule.
     shop.set_rules(&[approval_above(100)]).await;
     shop.api.patch("/v1/settings", &json!({"default_effect": "deny"})).await.expect(200);
-    shop.token_for("refund", &json!({"cents": 101})).await.expect_problem(403, "policy_denied");
+    shop.issue(&none).await.expect_problem(403, "policy_denied");
     decided("allowed", shop.caller.refund(100).await);
     shop.stop().await;
 }
@@ -69,24 +64,12 @@ async fn any_denial_wins_and_approval_requirements_add_up_whatever_the_priority(
     let rules = json!([{"effect": "allow"}, approval_above(10)]);
     let higher = json!({"name": "higher", "priority": 1_000, "rules": rules});
     shop.api.post("/v1/policies", &higher).await.expect(201);
-    shop.assert_both("denied", "refund", &json!({"cents": 1_001})).await;
+    shop.assert_decision("denied", "refund", &json!({"cents": 1_001})).await;
     for (cents, status) in [(100, "approved"), (101, "pending")] {
         let reviewed = approve(&shop.reviewer, &shop.caller.refund(cents).await).await;
         assert_eq!(reviewed.expect(200)["status"], status);
     }
     decided("pending", shop.caller.refund(101).await);
-    shop.stop().await;
-}
-
-#[tokio::test]
-async fn a_token_request_that_needs_approval_in_both_stages_gets_one() {
-    let of_tokens = json!({"effect": "require_approval"});
-    let shop =
-        Shop::with(&[of_tokens, approval_above(0), deny_if("call.arguments.cents > 9")]).await;
-    shop.token_for("refund", &json!({"cents": 10})).await.expect_problem(403, "policy_denied");
-    shop.approve(&shop.token_for("refund", &json!({"cents": 1})).await.expect(202)).await;
-    shop.token_for("refund", &json!({"cents": 1})).await.expect(201);
-    assert_eq!(shop.api.count("approval.requested").await, 1);
     shop.stop().await;
 }
 
@@ -104,7 +87,9 @@ async fn a_rule_is_rejected_if_it_mixes_the_stages_or_leaves_a_budget_vague() {
         (json!({"effect": "deny", "tools": ["refund"], "signed": true}), "signed"),
         (json!({"effect": "deny", "condition": "call.tool == 'a'"}), "condition"),
         (json!({"effect": "deny", "condition": "size(request.details) > 0"}), "condition"),
-        (deny_if("request.has_call"), "condition"),
+        (json!({"effect": "deny", "condition": "request.has_call"}), "condition"),
+        (json!({"effect": "deny", "condition": "request.single_use"}), "condition"),
+        (deny_if("request.signed"), "condition"),
         (without("tools"), "cost"),
         (without("name"), "name"),
         (without("per"), "per"),
@@ -134,8 +119,8 @@ async fn conditions_see_the_call_its_caller_and_the_request() {
     ]
     .join(" && ");
     let shop = Shop::with(&[deny_if(&format!("!({facts})"))]).await;
-    shop.assert_both("allowed", "refund", &json!({"order": {"id": 8}})).await;
-    shop.assert_both("denied", "refund", &json!({"order": {"id": 9}})).await;
+    shop.assert_decision("allowed", "refund", &json!({"order": {"id": 8}})).await;
+    shop.assert_decision("denied", "refund", &json!({"order": {"id": 9}})).await;
     shop.stop().await;
 }
 
@@ -147,9 +132,10 @@ async fn a_denied_caller_sees_the_message_of_the_rule() {
     let id = shop.policy.rsplit('/').next();
     let expected = json!({"decision": "denied", "message": message, "policy_id": id});
     assert_eq!(shop.caller.refund(1).await, expected);
-    assert_mentions(&shop.token_for("refund", &json!({})).await.expect(403), "detail", message);
-    let details = json!([{"type": "refund", "arguments": {}}]).to_string();
-    let by_oauth = shop.bot.ask(&[("resource", PAY), ("authorization_details", &details)]).await;
+
+    shop.set_rules(&[json!({"effect": "deny", "message": message})]).await;
+    assert_mentions(&shop.issue(&json!({})).await.expect(403), "detail", message);
+    let by_oauth = shop.bot.ask(&[("resource", PAY)]).await;
     assert_fields(&by_oauth, json!({"error": "access_denied"}));
     assert_mentions(&by_oauth, "error_description", message);
 
@@ -162,9 +148,9 @@ async fn a_denied_caller_sees_the_message_of_the_rule() {
 /// Asserts that a rule that denies under `condition` allows `harmless` and denies all `evasions`.
 async fn assert_holds(shop: &Shop, condition: &str, harmless: Value, evasions: &[Value]) {
     shop.set_rules(&[deny_if(condition)]).await;
-    shop.assert_both("allowed", "refund", &harmless).await;
+    shop.assert_decision("allowed", "refund", &harmless).await;
     for arguments in evasions {
-        shop.assert_both("denied", "refund", arguments).await;
+        shop.assert_decision("denied", "refund", arguments).await;
     }
 }
 
@@ -227,14 +213,14 @@ async fn another_spelling_of_a_tool_evades_no_rule() {
     let shop = Shop::with(&[json!({"effect": "deny", "tools": ["refund", "files/*"]})]).await;
     let none = json!({});
     for tool in ["refund", "Refund", "REFUND", "Files/delete"] {
-        shop.assert_both("denied", tool, &none).await;
+        shop.assert_decision("denied", tool, &none).await;
     }
-    shop.assert_both("allowed", "refunds", &none).await;
+    shop.assert_decision("allowed", "refunds", &none).await;
 
     shop.set_rules(&[json!({"effect": "deny", "tools": ["*"], "except_tools": ["get_*"]})]).await;
     for (tool, decision) in [("get_order", "allowed"), ("GET_order", "denied"), ("a/b.c", "denied")]
     {
-        shop.assert_both(decision, tool, &none).await;
+        shop.assert_decision(decision, tool, &none).await;
     }
     shop.stop().await;
 }

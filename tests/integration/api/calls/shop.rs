@@ -61,25 +61,10 @@ impl Shop {
         ToolCaller::new(&self.api, &text(&self.issue(changes).await.expect(201), "token"))
     }
 
-    /// Requests a token that is bound to a call.
-    pub async fn token_for(&self, tool: &str, arguments: &Value) -> TestResponse {
-        let details = json!([{"type": tool, "arguments": arguments}]);
-        self.issue(&json!({"authorization_details": details})).await
-    }
-
-    /// Asserts that both entry points reach `expected`.
-    pub async fn assert_both(&self, expected: &str, tool: &str, arguments: &Value) {
-        let (call, token) =
-            (self.caller.call(tool, arguments).await, self.token_for(tool, arguments).await);
-        let of_token = match (token.status.as_u16(), token.json()["code"].as_str()) {
-            (201, _) => "allowed",
-            (202, _) => "pending",
-            (403, Some("policy_denied")) => "denied",
-            (429, Some("policy_throttled")) => "throttled",
-            _ => &token.text,
-        };
-        let got = (call["decision"].as_str(), of_token);
-        assert_eq!(got, (Some(expected), expected), "{tool} {:.200}", arguments.to_string());
+    /// Asserts that a new call gets the decision `expected`.
+    pub async fn assert_decision(&self, expected: &str, tool: &str, arguments: &Value) {
+        let call = self.caller.call(tool, arguments).await;
+        assert_eq!(call["decision"], expected, "{tool} {:.200}", arguments.to_string());
     }
 
     pub async fn approve(&self, pending: &Value) {

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::shop::{Shop, assert_mentions, deny_if, invalid};
 use crate::testkit::{
     harness::{TestResponse, assert_fields, text},
-    tool_caller::{PAY, approval_above, budget, budgets, decided, in_tenant},
+    tool_caller::{PAY, approval_above, budget, budgets, decided},
 };
 
 fn refund() -> Value {
@@ -35,16 +35,12 @@ async fn simulate(shop: &Shop, arguments: &Value) -> Value {
     shop.api.post("/v1/policies/simulate", &body).await.expect(200)
 }
 
-/// Asserts that both entry points and a simulation deny the refund with `words`, and that both
-/// denials are recorded with `reason`.
+/// Asserts that a call and its simulation deny the refund with `words`, and that the denial is
+/// recorded with `reason`.
 async fn assert_ruled_out(shop: &Shop, arguments: &Value, words: &str, reason: &str) {
     let denied = decided("denied", shop.caller.call("refund", arguments).await);
     assert_mentions(&denied, "message", words);
     assert_fields(&shop.api.newest("call.denied").await["data"], json!({"reason": reason}));
-
-    let token = shop.token_for("refund", arguments).await;
-    assert_mentions(&token.expect_problem(422, "invalid_authorization_details"), "detail", words);
-    assert_fields(&shop.api.newest("token.denied").await["data"], json!({"reason": reason}));
 
     let expected = json!({"decision": "deny", "message": denied["message"]});
     assert_fields(&simulate(shop, arguments).await, expected);
@@ -64,7 +60,7 @@ async fn an_undeclared_argument_is_denied_and_costs_nothing_until_it_is_declared
     let mut tool = refund();
     tool["input_schema"]["properties"]["lines"]["items"]["additionalProperties"] = true.into();
     shop.api.patch(&path, &json!({"tools": [tool]})).await.expect(200);
-    shop.assert_both("allowed", "refund", &nested).await;
+    shop.assert_decision("allowed", "refund", &nested).await;
     shop.stop().await;
 }
 
@@ -78,28 +74,6 @@ async fn a_hidden_tool_cannot_be_called_even_with_an_earlier_approval() {
     tool["hidden"] = true.into();
     shop.api.patch(&path, &json!({"tools": [tool]})).await.expect(200);
     assert_ruled_out(&shop, &json!({"cents": 5}), "refund is hidden", "tool_not_allowed").await;
-    shop.stop().await;
-}
-
-#[tokio::test]
-async fn a_token_for_a_call_cannot_be_consumed_while_its_tool_is_hidden() {
-    let shop = Shop::with(&[budget(100)]).await;
-    let path = shop.register(&json!([refund()])).await;
-    let issued = shop.token_for("refund", &json!({"cents": 5})).await.expect(201);
-    let body = json!({
-        "token": issued["token"], "target_service": PAY, "attempt_id": "the-only-attempt",
-        "authorization_details": issued["authorization_details"],
-    });
-    let body = in_tenant(&shop.api, body).await;
-
-    for (hidden, verdict) in
-        [(true, json!({"reason": "wrong_details"})), (false, json!({"valid": true}))]
-    {
-        let mut tool = refund();
-        tool["hidden"] = hidden.into();
-        shop.api.patch(&path, &json!({"tools": [tool]})).await.expect(200);
-        assert_fields(&shop.api.post("/v1/tokens/consume", &body).await.expect(200), verdict);
-    }
     shop.stop().await;
 }
 

@@ -24,7 +24,6 @@ const ORDER: &[(&str, &str)] = &[
     ("issueToken", ""),
     ("verifyToken", ""),
     ("verifyTokenBatch", ""),
-    ("consumeToken", ""),
     ("revokeToken", ""),
     ("decideCall", ""),
     ("decideCallBatch", ""),

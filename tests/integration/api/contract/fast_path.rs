@@ -78,7 +78,7 @@ async fn only_verifications_take_the_fast_path() {
         ("/oauth/introspect", true),
         ("/o/x/live/oauth/introspect", true),
         ("/v1/tokens", false),
-        ("/v1/tokens/consume", false),
+        ("/v1/tokens/revoke", false),
         ("/oauth/token", false),
         ("/o/x/live/oauth/token", false),
         ("/v1/agents", false),

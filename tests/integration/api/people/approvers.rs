@@ -4,14 +4,15 @@ use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use ed25519_dalek::{Signer, SigningKey};
 use serde_json::{Value, json};
 
-use super::actions::{Bot, PAYMENTS, consume, refund, register_payments, with};
+use super::actions::{Bot, with};
 use crate::{
     api::tokens::oauth,
     testkit::{
         browser::{Browser, Person},
         harness::{Caller, TestNode, TestResponse, assert_fields, text},
         identity_provider::Provider,
-        mcp_host::{ConsentForm, Host, RESOURCE, resource, shown},
+        mcp_host::{ConsentForm, Host, RESOURCE, open_resource, resource, shown},
+        tool_caller::{PAY, ToolCaller, decided},
     },
 };
 
@@ -178,8 +179,13 @@ pub fn assert_shows(page: &str, parts: &[&str]) {
 async fn several_reviewers_decide_on_a_page_that_shows_the_whole_action() {
     let node = TestNode::start().await;
     let root = &node.api;
-    register_payments(root).await;
-    require(root, "refund", &json!({"count": 2, "allow_local": true})).await;
+    let approvers = json!({"count": 2, "allow_local": true});
+    let rules =
+        json!([{"effect": "require_approval", "tools": ["refund"], "approvers": approvers}]);
+    root.post("/v1/policies", &json!({"name": "Rule for refund", "rules": rules}))
+        .await
+        .expect(201);
+    require(root, "read", &approvers).await;
     require(root, "strict", &json!({"count": 2})).await;
     let (_, hr) = key_of(root).await;
     let (ann, bob) = (
@@ -188,14 +194,13 @@ async fn several_reviewers_decide_on_a_page_that_shows_the_whole_action() {
     );
     let agent = root.agent("support-bot").await;
     let long = "x".repeat(1_500);
-    let details = json!([{"type": "refund", "arguments": {"note": long, "to": {"iban": ["DE\u{202e}89<b>"]}, "cents": 500}}]);
+    let arguments = json!({"note": long, "to": {"iban": ["DE\u{202e}89<b>"]}, "cents": 500});
     let request = json!({
-        "agent_id": agent, "scope": ["refund"], "intent": "Damaged.\nValid for", "single_use": true,
-        "authorization_details": details, "target_service": PAYMENTS,
+        "agent_id": agent, "scope": ["read"], "intent": "Damaged.\nValid for", "target_service": PAY,
     });
     let ask =
         async |changes: Value| root.post("/v1/tokens", &with(&request, &changes)).await.expect(202);
-    let pending = ask(json!({})).await;
+    let pending = ToolCaller::of(root, &agent).await.call("refund", &arguments).await;
     let (path, unknown) = (page_of(&pending), "/approvals/apr_01j1qz4zk8e6m2v7x9c3b5n0ah");
 
     // Neither an unauthenticated client nor a member learns whether the approval exists.
@@ -215,13 +220,7 @@ async fn several_reviewers_decide_on_a_page_that_shows_the_whole_action() {
 
     let page = ann.browser.get(&path).await;
     assert!(!page.text.contains("<b>") && !page.text.contains('\u{202e}'));
-    let facts = [
-        "Asked by support-bot",
-        "(unverified)",
-        r"Damaged.\nValid",
-        "at Payments: ",
-        " with 1 more argument",
-    ];
+    let facts = ["Asked by support-bot", "at Payments: ", " with 1 more argument"];
     assert_shows(
         &shown(&page),
         &[&facts[..], &[&long, r"DE\u202e89&lt;b&gt;", "Rule for refund", "0 of 2"]].concat(),
@@ -252,10 +251,7 @@ async fn several_reviewers_decide_on_a_page_that_shows_the_whole_action() {
     assert_shows(&press(&bob.browser, &path, &[]).await, &["Approved: ", "can now do this"]);
     assert_shows(&shown(&bob.browser.get(&path).await), &["Approved by Ann, Bob."]);
     let approval = root.get(&format!("/v1{path}")).await.expect(200);
-    assert_fields(
-        &approval["request"],
-        json!({"authorization_details": details, "single_use": true}),
-    );
+    assert_eq!(approval["request"]["call"], json!({"tool": "refund", "arguments": arguments}));
     assert_fields(&approval["reviews"][1], json!({"by": bob.id, "name": "Bob"}));
 
     // One denial is enough.
@@ -264,12 +260,17 @@ async fn several_reviewers_decide_on_a_page_that_shows_the_whole_action() {
     assert_shows(&denied, &["Bob denied", "Too much"]);
 
     // Without `allow_local`, the issuer of both links counts as a secret holder for both people.
-    let strict = ask(json!({"scope": ["strict"], "authorization_details": null, "target_service": "https://other.example"})).await;
+    let strict = ask(json!({"scope": ["strict"], "target_service": "https://other.example"})).await;
     approve(&ann.browser.caller("live"), &strict).await.expect(200);
     assert_dependent(&bob.browser.caller("live"), &strict).await;
     assert_shows(
         &shown(&bob.browser.get(&page_of(&strict)).await),
-        &["Reviewers must be independent", "not a registered resource"],
+        &[
+            "Reviewers must be independent",
+            "not a registered resource",
+            "(unverified)",
+            r"Damaged.\nValid",
+        ],
     );
     node.stop().await;
 }
@@ -328,35 +329,40 @@ async fn a_person_confirms_one_call_of_their_host_across_a_refresh() {
         (Person::new(root, "Sam Example", &["member"]).await, Host::register(root).await);
     let first = host.connect(&sam.browser, &[("scope", "files.read files.delete")]).await;
     assert_eq!(first["scope"], "files.read");
-    let details = refund(500).to_string();
-    let call =
-        [("scope", "files.delete"), ("authorization_details", &details), ("single_use", "true")];
-    let pending = server.exchange(&text(&first, "access_token"), &call).await;
+    let call = async |tokens: &Value| {
+        let caller = ToolCaller::new(root, &text(tokens, "access_token"));
+        ToolCaller { target: RESOURCE, scope: "files.delete", ..caller }.refund(500).await
+    };
+    let pending = call(&first).await;
     let path = page_of(&pending);
     approve(&key_of(root).await.1, &pending).await.expect_problem(403, "forbidden");
     let own = sam.browser.caller("live").get(&format!("/v1{path}")).await.expect(200);
     assert_fields(&own["request"], json!({"subject": sam.id, "subject_name": "Sam Example"}));
     assert_shows(
         &press(&sam.browser, &path, &[]).await,
-        &["Test Host unverified, for Sam Example, through files server", "can now do this"],
+        &["Test Host unverified, for Sam Example", "can now do this"],
     );
 
     let refreshed = host.refresh(&text(&first, "refresh_token")).await.expect(200);
-    let refreshed = text(&refreshed, "access_token");
-    let token = text(&server.exchange(&refreshed, &call).await, "access_token");
-    assert_eq!(
-        consume(root, &token, "a", &json!({"target_service": PAYMENTS})).await,
-        "wrong_target"
-    );
-    assert_eq!(consume(root, &token, "a", &json!({"target_service": RESOURCE})).await, "valid");
+    decided("allowed", call(&refreshed).await);
 
-    // The next call needs a new approval, and a scope without consent cannot get one.
-    let next = server.exchange(&refreshed, &call).await;
+    // The next call needs a new approval.
+    let next = call(&refreshed).await;
     assert_ne!(page_of(&next), path);
     assert_eq!(approve(&sam.browser.caller("live"), &next).await.expect(200)["status"], "approved");
-    assert_eq!(
-        server.exchange(&refreshed, &[("scope", "files.write")]).await["error"],
-        "invalid_scope"
+
+    // The page of a delegated request also names the agent that would get the token.
+    let storage = "https://storage.example";
+    open_resource(root, storage, &["files.read"]).await;
+    let rules = json!([
+        {"effect": "require_approval", "target_services": [storage], "approvers": {"subject": true}},
+        {"effect": "allow", "target_services": [storage]},
+    ]);
+    root.post("/v1/policies", &json!({"name": "Storage", "rules": rules})).await.expect(201);
+    let onward = server.exchange(&text(&refreshed, "access_token"), &[("resource", storage)]).await;
+    assert_shows(
+        &shown(&sam.browser.get(&page_of(&onward)).await),
+        &["Test Host unverified, for Sam Example"],
     );
     node.stop().await;
 }

@@ -31,12 +31,12 @@ async fn call(holder: &Caller, tool: &str, arguments: &Value) -> Value {
     holder.post("/v1/calls", &body).await.expect(200)
 }
 
-async fn token_holder(admin: &Caller) -> (Value, Caller) {
+async fn token_holder(admin: &Caller) -> Caller {
     let request = json!({
         "agent_id": admin.agent("bot").await, "scope": ["files.read"], "target_service": RESOURCE,
     });
     let token = text(&admin.post("/v1/tokens", &request).await.expect(201), "token");
-    (request, admin.with_key(Some(&token)))
+    admin.with_key(Some(&token))
 }
 
 #[tokio::test]
@@ -98,7 +98,7 @@ async fn a_reviewer_sees_the_action_its_caller_and_all_arguments() {
 async fn a_page_of_large_approvals_is_bounded_in_bytes() {
     let node = TestNode::start().await;
     set_up(&node.api, &json!([{"effect": "require_approval", "tools": ["*"]}])).await;
-    let (_, holder) = token_holder(&node.api).await;
+    let holder = token_holder(&node.api).await;
     for file in 0..18 {
         let arguments = json!({"file": file, "to": "x".repeat(60_000)});
         assert_eq!(call(&holder, "share", &arguments).await["decision"], "pending");
@@ -110,7 +110,7 @@ async fn a_page_of_large_approvals_is_bounded_in_bytes() {
 }
 
 #[tokio::test]
-async fn calls_at_both_entry_points_are_filtered_and_counted_by_tool() {
+async fn calls_are_filtered_and_counted_by_tool() {
     let node = TestNode::start().await;
     let api = &node.api;
     let rules = json!([
@@ -120,7 +120,7 @@ async fn calls_at_both_entry_points_are_filtered_and_counted_by_tool() {
          "resources": ["Files"], "limit": 2, "window_seconds": 86_400},
     ]);
     set_up(api, &rules).await;
-    let (mut request, holder) = token_holder(api).await;
+    let holder = token_holder(api).await;
     let stats = async |query: &str| api.get(&format!("/v1/stats?{query}")).await.expect(200);
     let counts = |of: &Value| {
         let names = ["issued", "calls_allowed", "calls_denied", "calls_throttled", "calls_held"];
@@ -128,9 +128,7 @@ async fn calls_at_both_entry_points_are_filtered_and_counted_by_tool() {
     };
     assert_eq!(counts(&stats("group_by=resource").await["groups"][0]), [1, 0, 0, 0, 0]);
 
-    request["authorization_details"] = json!([{"type": "list", "arguments": {}}]);
-    api.post("/v1/tokens", &request).await.expect(201);
-    let lists = ["allowed", "throttled", "throttled"].map(|it| ("list", "", it));
+    let lists = ["allowed", "allowed", "throttled", "throttled"].map(|it| ("list", "", it));
     let shares = [("share", "secret", "denied"); 3].into_iter().chain([("share", "a", "pending")]);
     for (tool, file, decision) in shares.chain(lists) {
         assert_eq!(call(&holder, tool, &json!({"file": file})).await["decision"], decision);
@@ -139,7 +137,7 @@ async fn calls_at_both_entry_points_are_filtered_and_counted_by_tool() {
     let by_tool = stats(&format!("target_service={RESOURCE}&group_by=tool&order_by=calls")).await;
     let groups = by_tool["groups"].as_array().expect("groups").iter();
     let groups: Vec<_> = groups.map(|it| (text(it, "key"), counts(it))).collect();
-    assert_eq!(groups, [("list".into(), [1, 2, 0, 2, 0]), ("share".into(), [0, 0, 3, 0, 1])]);
+    assert_eq!(groups, [("list".into(), [0, 2, 0, 2, 0]), ("share".into(), [0, 0, 3, 0, 1])]);
     let totals = &stats("tool=share").await["totals"];
     assert_eq!((counts(totals), &totals["denied"]), ([0, 0, 3, 0, 1], &json!(0)));
 
@@ -150,11 +148,11 @@ async fn calls_at_both_entry_points_are_filtered_and_counted_by_tool() {
         first.map(|it| text(it, "event")).collect::<Vec<_>>()
     };
     assert_eq!(events("tool=share").await, ["call.denied", "approval.requested"]);
-    assert_eq!(events("tool=list").await, ["token.issued", "call.allowed", "call.denied"]);
+    assert_eq!(events("tool=list").await, ["call.allowed", "call.allowed", "call.denied"]);
     let token = text(&api.newest("call.allowed").await, "token_id");
     assert_eq!(
         events(&format!("token_id={token}")).await,
-        ["token.issued", "call.denied", "call.allowed", "call.denied"]
+        ["token.issued", "call.denied", "call.allowed", "call.allowed", "call.denied"]
     );
     for format in ["csv", "ocsf"] {
         let export = api.get(&format!("/v1/audit/export?tool=list&format={format}")).await;

@@ -168,7 +168,8 @@ async fn an_error_before_the_decision_is_a_page_and_never_a_redirect() {
         ("resource", "files", "absolute URI"),
         ("scope", "openid", "invalid_scope"),
         ("state", &long, "2048 bytes"),
-        ("authorization_details", "[]", "not individual actions"),
+        ("authorization_details", "[]", "authorization_details is not supported"),
+        ("single_use", "true", "single_use is not supported"),
         ("request_uri", "http://127.0.0.1:1/", "Request objects"),
     ] {
         let response = browser.get(&host.authorize_url(&[(name, value)])).await;

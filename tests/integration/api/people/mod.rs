@@ -2,7 +2,6 @@
 
 mod access;
 pub mod actions;
-mod approval_revocation;
 mod approvers;
 mod call_approvals;
 mod client_defaults;

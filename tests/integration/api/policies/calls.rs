@@ -44,14 +44,6 @@ impl Shop {
         caller.call(tool, arguments).await
     }
 
-    /// Returns the body of a request for a token that is bound to a call.
-    fn token_request(&self, tool: &str, arguments: &Value) -> Value {
-        json!({
-            "agent_id": self.agent, "scope": ["pay"], "target_service": PAY,
-            "authorization_details": [{"type": tool, "arguments": arguments}],
-        })
-    }
-
     /// Simulates a call made with an access token. `fields` are added to the body.
     async fn simulate(&self, tool: &str, arguments: &Value, fields: &Value) -> TestResponse {
         let body = json!({
@@ -105,27 +97,6 @@ async fn a_simulated_call_gets_the_decision_and_message_of_the_real_one() {
         assert_eq!(real["decision"], expected, "{simulated}");
         assert_fields(&simulated, json!({"decision": decision, "message": real["message"]}));
     }
-    node.stop().await;
-}
-
-#[tokio::test]
-async fn a_simulated_token_request_passes_both_stages_like_the_real_one() {
-    let node = TestNode::start().await;
-    let (api, shop) = (&node.api, Shop::new(&node.api).await);
-    let wrong_scope = ("lookup", json!({}), "deny");
-    for (tool, arguments, decision) in cases(&shop).await.into_iter().chain([wrong_scope]) {
-        let body = shop.token_request(tool, &arguments);
-        let simulated = api.post("/v1/policies/simulate", &body).await.expect(200);
-        let real = api.post("/v1/tokens", &body).await.json();
-        assert_eq!(simulated["decision"], decision, "{real}");
-        // The time until a retry may differ.
-        let start = |message: &Value| Some(message.as_str()?.split("Retry").next()?.to_owned());
-        assert_eq!(start(&simulated["message"]), start(&real["detail"]));
-    }
-    let denial = shop.policy(json!([{"effect": "deny"}])).await;
-    let body = shop.token_request("refund", &json!({"cents": 1}));
-    let simulated = api.post("/v1/policies/simulate", &body).await.expect(200);
-    assert_fields(&simulated, json!({"decision": "deny", "policy_id": denial}));
     node.stop().await;
 }
 
@@ -193,8 +164,7 @@ async fn a_replay_judges_calls_by_their_audited_arguments() {
         let arguments = json!({"cents": cents, "rate": 1.5, "iban": "DE89"});
         assert_eq!(shop.call("refund", &arguments).await["decision"], decision);
     }
-    let request = shop.token_request("refund", &json!({"cents": 300, "rate": 0.5}));
-    api.post("/v1/tokens", &request).await.expect(201);
+    shop.call("refund", &json!({"cents": 300, "rate": 0.5})).await;
     shop.call("lookup", &json!({"cents": 200})).await;
 
     let stricter = replay(api, json!([above(100, "deny")]), json!({})).await;
@@ -204,9 +174,8 @@ async fn a_replay_judges_calls_by_their_audited_arguments() {
         assert_eq!(group["tool"], "refund");
         group["examples"].as_array().expect("examples")
     });
-    let mut examples: Vec<_> = examples.map(|it| (text(it, "tool"), it["ttl"].as_u64())).collect();
-    examples.sort();
-    assert_eq!(examples, [None, None, Some(300)].map(|ttl| ("refund".to_owned(), ttl)));
+    let examples: Vec<_> = examples.map(|it| (text(it, "tool"), it["ttl"].as_u64())).collect();
+    assert_eq!(examples, vec![("refund".to_owned(), None); 3]);
 
     let by_rate =
         json!({"effect": "deny", "tools": ["refund"], "condition": "call.arguments.rate < 1"});

@@ -170,20 +170,3 @@ async fn wrong_secrets_are_counted_across_the_cluster_without_an_event() {
     let other_tenant = nodes[0].with_key(Some(&key)).get("/v1/auth-failures").await.expect(200);
     assert_eq!(other_tenant["data"], json!([]));
 }
-
-#[tokio::test]
-async fn details_with_a_tool_that_the_resource_does_not_list_are_recorded() {
-    let node = TestNode::start().await;
-    let (api, target) = (&node.api, "https://pay.example");
-    let resource = json!({"identifier": target, "name": "Pay", "scopes": [{"name": "refund"}], "tools": [{"name": "refund", "scope": "refund"}]});
-    api.post("/v1/resources", &resource).await.expect(201);
-    let (bot, details) = (Bot::new(api, "bot").await, json!([{"type": "payout", "arguments": {}}]));
-    let body = json!({"agent_id": bot.id, "scope": ["refund"], "target_service": target, "authorization_details": details});
-    api.post("/v1/tokens", &body).await.expect(422);
-    assert_eq!(api.newest("token.denied").await["data"]["reason"], "tool_not_allowed");
-    let form = [("resource", target), ("authorization_details", &details.to_string())];
-    assert_eq!(bot.ask(&form).await["error"], "invalid_authorization_details");
-    let recorded = json!({"reason": "tool_not_allowed", "grant_type": "client_credentials"});
-    assert_fields(&api.newest("token.denied").await["data"], recorded);
-    node.stop().await;
-}

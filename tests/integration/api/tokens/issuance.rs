@@ -10,21 +10,17 @@ use crate::testkit::harness::{TestNode, text};
 
 fn random_bits(token: &str) -> Vec<u8> {
     let decode = |part: &str| URL_SAFE_NO_PAD.decode(part).expect("Base64");
-    let parts: Vec<_> = token.split('.').collect();
-    if let [_, claims, _] = parts[..] {
-        let claims: Value = serde_json::from_slice(&decode(claims)).expect("JSON");
-        return decode(&text(&claims, "rnd"));
-    }
-    let tail = decode(parts[3]);
-    tail[..tail.len() - ed25519_dalek::SIGNATURE_LENGTH].to_vec()
+    let payload = token.split('.').nth(1).expect("a JWT");
+    let claims: Value = serde_json::from_slice(&decode(payload)).expect("JSON");
+    decode(&text(&claims, "rnd"))
 }
 
 #[tokio::test]
 async fn every_token_has_128_random_bits_that_no_record_reveals() {
     let node = TestNode::start().await;
     let (api, agent) = (&node.api, &node.api.agent("mailer").await);
-    let requests = (0..16).map(|n| async move {
-        let body = json!({"agent_id": agent, "scope": ["a"], "single_use": n % 2 == 0});
+    let requests = (0..16).map(|_| async move {
+        let body = json!({"agent_id": agent, "scope": ["a"]});
         random_bits(&text(&api.post("/v1/tokens", &body).await.expect(201), "token"))
     });
     let all = BTreeSet::from_iter(join_all(requests).await);

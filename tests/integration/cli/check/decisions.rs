@@ -36,8 +36,6 @@ fn a_call_is_subject_to_its_agent_its_person_and_its_resource() {
             (&refund(1, ", person: {groups: [staff]}"), "allowed"),
             (&refund(1, ", person: {groups: [guests]}"), "denied"),
             (&refund(1, ", person: {groups_unknown: true}"), "denied"),
-            (&refund(1, ", single_use: true"), "allowed"),
-            (&refund(10_001, ", single_use: true"), "pending"),
             ("resource: Store, tool: list, arguments: {limit: 5}", "allowed"),
             ("resource: Store, tool: list", "denied"),
             ("resource: Store, tool: purge", "denied"),

@@ -48,8 +48,9 @@ async function refresh(additionalParameters) {
 }
 assert.equal((await refresh({ scope: "files.read" })).scope, "files.read");
 const details = [{ type: "file_access", arguments: { path: "report.txt" } }];
-const detailed = await refresh({ authorization_details: JSON.stringify(details) });
-assert.deepEqual(detailed.authorization_details, details);
+await assert.rejects(refresh({ authorization_details: JSON.stringify(details) }), {
+  error: "invalid_authorization_details",
+});
 
 await oauth.processRevocationResponse(await oauth.revocationRequest(server, client, auth, first.refresh_token, http));
 await assert.rejects(refresh({}), { error: "invalid_grant" });

@@ -1,5 +1,5 @@
-// Runs the code flow with openid-client as a confidential client, refreshes, and requests a token for one action. It
-// prints the consent page's URL, and reads the URL that the browser was redirected to.
+// Runs the code flow with openid-client as a confidential client, and refreshes. It prints the consent page's URL, and
+// reads the URL that the browser was redirected to.
 
 import assert from "node:assert/strict";
 import { createInterface } from "node:readline";
@@ -31,13 +31,8 @@ assert.notEqual(second.access_token, first.access_token);
 assert.deepEqual([first.scope, second.scope], ["files.read files.write", "files.read files.write"]);
 assert.ok((await client.tokenIntrospection(config, first.access_token)).active);
 
-const forAction = (details) =>
-  client.clientCredentialsGrant(config, { resource: MCP_URL, authorization_details: JSON.stringify(details) });
-const details = [{ type: "file_access", arguments: { path: "report.txt" } }];
-const detailed = await forAction(details);
-assert.deepEqual(detailed.authorization_details, details);
-assert.ok(!(await client.tokenIntrospection(config, detailed.access_token)).active);
-await assert.rejects(forAction([{ arguments: { path: "without a type" } }]), {
+const details = JSON.stringify([{ type: "file_access", arguments: { path: "report.txt" } }]);
+await assert.rejects(client.clientCredentialsGrant(config, { resource: MCP_URL, authorization_details: details }), {
   error: "invalid_authorization_details",
 });
 

@@ -202,8 +202,6 @@ fn first_token(
         ttl_s: resource.token_ttl_s,
         target_service: resource.identifier.as_ref().to_owned(),
         intent: None,
-        call: None,
-        single_use: false,
         approval: None,
         signed: (auth == ClientAuth::Key).then_some(SignedRequest::ANY),
         has_prefix: false,

@@ -10,7 +10,10 @@ use url::form_urlencoded::Serializer;
 
 use crate::{
     limits::{AUTHORIZATION_QUERY_MAX_BYTES, STATE_MAX_BYTES},
-    oauth::consent::error::{ConsentError, shell_word},
+    oauth::{
+        consent::error::{ConsentError, shell_word},
+        request::NOT_SUPPORTED,
+    },
     pages::layout::untrusted,
 };
 
@@ -97,11 +100,11 @@ fn invalid(cause: &str) -> ConsentError {
 /// different response than it asked for.
 fn check_nothing_is_ignored(form: &Form) -> Result<(), ConsentError> {
     if form.get("authorization_details").is_some() {
-        let cause = html! {
-            "Consent covers scopes, not individual actions. Send authorization_details with the \
-             token request for that action instead."
-        };
+        let cause = html! { "The parameter authorization_details " (NOT_SUPPORTED) "." };
         return Err(ConsentError::invalid("invalid_authorization_details", cause));
+    }
+    if form.get("single_use").is_some() {
+        return Err(invalid(&format!("The parameter single_use {NOT_SUPPORTED}.")));
     }
 
     if form.get("request").or(form.get("request_uri")).is_some() {

@@ -213,10 +213,6 @@ async fn keep_allowed_scopes(
     client: &AgentClient,
     token: TokenRequest,
 ) -> ApiResult<TokenRequest> {
-    if !token.is_decided_by_scope() {
-        return Ok(token);
-    }
-
     let parties = token.parties(&client.view(request.app).state)?;
     let baseline =
         Baseline::of(&client.view(request.app).state, RequestRef::Token(&token), &parties);

@@ -1,21 +1,16 @@
-//! Parameters common to all grant types: access, lifetime, intent, call and approval.
-
-use std::sync::Arc;
+//! Parameters common to all grant types: access, lifetime, intent and approval.
 
 use authrai_api_base::{
     extract::{fields::FieldErrors, rules},
     freshness::serving::serve,
     problem::{ApiResult, Problem},
 };
-use authrai_api_types::token::details;
 use authrai_core::{
-    call::Call,
     limits,
     protected_resource::TokenFormat,
     token::{GrantType, TokenRequest, TokenSource},
 };
 use authrai_protocol::oauth::{Bounds, Form};
-use authrai_sys::mint;
 
 use crate::oauth::{access::read_access, client_auth::AgentClient, request::Request};
 
@@ -44,15 +39,12 @@ pub(super) fn read(
     let (target, scope) =
         read_access(state, request.server, form, agent, &bounds, exchange.as_ref())?;
 
-    let call = form.get(details::FIELD).map(details::of_parameter).transpose()?;
     let token = TokenRequest {
         agent: agent.id,
         scope,
         source: TokenSource { may_act: read_id(form, "may_act", "an agent")?, ..source },
         ttl_s: read_ttl(form.get("ttl"))?,
         intent: form.get("intent").map(read_intent).transpose()?,
-        call: call.map(|call| Arc::new(Call::new(call, mint::salt()))),
-        single_use: read_single_use(form.get("single_use"))?,
         approval: read_id(form, "approval_id", "an approval")?,
         signed: client.signed,
         has_prefix: target
@@ -61,7 +53,6 @@ pub(super) fn read(
         target_service: target.name,
     };
 
-    details::check(state, &token)?;
     token.check_size(state)?;
     Ok(token)
 }
@@ -75,11 +66,6 @@ pub(super) fn read_ttl(text: Option<&str>) -> ApiResult<u64> {
             Err(Problem::invalid_field("ttl", message))
         }
     }
-}
-
-fn read_single_use(text: Option<&str>) -> ApiResult<bool> {
-    let Some(text) = text else { return Ok(false) };
-    text.parse().map_err(|_| Problem::invalid_field("single_use", "must be true or false"))
 }
 
 pub(super) fn read_intent(text: &str) -> ApiResult<String> {

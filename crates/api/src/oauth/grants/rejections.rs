@@ -6,7 +6,7 @@ use std::slice;
 
 use authrai_api_base::{
     extract::rules::check_line,
-    problem::{ApiResult, Code, Problem},
+    problem::{ApiResult, Problem},
 };
 use authrai_core::{
     limits,
@@ -90,13 +90,6 @@ pub(super) async fn record(
 }
 
 fn rejected_part(problem: &Problem) -> Option<Rejected> {
-    if problem.code == Code::INVALID_AUTHORIZATION_DETAILS {
-        return Some(Rejected::Tool);
-    }
-    if problem.code == Code::UNKNOWN_RESOURCE {
-        return Some(Rejected::Target);
-    }
-
     match problem.errors.first()?.field.as_str() {
         "scope" => Some(Rejected::Scope),
         "resource" | "target_service" => Some(Rejected::Target),
@@ -143,8 +136,6 @@ fn build_attempt(
         ttl_s: read_ttl(form.get("ttl")).unwrap_or(limits::TTL_DEFAULT_S),
         target_service: target.unwrap_or(ANY_TARGET).to_owned(),
         intent: form.get("intent").and_then(|text| read_intent(text).ok()),
-        call: None,
-        single_use: false,
         approval: None,
         signed: client.signed,
         has_prefix: false,

@@ -84,14 +84,12 @@ fn check_actor(
 
     let is_valid = state.tokens.find(actor).is_some_and(|token| {
         token.live.agent == client.agent.id
-            && !token.is_single_use()
             && u64::from(token.live.expires_at) > now_s
             && state.effective_status(token) == EffectiveStatus::Valid
     });
     if !has_supported_type(request.form, "actor_token_type") || !is_valid {
         return Err(invalid_request(
-            "actor_token must be a valid token of the authenticated agent that is not \
-             single-use. You can omit it.",
+            "actor_token must be a valid token of the authenticated agent. You can omit it.",
         ));
     }
     Ok(())

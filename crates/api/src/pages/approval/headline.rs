@@ -22,7 +22,6 @@ pub fn headline(state: &State, approval: &Approval) -> Markup {
     html! {
         @match summary(state, approval) {
             Some(parts) => { @for part in &parts { (summary_part(part)) } }
-            None if approval.single_use => { "Get access once" }
             None => { "Get access" @if let Some(ttl_s) = approval.ttl_s { " for " (format_exact_duration(ttl_s)) } }
         }
     }

@@ -120,9 +120,7 @@ fn pending(viewed: &Viewed) -> Option<(Tone, Markup)> {
 fn denial(state: &State, approval: &Approval) -> Markup {
     html! {
         @if let Some(by) = approval.decided_by { (name(name_of(state, by), &by)) " denied the request. " }
-        @if approval.token.is_some() {
-            "Its token was revoked before use."
-        } @else if approval.call.is_some() {
+        @if approval.call.is_some() {
             "The agent cannot do this."
         } @else {
             "No token will be issued."

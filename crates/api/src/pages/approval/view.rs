@@ -182,7 +182,7 @@ fn access(state: &State, approval: &Approval) -> Markup {
                 dt { "Tool" } dd { code { (call.tool) } }
             } @else if let Some(ttl_s) = approval.ttl_s {
                 dt { "Valid for" }
-                dd { (format_exact_duration(ttl_s)) @if !approval.single_use { span.muted { "any number of times" } } }
+                dd { (format_exact_duration(ttl_s)) span.muted { "any number of times" } }
             }
             @if let Some(other) = approval.source.as_ref().and_then(|source| source.may_act) {
                 dt { "Can delegate to" } dd { (agent(state, other)) }

@@ -46,9 +46,8 @@ pub(crate) fn router() -> Routes {
 
 /// List calls
 ///
-/// Returns the tool calls that match all filters, newest first, with exact totals. That includes
-/// token requests with `authorization_details`. A held call is listed once: where it was allowed, or
-/// else where it was held.
+/// Returns the tool calls that match all filters, newest first, with exact totals. A held call is
+/// listed once: where it was allowed, or else where it was held.
 #[utoipa::path(
     get, path = "/v1/activity", tag = "Calls", operation_id = "listActivity",
     params(ActivityFilter, ResourceFilter, AuditorFilter, Page),

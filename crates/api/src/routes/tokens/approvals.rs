@@ -154,9 +154,8 @@ async fn approve(
 
 /// Deny a token request
 ///
-/// Denies a pending token request, or withdraws an approval whose token has not been collected yet.
-/// A single-use approval can be withdrawn until its token is consumed, and withdrawing it revokes
-/// the token. One denial is enough, and a person whom the approval names needs no permission.
+/// Denies a pending token request or call, or withdraws an approval that has not been used yet. One
+/// denial is enough, and a person whom the approval names needs no permission.
 /// Denying again succeeds and keeps the first `reason`. Fails with 409 if the approval has expired,
 /// was canceled, or can no longer be withdrawn.
 #[utoipa::path(

@@ -78,10 +78,10 @@ impl FromRequestParts<App> for Admitted {
 /// After a 503 or a lost response, the call may or may not have been admitted. Retry with the same
 /// `attempt_id` within a minute, which charges nothing.
 ///
-/// Fails with 401 `invalid_token` if the token is not valid for the resource, is single-use, or is
-/// for `any`; with 403 `insufficient_scope` if it lacks a scope; and with 409 `attempt_id_reused`
-/// if the `attempt_id` belongs to another call. The resource must be registered, or the request fails
-/// with 422 `unknown_resource`.
+/// Fails with 401 `invalid_token` if the token is not valid for the resource, or is for `any`; with
+/// 403 `insufficient_scope` if it lacks a scope; and with 409 `attempt_id_reused` if the
+/// `attempt_id` belongs to another call. The resource must be registered, or the request fails with
+/// 422 `unknown_resource`.
 #[utoipa::path(
     post, path = "/v1/calls", tag = "Calls", operation_id = "decideCall",
     request_body = DecideCall,

@@ -28,7 +28,7 @@ use authrai_api_types::{
     approval::PendingApproval,
     resource::ResourceFilter,
     token::{
-        IssueToken, IssuedToken, Token, TokenFilter, details,
+        IssueToken, IssuedToken, Token, TokenFilter,
         revocation::{RevokeToken, RevokedToken, TokenName},
     },
 };
@@ -46,7 +46,6 @@ use authrai_protocol::oauth::{
     grant_secrets::{Binding, GrantSecret},
     within,
 };
-use authrai_sys::mint;
 use axum::{
     extract::FromRequestParts,
     http::{HeaderValue, header, request::Parts},
@@ -84,9 +83,7 @@ impl FromRequestParts<App> for Admitted {
 ///
 /// Issues a short-lived, scoped token to an agent. The token appears only in this response. It
 /// consists of the prefix `rai_live_` or `rai_test_` followed by an Ed25519-signed JWT. With the
-/// prefix removed, any JWT library can verify it against `/.well-known/jwks.json`. Tokens with
-/// `authorization_details` or `single_use` are deliberately not JWTs, so offline verification never
-/// accepts them.
+/// prefix removed, any JWT library can verify it against `/.well-known/jwks.json`.
 ///
 /// The environment's policies decide each request:
 ///
@@ -136,17 +133,8 @@ async fn issue(
 
     let approval = body.approval_id;
     let issuer = caller.issuer();
-    let request = Arc::new(body.into_request(issuer.clone(), signed, mint::salt));
-    let view = caller.view();
-    request.check_size(&view.state)?;
-    let checked = details::check(&view.state, &request);
-    drop(view);
-    if let Err(problem) = checked {
-        let is_unknown = problem.code == Code::UNKNOWN_RESOURCE;
-        let part = if is_unknown { Rejected::Target } else { Rejected::Tool };
-        record_rejection(&caller, &request, part).await;
-        return Err(problem);
-    }
+    let request = Arc::new(body.into_request(issuer.clone(), signed));
+    request.check_size(&caller.view().state)?;
 
     let allowed = agent.client.allowed_scope.as_ref();
     let exceeds_scope =
@@ -156,7 +144,7 @@ async fn issue(
     if let Some(request) = excessive
         && matches!(result, Err(CommandError::Rejected(_)))
     {
-        record_rejection(&caller, &request, Rejected::Scope).await;
+        record_excess_scope(&caller, &request).await;
     }
 
     match result {
@@ -186,18 +174,16 @@ fn respond<P>(
         TokenOutcome::Throttled(by, error) => {
             Err(denial::by_throttle(&caller.view().state, &by, error.as_deref()))
         }
-        TokenOutcome::Unlisted(name) => {
-            Err(Code::INVALID_AUTHORIZATION_DETAILS.problem(name.to_string()))
-        }
+        TokenOutcome::Unlisted(name) => Err(Code::POLICY_DENIED.problem(name.to_string())),
         TokenOutcome::NotAllowed(part) => {
             Err(Code::POLICY_DENIED.problem(denial::not_allowed(part)))
         }
     }
 }
 
-/// Records a request that was rejected before policy evaluation as a denial.
-async fn record_rejection<P>(caller: &Caller<P>, request: &TokenRequest, part: Rejected) {
-    let reason = DenialReason::NotAllowed(part);
+/// Records a request that exceeds the agent's `allowed_scope` as a denial.
+async fn record_excess_scope<P>(caller: &Caller<P>, request: &TokenRequest) {
+    let reason = DenialReason::NotAllowed(Rejected::Scope);
     let request = RequestRef::Token(request);
     Box::pin(caller.app.requests.agents().record_rejection(caller.context(), request, reason))
         .await;
@@ -278,8 +264,7 @@ async fn get(caller: Caller<perm::TokensRead>, Id(id): Id<TokenId>) -> ApiResult
 ///
 /// Revokes a token and all tokens derived from it. Send either the token itself or its ID. Once
 /// this request has succeeded, every node rejects these tokens. Revoking a token again also
-/// succeeds. If an approval was collected more than once, revoking any of its tokens revokes them
-/// all and cancels it.
+/// succeeds.
 ///
 /// Revoking a grant's live access token, refresh token or authorization code revokes the whole
 /// grant.

@@ -5,36 +5,24 @@ use authrai_api_base::{
     app::App,
     auth::Anyone,
     extract::{Json, body::json_response},
-    freshness::{
-        serving::unavailable,
-        verdicts::{Verifier, VerifyOutcome},
-    },
+    freshness::verdicts::{Verifier, VerifyOutcome},
     problem::{ApiResult, internal_error},
-    request::context::context_of,
 };
 use authrai_api_types::token::{
-    consumption::ConsumeToken,
     verdict::{BatchVerdicts, VerdictBody},
     verification::{VerifyBatch, VerifyToken},
 };
-use authrai_core::{
-    id::Tenant,
-    token::{self, TokenFingerprint},
-    verify::Verdict,
-};
 use axum::{
     extract::State,
-    http::Extensions,
     response::{IntoResponse, Response},
 };
 
-use crate::endpoint::{Endpoint, Retry, Routes, Urgency, routes};
+use crate::endpoint::{Endpoint, Routes, routes};
 
 pub(crate) fn router() -> Routes {
     Routes::new()
         .route(routes!(verify), Endpoint::READ)
         .route(routes!(verify_batch), Endpoint::READ)
-        .route(routes!(consume), Endpoint::write(Urgency::Ordinary, Retry::Safe))
 }
 
 /// A batch yields after this many verdicts, because tokens with many scopes are slow to check.
@@ -102,52 +90,4 @@ pub(crate) async fn verify_batch(
 
     text.extend_from_slice(b"]}");
     Ok(ChangesNothing::mark(json_response(text)))
-}
-
-/// Consume a single-use token
-///
-/// Verifies a single-use token and consumes it. Across the cluster, it is valid for at most one
-/// `attempt_id`; every other attempt gets the reason `consumed`. A token that fails a condition is
-/// not consumed. Requires no API key.
-///
-/// After a 503 or a lost response, the token may or may not have been consumed. Do not act yet.
-/// Retry with the same `attempt_id`: the token is valid again for that attempt, unless it has been
-/// revoked or has expired.
-#[utoipa::path(
-    post, path = "/v1/tokens/consume", tag = "Tokens", operation_id = "consumeToken",
-    responses((status = 200, description = "The result of the attempt.", body = VerdictBody)),
-    security(()),
-)]
-async fn consume(
-    Anyone(client): Anyone,
-    State(app): State<App>,
-    extensions: Extensions,
-    Json(body): Json<ConsumeToken>,
-) -> ApiResult<Response> {
-    let (request, attempt) = body.into_attempt();
-    let mut params = request.to_verify_params();
-    params.request.attempt = Some(attempt);
-    let tenant = match Verifier::new(&app, client).verify(params, respond_if_settled).await? {
-        Ok(response) => return Ok(response),
-        Err(tenant) => tenant,
-    };
-
-    let command = token::ConsumeToken { token: TokenFingerprint::of(&request.token), attempt };
-    let context = context_of(app.requests.node_context().actor, tenant.org, &extensions);
-    app.requests.consume(tenant, context, command).await?;
-
-    // Verify again to learn the outcome. The token can still be valid and unconsumed if the log
-    // rejected it for a reason that no longer applies, such as a paused agent. The client then gets
-    // a 503 and can retry.
-    let response = Verifier::new(&app, client).verify(params, respond_if_settled).await?;
-    response.map_err(|_| unavailable(&app))
-}
-
-/// Returns the response if the verdict is final. If the token is valid but unconsumed, returns its
-/// tenant instead, because this attempt must first consume the token through the log.
-fn respond_if_settled(outcome: VerifyOutcome<'_>) -> Result<Response, Tenant> {
-    match &outcome.verdict {
-        Verdict::Valid(valid) if valid.is_unconsumed => Err(valid.agent.tenant),
-        Verdict::Valid(_) | Verdict::Invalid(_) | Verdict::Unseen => Ok(respond(outcome)),
-    }
 }

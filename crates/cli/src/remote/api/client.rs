@@ -19,7 +19,7 @@ use super::{
 use crate::{
     Exit, Failure, http,
     model::{self, Identity, Problem},
-    pasted, verbatim,
+    pasted,
 };
 
 /// The largest page size that all list endpoints accept.
@@ -200,7 +200,7 @@ impl Client {
             prepared = prepared.key(key.secret.expose_secret());
         }
         if let Some(body) = &request.body {
-            prepared = prepared.json_text(verbatim::expanded(body).to_string());
+            prepared = prepared.json(body);
         }
 
         if is_retryable(request) { prepared } else { prepared.once() }

@@ -4,7 +4,7 @@ use clap::{Arg, Command};
 use serde_json::Value;
 
 use super::access;
-use crate::{Exit, Failure, flag, output::unreadable, verbatim};
+use crate::{Exit, Failure, flag, output::unreadable};
 
 /// Adds the connection flags.
 pub fn with_connection(command: Command) -> Command {
@@ -47,7 +47,7 @@ pub fn file_flag(help: &'static str) -> Arg {
 ///
 /// # Errors
 /// If it cannot be read.
-pub fn read_text(path: &str) -> Result<String, Failure> {
+fn read_text(path: &str) -> Result<String, Failure> {
     let text = match path {
         "-" => std::io::read_to_string(std::io::stdin()),
         path => std::fs::read_to_string(path),
@@ -62,10 +62,7 @@ pub fn read_text(path: &str) -> Result<String, Failure> {
 pub fn read_document(path: &str) -> Result<Value, Failure> {
     let text = read_text(path)?;
     // YAML is a superset of JSON.
-    let mut document: Value = serde_saphyr::from_str(&text).map_err(|error| {
+    serde_saphyr::from_str(&text).map_err(|error| {
         Failure::new(Exit::Data, format!("{path} is neither JSON nor YAML: {error}"))
-    })?;
-
-    verbatim::keep_calls(&mut document, &text);
-    Ok(document)
+    })
 }

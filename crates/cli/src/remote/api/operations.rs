@@ -121,7 +121,6 @@ pub const OPERATIONS: &[Operation] = operations! {
     token "issue" issueToken ("agent_id") [];
     token "verify" verifyToken ("token") [];
     token "revoke" revokeToken ("token") [];
-    token "consume" consumeToken ("token") [];
     token "list" listTokens [agent_id scope target_service expires_at token_id | subject issued_at intent];
     token "get" getToken [];
     policy "list" listPolicies [name status priority rules | id updated_at];

@@ -172,9 +172,7 @@ pub fn of_token(reason: &Reason) -> String {
              -q to `authrai token issue` to print only the token"
         }
         Reason::UnknownKey | Reason::BadSignature => "It is incomplete, or from another cluster",
-        Reason::Expired | Reason::Revoked | Reason::Consumed => {
-            "Issue a new one with `authrai token issue`"
-        }
+        Reason::Expired | Reason::Revoked => "Issue a new one with `authrai token issue`",
         Reason::AgentRevoked => "This is permanent: create a new agent",
         Reason::AgentPaused | Reason::OriginPaused => {
             "Resume the agent with `authrai agent resume AGENT`"
@@ -182,9 +180,6 @@ pub fn of_token(reason: &Reason) -> String {
         Reason::WrongEnvironment => "Use a key for the token's environment, or pass --environment",
         Reason::WrongTarget => "Pass the token's resource with --resource",
         Reason::InsufficientScope => "Omit --required-scope to see the token's scopes",
-        Reason::SingleUse => "Only `authrai token consume` accepts it",
-        Reason::NotSingleUse => "Use `authrai token verify` instead",
-        Reason::WrongDetails => "Pass the token's call with --authorization-details",
         _ => "`authrai audit list --token-id TOKEN` shows its history",
     };
     format!("the token is not valid: {}. {remedy}", untrusted::word(reason.as_str()))

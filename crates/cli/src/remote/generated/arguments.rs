@@ -348,8 +348,6 @@ pub fn command(operation: &Operation) -> Command {
         command = command.arg(match (operation.id, input.name) {
             // A call can take its scope from the resource's tool.
             ("simulatePolicies", "scope") => arg.required_unless_present_any(["file", "call"]),
-            // The organization and environment default to the caller's.
-            ("consumeToken", "organization_id" | "environment") => arg,
             (_, "target_service") if input.is_required => {
                 arg.required_unless_present_any(["file", TARGET_SERVICE])
             }

@@ -117,7 +117,7 @@ async fn prepare(
     let verifies_for_resource = operation.id == "verifyToken"
         && matches!(flags.try_contains_id(arguments::RESOURCE), Ok(true))
         && tenant::is_configured(flags);
-    if operation.id == "consumeToken" || verifies_for_resource {
+    if verifies_for_resource {
         tenant::complete(flags, request.body.get_or_insert_default()).await?;
     }
     Ok(request)
@@ -263,7 +263,7 @@ fn empty_period(request: &Request) -> Option<String> {
 /// Fails if a successful response reports a negative result, so scripts can test the exit code.
 fn require_positive(operation: &Operation, response: &Value) -> Result<(), Failure> {
     let message = match operation.id {
-        "verifyToken" | "consumeToken" => match model::parse(response)? {
+        "verifyToken" => match model::parse(response)? {
             Verdict { valid: Some(true), .. } => return Ok(()),
             Verdict { reason: Some(reason), .. } => rejection::of_token(&reason),
             _ => "the token is not valid".into(),

@@ -1,6 +1,5 @@
 //! Flag value types, and how they are parsed into JSON.
 
-use authrai_json::verbatim::Verbatim;
 use authrai_sys::clock;
 use authrai_text::{spelling::nearest_in_parts, untrusted::word};
 use clap::ArgMatches;
@@ -10,11 +9,10 @@ use crate::{
     Exit, Failure, pasted,
     remote::api::{
         document::resolved,
-        flags::{read_document, read_text},
+        flags::read_document,
         nouns::{self, Noun},
     },
     times::{self, Purpose},
-    verbatim,
 };
 
 /// Suffixes of field names whose values are in seconds.
@@ -47,8 +45,6 @@ pub enum Kind {
     Objects {
         by_name: bool,
     },
-    /// `authorization_details`, which are sent as they were written.
-    Call,
     /// A keyword such as `everyone`, or JSON.
     WordOrJson,
     /// Any other value, as JSON.
@@ -68,7 +64,6 @@ impl Kind {
             Some("integer") => Self::Number,
             Some("boolean") => Self::Flag,
             Some("object") if schema["properties"].is_null() => Self::Pairs,
-            Some("array") if name == verbatim::DETAILS => Self::Call,
             Some("array") => match Self::of(name, &schema["items"]) {
                 Self::Word(words) => Self::List(words),
                 Self::Text if name.contains("scope") => Self::Scopes,
@@ -123,7 +118,7 @@ impl Kind {
             }
             Self::Pairs => "KEY=VALUE",
             Self::WordOrJson => "WORD|JSON",
-            Self::Objects { by_name: false } | Self::Call | Self::Json => "JSON",
+            Self::Objects { by_name: false } | Self::Json => "JSON",
         };
         name.to_owned()
     }
@@ -206,7 +201,6 @@ impl Kind {
                 .ok_or_else(|| invalid("must be KEY=VALUE, such as team=search"))?
                 .into(),
             Self::Objects { by_name } => objects(label, texts, *by_name)?,
-            Self::Call => call(label, first)?,
             Self::WordOrJson if !is_document(first) && first.parse::<Value>().is_err() => {
                 json!(first)
             }
@@ -267,17 +261,6 @@ fn entry((key, value): (&str, &str)) -> (String, Value) {
 
 fn is_document(text: &str) -> bool {
     text.trim_start().starts_with(['{', '[', '@'])
-}
-
-/// Reads a call from inline JSON or `@FILE`. A bare object is wrapped in an array.
-fn call(label: &str, given: &str) -> Result<Value, Failure> {
-    let file = given.strip_prefix('@').map(read_text).transpose()?;
-    let json = file.as_deref().unwrap_or(given);
-    match Verbatim::parse(json) {
-        Some(Verbatim::Object(_)) => Ok(verbatim::wrap(&format!("[{json}]"))),
-        Some(_) => Ok(verbatim::wrap(json)),
-        None => Err(Failure::new(Exit::Usage, format!("{label} is not valid JSON"))),
-    }
 }
 
 /// Parses all values and merges their objects into one list.

@@ -212,9 +212,6 @@ fn format_requester(approval: &Approval) -> String {
     if let Some(ttl) = request.ttl {
         out += &row("valid for", &units::duration(ttl));
     }
-    if request.single_use {
-        out += &row("single use", "yes");
-    }
     out
 }
 

@@ -248,7 +248,6 @@ fn opening_sentence(operation: &Operation, response: &Value) -> Option<String> {
     let sentence = match operation.id {
         "issueToken" if response.get("token").is_some() => "Issued a token.",
         "verifyToken" => "The token is valid.",
-        "consumeToken" => "The token was valid and has now been consumed.",
         "verifyAuditLog" if model::parse::<AuditVerified>(response).ok()?.ok => {
             "The audit log is complete and unchanged."
         }

@@ -74,11 +74,7 @@ pub async fn response(
         "simulatePolicies" => simulation::lines(request, &model::parse(response)?, room),
         _ if !operation.columns.is_empty() => list::page(operation, request, response, room)?,
         // Print nothing for an invalid token, because the command's error message gives the reason.
-        "verifyToken" | "consumeToken"
-            if model::parse::<Verdict>(response)?.valid != Some(true) =>
-        {
-            Vec::new()
-        }
+        "verifyToken" if model::parse::<Verdict>(response)?.valid != Some(true) => Vec::new(),
         _ => single(client, operation, request, response, room).await,
     })
 }

@@ -1,6 +1,5 @@
 //! Renders an API object field by field, most important first.
 
-use authrai_text::untrusted;
 use serde_json::{Map, Value};
 
 use super::{
@@ -14,7 +13,7 @@ use crate::{
 };
 
 /// Fields shown first, in this order. The rest follow alphabetically, with timestamps last.
-const FIRST: [&str; 34] = [
+const FIRST: [&str; 33] = [
     "name",
     "id",
     "token_id",
@@ -25,7 +24,6 @@ const FIRST: [&str; 34] = [
     "cannot_approve",
     "summary",
     "arguments",
-    "authorization_details",
     "requirements",
     "budgets",
     "tool_title",
@@ -110,7 +108,7 @@ pub fn flattened(object: &Value) -> Value {
 
 fn flatten_approval(approval: &Approval, fields: &mut Map<String, Value>) {
     // `arguments` and `requirements` already cover these.
-    for field in [verbatim::DETAILS, "argument_count", "fits_batch", "policy_id", "rule"] {
+    for field in [verbatim::CALL, "argument_count", "fits_batch", "policy_id", "rule"] {
         fields.remove(field);
     }
     if approval.status != ApprovalStatus::Pending {
@@ -241,10 +239,6 @@ fn lines(field: &str, value: &Value, reader: &Reader<'_>, room: usize) -> Vec<Te
     let shown = match value {
         Value::String(sentence) if field == "obstacle" => Look::Waiting.of(sentence),
         Value::Array(_) if field == "summary" => headline::of_json(value),
-        // Print the call as JSON, so that each argument's type and boundaries are unambiguous.
-        Value::Array(_) | Value::Object(_) if field == verbatim::DETAILS => {
-            untrusted::line(&verbatim::for_reviewer(value)).into()
-        }
         _ if is_group(field, value) => return fields(value, reader, room),
         // Here an empty list allows nothing, whereas a missing list allows everything.
         Value::Array(items) if items.is_empty() && ["allowed_scope", "tools"].contains(&field) => {

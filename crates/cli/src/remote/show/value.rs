@@ -19,8 +19,7 @@ const FREE_TEXT: [&str; 8] =
     ["name", "owner", "description", "detail", "email", "identifier", "url", "response_body"];
 
 /// Fields whose keys are chosen by an agent, tenant or platform.
-pub const FREE_MEMBERS: [&str; 5] =
-    ["metadata", "claims", "required_claims", "authorization_details", "jwks"];
+pub const FREE_MEMBERS: [&str; 5] = ["metadata", "claims", "required_claims", "call", "jwks"];
 
 /// Formats the values of one response.
 pub struct Reader<'a> {

@@ -7,7 +7,7 @@ const DAY_MS: Millis = 86_400_000;
 
 /// Returns a world on the smallest quotas, in which approvals expire after ten minutes.
 fn small_world() -> World {
-    let mut world = world(reviewers(1, false), false);
+    let mut world = world(reviewers(1, false));
     let plan = Some("small".into());
     world.events(
         OPERATOR,
@@ -19,8 +19,7 @@ fn small_world() -> World {
 /// Returns a large request that differs for each `n`.
 fn large(world: &World, n: u128) -> DenyToken {
     ask(world, n, world.service_token(n, 1)).with(|it| {
-        it.scope = (0..40).map(|place| format!("s{place}.{n:0>100}")).collect();
-        it.call = logged_refund(arguments_of(2_048), 1);
+        it.scope = (0..60).map(|place| format!("s{place}.{n:0>100}")).collect();
     })
 }
 
@@ -224,7 +223,7 @@ fn sign_ins_have_a_daily_share_per_person_that_other_writes_cannot_spend() {
 
 #[test]
 fn a_throttle_per_person_separates_the_users_of_one_agent() {
-    let mut world = world(reviewers(1, false), false);
+    let mut world = world(reviewers(1, false));
     world.events(ALICE, new_policy(2, vec![throttle(1, Per::Person)]).into());
     let issued = [(10, 2), (11, 2), (12, 3)].map(|(n, person)| {
         let mut token = world.asserted_token(n, person);

@@ -87,7 +87,7 @@ fn every_requirement_must_be_met_in_any_order() {
 
 #[test]
 fn equal_requirements_count_once_and_the_tightest_terms_apply() {
-    let brief = RequireApproval { single_use: true, ..require_approval(30) };
+    let brief = require_approval(30);
     let rules = vec![requiring(Approvers::default()), rule(Effect::RequireApproval(brief))];
     let mut world = world_with(rules);
     world.accepts(&request(&world, 1, world.asserted_token(2, 1)));
@@ -96,7 +96,6 @@ fn equal_requirements_count_once_and_the_tightest_terms_apply() {
     assert_eq!(approval.requirements.len(), 1);
     assert_eq!(approval.requirements[0].rules.len(), 2);
     assert_eq!(approval.expires_at - approval.created_at, 30_000);
-    assert!(approval.single_use);
     assert_eq!(world.accepts(&approve(4)), [APPROVED]);
 }
 

@@ -124,9 +124,9 @@ fn a_token_without_the_scope_or_target_of_a_held_call_cannot_see_it() {
 #[test]
 fn an_approval_serves_only_the_entry_point_that_requested_it() {
     let mut node = reviewed();
-    let (of_call, of_token) = (node.approved(OWN, 5), held(node.request_token(5, |_| {})));
+    let (of_call, of_token) = (node.approved(OWN, 5), held(node.request_token(|_| {})));
     node.approve(of_token);
-    assert_eq!(kind(node.request_token(5, |it| it.approval = Some(of_call))), "ApprovalMismatch");
+    assert_eq!(kind(node.request_token(|it| it.approval = Some(of_call))), "ApprovalMismatch");
     assert_eq!(kind(node.redeem(OWN, of_token)), "ApprovalMismatch");
     assert_eq!(node.world.state.approval_for(tok(OWN), of_token), None);
 }
@@ -252,7 +252,7 @@ fn whoever_requested_the_token_or_an_ancestor_cannot_approve_its_calls() {
         let id = held(node.call_with(bearer, 5, |_| {}));
         assert_eq!([2, 3].map(|person| node.can_approve(person, id)), [false, true], "{bearer}");
     }
-    let id = held(node.request_token(5, |it| it.source.basis = Basis::Exchange(tok(30))));
+    let id = held(node.request_token(|it| it.source.basis = Basis::Exchange(tok(30))));
     assert_eq!([2, 3].map(|person| node.can_approve(person, id)), [false, true], "an exchange");
 }
 
@@ -287,8 +287,6 @@ fn a_reviewer_sees_all_arguments_or_the_call_is_denied() {
     assert!(stored.as_deref() == Some(arguments_of(most).to_string().as_str()));
     let too_large = Ok(Outcome::NotAllowed(Rejected::Arguments));
     assert_eq!(node.call_with(OWN, 5, sized(most + 1)), too_large);
-    let call = Arc::new(refund(arguments_of(most + 1), 1));
-    assert_eq!(node.request_token(5, |request| request.call = Some(call)), too_large);
     assert_eq!(kind(Node::new(Vec::new()).call_with(OWN, 5, sized(most + 1))), ALLOWED);
 }
 

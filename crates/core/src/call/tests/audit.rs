@@ -48,17 +48,13 @@ fn the_event_of_a_call_shows_who_called_what_and_who_approved_it() {
 }
 
 #[test]
-fn token_events_show_a_call_as_call_events_do() {
+fn call_events_show_the_tool_its_audited_arguments_and_its_cost() {
     let fields = |node: &Node| ["tool", "arguments", "cost"].map(|it| node.data()[it].clone());
     let mut node = audited(vec![budget("b", 100, Per::Agent)]);
-    for (cents, names) in
-        [(5, ["call.allowed", "token.issued"]), (500, ["call.denied", "token.denied"])]
-    {
+    for (cents, name) in [(5, "call.allowed"), (500, "call.denied")] {
         let expected = [json!("refund"), json!({ "cents": cents }), json!(cents)];
         node.call(OWN, cents);
-        assert_eq!((node.names(), fields(&node)), (vec![names[0]], expected.clone()));
-        node.request_token(cents, |_| {}).expect("decided");
-        assert_eq!((node.names(), fields(&node)), (vec![names[1]], expected));
+        assert_eq!((node.names(), fields(&node)), (vec![name], expected));
         assert!(node.data()["call_hash"].is_string());
     }
 }

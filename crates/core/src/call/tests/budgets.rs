@@ -120,7 +120,6 @@ fn edits_keep_what_was_spent_unless_the_name_or_per_changes() {
 fn a_call_over_budget_is_not_sent_to_a_reviewer() {
     let mut node = Node::new(vec![budget("b", 10, Per::Agent), review_rule()]);
     assert_eq!(node.call(OWN, 11), THROTTLED);
-    assert_eq!(kind(node.request_token(11, |_| {})), THROTTLED);
     assert_eq!(node.world.state.approvals.len(), 0);
 }
 
@@ -133,28 +132,4 @@ fn an_approved_call_is_charged_when_admitted_and_keeps_its_approval_while_thrott
     assert_eq!(node.world.state.approvals[&second].status, ApprovalStatus::Approved);
     node.set_rules(vec![budget("b", 13, Per::Agent), review_rule()]);
     assert_eq!((node.call(OWN, 7), node.spent()), (ALLOWED, vec![13]));
-}
-
-#[test]
-fn both_entry_points_spend_the_same_budget() {
-    let mut node = Node::new(vec![budget("b", 10, Per::Agent)]);
-    assert_eq!(kind(node.request_token(6, |_| {})), "TokenIssued");
-    assert_eq!([5, 3].map(|cents| node.call(OWN, cents)), [THROTTLED, ALLOWED]);
-    assert_eq!(kind(node.request_token(2, |_| {})), THROTTLED);
-}
-
-#[test]
-fn replacing_a_token_for_a_call_charges_nothing() {
-    let mut node = Node::new(vec![budget("b", 10, Per::Agent), review_rule()]);
-    let id = held(node.request_token(10, |_| {}));
-    node.approve(id);
-    for (names, cost) in [
-        (&["approval.consumed", "token.issued"][..], json!(10)),
-        (&["token.revoked", "approval.consumed", "token.issued"][..], Value::Null),
-    ] {
-        assert_eq!(kind(node.request_token(10, |it| it.approval = Some(id))), "TokenIssued");
-        assert_eq!(node.names(), names);
-        assert_eq!(node.events[names.len() - 1].1["cost"], cost);
-        assert_eq!(node.spent(), [10]);
-    }
 }

@@ -25,17 +25,12 @@ pub(super) fn add(world: &mut World) {
     world.accepts(&by_person(1, new_consent(1)));
     world.accepts(&by_provider(new_scim_user(1)));
     world.accepts(&by_holder(world.grant_token(40, 1, Presented::Code(()))));
-    world.accepts(&by_holder(single_use(world)));
 
     world.connect_account();
     world.events(NODE, claim_refresh(world.release_request(CONNECTED), 1).into());
     world.accepts(&by_person(2, account_consent(81, Some(STATE_HASH))));
     world.accepts(&by_person(2, account_consent(82, Some(STATE_HASH))));
     world.accepts(&by_person(2, claim_callback(82)));
-}
-
-fn single_use(world: &World) -> IssueToken {
-    IssueToken { hash: hash(41), ..world.service_token(41, 1).with(|it| it.single_use = true) }
 }
 
 pub(super) fn fill(state: &mut State) {
@@ -83,7 +78,6 @@ pub(super) fn commands(world: &World) -> Vec<Command> {
         RevokeRefreshToken(grt(1), CODE_HASH).into(),
     ];
     let reuse = ReportReuse(use_of(1, Presented::Code(())));
-    let consume = ConsumeToken { token: single_use(world).fingerprint(), attempt: hash(1) };
     let others = [
         world.admit(1),
         world.sign_in(1, 9, &["admin", "finance"]),
@@ -99,7 +93,6 @@ pub(super) fn commands(world: &World) -> Vec<Command> {
         by_provider(EndScimSubject(account(2).mac)),
         by_provider(EndScimUser { id: scim(1), deletes: true }),
         command(Actor::Agent(agent(1)), reuse.into()),
-        command(NODE, consume.into()),
         command(ALICE, set_gateway_secret(None)),
         by_person(2, claim_callback(81)),
         by_person(2, link_account(82)),

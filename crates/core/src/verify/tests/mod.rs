@@ -206,8 +206,7 @@ fn the_reasons_have_the_documented_names_and_order() {
         names.join(" "),
         "malformed unknown_key bad_signature revoked agent_revoked \
          organization_suspended origin_revoked expired not_issued agent_paused origin_paused \
-         wrong_environment wrong_organization wrong_target insufficient_scope \
-         single_use not_single_use wrong_details consumed"
+         wrong_environment wrong_organization wrong_target insufficient_scope"
     );
     assert!(Reason::ALL.is_sorted());
 }

@@ -132,7 +132,6 @@ pub(super) async fn issue(node: &NodeContext, keys: &Keys, batch: Vec<PendingReq
     let view = node.views.load_full();
     let builder = CommandBuilder {
         signer: signer.as_deref(),
-        state: &view.state,
         now_ms: node.proposals.now_ms(),
         public_url: &node.public_url,
     };
@@ -173,10 +172,9 @@ pub(super) async fn issue(node: &NodeContext, keys: &Keys, batch: Vec<PendingReq
     }
 }
 
-/// Builds a batch's commands from one view of the state and one timestamp.
+/// Builds a batch's commands with one signing key and one timestamp.
 pub(in crate::actors) struct CommandBuilder<'a> {
     pub(in crate::actors) signer: Option<&'a NodeSigner>,
-    pub(in crate::actors) state: &'a State,
     pub(in crate::actors) now_ms: Millis,
     pub(in crate::actors) public_url: &'a Arc<str>,
 }
@@ -217,16 +215,9 @@ impl CommandBuilder<'_> {
         let claims = request.claims(&parties, id, issued_at, entropy);
         let expires_at = claims.exp;
 
-        let tenant = parties.agent.tenant;
-        let prefix = tenant.environment.prefix();
-        let is_opaque = request.is_single_use(self.state, tenant, &evaluation);
-
-        let mut token = if is_opaque {
-            signer.signer.sign_opaque(prefix, &claims.jti, expires_at, entropy)
-        } else {
-            signer.signer.sign(prefix, &claims)
-        };
-        if !is_opaque && !request.has_prefix {
+        let prefix = parties.agent.tenant.environment.prefix();
+        let mut token = signer.signer.sign(prefix, &claims);
+        if !request.has_prefix {
             token.drain(..prefix.as_str().len());
         }
 

@@ -103,15 +103,12 @@ impl Agents {
         context: RequestContext,
         request: Arc<TokenRequest>,
     ) -> ProposalResult<TokenOutcome> {
-        let call = request.call.clone();
         let completed = self.decide(&context, &Request::Token(request)).await?;
 
         completed.try_map(|Decided { reply, token, unlisted, failed }| {
             TokenOutcome::of(reply, unlisted, failed.as_ref(), |granted| {
                 let TokenReply::Issued(details) = granted else { return None };
-                let token = token.unwrap_or_default();
-                let single_use = authrai_token::OpaqueToken::parse(&token).is_some();
-                Some(SignedToken { token, details, call, single_use })
+                Some(SignedToken { token: token.unwrap_or_default(), details })
             })
         })
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use authrai_core::{
     approval::Approval,
-    call::{Admission, Call},
+    call::Admission,
     policy::{EvaluationError, PolicyResult, RuleRef},
     protected_resource::UnlistedName,
     reply::{Throttled, TokenReply},
@@ -41,9 +41,6 @@ pub type CallOutcome = RequestOutcome<Admission>;
 pub struct SignedToken {
     pub token: Zeroizing<String>,
     pub details: Arc<TokenDetails>,
-    /// The call that the token is bound to, with all its arguments.
-    pub call: Option<Arc<Call>>,
-    pub single_use: bool,
 }
 
 impl<T> RequestOutcome<T> {

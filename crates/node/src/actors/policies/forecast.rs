@@ -157,8 +157,8 @@ fn to_forecast(
 
 /// Whether a token rule depends on a part of the request that [`rebuild_request`] only guesses.
 fn reads_guesses(state: &State, tenant: Tenant) -> bool {
-    const GUESSED: [&str; 6] =
-        ["client_auth", "delegation", "grant_type", "signed", "single_use", "trusted_issuer"];
+    const GUESSED: [&str; 5] =
+        ["client_auth", "delegation", "grant_type", "signed", "trusted_issuer"];
 
     let active = state.policies.list(&tenant).filter(|policy| policy.is_active);
     active.flat_map(|policy| policy.rules.iter()).filter(|rule| rule.tools.is_none()).any(|rule| {
@@ -180,10 +180,6 @@ fn resolve(view: Arc<View>, approval: &Approval, at: Millis) -> Option<ResolvedR
 }
 
 fn rebuild_request(state: &State, approval: &Approval) -> Option<Request> {
-    let call = match &approval.call {
-        Some(call) => Some(with_visible_arguments(call)?),
-        None => None,
-    };
     let parent = approval.source.as_ref().and_then(|source| source.parent);
 
     let Some(ttl_s) = approval.ttl_s else {
@@ -194,7 +190,7 @@ fn rebuild_request(state: &State, approval: &Approval) -> Option<Request> {
             agent: approval.agent,
             target_service: approval.target_service.clone(),
             scope: approval.scope.clone(),
-            call: call?,
+            call: with_visible_arguments(approval.call.as_deref()?)?,
             approval: None,
             attempt: Default::default(),
         };
@@ -208,8 +204,6 @@ fn rebuild_request(state: &State, approval: &Approval) -> Option<Request> {
         ttl_s,
         target_service: approval.target_service.clone(),
         intent: approval.intent.clone(),
-        call,
-        single_use: approval.single_use,
         approval: None,
         signed: must_sign.then_some(SignedRequest::ANY),
         has_prefix: false,

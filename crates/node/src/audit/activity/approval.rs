@@ -88,7 +88,7 @@ pub(super) fn end_of(
         .map_err(|error| reader.chain.damaged(seq, error.to_string()))?;
 
     Ok(Some(match event.as_str() {
-        "call.allowed" | "token.issued" => ApprovalEnd::Consumed(seq),
+        "call.allowed" => ApprovalEnd::Consumed(seq),
         "approval.denied" => ApprovalEnd::Denied { by: actor.id, reason: data.reason },
         "approval.canceled" => ApprovalEnd::Canceled,
         other => ApprovalEnd::Expired { was_approved: other == "approval.approved" },

@@ -74,8 +74,6 @@ pub struct CallEvent {
     pub agent: AgentId,
     pub person: Option<PersonId>,
     pub policy: Option<PolicyId>,
-    /// Whether the call was part of a token request.
-    pub is_for_token: bool,
     pub data: CallData,
 }
 
@@ -124,7 +122,6 @@ struct Request {
 struct Envelope {
     #[serde(default, deserialize_with = "parsed")]
     id: Option<EventId>,
-    event: String,
     #[serde(default, deserialize_with = "parsed")]
     agent_id: Option<AgentId>,
     #[serde(default, deserialize_with = "parsed")]
@@ -153,7 +150,6 @@ impl CallEvent {
             agent: envelope.agent_id.ok_or("it has no agent")?,
             person: counted.person,
             policy: envelope.policy_id,
-            is_for_token: envelope.event.starts_with("token."),
             data: envelope.data,
         };
         event.id = envelope.id.unwrap_or_else(|| event.provisional_id(event.at));
@@ -162,10 +158,6 @@ impl CallEvent {
 
     /// Returns the approval that the call opened, consumed, or failed to reuse.
     pub fn approval(&self) -> Option<ApprovalId> {
-        // A token request may cite any approval, so trust `request.approval_id` only for calls.
-        if self.is_for_token {
-            return self.data.approval_id;
-        }
         self.data.approval_id.or(self.data.request.approval_id)
     }
 

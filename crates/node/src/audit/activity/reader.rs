@@ -138,10 +138,10 @@ impl CallReader {
             }
         }
 
-        let names = ["call.denied", "token.denied"].map(|name| Key::Tag(name_tag(name)));
+        let denied = Key::Tag(name_tag("call.denied"));
         let after = first_seq_at(&chain, at)? - 1;
         let last = first_seq_at(&chain, at + REPEATS_WRITTEN_WITHIN_MS)? - 1;
-        let mut denials = Selection::new(chain.clone(), vec![names.into()], after, last)?;
+        let mut denials = Selection::new(chain.clone(), vec![vec![denied]], after, last)?;
 
         let mut budget = AUDIT_SCAN_MAX_RECORDS;
         while budget > 0
@@ -163,10 +163,7 @@ impl CallReader {
             None => None,
         };
         let decision = match (event.decision, &approval) {
-            (Decision::Pending, Some(ApprovalOutcome::Ended(_)))
-            | (Decision::Allowed, Some(ApprovalOutcome::Ended(ApprovalEnd::Denied { .. }))) => {
-                Decision::Denied
-            }
+            (Decision::Pending, Some(ApprovalOutcome::Ended(_))) => Decision::Denied,
             (decision, _) => decision,
         };
 

@@ -13,7 +13,7 @@ use authrai_core::{
     approval::ApprovalStatus,
     collections::Span,
     id::{AgentId, ApprovalId, EventId, PersonId, PolicyId, ResourceId},
-    limits::{APPROVAL_TTL_MAX_S, CALL_TOKEN_TTL_MAX_S},
+    limits::APPROVAL_TTL_MAX_S,
 };
 
 use super::{
@@ -110,11 +110,10 @@ enum Source {
     Unwritten(EventId),
 }
 
-/// A call with an approval, whose decision a later event may change.
+/// A held call whose approval has left the state. It counts as denied, unless a later event allows
+/// it.
 struct Unsettled {
     place: Place,
-    /// The decision to list if no later event changes it.
-    decision: Decision,
     /// The time after which no event can change the decision.
     until: Millis,
 }
@@ -230,7 +229,7 @@ impl Scan {
 
         let reached = rows.last().map_or(0, |row| summary.time(row));
         for (_, call) in self.unsettled.extract_if(.., |_, call| call.until < reached) {
-            self.listing.add(call.place, call.decision, 1);
+            self.listing.add(call.place, Decision::Denied, 1);
         }
         if self.unsettled.len() > ACTIVITY_UNSETTLED_MAX {
             return Err(ActivityError::TooManyHeldCalls);
@@ -265,8 +264,7 @@ impl Scan {
                 continue;
             };
             if let Some(id) = approval {
-                // This event replaces any earlier one for the same approval, whether that event
-                // held the call or issued a token for it.
+                // This event replaces the one that held the call.
                 self.unsettled.remove(&id);
             }
 
@@ -281,11 +279,6 @@ impl Scan {
             let place = Place { at, source: Source::Event(summary.position(row)) };
             match approval {
                 Some(id) if decision == Decision::Pending => self.add_held(id, place),
-                // A reviewer can withdraw the approval until its token is consumed.
-                Some(id) if counts.issued > 0 => {
-                    let until = at + CALL_TOKEN_TTL_MAX_S * 1000;
-                    self.unsettled.insert(id, Unsettled { place, decision, until });
-                }
                 Some(_) | None => self.listing.add(place, decision, counts.calls()),
             }
         }
@@ -296,14 +289,19 @@ impl Scan {
             Some(ApprovalStatus::Pending | ApprovalStatus::Approved) => {
                 self.listing.add(place, Decision::Pending, 1);
             }
-            Some(ApprovalStatus::Expired | ApprovalStatus::Canceled | ApprovalStatus::Stale) => {
+            Some(
+                ApprovalStatus::Denied
+                | ApprovalStatus::Expired
+                | ApprovalStatus::Canceled
+                | ApprovalStatus::Stale,
+            ) => {
                 self.listing.add(place, Decision::Denied, 1);
             }
             // The call is listed under the later event that consumed the approval.
             Some(ApprovalStatus::Consumed) => {}
-            Some(ApprovalStatus::Denied) | None => {
+            None => {
                 let until = place.at + APPROVAL_TTL_MAX_S * 1000;
-                self.unsettled.insert(id, Unsettled { place, decision: Decision::Denied, until });
+                self.unsettled.insert(id, Unsettled { place, until });
             }
         }
     }
@@ -311,7 +309,7 @@ impl Scan {
     /// Reads the page's calls.
     pub fn finish(mut self) -> Result<Activity, AuditError> {
         for call in std::mem::take(&mut self.unsettled).into_values() {
-            self.listing.add(call.place, call.decision, 1);
+            self.listing.add(call.place, Decision::Denied, 1);
         }
         let unwritten = self.add_unwritten()?;
         self.listing.keep_newest();

@@ -307,12 +307,17 @@ fn is_never_counted(text: &str) -> bool {
 
 fn counts_of(event: &str, data: &Data) -> Counts {
     let count = data.count.unwrap_or(1);
+    let is_throttled = data.reason.as_deref() == Some("policy_throttled");
     let mut counts = Counts::default();
 
     match event {
         "token.issued" => counts.issued = 1,
         "token.denied" => counts.denied = count,
         "token.revoked" => counts.revoked = 1,
+        "call.allowed" => counts.calls_allowed = 1,
+        "call.denied" if is_throttled => counts.calls_throttled = count,
+        "call.denied" => counts.calls_denied = count,
+        "approval.requested" if !data.tool.is_empty() => counts.calls_held = 1,
         "agent.revoked" | "agent.tokens_revoked" => {
             counts.revoked = data.tokens_invalidated.unwrap_or(data.tokens_invalidated_max);
         }
@@ -322,18 +327,6 @@ fn counts_of(event: &str, data: &Data) -> Counts {
         && data.evaluation_error.is_some()
     {
         counts.evaluation_errors = count;
-    }
-
-    // Check the event name too, because an event that summarizes denied calls has no tool.
-    if !data.tool.is_empty() || event.starts_with("call.") {
-        let is_throttled = data.reason.as_deref() == Some("policy_throttled");
-        match event {
-            "call.allowed" | "token.issued" => counts.calls_allowed = 1,
-            "call.denied" | "token.denied" if is_throttled => counts.calls_throttled = count,
-            "call.denied" | "token.denied" => counts.calls_denied = count,
-            "approval.requested" => counts.calls_held = 1,
-            _ => {}
-        }
     }
 
     counts

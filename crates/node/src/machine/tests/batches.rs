@@ -102,9 +102,7 @@ fn a_full_batch_can_be_proposed_whatever_its_requests_contain() {
         let mut batch = vec![largest; count.min(crate::limits::TOKEN_BATCH_MAX_REQUESTS)];
         // The request that fills a batch can have any size.
         let arguments = arguments_of(limits::REVIEWED_ARGUMENTS_MAX_BYTES);
-        batch[0] = by_caller(
-            new_call(1, 1, 1).with(|it| it.call = logged_refund(arguments, 1).expect("a call")),
-        );
+        batch[0] = by_caller(new_call(1, 1, 1).with(|it| it.call = logged_refund(arguments, 1)));
         let checked = AuthMachine::check_command(&AuthMachine::encode_command(&batch));
         assert_eq!(checked.err(), None, "{scopes} scopes");
     }

@@ -41,10 +41,10 @@ pub(super) fn calls() -> impl Strategy<Value = Action> {
             });
             DecideCall { evaluation: evaluation(1, S0, decision), ..new }.into()
         }),
-        5 => (request(), any::<bool>()).prop_map(|((n, call, decision, approval), collects)| {
+        5 => (request(), any::<bool>()).prop_map(|((n, _, decision, approval), collects)| {
             let token = new_token(n, 1, S0, 60).with(|it| {
                 (it.scope, it.target_service) = (texts(&["db.read"]), SERVICE.into());
-                (it.call, it.approval) = (Some(call), approval.or(collects.then_some(n)).map(apr));
+                it.approval = approval.or(collects.then_some(n)).map(apr);
             });
             if token.request.approval.is_some() || decision == PolicyDecision::Allow(None) {
                 return token.into();

@@ -76,8 +76,6 @@ fn step() -> impl Strategy<Value = Step> {
 struct Ledger {
     admissions: BTreeSet<u64>,
     approved_calls: usize,
-    /// The approvals for which a token has been issued.
-    collected: BTreeSet<ApprovalId>,
     spent: u64,
 }
 
@@ -92,7 +90,6 @@ impl Ledger {
         }
         if let (Action::IssueToken(token), Outcome::TokenIssued(_)) = (action, outcome)
             && before.tokens.get(&token.id).is_none()
-            && token.request.approval.is_none_or(|id| self.collected.insert(id))
         {
             self.spent += cost_of((&token.request).into());
         }

@@ -261,7 +261,7 @@ fn change_of_policy() -> impl Strategy<Value = PolicyCommand> {
         1 => Just(Effect::Deny(())),
         2 => (0u64..3, schedule(), select(Per::ALL.to_vec()))
             .prop_map(|(limit, schedule, per)| Effect::Throttle(Throttle { name: None, cost: None, limit, schedule, per })),
-        3 => (0u64..600, any::<bool>(), 0u8..5).prop_map(|(approval_ttl_s, single_use, count)| {
+        3 => (0u64..600, 0u8..5).prop_map(|(approval_ttl_s, count)| {
             let approvers = match count {
                 0 => Approvers::Subject(()),
                 // People sign in with groups that are named after roles.
@@ -272,7 +272,7 @@ fn change_of_policy() -> impl Strategy<Value = PolicyCommand> {
                 }),
                 _ => Approvers::Reviewers(Reviewers { groups: None, count, allow_local: false }),
             };
-            Effect::RequireApproval(RequireApproval { approval_ttl_s, single_use, approvers })
+            Effect::RequireApproval(RequireApproval { approval_ttl_s, approvers })
         }),
     ];
     let rules = || {
@@ -409,7 +409,6 @@ pub(super) fn with_caller(action: Action) -> impl Strategy<Value = (Actor, Actio
         | Action::BeginUpload(_)
         | Action::FinishUpload(_)
         | Action::PruneAudit(_)
-        | Action::ConsumeToken(_)
         | Action::ClaimRefresh(_)
         | Action::FinishRefresh(_)
         | Action::DisconnectAccount(_)

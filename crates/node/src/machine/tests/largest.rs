@@ -292,7 +292,6 @@ fn enlarge(action: &mut Action, fill: Fill) {
         | Action::RevokeAgentTokens(_)
         | Action::RevokeAgent(_)
         | Action::RevokeToken(_)
-        | Action::ConsumeToken(_)
         | Action::AdoptApiKey(_)
         | Action::DeleteIdentityProvider(_)
         | Action::SetScimSecret(_)
@@ -496,5 +495,4 @@ fn a_reply_with_a_secret_that_fills_its_command_is_replayed_from_a_snapshot() {
 fn fill_token_request(fill: Fill, request: &mut TokenRequest) {
     fill.request(&mut request.scope, &mut request.target_service, &mut request.intent);
     client_fill::source(fill, &mut request.source);
-    request.call = Some(call_fill::call(fill));
 }

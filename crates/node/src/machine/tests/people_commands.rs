@@ -10,7 +10,7 @@ use authrai_core::{
     person::*,
     scim_user::*,
     session::*,
-    testing::{call_samples::*, people_samples::*, world::*},
+    testing::{people_samples::*, world::*},
     token::*,
     *,
 };
@@ -127,26 +127,21 @@ pub(super) fn proofs() -> impl Strategy<Value = Basis> {
 
 fn grants() -> impl Strategy<Value = Action> {
     let url = option::of(Just("https://host.example/client"));
-    let token = (100u128..1_000, 1u64..90, proofs(), any::<bool>(), any::<bool>());
+    let token = (100u128..1_000, 1u64..90, proofs(), any::<bool>());
     prop_oneof![
         4 => select(vec![0, 60, 100, 86_400, 86_400, u64::MAX]).prop_map(|ttl_s| Consent { ttl_s, ..new_consent(0) }.into()),
         2 => (7u128..10, url).prop_map(|(n, url)| new_host_consent(n, url).into()),
         1 => any_number().prop_map(|n| EndGrant(grt(n)).into()),
         1 => any_number().prop_map(|n| RevokeRefreshToken(grt(n), CODE_HASH).into()),
         2 => grant_use().prop_map(|used| ReportReuse(used).into()),
-        10 => token.prop_map(|(n, ttl_s, proof, single_use, has_call)| {
+        10 => token.prop_map(|(n, ttl_s, proof, is_for_resource)| {
             let token = new_token(n, 1, S0, ttl_s).with(|it| {
-                (it.source.basis, it.single_use) = (proof, single_use);
-                if has_call {
+                it.source.basis = proof;
+                if is_for_resource {
                     (it.scope, it.target_service) = (texts(&["db.read"]), SERVICE.into());
-                    it.call = logged_refund(serde_json::json!({}), n as u8);
                 }
             });
             token.into()
-        }),
-        3 => (any_number(), 0u8..2).prop_map(|(n, attempt)| {
-            let token = TokenFingerprint { id: tok(n), hash: hash(0) };
-            ConsumeToken { token, attempt: hash(attempt) }.into()
         }),
     ]
 }
@@ -252,11 +247,6 @@ pub(super) fn fit_to_state(state: &State, command: &mut Command) {
         | Action::RevokeRefreshToken(RevokeRefreshToken(id, _))
         | Action::ReportReuse(ReportReuse(GrantUse { grant: id, .. })) => {
             *id = choose(state.grants.values(), id.0).map_or(*id, |it| it.id);
-        }
-        Action::ConsumeToken(ConsumeToken { token, .. }) => {
-            let for_single_use = state.tokens.iter().filter(|it| it.is_single_use());
-            let Some(chosen) = choose(for_single_use, token.id.0) else { return };
-            *token = TokenFingerprint { id: chosen.live.id, hash: chosen.hash };
         }
         _ => {}
     }

@@ -9,7 +9,7 @@ use authrai_core::{
     idempotency::IdempotencyClaim,
     reply::Outcome,
     testing::{people_samples::*, samples::*, world::*},
-    token::{ConsumeToken, RevokeToken, TokenRef},
+    token::{RevokeToken, TokenRef},
 };
 
 use super::*;
@@ -34,13 +34,11 @@ fn machine() -> AuthMachine {
     machine
 }
 
-/// Returns the same machine with a person, and a token that was consumed.
+/// Returns the same machine with a person and another token.
 fn machine_with_people() -> AuthMachine {
     let mut machine = machine();
-    let token = new_token(3, 1, S0, 100).with(|it| it.single_use = true);
-    let token = World::with_people().current(token);
-    let consume = ConsumeToken { token: token.fingerprint(), attempt: hash(1) };
-    let others = [by_provider(new_scim_user(1)), by_holder(token), command(NODE, consume.into())];
+    let token = World::with_people().current(new_token(3, 1, S0, 100));
+    let others = [by_provider(new_scim_user(1)), by_holder(token)];
     for (index, command) in (105..).zip(people_commands::setup().into_iter().chain(others)) {
         apply(&mut machine, index, T0, &command).reply.expect("accepted");
     }

@@ -120,7 +120,6 @@ fn collect_existing_approval(state: &State, new: &mut IssueToken) {
     new.request.intent =
         if is_other_request { Some("other".into()) } else { chosen.intent.clone() };
     new.request.ttl_s = chosen.ttl_s.unwrap_or_default();
-    new.request.call.clone_from(&chosen.call);
     new.expires_at = new.issued_at.saturating_add(new.request.ttl_s);
     let rules = chosen.requirements.iter().flat_map(|requirement| requirement.rules.clone());
     let rules = ApprovalRules::of(rules).expect("an approval has rules");

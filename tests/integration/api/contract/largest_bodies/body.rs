@@ -4,7 +4,6 @@
 
 use std::collections::BTreeMap;
 
-use authrai_call::TOOL_MAX_BYTES;
 use authrai_core::limits::{
     PROPERTY_NAME_MAX_BYTES, REVIEWED_ARGUMENTS_MAX_BYTES, SIGNATURE_MAX_BYTES, UNIT_DECIMALS_MAX,
     UNIT_LABEL_MAX_CHARS,
@@ -35,9 +34,6 @@ impl Largest<'_> {
         match field {
             "arguments" => return self.arguments(),
             "input_schema" => return self.input_schema(),
-            "authorization_details" => {
-                return json!([{"type": "x".repeat(TOOL_MAX_BYTES), "arguments": self.arguments()}]);
-            }
             _ => {}
         }
         let schema = self.resolved(schema);

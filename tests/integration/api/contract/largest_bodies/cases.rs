@@ -46,7 +46,6 @@ pub fn case(route: &str) -> Option<Case> {
         | "POST /v1/domains"
         | "POST /v1/search"
         | "PATCH /v1/settings"
-        | "POST /v1/tokens/consume"
         | "POST /v1/tokens/verify"
         | "POST /v1/tokens/verify/batch" => PLAIN,
         // The generated format is `standard`.

@@ -40,7 +40,7 @@ pub enum Flow {
     Asserted(bool),
     /// A person's client refreshes its token.
     Refresh,
-    /// The service exchanges that client's token, possibly for a scope that needs approval.
+    /// The service exchanges that client's token.
     Service,
 }
 
@@ -52,7 +52,6 @@ pub struct RequestSpec {
     pub ttl: u64,
     pub target: &'static str,
     pub intent: String,
-    pub single_use: bool,
 }
 
 /// An agent.
@@ -133,7 +132,7 @@ impl Clients {
         let (browser, groups) = (Browser::new(&api.url), json!({"groups": ["finance"]}));
         assert_eq!(clients.provider.sign_in(&browser, &groups).await.status, 303);
         let (flow, scope, intent) = (Flow::Exchange(1), vec!["db.*"], String::from("parent"));
-        let spec = RequestSpec { flow, scope, ttl: 1200, target: "any", intent, single_use: false };
+        let spec = RequestSpec { flow, scope, ttl: 1200, target: "any", intent };
         let child = clients.send(&spec).await.expect(200);
         clients.parents.push(text(&child, "access_token"));
         clients
@@ -204,17 +203,16 @@ impl Clients {
     }
 
     async fn send_once(&self, spec: &RequestSpec) -> TestResponse {
-        let RequestSpec { flow, scope, ttl, target, intent, single_use } = spec;
+        let RequestSpec { flow, scope, ttl, target, intent } = spec;
         if let Flow::ApiKey = flow {
             let body = json!({
                 "agent_id": self.free.id, "scope": scope, "ttl": ttl, "target_service": target,
-                "intent": intent, "single_use": single_use,
+                "intent": intent,
             });
             return self.api.post("/v1/tokens", &body).await;
         }
         let (mut form, bot) = self.grant(spec);
         let target = match flow {
-            Flow::Service if scope.contains(&"files.write") => RESOURCE,
             Flow::Service => STORAGE,
             Flow::Asserted(_) => LEDGER,
             Flow::Refresh => RESOURCE,
@@ -225,7 +223,6 @@ impl Clients {
             ("ttl", ttl.to_string()),
             ("audience", target.into()),
             ("intent", intent.clone()),
-            ("single_use", single_use.to_string()),
         ]);
         let form: Vec<_> = form.iter().map(|(name, value)| (*name, value.as_str())).collect();
         let basic = bot.map(|bot| (bot.id.as_str(), bot.secret.as_str()));

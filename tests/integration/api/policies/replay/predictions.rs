@@ -41,7 +41,7 @@ fn specs(rng: &mut Xorshift) -> Vec<RequestSpec> {
         (Flow::Asserted(true), &db[..3]),
         (Flow::Asserted(false), &db[..3]),
         (Flow::Refresh, &[&["files.read", "files.delete"]]),
-        (Flow::Service, &[&["files.read"], &["files.write"]]),
+        (Flow::Service, &[&["files.read"]]),
     ];
     let spec = |(place, (flow, scopes)): (usize, (Flow, &[&[&'static str]]))| RequestSpec {
         flow,
@@ -49,7 +49,6 @@ fn specs(rng: &mut Xorshift) -> Vec<RequestSpec> {
         ttl: rng.one(&[60, 300, 1800]),
         target: rng.one(&["any", "reports", "HTTPS://Bank.example:443/v1"]),
         intent: format!("{} {place}", rng.one(&["TICKET", "chore"])),
-        single_use: !matches!(flow, Flow::Refresh) && rng.below(4) == 0,
     };
     ways.into_iter().cycle().take(30).enumerate().map(spec).collect()
 }
@@ -59,7 +58,6 @@ fn matchers(clients: &Clients) -> Vec<Value> {
     let conditions = [
         "request.ttl > 1500".into(),
         "request.intent.startsWith('TICKET')".into(),
-        "request.single_use".into(),
         "request.client_auth in ['secret', 'none']".into(),
         "request.grant_type.endsWith('jwt-bearer') || !has(request.grant_type)".into(),
         format!("request.trusted_issuer == '{PLATFORM}'"),
@@ -71,7 +69,7 @@ fn matchers(clients: &Clients) -> Vec<Value> {
         "'developer' in person.roles".into(),
         "'db.write' in request.scope || size(request.scope) > 1".into(),
         "request.target_service == 'https://bank.example/v1'".into(),
-        "!request.has_call && agent.metadata.tier == '1'".into(),
+        "agent.metadata.tier == '1'".into(),
     ];
     let fields = [
         json!({"scopes": ["db.write", "files.write"]}),
@@ -93,7 +91,6 @@ fn policies(rng: &mut Xorshift, matchers: &[Value], first: &Value, default: &str
         json!({"effect": "allow"}),
         json!({"effect": "allow", "max_ttl": 1500}),
         json!({"effect": "require_approval"}),
-        json!({"effect": "require_approval", "single_use": true}),
         json!({"effect": "require_approval", "approvers": {"subject": true}}),
     ];
     let rule = |matcher: &Value, effect: &Value| changed(matcher.clone(), effect);
@@ -106,14 +103,7 @@ fn policies(rng: &mut Xorshift, matchers: &[Value], first: &Value, default: &str
     ]
 }
 
-/// The outcome of a request.
-struct RequestOutcome {
-    /// The decision, and the scopes that policies withheld.
-    outcome: String,
-    /// An exchange that needs an approval not required by any rule is not replayed.
-    is_logged: bool,
-}
-
+/// Describes a decision, and the scopes that policies withheld.
 fn outcome(decision: &str, withheld: &Value) -> String {
     format!("{decision} without {withheld}")
 }
@@ -128,19 +118,18 @@ async fn send_all(
     clients: &Clients,
     specs: &[RequestSpec],
     round: usize,
-) -> Vec<RequestOutcome> {
+) -> Vec<String> {
     let mut fates = Vec::new();
     for spec in specs {
         // An identical request would share an earlier one's approval or denial event.
         let intent = format!("{} {round}", spec.intent);
         let response = clients.send(&RequestSpec { intent, ..spec.clone() }).await;
         let (body, mut withheld) = (response.json(), Vec::new());
-        let (decision, is_logged) = match (response.status.as_u16(), body["code"].as_str()) {
-            (200 | 201, _) => ("allow", true),
-            (202, _) | (_, Some("approval_pending")) => ("require_approval", true),
-            (_, Some("policy_denied")) => ("deny", true),
-            _ if response.text.contains("no scope that the policies allow") => ("deny", true),
-            _ if response.text.contains("polic") => ("deny", false),
+        let decision = match (response.status.as_u16(), body["code"].as_str()) {
+            (200 | 201, _) => "allow",
+            (202, _) | (_, Some("approval_pending")) => "require_approval",
+            (_, Some("policy_denied")) => "deny",
+            _ if response.text.contains("no scope that the policies allow") => "deny",
             _ => panic!("{spec:?}: {body}"),
         };
         if let (200, Some(granted)) = (response.status.as_u16(), body["scope"].as_str()) {
@@ -150,7 +139,7 @@ async fn send_all(
             // Pending approvals are limited per agent.
             api.post(&format!("/v1/approvals/{id}/deny"), &json!({})).await.expect(200);
         }
-        fates.push(RequestOutcome { outcome: outcome(decision, &json!(withheld)), is_logged });
+        fates.push(outcome(decision, &json!(withheld)));
     }
     fates
 }
@@ -169,18 +158,12 @@ fn predicted(replay: &Value) -> Changes {
     changes
 }
 
-fn real(
-    clients: &Clients,
-    specs: &[RequestSpec],
-    before: &[RequestOutcome],
-    after: &[RequestOutcome],
-) -> Changes {
+fn real(clients: &Clients, specs: &[RequestSpec], before: &[String], after: &[String]) -> Changes {
     let mut changes = Changes::new();
     for (spec, (before, after)) in specs.iter().zip(before.iter().zip(after)) {
-        if before.is_logged && before.outcome != after.outcome {
+        if before != after {
             let (agent, scope) = (clients.agent_of(spec.flow), json!(seen_scope(spec)));
-            let key =
-                [agent.into(), scope.to_string(), before.outcome.clone(), after.outcome.clone()];
+            let key = [agent.into(), scope.to_string(), before.clone(), after.clone()];
             *changes.entry(key).or_default() += 1;
         }
     }
@@ -208,9 +191,16 @@ async fn a_replay_predicts_what_the_same_requests_get_once_the_changes_are_appli
         api.patch("/v1/settings", &json!({"default_effect": default})).await.expect(200);
         round += 1;
         let mut before = send_all(api, &clients, &specs, round).await;
-        for first in firsts {
-            let changes = replacing(api, &policies(&mut rng, &matchers, first, default)).await;
-            let logged = before.iter().filter(|fate| fate.is_logged).count();
+        // Random policies rarely withhold just one scope.
+        let rules = json!([{"effect": "deny", "scopes": ["files.delete"]}]);
+        let mut sets = vec![vec![json!({"name": "one scope", "rules": rules})]];
+        sets.extend(
+            firsts.iter().map(|first| policies(&mut rng, &matchers, first, default).to_vec()),
+        );
+
+        for set in sets {
+            let changes = replacing(api, &set).await;
+            let logged = before.len();
             let body = json!({"changes": changes, "limit": logged});
             let replay = api.post("/v1/policies/replay", &body).await.expect(200);
             for change in json!(changes).as_array().expect("changes") {

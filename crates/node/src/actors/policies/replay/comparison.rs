@@ -9,7 +9,6 @@ use std::sync::Arc;
 
 use authrai_core::{
     policy::{PolicyDecision, PolicyResult, RuleRef},
-    token::TokenRequest,
     verify::View,
 };
 use authrai_policy::PolicySet;
@@ -160,7 +159,7 @@ impl Comparison {
     ) -> Result<Option<Compared>, Ineligible> {
         let [current, proposed] = sides;
         let request = self.resolved.request.to_ref();
-        let is_by_scope = request.token().is_some_and(TokenRequest::is_decided_by_scope);
+        let is_by_scope = request.token().is_some_and(|token| token.source.has_consent());
         if is_by_scope && let Some(scope) = request.scope().get(self.by_scope.len()) {
             let narrowed = self.with_scope(vec![scope.clone()]);
             let decisions =

@@ -153,8 +153,6 @@ impl PastRequest {
                 ttl_s: attributes.ttl.unwrap_or(ttl),
                 target_service,
                 intent,
-                call,
-                single_use: attributes.single_use,
                 approval: None,
                 signed: attributes.signed.then_some(SignedRequest::ANY),
                 has_prefix: false,
@@ -251,7 +249,6 @@ impl PastRequest {
             return Err(Ineligible::AgentRestricted);
         }
 
-        self.origin.on_approval = within(&self.origin.on_approval, allowed);
         self.request = request.with_scope(scope);
         Ok(())
     }
