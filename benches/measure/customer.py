@@ -23,7 +23,7 @@ TOKEN_RULES = [
     {"effect": "deny", "scopes": ["*.purge"], "message": "Only people can purge data."},
     {"effect": "allow", "max_ttl": TTL_S},
     {"effect": "allow", "owners": ["support", "finance"], "scopes": ["crm.*", "billing.*"]},
-    {"effect": "deny", "frameworks": ["legacy-*"]},
+    {"effect": "deny", "owners": ["legacy-*"]},
     {"effect": "deny", "condition": "request.ttl > 7200 && !agent.name.startsWith('batch-')"},
     {"effect": "throttle", "scopes": ["*.export"], "per": "owner", "limit": 10**6, "window_seconds": 60},
     {"effect": "require_approval", "condition": "has(agent.metadata.tier) && agent.metadata.tier == 'untrusted'"},

@@ -12,9 +12,6 @@ use authrai_core::{
 pub struct AgentLists {
     agents: Option<Vec<AgentPattern>>,
     owners: Option<Vec<Glob>>,
-    model_providers: Option<Vec<Glob>>,
-    model_names: Option<Vec<Glob>>,
-    frameworks: Option<Vec<Glob>>,
 }
 
 /// An entry in a rule's `agents`. An entry that parses as an ID is compared only with IDs, so
@@ -31,9 +28,6 @@ impl AgentLists {
         let Rule {
             agents,
             owners,
-            model_providers,
-            model_names,
-            frameworks,
             effect: _,
             tools: _,
             except_tools: _,
@@ -49,34 +43,19 @@ impl AgentLists {
         let agents =
             agents.as_ref().map(|list| list.iter().map(|text| AgentPattern::new(text)).collect());
 
-        Self {
-            agents,
-            owners: globs(owners.as_ref()),
-            model_providers: globs(model_providers.as_ref()),
-            model_names: globs(model_names.as_ref()),
-            frameworks: globs(frameworks.as_ref()),
-        }
+        Self { agents, owners: globs(owners.as_ref()) }
     }
 
     /// Returns whether an agent must match more than one list.
-    pub fn is_combination(&self) -> bool {
-        let others = [&self.owners, &self.model_providers, &self.model_names, &self.frameworks];
-        usize::from(self.agents.is_some()) + others.into_iter().flatten().count() > 1
+    pub const fn is_combination(&self) -> bool {
+        self.agents.is_some() && self.owners.is_some()
     }
 
     pub fn matches(&self, agent: &Agent) -> bool {
-        let model_provider = agent.model_provider.as_deref().unwrap_or_default();
-        let model_name = agent.model_name.as_deref().unwrap_or_default();
-        let framework = agent.framework.as_deref().unwrap_or_default();
-
-        list_matches(&self.owners, &agent.owner)
-            && list_matches(&self.model_providers, model_provider)
-            && list_matches(&self.model_names, model_name)
-            && list_matches(&self.frameworks, framework)
-            && self.matches_name(agent)
+        any(self.owners.as_ref(), |glob| glob.matches(&agent.owner)) && self.matches_name(agent)
     }
 
-    /// Returns whether the agent matches `agents`, ignoring the other lists.
+    /// Returns whether the agent matches `agents`, ignoring `owners`.
     pub fn matches_name(&self, agent: &Agent) -> bool {
         any(self.agents.as_ref(), |pattern| pattern.matches(agent))
     }
@@ -96,11 +75,6 @@ impl AgentPattern {
             Self::Glob(glob) => glob.matches(&agent.name) || glob.matches(&agent.id.to_string()),
         }
     }
-}
-
-/// Returns whether `value` matches a pattern in `list`. An omitted list matches everything.
-fn list_matches(list: &Option<Vec<Glob>>, value: &str) -> bool {
-    any(list.as_ref(), |glob| glob.matches(value))
 }
 
 /// Returns the rules in active `policies` that match `agent`, in evaluation order: token rules,

@@ -41,12 +41,6 @@ pub struct RuleDraft {
     pub owners: Option<Vec<String>>,
     /// Patterns for the target.
     pub target_services: Option<Vec<String>>,
-    /// Patterns for the agent's model provider.
-    pub model_providers: Option<Vec<String>>,
-    /// Patterns for the agent's model name.
-    pub model_names: Option<Vec<String>>,
-    /// Patterns for the agent's framework.
-    pub frameworks: Option<Vec<String>>,
     /// Patterns for the groups of the person the agent acts for.
     pub groups: Option<Vec<String>>,
     /// For `allow`. Seconds.
@@ -253,7 +247,7 @@ fn needs_of(text: &str, stage: Stage) -> Result<Needs, String> {
 
 type PatternList<'a> = (&'static str, Option<&'a Vec<String>>);
 
-fn pattern_lists(draft: &RuleDraft) -> [PatternList<'_>; 11] {
+fn pattern_lists(draft: &RuleDraft) -> [PatternList<'_>; 8] {
     [
         ("tools", draft.tools.as_ref()),
         ("except_tools", draft.except_tools.as_ref()),
@@ -262,9 +256,6 @@ fn pattern_lists(draft: &RuleDraft) -> [PatternList<'_>; 11] {
         ("agents", draft.agents.as_ref()),
         ("owners", draft.owners.as_ref()),
         ("target_services", draft.target_services.as_ref()),
-        ("model_providers", draft.model_providers.as_ref()),
-        ("model_names", draft.model_names.as_ref()),
-        ("frameworks", draft.frameworks.as_ref()),
         ("groups", draft.groups.as_ref()),
     ]
 }
@@ -529,9 +520,6 @@ fn build_rule(draft: &RuleDraft, effect: Effect) -> Rule {
         agents: draft.agents,
         owners: draft.owners,
         target_services: draft.target_services,
-        model_providers: draft.model_providers,
-        model_names: draft.model_names,
-        frameworks: draft.frameworks,
         groups: draft.groups,
         signed: draft.signed,
         condition: draft.condition,

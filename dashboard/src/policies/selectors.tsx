@@ -12,17 +12,7 @@ import { findingProps } from "./findings";
 import { useResources, useResourcesOf } from "./resources";
 import { ToolPicker } from "./tool-picker";
 
-type ListField =
-  | "except_tools"
-  | "except_scopes"
-  | "resources"
-  | "scopes"
-  | "target_services"
-  | "owners"
-  | "model_providers"
-  | "model_names"
-  | "frameworks"
-  | "groups";
+type ListField = "except_tools" | "except_scopes" | "resources" | "scopes" | "target_services" | "owners" | "groups";
 
 const listProps = ({ rule, set, findings }: Fields, field: ListField, description?: string) => ({
   value: rule[field] ?? [],
@@ -93,14 +83,7 @@ export function CallerSelectors(fields: Fields) {
   const named = rule.agents?.filter((agent) => !isPicked(agent)) ?? [];
   const setAgents = (all: string[]) => set({ agents: unlessEmpty(all) });
 
-  const rare = [
-    rule.target_services,
-    rule.model_providers,
-    rule.model_names,
-    rule.frameworks,
-    rule.groups,
-    rule.signed,
-  ];
+  const rare = [rule.target_services, rule.groups, rule.signed];
   const isOpen = isOpened || named.length > 0 || rare.some((value) => (value ?? null) !== null);
   const agentFindings = findingProps(findings("agents"));
 
@@ -150,9 +133,6 @@ function RareSelectors(fields: Fields) {
         placeholder="With or without a person"
         {...listProps(fields, "groups")}
       />
-      <StringListField label="Model providers" placeholder="Every provider" {...listProps(fields, "model_providers")} />
-      <StringListField label="Models" placeholder="Every model" {...listProps(fields, "model_names")} />
-      <StringListField label="Frameworks" placeholder="Every framework" {...listProps(fields, "frameworks")} />
       {!rule.tools && (
         <>
           <StringListField

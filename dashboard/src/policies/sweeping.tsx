@@ -17,17 +17,7 @@ const SWEEPING_COUNT = 500;
 /** How long a save waits for the replay before it asks instead, in milliseconds. */
 const PATIENCE = 12_000;
 
-const PATTERN_FIELDS = [
-  "tools",
-  "scopes",
-  "target_services",
-  "agents",
-  "owners",
-  "model_providers",
-  "model_names",
-  "frameworks",
-  "groups",
-] as const;
+const PATTERN_FIELDS = ["tools", "scopes", "target_services", "agents", "owners", "groups"] as const;
 
 /** Returns whether only its condition can keep a rule from matching everything, or every call at its resources. */
 function selectsAll(rule: Rule): boolean {

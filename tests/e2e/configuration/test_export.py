@@ -71,8 +71,8 @@ def add_every_field(repo):
     closed = {"name": "closed", "identifier": "https://Closed.example:443/mcp", "scopes": [{"name": "a"}], "tools": []}
     post("/v1/resources", closed | {"allowed_people": "everyone"}, 201)
 
-    match = {"agents": ["no"], "owners": ["0777"], "frameworks": ["*"], "model_names": ["4.10"], "groups": ["y"]}
-    match |= {"model_providers": ["true"], "scopes": ["mail.*"], "target_services": [MAIL], "signed": False}
+    match = {"agents": ["no"], "owners": ["0777", "*", "4.10", "true"], "groups": ["y"]}
+    match |= {"scopes": ["mail.*"], "target_services": [MAIL], "signed": False}
     approval = {"approvers": {"count": 2, "groups": ["~"], "allow_local": True}, "approval_ttl": 600}
     budget = {"name": "1_000", "limit": 5, "window_seconds": 60, "per": "owner", "cost": "call.arguments.n"}
     rules = [

@@ -68,15 +68,6 @@ request_body! {
         /// `*` covers it. URLs are normalized before comparison.
         #[serde(skip_serializing_if = "Option::is_none")]
         omittable target_services: Vec<String> as schema::Patterns = patterns,
-        /// The model providers to match.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        omittable model_providers: Vec<String> as schema::Patterns = patterns,
-        /// The model names to match.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        omittable model_names: Vec<String> as schema::Patterns = patterns,
-        /// The agent frameworks to match.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        omittable frameworks: Vec<String> as schema::Patterns = patterns,
         /// The groups to match for the person the agent is acting for. A request without a person
         /// never matches. If the person's groups are unknown, the rule matches unless it is an
         /// `allow`.
@@ -199,9 +190,6 @@ impl Rule {
             agents: rule.agents,
             owners: rule.owners,
             target_services: rule.target_services,
-            model_providers: rule.model_providers,
-            model_names: rule.model_names,
-            frameworks: rule.frameworks,
             groups: rule.groups,
             max_ttl: rule.max_ttl,
             signed: rule.signed,
@@ -243,9 +231,6 @@ impl Rule {
             agents: rule.agents.clone(),
             owners: rule.owners.clone(),
             target_services: rule.target_services.clone(),
-            model_providers: rule.model_providers.clone(),
-            model_names: rule.model_names.clone(),
-            frameworks: rule.frameworks.clone(),
             groups: rule.groups.clone(),
             max_ttl,
             signed: rule.signed,

@@ -45,10 +45,7 @@ const WINDOW: &str = "\
     [ in {window_seconds:seconds}][ each calendar {period:words}][ ({time_zone:name})]\
     [{per:is organization} in total| per {per:words}| per agent]";
 const SELECTORS: &str = "\
-    [ for {agents:either}|{owners:if} for agents|{model_names:if} for agents|\
-    {model_providers:if} for agents|{frameworks:if} for agents]\
-    [ of {owners:either}][ with the model {model_names:either}]\
-    [ with a model by {model_providers:either}][ built on {frameworks:either}]\
+    [ for {agents:either}|{owners:if} for agents][ of {owners:either}]\
     [ on behalf of people in {groups:either}]\
     [{signed:if} if the request is signed|{signed:is false} if the request is not signed]\
     [{signed:if} and {condition:cel}|{signed:is false} and {condition:cel}| if {condition:cel}]";

@@ -166,9 +166,9 @@ async fn list(
 
 /// List an agent's rules
 ///
-/// Returns the rules in active policies whose `agents`, `owners`, `model_providers`, `model_names`
-/// and `frameworks` match the agent, in evaluation order. Whether a rule applies to a given request
-/// also depends on its other fields and its `condition`; run a simulation to find out.
+/// Returns the rules in active policies whose `agents` and `owners` match the agent, in evaluation
+/// order. Whether a rule applies to a given request also depends on its other fields and its
+/// `condition`; run a simulation to find out.
 #[utoipa::path(
     get, path = "/v1/agents/{id}/rules", tag = "Agents", operation_id = "listAgentRules",
     params(("id" = schema::AgentId, Path, description = "The agent's ID.")),

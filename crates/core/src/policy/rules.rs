@@ -184,12 +184,6 @@ pub struct Rule {
     pub owners: Option<Vec<String>>,
     /// For a token rule: requested targets, whether or not they are registered.
     pub target_services: Option<Vec<String>>,
-    /// Agent model providers.
-    pub model_providers: Option<Vec<String>>,
-    /// Agent model names.
-    pub model_names: Option<Vec<String>>,
-    /// Agent frameworks.
-    pub frameworks: Option<Vec<String>>,
     /// Groups of the person the agent acts for.
     pub groups: Option<Vec<String>>,
     /// Matches only signed requests, or only unsigned ones.
@@ -280,7 +274,7 @@ impl CheckedRules {
 
 impl Rule {
     /// Returns the lists of patterns that are matched against a single name.
-    pub const fn plain_patterns(&self) -> [&Option<Vec<String>>; 9] {
+    pub const fn plain_patterns(&self) -> [&Option<Vec<String>>; 6] {
         // List every field, so that a new one cannot escape `is_bounded` and `selector_steps`.
         let Self {
             tools,
@@ -289,9 +283,6 @@ impl Rule {
             agents,
             owners,
             target_services,
-            model_providers,
-            model_names,
-            frameworks,
             scopes: _,
             groups: _,
             resources: _,
@@ -301,17 +292,7 @@ impl Rule {
             signed: _,
         } = self;
 
-        [
-            tools,
-            except_tools,
-            except_scopes,
-            agents,
-            owners,
-            target_services,
-            model_providers,
-            model_names,
-            frameworks,
-        ]
+        [tools, except_tools, except_scopes, agents, owners, target_services]
     }
 
     /// Returns whether the rule can depend on a person's groups.

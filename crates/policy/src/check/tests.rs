@@ -43,10 +43,7 @@ fn every_error_names_its_field() {
             vec!["scopes[1]"],
         ),
         (RuleDraft { agents: Some(vec!["a\u{0}".into()]), ..draft("deny") }, vec!["agents[0]"]),
-        (
-            RuleDraft { frameworks: Some(vec!["x".repeat(201)]), ..draft("deny") },
-            vec!["frameworks[0]"],
-        ),
+        (RuleDraft { owners: Some(vec!["x".repeat(201)]), ..draft("deny") }, vec!["owners[0]"]),
         (
             RuleDraft { condition: Some("agent.nmae == 'x'".into()), ..draft("deny") },
             vec!["condition"],

@@ -10,9 +10,6 @@ pub fn is_as_strict(other: &Rule, rule: &Rule) -> bool {
         effect,
         agents,
         owners,
-        model_providers,
-        model_names,
-        frameworks,
         groups,
         signed,
         condition,
@@ -25,14 +22,7 @@ pub fn is_as_strict(other: &Rule, rule: &Rule) -> bool {
         message: _,
     } = other;
 
-    let lists = [
-        (agents, &rule.agents),
-        (owners, &rule.owners),
-        (model_providers, &rule.model_providers),
-        (model_names, &rule.model_names),
-        (frameworks, &rule.frameworks),
-        (groups, &rule.groups),
-    ];
+    let lists = [(agents, &rule.agents), (owners, &rule.owners), (groups, &rule.groups)];
 
     (*effect == rule.effect || *effect == Effect::Deny(()))
         && lists.iter().all(|(list, original)| list.is_none() || list == original)

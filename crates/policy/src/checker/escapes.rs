@@ -324,9 +324,7 @@ const fn is_restricting(rule: &Rule) -> bool {
 }
 
 fn agent_lists(rule: &Rule) -> impl Iterator<Item = &Vec<String>> {
-    [&rule.agents, &rule.owners, &rule.model_providers, &rule.model_names, &rule.frameworks]
-        .into_iter()
-        .flatten()
+    [&rule.agents, &rule.owners].into_iter().flatten()
 }
 
 /// Returns the condition variables that differ between `old` and `new`.

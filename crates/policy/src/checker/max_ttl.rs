@@ -47,9 +47,6 @@ fn is_fallback(other: &Rule, rule: &Rule) -> bool {
         (&other.agents, &rule.agents),
         (&other.owners, &rule.owners),
         (&other.target_services, &rule.target_services),
-        (&other.model_providers, &rule.model_providers),
-        (&other.model_names, &rule.model_names),
-        (&other.frameworks, &rule.frameworks),
         (&other.groups, &rule.groups),
     ];
 

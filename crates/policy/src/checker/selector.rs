@@ -95,9 +95,6 @@ pub fn in_lists(rule: &Rule) -> Vec<Selector> {
         agents,
         owners,
         target_services,
-        model_providers,
-        model_names,
-        frameworks,
         groups,
         signed: _,
         condition: _,
@@ -110,9 +107,6 @@ pub fn in_lists(rule: &Rule) -> Vec<Selector> {
         ("agents", Kind::Agent, agents),
         ("owners", Kind::Owner, owners),
         ("target_services", Kind::Target, target_services),
-        ("model_providers", Kind::ModelProvider, model_providers),
-        ("model_names", Kind::ModelName, model_names),
-        ("frameworks", Kind::Framework, frameworks),
         ("groups", Kind::Group, groups),
     ] {
         for (index, value) in list.iter().flatten().cloned().enumerate() {

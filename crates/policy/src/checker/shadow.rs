@@ -15,7 +15,7 @@ use super::{
     issue::Issue,
 };
 
-const LISTS: usize = 8;
+const LISTS: usize = 5;
 
 /// The `allow` rules in a tenant's active policies, found on first use.
 pub struct Allows<'a> {
@@ -128,9 +128,6 @@ const fn lists(rule: &Rule) -> [Option<&Vec<String>>; LISTS] {
         rule.agents.as_ref(),
         rule.owners.as_ref(),
         rule.target_services.as_ref(),
-        rule.model_providers.as_ref(),
-        rule.model_names.as_ref(),
-        rule.frameworks.as_ref(),
         rule.groups.as_ref(),
     ]
 }

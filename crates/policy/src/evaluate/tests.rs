@@ -213,6 +213,7 @@ fn the_other_fields_are_compared_with_the_agent_and_the_request() {
     let id = agent.id.to_string();
     let impostor = Agent { id: AgentId::from_ulid(8), name: id.clone(), ..agent.clone() };
     let from_impostor = PolicyInput { agent: &impostor, ..input };
+    let when = |condition: &str| Rule { condition: Some(condition.into()), ..rule(DENY) };
     for (rule, input, expected) in [
         (Rule { agents: list("data-*"), ..rule(DENY) }, &input, true),
         (Rule { agents: list("other"), ..rule(DENY) }, &input, false),
@@ -221,11 +222,11 @@ fn the_other_fields_are_compared_with_the_agent_and_the_request() {
         (Rule { agents: list(&id), ..rule(ALLOW) }, &from_impostor, false),
         (Rule { owners: list("eng*"), ..rule(DENY) }, &input, true),
         (Rule { owners: list("Engineering"), ..rule(DENY) }, &input, false),
-        (Rule { model_providers: list("openai"), ..rule(DENY) }, &input, true),
-        (Rule { model_providers: list("anthropic"), ..rule(DENY) }, &input, false),
-        (Rule { model_names: list("gpt*"), ..rule(DENY) }, &input, false),
-        (Rule { model_names: list("*"), ..rule(DENY) }, &input, true),
-        (Rule { frameworks: list("langchain"), ..rule(DENY) }, &input, false),
+        (when("agent.model_provider == 'openai'"), &input, true),
+        (when("agent.model_provider == 'anthropic'"), &input, false),
+        (when("agent.model_name.startsWith('gpt')"), &input, false),
+        (when("agent.model_name.matches('.*')"), &input, true),
+        (when("agent.framework in ['langchain']"), &input, false),
         (Rule { signed: Some(true), ..rule(DENY) }, &input, true),
         (Rule { signed: Some(false), ..rule(DENY) }, &input, false),
         (rule(Effect::Allow(Allow { max_ttl_s: Some(300) })), &input, true),

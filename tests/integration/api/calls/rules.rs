@@ -100,6 +100,9 @@ async fn a_rule_is_rejected_if_it_mixes_the_stages_or_leaves_a_budget_vague() {
         (deny_if("'refund' in request.scope"), "condition"),
         (deny_if("request.target_service == 'a'"), "condition"),
         (budget(1 << 53), "limit"),
+        (json!({"effect": "allow", "model_providers": ["a"]}), "model_providers"),
+        (json!({"effect": "allow", "model_names": ["a"]}), "model_names"),
+        (json!({"effect": "allow", "frameworks": ["a"]}), "frameworks"),
     ] {
         let response = shop.api.patch(&shop.policy, &json!({"rules": [rule]})).await;
         invalid(&response, &format!("rules[0].{field}"));

@@ -99,18 +99,10 @@ fn policy(name: &str, rules: &[Value]) -> Value {
 /// the evaluation budget to other policies.
 fn most_patterns() -> Value {
     let mut rule = json!({"effect": "deny"});
-    for list in [
-        "scopes",
-        "agents",
-        "owners",
-        "target_services",
-        "model_providers",
-        "model_names",
-        "frameworks",
-    ] {
+    for list in ["scopes", "agents", "owners", "target_services", "groups"] {
         rule[list] = json!(vec!["a"; 64]);
     }
-    json!({"name": "a", "is_active": false, "rules": vec![rule; 69]})
+    json!({"name": "a", "is_active": false, "rules": vec![rule; 96]})
 }
 
 fn throttles() -> Value {

@@ -75,7 +75,7 @@ async fn only_selectors_that_match_nothing_get_a_warning() {
         (json!({"effect": "allow", "max_ttl": 60}), ".max_ttl"),
         (json!({"agents": ["mailer", "mail*", "Mailer"]}), ".agents[2]"),
         (json!({"owners": ["sales", "sale"]}), ".owners[1]"),
-        (json!({"frameworks": ["*", "crewai"]}), ".frameworks[1]"),
+        (json!({"condition": "agent.framework == 'crewai'"}), ".condition"),
         (json!({"scopes": ["files.*", "files.read", "mail.send", "files.wirte"]}), ".scopes[3]"),
         (
             json!({"target_services": ["any", "HTTPS://*.example.com/*", RESOURCE, "https://mcp.example.com"]}),

@@ -10,9 +10,9 @@ pub(super) fn policy_with_most_patterns(n: u128) -> CreatePolicy {
         agents: list.clone(),
         owners: list.clone(),
         target_services: list.clone(),
-        model_providers: list.clone(),
-        model_names: list.clone(),
-        frameworks: list,
+        tools: list.clone(),
+        except_tools: list.clone(),
+        groups: list,
         ..rule(Effect::Deny(()))
     };
     new_policy(n, vec![rule; 69])

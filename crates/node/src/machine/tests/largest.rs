@@ -131,7 +131,7 @@ impl Fill {
         if self.character.len_utf8() == 1 {
             rule.condition = Some("\u{1}".repeat(limits::CONDITION_MAX_BYTES));
         } else {
-            rule.frameworks = Some(vec![String::new(); limits::PATTERNS_MAX]);
+            rule.agents = Some(vec![String::new(); limits::PATTERNS_MAX]);
             rule.owners = Some(vec![self.bytes(limits::PATTERN_MAX_BYTES); 2]);
         }
         let number = (room / codec::encoded_len(&rule)).min(limits::RULES_MAX);
