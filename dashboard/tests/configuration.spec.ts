@@ -24,6 +24,7 @@ test("an export plans no changes, and a file is checked, replayed and applied", 
   const mailer = await api.post("/agents", { name: "mailer", owner: "sales", description: "Sends mail" });
   const stray = await api.post("/agents", { name: "stray", owner: "sales" });
   await api.post("/tokens", { agent_id: mailer.id, scope: ["mail.send"] });
+  await api.post("/configuration/apply", { configuration: await api.get("/configuration") });
   await visit("/configuration", { key });
   const [plan, apply] = [region(page, "Plan"), page.getByRole("button", { name: "Apply…" })];
   const [file] = await Promise.all([
@@ -66,7 +67,7 @@ test("a manual change is undone only after choosing to overwrite it", async ({ p
   await visit("/configuration?only=agents", { key });
   await open(page, "agents: [{name: mailer, owner: sales}]");
   const apply = page.getByRole("button", { name: "Apply…" });
-  await expect(region(page, "Plan")).toContainText("undo a change to its owner");
+  await expect(region(page, "Plan")).toContainText("applying would change owner");
   await expect(apply).toBeDisabled();
 
   await page.getByRole("button", { name: "Overwrite" }).click();
@@ -78,7 +79,7 @@ test("a manual change is undone only after choosing to overwrite it", async ({ p
 test("applying never does more than the plan showed", async ({ page, api: root, visit }) => {
   const key = await root.newOrganization("Racers");
   const api = root.as(key);
-  await api.post("/agents", { name: "old", owner: "sales" });
+  await api.post("/configuration/apply", { configuration: { agents: [{ name: "old", owner: "sales" }] } });
   await visit("/configuration?only=agents", { key });
   await fillCode(page.getByRole("textbox", { name: "Document" }), "agents: []");
   await page.getByRole("checkbox", { name: "Prune" }).check();

@@ -26,6 +26,11 @@ impl Confirm {
         Self { yes: flags.get_flag("yes") }
     }
 
+    /// Returns whether a person would get the question.
+    pub fn is_interactive(self) -> bool {
+        !self.yes && has_terminal()
+    }
+
     /// Asks the user to confirm, unless `--yes` was given. `effect` describes what the command will
     /// do, in one or more full sentences.
     ///
@@ -45,9 +50,7 @@ impl Confirm {
         }
 
         let warning = untrusted::harmless(warning);
-        // Prompt only on a terminal. With stderr redirected, the command would appear to hang, and
-        // a reply that is piped to stdin does not come from a person.
-        if !(io::stdin().is_terminal() && io::stderr().is_terminal()) {
+        if !has_terminal() {
             let message = format!("{warning}\nNo changes were made. Add --yes to confirm.");
             return Err(Failure::new(Exit::Usage, message));
         }
@@ -60,4 +63,10 @@ impl Confirm {
         }
         Err(Failure::new(Exit::Negative, "canceled; no changes were made"))
     }
+}
+
+/// Returns whether a prompt is possible. With stderr redirected, the command would appear to hang,
+/// and a reply that is piped to stdin does not come from a person.
+fn has_terminal() -> bool {
+    io::stdin().is_terminal() && io::stderr().is_terminal()
 }

@@ -61,7 +61,7 @@ impl State {
     /// Applies an event. Does no validation, and does not panic if the event is inconsistent with
     /// the state.
     pub fn apply(&mut self, event: &Event) {
-        self.track_withdrawals(event);
+        self.track_marks(event);
         self.usage.forget_past_day(self.clock);
         event.fact.apply(self);
         self.extend_retention(event);

@@ -37,7 +37,7 @@ use super::{
 pub struct Event {
     pub chain: Tenant,
     pub fact: Fact,
-    /// Whether `authrai apply` caused the event. See [`crate::withdrawal`].
+    /// Whether `authrai apply` caused the event. See [`crate::mark`].
     pub(crate) is_from_apply: bool,
 }
 

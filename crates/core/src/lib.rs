@@ -39,6 +39,7 @@ mod issuer;
 mod jwk;
 pub mod key_file;
 pub mod limits;
+pub mod mark;
 pub mod operator_key;
 pub mod organization;
 pub mod person;
@@ -63,7 +64,6 @@ mod units;
 pub mod upstream;
 pub mod verify;
 pub mod webhook;
-pub mod withdrawal;
 pub mod wording;
 
 pub use crate::audit::Head;

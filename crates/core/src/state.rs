@@ -57,8 +57,8 @@ pub struct State {
     pub trusted_issuers: crate::trust::TrustedIssuers,
     /// Agents' identities at trusted issuers.
     pub identities: crate::trust::Identities,
-    /// Access that was withdrawn manually. Applying a configuration file must not restore it.
-    pub withdrawals: crate::withdrawal::Withdrawals,
+    /// What was last changed by hand, and so is protected from an apply.
+    pub marks: crate::mark::Marks,
     pub identity_providers: crate::identity_provider::IdentityProviders,
     pub people: crate::person::People,
     pub sessions: crate::session::Sessions,

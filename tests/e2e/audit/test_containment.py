@@ -299,7 +299,7 @@ def test_no_apply_resumes_a_contained_agent_that_the_thief_had_paused(owner, lea
         return client.call("POST", "/v1/configuration/apply", json={"configuration": {"agents": agents}}).status_code
 
     agent = owner.agent(name="mailer")
-    assert [apply(owner, "paused"), apply(owner, "active")] == [200, 200]
+    assert [apply(owner, status) for status in ("active", "paused", "active")] == [200, 200, 200]
     leaked.post(f"/v1/agents/{agent['id']}/rotate-key", {}, 200)
     assert apply(leaked, "paused") == 200
 

@@ -104,7 +104,7 @@ def test_an_edit_updates_objects_in_place_and_an_omitted_field_gets_its_default(
     document["policies"][0]["priority"] = 7
     document["webhooks"][0]["description"] = "For reviewers"
     document["trusted_issuers"][0]["name"] = "Actions"
-    diff = repo.write(document).apply("--overwrite", "mailer")
+    diff = repo.write(document).apply("--overwrite", "mailer", "--overwrite", "Mail needs a person")
     assert any("sales" in line and "marketing" in line for line in diff.splitlines()), diff
     assert [[it["id"] for it in repo.all(kind)] for kind in kinds] == ids
     mailer, settings = repo.one("agents", "mailer"), repo.get("settings")
@@ -150,7 +150,7 @@ def test_only_an_apply_that_names_it_resumes_what_someone_has_paused(repo):
         repo.apply()
     document["agents"][0]["status"] = "active"
     document["webhooks"][0]["enabled"] = document["trusted_issuers"][0]["enabled"] = True
-    assert repo.write(document).rejects().count("made by hand") == 3
+    assert repo.write(document).rejects().count("last changed by hand") == 3
     repo.apply("--overwrite", "mailer", "--overwrite", "approvals", "--overwrite", "GitHub")
     assert repo.one("agents", "mailer")["status"] == "active"
     assert repo.one("webhooks", "approvals")["enabled"] and repo.one("trusted-issuers", "GitHub")["enabled"]
@@ -184,7 +184,8 @@ def test_an_identity_that_the_files_lack_is_removed_only_by_prune(repo):
         repo.node.post(f"/v1/agents/{agent['id']}/identities", identity, 201)
     with repo.unchanged():
         repo.apply()
-    repo.apply("--prune", "--yes")
+    assert "--overwrite GitHub" in repo.rejects("--prune", "--yes")
+    repo.apply("--prune", "--yes", "--overwrite", "GitHub")
     assert repo.state() == listed
 
 

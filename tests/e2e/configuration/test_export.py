@@ -169,7 +169,7 @@ def test_a_read_only_key_learns_no_webhook_url(repo):
     exported = reader.run("export", "--only", "webhooks")
     assert list(load(exported)) == ["webhooks"] and "hush" not in exported
     reader.write({"webhooks": [{"name": "siem", "url": "https://siem.example.com/guess", "events": ["*"]}]})
-    assert "hush" not in reader.plan("-o", "json", code=1)
+    assert "hush" not in reader.plan("-o", "json", code=65)
 
 
 @pytest.mark.nightly
@@ -216,6 +216,16 @@ def test_an_export_of_ten_thousand_agents_can_be_applied(repo):
     exported = repo.run("export")
     assert len(load(exported)["agents"]) == 10_000
     assert "No changes" in repo.write(exported).apply("--prune")
+
+
+@pytest.mark.nightly
+def test_applying_an_export_adopts_more_objects_than_one_entry_holds(repo):
+    for n in range(1100):
+        repo.node.agent(name=f"worker-{n}", owner="old-team")
+    exported = repo.run("export")
+    assert "No changes" in repo.write(exported).apply()
+    repo.write(exported.replace("old-team", "new-team")).apply()
+    assert {agent["owner"] for agent in repo.all("agents")} == {"new-team"}
 
 
 def test_the_schema_is_the_committed_one_and_rejects_typos(repo):

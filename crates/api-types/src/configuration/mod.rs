@@ -255,8 +255,8 @@ request_body! {
         /// Whether to delete the objects that a section of `configuration` does not list. Agents are
         /// revoked. Defaults to false.
         optional prune: bool,
-        /// The names or IDs of objects to overwrite despite `conflicts`. This restores access that
-        /// was manually revoked.
+        /// The names or IDs of objects to overwrite despite `conflicts`. This discards the
+        /// changes that were made to them by hand.
         #[schema(max_items = 1000)]
         optional overwrite: BTreeSet<String> as Vec<schema::Reference> = overwrite,
     }
@@ -270,8 +270,8 @@ request_body! {
         /// Whether to delete the objects that a section of `configuration` does not list. Agents are
         /// revoked. Defaults to false.
         optional prune: bool,
-        /// The names or IDs of objects to overwrite despite `conflicts`. This restores access that
-        /// was manually revoked.
+        /// The names or IDs of objects to overwrite despite `conflicts`. This discards the
+        /// changes that were made to them by hand.
         #[schema(max_items = 1000)]
         optional overwrite: BTreeSet<String> as Vec<schema::Reference> = overwrite,
         /// The `digest` of the plan that you reviewed. The request fails if the changes would now differ.

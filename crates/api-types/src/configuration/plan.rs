@@ -13,7 +13,7 @@ pub struct ConfigurationPlan {
     pub changes: Vec<PlannedChange>,
     /// Up to 100 warnings about entries that are valid, but probably unintended.
     pub warnings: Vec<PlanWarning>,
-    /// Up to 1,000 changes that would restore manually revoked access. The plan cannot be applied
+    /// Up to 1,000 changes to objects that were last changed by hand. The plan cannot be applied
     /// unless this is empty.
     pub conflicts: Vec<PlanConflict>,
     /// The number of secret URLs and client secrets that could not be compared, because the
@@ -30,7 +30,7 @@ pub struct ConfigurationPlan {
     pub digest: schema::PlanDigest,
 }
 
-/// A change that would restore manually revoked access.
+/// A change to an object that was last changed by hand, which means by anything but an apply.
 #[derive(Debug, PartialEq, Eq, Serialize, ToSchema)]
 pub struct PlanConflict {
     /// The object's name. To make the change anyway, add it to `overwrite`.
@@ -38,7 +38,7 @@ pub struct PlanConflict {
     /// The object's entry in the configuration, or its section if it has none.
     #[schema(examples("agents[3]"))]
     pub path: String,
-    /// The object, and what the change would undo.
+    /// The object, and what the change would do to it.
     pub message: String,
 }
 

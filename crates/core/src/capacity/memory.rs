@@ -65,7 +65,7 @@ impl State {
         stored * limits::MEMORY_PER_STORED_BYTE
             + within.sum_orgs(self.webhooks.bytes_per_org())
             + within.sum_orgs(&self.replies.object_memory)
-            + within.sum_tenants(&self.withdrawals.bytes)
+            + within.sum_tenants(&self.marks.counts) * limits::MARK_MEMORY_BYTES
             + within.sum_tenants(&self.revoked_targets.counts) * limits::REVOKED_TARGET_MEMORY_BYTES
     }
 

@@ -6,6 +6,7 @@ use super::Precondition;
 use crate::{
     agent::{CreateAgent, RevokeAgent, UpdateAgent},
     codec::stored_enum,
+    mark::Mark,
     organization::UpdateSettings,
     policy::ApplyPolicies,
     protected_resource::{CreateResource, DeleteResource, UpdateResource},
@@ -13,7 +14,6 @@ use crate::{
         AddIdentity, CreateTrustedIssuer, DeleteTrustedIssuer, RemoveIdentity, UpdateTrustedIssuer,
     },
     webhook::{CreateWebhook, DeleteWebhook, UpdateWebhook},
-    withdrawal::ObjectKey,
 };
 
 stored_enum! {
@@ -48,7 +48,8 @@ pub struct ApplyChanges {
     pub precondition: Precondition,
     /// Up to 1,000 changes, none of which may be a no-op.
     pub changes: Vec<Change>,
-    /// Up to 1,000 objects for which the changes may restore access that was withdrawn outside of
-    /// `authrai apply`.
-    pub overwrite: Vec<ObjectKey>,
+    /// Up to 1,000 marks whose objects may be changed.
+    pub overwrite: Vec<Mark>,
+    /// Up to 1,000 marks to clear afterward. Any that was set again since the plan stays.
+    pub clear: Vec<Mark>,
 }

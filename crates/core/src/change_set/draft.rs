@@ -1,5 +1,7 @@
 //! Decides a sequence of commands, applying each to a private copy of the state.
 
+use std::collections::BTreeSet;
+
 use super::{ApplyChanges, Change, Precondition};
 use crate::{
     Action, Decide, Decided, Decision, Event, Millis, Permission, Permissions, Rejection, State,
@@ -10,14 +12,15 @@ use crate::{
     capacity::sizes,
     id::{ApiKeyId, Tenant},
     limits,
+    mark::Conflict,
+    organization::OrganizationEvent,
     text::invalid,
-    withdrawal::Conflict,
 };
 
 /// A private copy of the state, with the changes made so far.
 pub struct Draft {
     pub state: State,
-    /// The withdrawals of access that the changes would undo. Collected only if the draft was
+    /// The changes to objects that were last changed by hand. Collected only if the draft was
     /// created with [`Draft::for_apply`].
     pub conflicts: Vec<Conflict>,
     at: Millis,
@@ -162,8 +165,12 @@ impl Decide for ApplyChanges {
     type Reply = ();
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<()> {
-        check_count(self.changes.len().max(self.overwrite.len()), limits::CHANGES_MAX)?;
-        if self.precondition != Precondition::of(state, caller.tenant()?, &self.changes) {
+        for count in [self.changes.len(), self.overwrite.len(), self.clear.len()] {
+            check_count(count, limits::CHANGES_MAX)?;
+        }
+
+        let tenant = caller.tenant()?;
+        if self.precondition != Precondition::of(state, tenant, &self.changes) {
             return Err(Rejection::ConfigurationChanged(()));
         }
 
@@ -188,8 +195,18 @@ impl Decide for ApplyChanges {
 
         // The plan reported every conflict that existed at the time. A conflict that is not listed
         // in `overwrite` must have arisen since then.
-        if draft.conflicts.iter().any(|conflict| !self.overwrite.contains(&conflict.object)) {
+        let overwrite: BTreeSet<_> = self.overwrite.iter().collect();
+        let mut marks = draft.conflicts.iter().flat_map(|conflict| &conflict.marks);
+        if marks.any(|mark| !overwrite.contains(mark)) {
             return Err(Rejection::ConfigurationChanged(()));
+        }
+
+        for mark in &self.clear {
+            caller.check_has(mark.key.kind.write_permission())?;
+            if draft.state.marks.get(tenant, mark.key) == Some(*mark) {
+                all_events
+                    .push(Event::new(tenant, OrganizationEvent::MarkCleared(tenant, mark.key)));
+            }
         }
         Ok(Decision::of(all_events, ()))
     }

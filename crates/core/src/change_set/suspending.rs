@@ -16,6 +16,7 @@ use crate::{
     id::{OrgId, Tenant},
     identity_provider::{ProviderChanges, SetScimSecret, UpdateIdentityProvider},
     limits,
+    mark::ConfigObject,
     organization::{Organization, OrganizationEvent},
     person::{OffboardPerson, Person, PersonEvent, UpdatePerson},
     protected_resource::UpdateResource,
@@ -46,7 +47,8 @@ impl Decide for Contain {
         let mut all_events = Vec::new();
         for &(suspension, environment) in &self.steps {
             let tenant = Tenant { org, environment };
-            if let Some(event) = keep_off(&draft.state, tenant, suspension) {
+            if let Some(object) = object_to_mark(&draft.state, tenant, suspension) {
+                let event = Event::new(tenant, OrganizationEvent::Marked(tenant, object.key()));
                 draft.record(&event);
                 all_events.push(event);
             }
@@ -74,16 +76,20 @@ impl Decide for Contain {
     }
 }
 
-/// Records a withdrawal for an object that is already disabled, so that `authrai apply` does not
-/// re-enable it. Without this, an attacker could disable the object ahead of the containment. The
-/// suspension would then be a no-op and record no withdrawal.
-fn keep_off(state: &State, tenant: Tenant, suspension: Suspension) -> Option<Event> {
-    if let Suspension::RevokeAgentTokens(id) = suspension {
-        state.keep_agent_off(tenant, id)
+/// Returns the object that `suspension` marks even if it changes nothing. Otherwise, an attacker
+/// could disable the object with an apply ahead of the containment, and the next apply would enable
+/// it again.
+fn object_to_mark(state: &State, tenant: Tenant, suspension: Suspension) -> Option<ConfigObject> {
+    if let Suspension::PauseAgent(id) | Suspension::RevokeAgentTokens(id) = suspension {
+        let agent = state.agents.get(&id).filter(|agent| agent.tenant == tenant)?;
+        (agent.revoked_at.is_none() && !agent.is_host).then(|| ConfigObject::agent(agent))
     } else if let Suspension::DisableIssuer(id) = suspension {
-        state.keep_issuer_off(tenant, id)
+        Some(ConfigObject::issuer(state.trusted_issuers.find(tenant, id)?))
     } else if let Suspension::DisableWebhook(id) = suspension {
-        state.keep_webhook_off(tenant, id)
+        Some(ConfigObject::webhook(state.webhooks.find(tenant, id)?))
+    } else if let Suspension::RemoveGatewaySecret(id) | Suspension::RemoveUpstream(id) = suspension
+    {
+        Some(ConfigObject::resource(state.resources.find(tenant, id)?))
     } else {
         None
     }

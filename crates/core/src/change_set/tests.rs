@@ -24,7 +24,8 @@ use crate::{
 /// Returns the command that makes `changes` to Alice's tenant, planned against `world`.
 fn planned(world: &World, changes: Vec<Change>) -> Action {
     let precondition = Precondition::of(&world.state, ALICE_TENANT, &changes);
-    ApplyChanges { precondition, changes, overwrite: Vec::new() }.into()
+    let overwrite = world.state.marks.iter().map(|(_, mark)| mark).collect();
+    ApplyChanges { precondition, changes, overwrite, clear: Vec::new() }.into()
 }
 
 fn rename(n: u128, name: &str) -> UpdateAgent {
@@ -81,9 +82,16 @@ fn a_change_set_has_the_same_effect_as_its_commands_one_by_one() {
     let all = planned(&together, changes);
     assert_eq!(together.events(ALICE, all), events);
 
-    // Only changes by hand withdraw access.
-    assert_eq!(together.state.withdrawals, Default::default());
-    together.state.withdrawals = apart.state.withdrawals.clone();
+    // Only changes by hand set marks.
+    let before = configured().state.marks;
+    assert!(
+        together
+            .state
+            .marks
+            .iter()
+            .all(|(tenant, mark)| before.get(tenant, mark.key) == Some(mark))
+    );
+    together.state.marks = apart.state.marks.clone();
     // Webhooks record where in the audit log they start and change.
     assert_eq!(together.state.webhooks, apart.state.webhooks);
     assert_eq!(together.state, apart.state);

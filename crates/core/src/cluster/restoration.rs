@@ -207,7 +207,7 @@ impl State {
             denials: _,
             attempts: _,
             revoked_targets: _,
-            withdrawals: _,
+            marks: _,
             scim_users: _,
             recent_operations: _,
         } = self;

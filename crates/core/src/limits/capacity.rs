@@ -24,6 +24,8 @@ pub const SCOPE_MEMORY_BYTES: u64 = 56;
 pub const SMALL_RECORD_MEMORY_BYTES: u64 = 384;
 /// Memory per revoked target with the longest URL, including index entries.
 pub const REVOKED_TARGET_MEMORY_BYTES: u64 = 1024;
+/// Memory per mark of a change by hand.
+pub const MARK_MEMORY_BYTES: u64 = 96;
 /// Memory per idle organization.
 pub const ORGANIZATION_MEMORY_BYTES: u64 = 12 * 1024;
 /// Ratio of a decoded record's memory to its size in the storage quota.

@@ -17,6 +17,10 @@ pub const POLICY_CHANGES_MAX: usize = 1_000;
 pub const POLICY_CHANGES_MAX_BYTES: usize = 512 * 1024;
 /// Maximum changes in a change set. All policy changes count as one.
 pub const CHANGES_MAX: usize = 1_000;
+/// Maximum names that are marked individually after being freed by hand, per tenant and kind.
+pub const MARKED_NAMES_MAX: u64 = 10_000;
+/// The size, in 64-bit words, of the Bloom filter that holds any further names.
+pub const MARK_FILTER_WORDS: u16 = 32_768;
 /// Maximum audit data of a change set.
 pub const CHANGES_MAX_BYTES: usize = 4 * 1024 * 1024;
 /// Maximum suspensions in one log entry.

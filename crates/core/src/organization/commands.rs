@@ -152,15 +152,9 @@ impl UpdateSettings {
     pub(crate) const fn sets_lists(&self) -> bool {
         self.documents.is_some() || self.redirects.is_some()
     }
-}
 
-impl Decide for UpdateSettings {
-    type Reply = Settings;
-
-    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Settings> {
-        let tenant = caller.tenant()?;
-        let old = state.organizations.settings(tenant);
-        let mut new = old.clone();
+    /// Sets the given fields in `new`, and returns the names of those that changed.
+    pub fn change_fields(&self, new: &mut Settings) -> Vec<&'static str> {
         let mut changed = Vec::new();
 
         set(&mut new.default_effect, &self.default_effect, "default_effect", &mut changed);
@@ -175,7 +169,19 @@ impl Decide for UpdateSettings {
         set(&mut clients.documents, &self.documents, "clients", &mut changed);
         set(&mut clients.dynamic_registration, &self.dynamic_registration, "clients", &mut changed);
         set(&mut clients.redirects, &self.redirects, "clients", &mut changed);
-        for list in clients.documents.iter().chain(&clients.redirects) {
+        changed
+    }
+}
+
+impl Decide for UpdateSettings {
+    type Reply = Settings;
+
+    fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Settings> {
+        let tenant = caller.tenant()?;
+        let old = state.organizations.settings(tenant);
+        let mut new = old.clone();
+        let changed = self.change_fields(&mut new);
+        for list in new.clients.documents.iter().chain(&new.clients.redirects) {
             text::list("clients", list, limits::CLIENT_RULES_MAX, limits::CLIENT_URL_MAX_CHARS)?;
         }
 

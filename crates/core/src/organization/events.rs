@@ -10,8 +10,8 @@ use crate::{
     audited::{change, events, object, only},
     capacity::stored::Size,
     id::{Environment, OrgId, Tenant},
+    mark::MarkKey,
     organization::{Organization, Settings},
-    withdrawal::{Fingerprint, ObjectKey},
 };
 
 events! {
@@ -38,9 +38,10 @@ events! {
     bookkeeping {
         /// A containment started, made progress or finished.
         QuarantinesChanged(Arc<Organization>);
-        /// A containment found the object already paused or disabled. `authrai apply` must not
-        /// re-enable it.
-        KeptOff(ObjectKey, Fingerprint);
+        /// A containment marked an object, whether or not it had to change it.
+        Marked(Tenant, MarkKey);
+        /// An apply overwrote a marked object, or had an equal entry for it.
+        MarkCleared(Tenant, MarkKey);
         /// The purge is postponed until this time, because records have yet to expire or events
         /// have yet to be archived.
         PurgePostponed(OrgId, Millis);
@@ -98,7 +99,8 @@ impl OrganizationEvent {
             | Self::Deleted(..)
             | Self::Removed(..)
             | Self::QuarantinesChanged(..)
-            | Self::KeptOff(..)
+            | Self::Marked(..)
+            | Self::MarkCleared(..)
             | Self::PurgePostponed(..)
             | Self::Purged(..) => None,
         }
@@ -117,8 +119,8 @@ impl OrganizationEvent {
                 state.organizations.insert(Arc::clone(org));
                 state.organizations.deletions.touch(org.id, org.updated_at);
             }
-            // This event is handled by `State::track_withdrawals`.
-            Self::KeptOff(..) => {}
+            Self::Marked(tenant, key) => state.marks.set(*tenant, *key, state.clock),
+            Self::MarkCleared(tenant, key) => state.marks.clear(*tenant, *key),
             Self::PurgePostponed(org, until) => state.postpone_purge(*org, *until),
             Self::Purged(org, until) => {
                 state.remove_settings_and_usage(*org);

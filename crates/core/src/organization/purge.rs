@@ -154,7 +154,7 @@ impl State {
         for tenant in org.tenants() {
             self.organizations.configure(tenant, Settings::default());
             self.policies.epochs.remove(&tenant);
-            self.withdrawals.remove_tenant(tenant);
+            self.marks.remove_tenant(tenant);
         }
         self.usage.tokens.remove(&org);
         self.usage.events.remove(&org);

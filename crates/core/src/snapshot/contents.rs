@@ -25,6 +25,7 @@ use crate::{
     idempotency::IdempotencyRecord,
     identity_provider::IdentityProvider,
     key_file::KeyVersions,
+    mark::Mark,
     operator_key::OperatorKey,
     organization::{Deletion, Organization, OrganizationStatus, Removed, Settings},
     person::Person,
@@ -36,7 +37,6 @@ use crate::{
     token::{DenialReason, DenialSeries, RequestId, TokenBlock, TokenContext},
     trust::{Identity, TrustedIssuer},
     webhook::{Delivery, OpenRetry, Outbox, Progress, Webhook},
-    withdrawal::Withdrawal,
 };
 
 /// A record's sort position in a snapshot: (row, key).
@@ -303,11 +303,10 @@ contents! { state, no_other;
             .map(|((tenant, key), revocation)| (*tenant, Arc::clone(key), *revocation)),
         [tenant.chain_key().as_slice(), key.as_bytes()].concat(),
         state.revoked_targets.insert(tenant, key, revocation);
-    75 Withdrawal((tenant, record) => (Tenant, Arc<Withdrawal>)): state.withdrawals.iter(),
-        [tenant.chain_key().as_slice(), &sort_key(&record.object)].concat(),
-        state.withdrawals.insert(tenant, record),
-        needs state.organizations.contains(&tenant.org) && record.is_well_formed(),
-        "a malformed withdrawal, or one of an unknown organization";
+    75 Mark((tenant, mark) => (Tenant, Mark)): state.marks.iter(),
+        [tenant.chain_key().as_slice(), &sort_key(&mark.key)].concat(),
+        state.marks.insert(tenant, mark),
+        needs state.organizations.contains(&tenant.org), "a mark of an unknown organization";
     76 Settings((tenant, settings) => (Tenant, Settings)):
         state.organizations.configured.iter().map(|(tenant, settings)| (*tenant, settings.clone())),
         tenant.chain_key(), state.organizations.configure(tenant, settings),

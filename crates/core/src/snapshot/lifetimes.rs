@@ -99,7 +99,7 @@ const LIFETIMES: &[(&str, Lasts, Lasts)] = &[
     ("Identity", Indefinitely, AnHour),
     // These are removed only after all the records above that refer to the organization.
     ("Settings", Indefinitely, ADay),
-    ("Withdrawal", Indefinitely, ADay),
+    ("Mark", Indefinitely, ADay),
     ("PolicyEpoch", Indefinitely, ADay),
     ("TokenCount", Indefinitely, ADay),
     ("EventDay", Indefinitely, ADay),

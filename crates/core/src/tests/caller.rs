@@ -78,6 +78,7 @@ fn rows() -> Vec<Row> {
         precondition: Precondition::default(),
         changes: Vec::new(),
         overwrite: Vec::new(),
+        clear: Vec::new(),
     };
     vec![
         row(new_org(9), &[], &[OPERATOR, SETUP]),

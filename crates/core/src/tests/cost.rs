@@ -252,7 +252,9 @@ fn large() -> World {
 
 fn planned(world: &World, changes: Vec<Change>) -> Action {
     let precondition = Precondition::of(&world.state, ALICE_TENANT, &changes);
-    ApplyChanges { precondition, changes, overwrite: Vec::new() }.into()
+    let overwrite: Vec<_> =
+        world.state.marks.iter().map(|(_, mark)| mark).take(limits::CHANGES_MAX).collect();
+    ApplyChanges { precondition, changes, clear: overwrite.clone(), overwrite }.into()
 }
 
 /// Returns the command that revokes the tokens of these agents by containment.

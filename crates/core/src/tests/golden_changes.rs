@@ -10,7 +10,6 @@ use crate::{
     testing::{client_samples::*, people_samples::*, samples::*, world::*},
     trust::{DeleteTrustedIssuer, IssuerKind, RemoveIdentity},
     webhook::DeleteWebhook,
-    withdrawal::{ObjectKey, ObjectKind},
     *,
 };
 
@@ -23,13 +22,13 @@ fn change_set_encodings_are_stable() {
         policy_epoch: 6,
     };
     let changes = vec![Change::RevokeAgent(RevokeAgent(agent(7)))];
-    let overwrite = vec![ObjectKey::new(ObjectKind::Agent, "a")];
+    let overwrite = vec![crate::codec::decode(&[1, 2, 3, 7, 7, 4]).expect("a mark")];
     let steps = vec![(Suspension::PauseAgent(agent(1)), Environment::Test)];
     let contain = Contain { org: org(2), steps };
     check(&[
         (
-            Action::from(ApplyChanges { precondition, changes, overwrite }),
-            "014a0101010000000000000000000000000000000203010000000000000000000000000000000405060105000000000000000000000000000000070102daac01eaa51e59dd",
+            Action::from(ApplyChanges { precondition, changes, overwrite, clear: Vec::new() }),
+            "014a01010100000000000000000000000000000002030100000000000000000000000000000004050601050000000000000000000000000000000701020307070400",
         ),
         (
             contain.into(),

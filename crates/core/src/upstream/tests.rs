@@ -342,6 +342,7 @@ fn a_later_edit_does_not_hide_who_set_an_upstream() {
 #[test]
 fn an_apply_cannot_silently_restore_a_removed_upstream() {
     let mut world = connected();
+    world.state.marks = Default::default();
     world.events(ALICE, set_upstream(None).into());
 
     let mut draft = Draft::for_apply(&world.state, T0);

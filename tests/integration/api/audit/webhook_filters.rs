@@ -125,12 +125,12 @@ async fn a_filter_follows_its_resource_and_prevents_its_deletion() {
     // An export applies without changes, and one apply can replace the resource in the filter.
     let mut configuration = api.get("/v1/configuration?only=resources,webhooks").await.expect(200);
     let body = json!({"configuration": configuration});
-    assert_eq!(api.post("/v1/configuration/plan", &body).await.expect(200)["changes"], json!([]));
+    assert_eq!(api.post("/v1/configuration/apply", &body).await.expect(200)["changes"], json!([]));
 
     configuration["resources"][0]["name"] = "Ledger".into();
     configuration["resources"][0]["identifier"] = format!("{PAY}/ledger").into();
     configuration["webhooks"][0]["resources"] = json!(["Ledger"]);
-    let body = json!({"configuration": configuration, "prune": true});
+    let body = json!({"configuration": configuration, "prune": true, "overwrite": ["money"]});
     api.post("/v1/configuration/apply", &body).await.expect(200);
     assert_fields(&api.get(&webhook).await.expect(200), json!({"resources": ["Ledger"]}));
 

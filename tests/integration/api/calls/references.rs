@@ -34,6 +34,12 @@ async fn apply(api: &Caller, files: &Value) -> TestResponse {
     api.post("/v1/configuration/apply", files).await
 }
 
+/// Applies an export, so that files may change what was set up by hand.
+async fn adopt(api: &Caller) {
+    let exported = api.get("/v1/configuration").await.expect(200);
+    apply(api, &json!({"configuration": exported})).await.expect(200);
+}
+
 async fn holder_at(shop: &Shop, target: &'static str) -> ToolCaller {
     ToolCaller { target, ..shop.holder(&json!({"target_service": target})).await }
 }
@@ -80,6 +86,7 @@ async fn a_renamed_or_moved_resource_keeps_its_rules_and_what_was_spent() {
 async fn files_match_a_resource_by_id_then_name_then_identifier() {
     let shop = Shop::with(&[deny_at("Payments")]).await;
     let id = shop.api.get(&payments(&shop.api).await).await.expect(200)["id"].clone();
+    adopt(&shop.api).await;
     let mut by_id = files("Store", "https://store.example");
     by_id["configuration"]["resources"][0]["id"] = id.clone();
 
@@ -141,6 +148,7 @@ async fn moving_a_resource_revokes_everything_for_both_identifiers_and_the_plan_
     shop.approve(&approved).await;
     let pending = decided("pending", shop.caller.refund(2).await);
 
+    adopt(&shop.api).await;
     let moved = json!({"configuration": {"resources": [resource("Payments", PRODUCTION)]}});
     let plan = shop.api.post("/v1/configuration/plan", &moved).await.expect(200);
     let revokes = json!({"tokens": 3, "grants": 0, "approvals": 2, "is_complete": true});

@@ -76,7 +76,10 @@ async fn revocations_succeed_while_long_work_occupies_every_thread() {
     }
     api.patch(&resource, &tools(true)).await.expect(200);
     api.delete(&resource).await.expect(200);
-    api.post("/v1/configuration/apply", &no_agents()).await.expect(200);
+
+    let mut pruning = no_agents();
+    pruning["overwrite"] = json!(["bot"]);
+    api.post("/v1/configuration/apply", &pruning).await.expect(200);
     assert_ne!(api.verdict(&token).await, "valid");
 
     drop(jobs);

@@ -1,4 +1,4 @@
-//! An apply restores access that was withdrawn by hand only for the objects that it names.
+//! An apply changes an object that was last changed by hand only if `overwrite` names it.
 
 use serde_json::{Value, json};
 
@@ -56,17 +56,33 @@ async fn newest(api: &Caller, list: &str) -> String {
     format!("{list}/{}", text(&page["data"][0], "id"))
 }
 
-async fn assert_needs_naming(api: &Caller, name: &str, case: &str) {
-    let rejected = apply(api, &files(), &["another"]).await;
-    assert_eq!(rejected.status, 422, "{name}: {case}");
-    assert!(rejected.text.contains("`overwrite`"), "{}", rejected.text);
+/// Returns [`files`] after a colleague's unrelated edit to every object.
+fn edited_files() -> Value {
+    let mut files = files();
+    files["settings"]["verify_requires_target"] = true.into();
+    files["agents"][0]["description"] = "edited".into();
+    files["resources"][0]["token_ttl"] = 120.into();
+    files["policies"][0]["rules"][0]["max_ttl"] = 60.into();
+    files["webhooks"][0]["description"] = "edited".into();
+    files["trusted_issuers"][0]["max_age_seconds"] = 600.into();
+    files
+}
 
-    let applied = apply(api, &files(), &[name]).await.expect(200);
-    assert_ne!(applied["changes"], json!([]), "{name}: {case}");
+/// Asserts that stale and edited files conflict with exactly `names`, and then overwrites those.
+async fn assert_needs_naming(api: &Caller, names: &[&str], case: &str) {
+    for files in [files(), edited_files()] {
+        let rejected = apply(api, &files, &["another"]).await;
+        assert_eq!(rejected.status, 422, "{names:?}: {case}");
+        let conflicts = rejected.expect(422)["errors"].to_string();
+        assert_eq!(conflicts.matches("`overwrite`").count(), names.len(), "{case}: {conflicts}");
+    }
+
+    let applied = apply(api, &files(), names).await.expect(200);
+    assert_ne!(applied["changes"], json!([]), "{names:?}: {case}");
 }
 
 #[tokio::test]
-async fn unchanged_files_undo_no_restriction() {
+async fn files_undo_no_edit() {
     let node = configured().await;
     let api = &node.api;
     let schema = json!({"type": "object", "properties": {"to": {"type": "string"}}});
@@ -80,7 +96,13 @@ async fn unchanged_files_undo_no_restriction() {
         ("agents", json!({"owner": "quarantine"})),
         ("agents", json!({"metadata": {"quarantined": "yes"}})),
         ("agents", json!({"model_name": "untrusted"})),
-        ("agents", json!({"name": "compromised", "status": "paused"})),
+        ("agents", json!({"allowed_scope": ["*"]})),
+        ("trusted-issuers", json!({"name": "renamed"})),
+        ("resources", json!({"name": "renamed"})),
+        ("resources", json!({"identifier": "https://moved.example"})),
+        ("resources", json!({"token_ttl": 60})),
+        ("policies", json!({"priority": 7})),
+        ("policies", json!({"rules": [rule("allow", "a.read"), rule("deny", "b")]})),
         ("trusted-issuers", json!({"jwks": jwks(REPLACEMENT)})),
         ("trusted-issuers", json!({"enabled": false})),
         ("trusted-issuers", json!({"max_age_seconds": 5})),
@@ -98,11 +120,11 @@ async fn unchanged_files_undo_no_restriction() {
         ("webhooks", json!({"url": "https://hooks.slack.com/services/new"})),
     ] {
         api.patch(&newest(api, &format!("/v1/{kind}")).await, &change).await.expect(200);
-        assert_needs_naming(api, kind, &change.to_string()).await;
+        assert_needs_naming(api, &[kind], &change.to_string()).await;
     }
 
     api.patch("/v1/settings", &json!({"default_effect": "deny"})).await.expect(200);
-    assert_needs_naming(api, "settings", "default_effect").await;
+    assert_needs_naming(api, &["settings"], "default_effect").await;
     node.stop().await;
 }
 
@@ -116,7 +138,7 @@ async fn files_with_an_agents_id_do_not_undo_its_renaming() {
     let mut files = files();
     files["agents"][0]["id"] = renamed["id"].clone();
     let rejected = apply(api, &files, &[]).await;
-    assert!(rejected.text.contains("undo a change to its name"), "{}", rejected.text);
+    assert!(rejected.text.contains("would change name"), "{}", rejected.text);
 
     apply(api, &files, &["agents"]).await.expect(200);
     node.stop().await;
@@ -137,7 +159,7 @@ async fn a_namesake_does_not_let_an_apply_resume_an_agent() {
     let mut agent = files()["agents"][0].take();
     agent["id"] = paused["id"].clone();
     let rejected = apply(api, &json!({"agents": [agent]}), &[]).await;
-    assert!(rejected.text.contains("undo a change to its status"), "{}", rejected.text);
+    assert!(rejected.text.contains("would change status"), "{}", rejected.text);
     node.stop().await;
 }
 
@@ -155,10 +177,17 @@ async fn a_namesake_does_not_let_an_apply_restore_a_scope() {
         api.patch(&namesake, &change).await.expect(200);
     }
 
+    let mut exported = api.get("/v1/configuration?only=agents").await.expect(200);
+    exported["agents"]
+        .as_array_mut()
+        .expect("agents")
+        .retain(|agent| agent["id"] != narrowed["id"]);
+    api.post("/v1/configuration/apply", &json!({"configuration": exported})).await.expect(200);
+
     let mut agent = files()["agents"][0].take();
     agent["id"] = narrowed["id"].clone();
     let rejected = apply(api, &json!({"agents": [agent]}), &[]).await;
-    assert!(rejected.text.contains("undo a change to its allowed_scope"), "{}", rejected.text);
+    assert!(rejected.text.contains("would change allowed_scope"), "{}", rejected.text);
     node.stop().await;
 }
 
@@ -173,6 +202,7 @@ async fn files_regain_control_of_what_was_restored_by_hand() {
     }
 
     let mut files = files();
+    assert_eq!(apply(api, &files, &[]).await.expect(200)["changes"], json!([]));
     for scope in scopes {
         files["agents"][0]["allowed_scope"] = scope;
         apply(api, &files, &[]).await.expect(200);
@@ -181,58 +211,55 @@ async fn files_regain_control_of_what_was_restored_by_hand() {
 }
 
 #[tokio::test]
-async fn unchanged_files_undo_no_deletion() {
+async fn files_undo_no_deletion() {
     let node = configured().await;
     let api = &node.api;
     let identities = newest(api, "/v1/agents").await + "/identities";
     api.delete(&newest(api, &identities).await).await.expect(200);
-    assert_needs_naming(api, "agents", "identity").await;
+    assert_needs_naming(api, &["trusted-issuers"], "identity").await;
 
     for kind in ["agents", "trusted-issuers", "resources", "policies", "webhooks"] {
         api.delete(&newest(api, &format!("/v1/{kind}")).await).await.expect(200);
-        assert_needs_naming(api, kind, "deleted").await;
+        assert_needs_naming(api, &[kind], "deleted").await;
     }
 
     api.delete(&newest(api, "/v1/agents").await).await.expect(200);
     api.agent("agents").await;
     let node = node.restart().await;
-    assert_needs_naming(&node.api, "agents", "replaced by a namesake").await;
+    assert_needs_naming(&node.api, &["agents"], "replaced by a namesake").await;
     node.stop().await;
 }
 
 #[tokio::test]
-async fn a_replaced_key_stays_out_after_the_files_are_updated() {
+async fn a_rename_marks_both_names() {
     let node = configured().await;
     let api = &node.api;
-    api.patch(&newest(api, "/v1/agents").await, &json!({"jwks": null})).await.expect(200);
-
-    let mut files = files();
-    files["agents"][0]["jwks"] = jwks(REPLACEMENT);
-    apply(api, &files, &[]).await.expect(200);
-
-    files["agents"][0]["jwks"] = jwks(LEAKED);
-    files["agents"][0]["jwks"]["keys"][0]["kid"] = "other".into();
-    apply(api, &files, &[]).await.expect(422);
+    for kind in ["agents", "policies", "webhooks"] {
+        let path = newest(api, &format!("/v1/{kind}")).await;
+        api.patch(&path, &json!({"name": "renamed"})).await.expect(200);
+        assert_needs_naming(api, &[kind, "renamed"], kind).await;
+    }
     node.stop().await;
 }
 
 #[tokio::test]
-async fn pruning_spares_only_restrictions_that_no_apply_wrote() {
+async fn pruning_spares_what_was_created_by_hand() {
     let node = configured().await;
     let api = &node.api;
-    for effect in ["deny", "require_approval"] {
-        let policy = json!({"name": effect, "rules": [rule(effect, "a")]});
-        api.post("/v1/policies", &policy).await.expect(201);
-        assert_needs_naming(api, effect, "pruned").await;
+    let issuer = json!({"kind": "workload", "issuer": "https://j.example", "jwks": jwks(LEAKED)});
+    for (kind, mut object) in [
+        ("policies", json!({"rules": [rule("deny", "a")]})),
+        ("policies", json!({"rules": [rule("require_approval", "a")]})),
+        ("agents", json!({"owner": "o"})),
+        ("resources", json!({"identifier": "https://s.example", "scopes": [{"name": "a"}]})),
+        ("webhooks", json!({"url": "https://hooks.slack.com/services/alerts"})),
+        ("trusted-issuers", issuer),
+    ] {
+        object["name"] = "emergency".into();
+        api.post(&format!("/v1/{kind}"), &object).await.expect(201);
+        assert_needs_naming(api, &["emergency"], kind).await;
     }
 
-    for (effect, is_active) in [("allow", true), ("deny", false)] {
-        let policy = json!({"name": "other", "is_active": is_active, "rules": [rule(effect, "a")]});
-        api.post("/v1/policies", &policy).await.expect(201);
-    }
-    apply(api, &json!({"policies": []}), &[]).await.expect(200);
-
-    apply(api, &files(), &[]).await.expect(200);
     let stricter = json!({"rules": [rule("deny", "*")]});
     api.patch(&newest(api, "/v1/policies").await, &stricter).await.expect(200);
     apply(api, &json!({"policies": []}), &[]).await.expect(422);
@@ -240,18 +267,82 @@ async fn pruning_spares_only_restrictions_that_no_apply_wrote() {
 }
 
 #[tokio::test]
-async fn an_apply_reverts_access_that_was_added_by_hand() {
+async fn only_a_writers_apply_of_equal_entries_clears_marks() {
     let node = configured().await;
     let api = &node.api;
-    for (list, change) in [
-        ("/v1/agents", json!({"allowed_scope": ["*"], "max_delegation_depth": 4})),
-        ("/v1/policies", json!({"rules": [rule("allow", "a"), rule("allow", "b")]})),
-        ("/v1/trusted-issuers", json!({"max_age_seconds": 7200})),
+    let mut updated = files();
+    for (section, field, value) in [
+        ("agents", "jwks", jwks(REPLACEMENT)),
+        ("resources", "token_ttl", json!(60)),
+        ("policies", "is_active", json!(false)),
+        ("webhooks", "enabled", json!(false)),
+        ("trusted_issuers", "enabled", json!(false)),
     ] {
-        api.patch(&newest(api, list).await, &change).await.expect(200);
+        let path = newest(api, &format!("/v1/{}", section.replace('_', "-"))).await;
+        api.patch(&path, &json!({field: value})).await.expect(200);
+        updated[section][0][field] = value;
+    }
+    updated["settings"]["default_effect"] = "deny".into();
+    api.patch("/v1/settings", &updated["settings"]).await.expect(200);
+
+    let reader = node.key("live", &["agents:read"]).await;
+    apply(&reader, &json!({"agents": updated["agents"]}), &[]).await.expect(200);
+    api.post("/v1/configuration/plan", &json!({"configuration": updated})).await.expect(200);
+    let rejected = apply(api, &files(), &[]).await.expect(422);
+    assert_eq!(rejected["errors"].as_array().map(Vec::len), Some(6));
+
+    assert_eq!(apply(api, &updated, &[]).await.expect(200)["changes"], json!([]));
+    apply(api, &files(), &[]).await.expect(200);
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn an_entry_that_omits_the_changed_field_clears_no_mark() {
+    let node = configured().await;
+    let api = &node.api;
+    for (kind, field, value) in [
+        ("agents", "status", json!("paused")),
+        ("webhooks", "enabled", json!(false)),
+        ("webhooks", "url", json!("https://hooks.slack.com/services/new")),
+        ("trusted-issuers", "enabled", json!(false)),
+    ] {
+        let path = newest(api, &format!("/v1/{kind}")).await;
+        api.patch(&path, &json!({field: value})).await.expect(200);
+
+        let mut partial = files();
+        partial[kind.replace('-', "_")][0].as_object_mut().expect("an entry").remove(field);
+        apply(api, &partial, &[]).await.expect(200);
+        assert_needs_naming(api, &[kind], field).await;
     }
 
-    let applied = apply(api, &files(), &[]).await.expect(200);
-    assert_eq!(applied["changes"].as_array().map(Vec::len), Some(3));
+    api.patch("/v1/settings", &json!({"default_effect": "deny"})).await.expect(200);
+    apply(api, &json!({"settings": {"verify_requires_target": false}}), &[]).await.expect(200);
+    assert_needs_naming(api, &["settings"], "default_effect").await;
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn rotating_a_secret_that_files_cannot_set_marks_nothing() {
+    let node = configured().await;
+    let api = &node.api;
+    api.post(&(newest(api, "/v1/agents").await + "/rotate-key"), &json!({})).await.expect(200);
+
+    apply(api, &edited_files(), &[]).await.expect(200);
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn overwriting_covers_only_the_changes_that_preceded_the_plan() {
+    let node = configured().await;
+    let api = &node.api;
+    let path = newest(api, "/v1/policies").await;
+    api.patch(&path, &json!({"priority": 7})).await.expect(200);
+    let mut body =
+        json!({"configuration": {"policies": []}, "prune": true, "overwrite": ["policies"]});
+    let plan = api.post("/v1/configuration/plan", &body).await.expect(200);
+
+    api.patch(&path, &json!({"rules": [rule("deny", "*")]})).await.expect(200);
+    body["digest"] = plan["digest"].clone();
+    api.post("/v1/configuration/apply", &body).await.expect_problem(409, "configuration_changed");
     node.stop().await;
 }

@@ -12,6 +12,7 @@ use authrai_core::{
     agent::{Agent, AgentStatus, ClientChanges, ClientSettings, RevokeAgent, UpdateAgent},
     change_set::Change,
     id::AgentId,
+    mark::ConfigObject,
 };
 use authrai_node::actors::NewAgent;
 
@@ -91,10 +92,15 @@ fn update(
     new: NewAgent,
     paused: Option<bool>,
 ) -> ApiResult<()> {
+    if old.status == AgentStatus::Active || paused.is_some() {
+        planner.adopt(path, &ConfigObject::agent(old));
+    }
+
     // Never undo a rotation, which may have replaced a leaked key.
     if new.public_key.is_some_and(|key| key != old.public_key) {
         let message = "The agent has another key, and keeps it: public_key applies only at creation. Use jwks for keys that change.";
         planner.warn(format!("{path}.public_key"), message.to_owned());
+        planner.keep_marks(path);
     }
 
     check_unchanged(

@@ -1,12 +1,15 @@
-//! Reports changes that would restore manually revoked access.
+//! Reports a plan's changes to objects that were last changed by hand.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use authrai_api_base::problem::{ApiResult, FieldError, Problem};
-use authrai_api_types::configuration::{Section, plan::PlanConflict};
+use authrai_api_types::configuration::{
+    Section,
+    plan::{PlanConflict, PlannedAction, PlannedChange},
+};
 use authrai_core::{
     limits,
-    withdrawal::{Conflict, ObjectKey, ObjectKind},
+    mark::{ConfigObject, Conflict, Mark, ObjectKind},
 };
 use authrai_text::untrusted::quoted;
 
@@ -14,7 +17,7 @@ use authrai_text::untrusted::quoted;
 #[derive(Default)]
 pub(super) struct Conflicts {
     pub(super) open: Vec<PlanConflict>,
-    pub(super) overwritten: BTreeSet<ObjectKey>,
+    pub(super) overwritten: BTreeSet<Mark>,
     /// The entries of `overwrite` that name no conflict.
     pub(super) unused_names: BTreeSet<String>,
 }
@@ -25,29 +28,51 @@ impl Conflicts {
         detected: &[Conflict],
         overwrite: &BTreeSet<String>,
         paths: &BTreeMap<String, String>,
+        changes: &[PlannedChange],
     ) -> Self {
-        let mut conflicts = Self { unused_names: overwrite.clone(), ..Self::default() };
-        for Conflict { object, name, id, effect } in detected {
-            if let Some(key) = id.iter().chain([name]).find(|key| overwrite.contains(*key)) {
-                conflicts.unused_names.remove(key);
-                conflicts.overwritten.insert(*object);
-                continue;
-            }
+        let changes: BTreeMap<_, _> = changes
+            .iter()
+            .map(|change| (change.id.as_deref().unwrap_or(Section::Settings.as_str()), change))
+            .collect();
 
-            let path = id.as_ref().and_then(|id| paths.get(id));
-            let kind = object.kind.as_str();
-            let conflict = PlanConflict {
-                name: name.clone(),
-                path: path.map_or(section(object.kind).as_str(), String::as_str).to_owned(),
-                message: format!("{kind} {}: applying would {effect}", quoted(name)),
-            };
-            if conflicts.open.len() < limits::CHANGES_MAX
-                && conflicts.open.last() != Some(&conflict)
-            {
-                conflicts.open.push(conflict);
+        let mut conflicts = Self { unused_names: overwrite.clone(), ..Self::default() };
+        let mut reported = BTreeSet::new();
+        for Conflict { object, marks } in detected {
+            let ConfigObject { kind, id, name, .. } = object;
+            if let Some(key) = [id, name].into_iter().find(|key| overwrite.contains(*key)) {
+                conflicts.unused_names.remove(key);
+                conflicts.overwritten.extend(marks);
+            } else if conflicts.open.len() < limits::CHANGES_MAX && reported.insert(id) {
+                conflicts.open.push(PlanConflict {
+                    name: name.clone(),
+                    path: paths.get(id).map_or(section(*kind).as_str(), String::as_str).to_owned(),
+                    message: describe(object, changes.get(id.as_str()).copied()),
+                });
             }
         }
         conflicts
+    }
+}
+
+fn describe(object: &ConfigObject, change: Option<&PlannedChange>) -> String {
+    let subject = format!("{} {}", object.kind.as_str(), quoted(&object.name));
+    // A plan lists the changes to an issuer's identities separately.
+    let Some(change) = change else {
+        return format!("{subject}: last changed by hand, and applying would change identities");
+    };
+
+    match change.action {
+        PlannedAction::Create => {
+            format!("{subject}: removed or renamed by hand, and applying would create it again")
+        }
+        PlannedAction::Update => {
+            let fields: Vec<_> = change.fields.iter().map(|field| field.field.as_str()).collect();
+            let fields = fields.join(", ");
+            format!("{subject}: last changed by hand, and applying would change {fields}")
+        }
+        PlannedAction::Delete => {
+            format!("{subject}: last changed by hand, and applying would delete it")
+        }
     }
 }
 

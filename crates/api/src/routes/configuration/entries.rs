@@ -13,7 +13,7 @@ use authrai_core::{
     codec,
     id::Tenant,
     limits,
-    withdrawal::ObjectKey,
+    mark::Mark,
 };
 
 /// The stage of an apply in which a change is safe to make.
@@ -47,24 +47,38 @@ impl Step {
 }
 
 /// Returns the entries for `steps`, which were rehearsed in this order, starting from `draft`.
+///
+/// The marks in `clear` are cleared with the last changes or after them, so an interrupted apply
+/// leaves the objects that it did not reach marked.
 pub(super) fn pack(
     mut draft: Draft,
     tenant: Tenant,
     steps: Vec<Step>,
-    overwrite: &BTreeSet<ObjectKey>,
+    overwrite: &BTreeSet<Mark>,
+    clear: &[Mark],
 ) -> ApiResult<Vec<ApplyChanges>> {
+    if overwrite.len() > limits::CHANGES_MAX {
+        let message = "covers more than 1,000 objects and former names; apply the files in parts";
+        return Err(Problem::invalid_field("overwrite", message));
+    }
+
+    let mut batches = split(steps)?.into_iter();
+    let mut clearings = clear.chunks(limits::CHANGES_MAX);
     let mut entries: Vec<ApplyChanges> = Vec::new();
-    for changes in split(steps)? {
+    while batches.len() + clearings.len() > 0 {
         if let Some(previous) = entries.last() {
             for change in &previous.changes {
                 draft.rehearse(tenant, &change.to_action())?;
             }
         }
 
+        let changes = batches.next().unwrap_or_default();
+        let clear = if batches.as_slice().is_empty() { clearings.next() } else { None };
         entries.push(ApplyChanges {
             precondition: Precondition::of(&draft.state, tenant, &changes),
             changes,
             overwrite: overwrite.iter().copied().collect(),
+            clear: clear.unwrap_or_default().to_vec(),
         });
     }
     Ok(entries)

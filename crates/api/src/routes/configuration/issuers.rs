@@ -11,6 +11,7 @@ use authrai_core::{
     Permission, State,
     change_set::Change,
     id::{AgentId, IdentityId, TrustedIssuerId},
+    mark::ConfigObject,
     trust::{
         self, AddIdentity, DeleteTrustedIssuer, Identity, RemoveIdentity, TrustedIssuer,
         UpdateTrustedIssuer,
@@ -56,6 +57,12 @@ pub(super) fn plan(planner: &mut Planner, entries: Vec<(CreateTrustedIssuer, Con
         |planner, path, ((mut entry, extra), matched)| {
             let old = matched.map_err(invalid)?.and_then(|id| before.trusted_issuers.get(&id));
             let old = old.map(AsRef::as_ref);
+            if let Some(old) = old
+                && (old.enabled || entry.enabled.is_some())
+            {
+                planner.adopt(path, &ConfigObject::issuer(old));
+            }
+
             if entry.jwks_uri.is_none()
                 && let Some(variable) = extra.jwks_uri_env
             {
@@ -188,6 +195,10 @@ fn plan_identities(
         } else {
             replaced.push(identity);
         }
+    }
+
+    if !unlisted.is_empty() {
+        planner.keep_marks(path);
     }
 
     for &Identity { agent, id, .. } in replaced.into_iter().chain(planner.pruned(unlisted)) {

@@ -152,10 +152,10 @@ async fn apply(
 
     let Planned { plan, entries, missing } = planned;
     caller.require(missing)?;
-    conflicts::check(&plan.conflicts)?;
-    if !entries.is_empty() && body.digest.is_some_and(|digest| digest != plan.digest.0) {
+    if !plan.changes.is_empty() && body.digest.is_some_and(|digest| digest != plan.digest.0) {
         return Err(Rejection::ConfigurationChanged(()).into());
     }
+    conflicts::check(&plan.conflicts)?;
 
     let count = entries.len();
     for (done, entry) in entries.into_iter().enumerate() {

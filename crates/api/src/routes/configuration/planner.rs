@@ -20,9 +20,11 @@ use authrai_core::{
     Millis, Permission, Permissions, State,
     agent::{CreateAgent, UpdateAgent},
     change_set::{ApplyChanges, Change, Draft},
+    codec,
     id::{AgentId, Tenant},
     limits,
-    organization::UpdateSettings,
+    mark::{ConfigObject, Conflict, Mark},
+    organization::{Settings, UpdateSettings},
 };
 use authrai_text::untrusted::quoted;
 use serde_json::{Value, json};
@@ -49,8 +51,10 @@ pub(super) struct Planner {
     draft: Draft,
     at: Millis,
     prune: bool,
-    /// The names and IDs of the objects whose withdrawn access may be restored.
+    /// The names and IDs of the objects to change even if they were last changed by hand.
     pub(super) overwrite: BTreeSet<String>,
+    /// The marks of the objects that entries describe in full, by the entry's path.
+    adopted: BTreeMap<String, Vec<Mark>>,
     /// The caller's permissions, plus those in `missing`.
     permissions: Permissions,
     missing: Vec<Permission>,
@@ -128,6 +132,7 @@ impl Planner {
             at: state.clock,
             prune: false,
             overwrite: BTreeSet::new(),
+            adopted: BTreeMap::new(),
             permissions: Permissions::all(),
             missing: Vec::new(),
             steps: Vec::new(),
@@ -189,6 +194,18 @@ impl Planner {
         }
         self.unlisted += unlisted.len();
         Vec::new()
+    }
+
+    /// Plans to clear the marks of the existing `object` that the entry at `path` describes in
+    /// full, including any pause. Either they are equal, or the apply must overwrite a conflict.
+    pub(super) fn adopt(&mut self, path: &str, object: &ConfigObject) {
+        self.adopted.insert(path.to_owned(), object.marks(&self.before.marks, self.tenant));
+    }
+
+    /// Cancels [`Self::adopt`] for an entry that leaves part of its object as it is, such as a
+    /// secret. Such an entry may change nothing, but it is not equal.
+    pub(super) fn keep_marks(&mut self, path: &str) {
+        self.adopted.remove(path);
     }
 
     /// Adds a change to the plan, unless it is a no-op. Returns whether it was added.
@@ -352,6 +369,7 @@ impl Planner {
         let message = format!("{cause}, so the {noun} was not compared, and stays as it is.");
         self.remark(level, path.to_owned(), message);
         self.uncompared += 1;
+        self.keep_marks(path);
     }
 
     /// Adds a warning or a note. Each level has its own limit, so that notes cannot crowd out a
@@ -397,6 +415,14 @@ impl Planner {
             path,
         };
 
+        // Omitted settings keep their values, so the entry is equal only if those are the defaults.
+        let mut described = Settings::default();
+        update.change_fields(&mut described);
+        let current = self.before.organizations.settings(tenant);
+        if export::settings(&described).fields == export::settings(current).fields {
+            self.adopt(path, &ConfigObject::settings());
+        }
+
         let result = self.make(subject, Phase::Switch, Change::UpdateSettings(update), |state| {
             Some(export::settings(state.organizations.settings(tenant)))
         });
@@ -426,7 +452,8 @@ impl Planner {
             ));
         }
 
-        let conflicts = Conflicts::new(&self.draft.conflicts, &self.overwrite, &self.paths);
+        let conflicts =
+            Conflicts::new(&self.draft.conflicts, &self.overwrite, &self.paths, &self.changes);
         for name in &conflicts.unused_names {
             self.warn("overwrite".into(), format!("{} has no conflict. Remove it.", quoted(name)));
         }
@@ -443,7 +470,7 @@ impl Planner {
         let names: BTreeSet<_> =
             self.missing.iter().map(|permission| permission.as_str()).collect();
         let plan = ConfigurationPlan {
-            digest: schema::PlanDigest(digest(&self.changes)),
+            digest: schema::PlanDigest(digest(&self.changes, &self.draft.conflicts)),
             changes: self.changes,
             warnings,
             conflicts: conflicts.open,
@@ -452,8 +479,17 @@ impl Planner {
             missing_permissions: names.into_iter().map(schema::Permission).collect(),
             policy_changes: self.policy_changes,
         };
+
+        let mut clear = conflicts.overwritten.clone();
+        clear.extend(self.adopted.into_values().flatten());
+        let clear: Vec<_> = clear
+            .into_iter()
+            .filter(|mark| self.permissions.contains(mark.key.kind.write_permission()))
+            .collect();
+
         let draft = Draft::for_apply(&self.before, self.at);
-        let entries = entries::pack(draft, self.tenant, self.steps, &conflicts.overwritten)?;
+        let entries =
+            entries::pack(draft, self.tenant, self.steps, &conflicts.overwritten, &clear)?;
         Ok(Planned { plan, entries, missing: self.missing })
     }
 }
@@ -475,14 +511,17 @@ pub(super) fn errors_at(path: &str, problem: Problem) -> Vec<FieldError> {
         .collect()
 }
 
-/// Hashes the changes, except for the IDs of new objects.
-fn digest(changes: &[PlannedChange]) -> String {
+/// Hashes the changes, except for the IDs of new objects, and the marks that they would overwrite.
+fn digest(changes: &[PlannedChange], conflicts: &[Conflict]) -> String {
     let mut hash = Sha256::new();
     for change in changes {
         let id = if change.action == PlannedAction::Create { None } else { change.id.as_ref() };
         hash.update(
             json!([change.action, change.kind, change.name, id, change.fields]).to_string(),
         );
+    }
+    for conflict in conflicts {
+        hash.update(codec::encode(&conflict.marks));
     }
     hex::encode(hash.finalize())
 }

@@ -10,6 +10,7 @@ use authrai_core::{
     change_set::Change,
     id::{AgentId, PolicyId},
     limits,
+    mark::ConfigObject,
     policy::{
         self, ApplyPolicies, CheckedRules, DeletePolicy, Policy, PolicyChange, PolicyCommand,
         UpdatePolicy,
@@ -98,7 +99,10 @@ pub(super) fn plan(planner: &mut Planner, entries: Vec<Entry>) {
             }
 
             let change = match old {
-                Some(old) => update(old, new),
+                Some(old) => {
+                    planner.adopt(path, &ConfigObject::policy(old));
+                    update(old, new)
+                }
                 None => Some(PolicyChange { command: PolicyCommand::Create(new), revision: None }),
             };
             if let Some(change) = change {

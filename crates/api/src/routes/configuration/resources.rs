@@ -12,6 +12,7 @@ use authrai_core::{
     State,
     change_set::Change,
     id::{AgentId, ResourceId, Tenant},
+    mark::ConfigObject,
     protected_resource::{self, DeleteResource, Identifier, UpdateResource, folded_name},
 };
 use authrai_protocol::oauth::resource_key;
@@ -149,6 +150,11 @@ fn plan_entry(
         planner.create_early(agent_id);
     }
 
+    let old = planner.before.resources.get(&id).cloned();
+    if let Some(old) = &old {
+        planner.adopt(path, &ConfigObject::resource(old));
+    }
+
     let upstream =
         entry.upstream.as_ref().map(|new| upstreams::plan(planner, path, id, new)).transpose()?;
     let sets_secret = upstream.as_ref().is_some_and(|upstream| upstream.client_secret.is_some());
@@ -156,7 +162,6 @@ fn plan_entry(
 
     let new = CreateResource { agent_id, ..entry }.into_command(id, upstream);
     let subject = Subject::new(ConfiguredKind::Resource, &new.name, id, path);
-    let old = planner.before.resources.get(&id).cloned();
     if old.as_ref().is_none_or(|old| *old.key != new.key) {
         check_identifier(planner.state(), planner.tenant.org, &new.key)?;
     }

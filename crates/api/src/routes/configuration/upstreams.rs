@@ -27,6 +27,9 @@ pub(super) fn plan(
         return seal(&app, id, new);
     }
 
+    if new.client_secret.is_none() && old.is_some_and(|old| old.client_secret.is_some()) {
+        planner.keep_marks(path);
+    }
     if new.client_secret.is_none()
         && let Some(variable) = &new.client_secret_env
     {

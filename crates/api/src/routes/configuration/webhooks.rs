@@ -14,6 +14,7 @@ use authrai_core::{
     Permission, State,
     change_set::Change,
     id::WebhookId,
+    mark::ConfigObject,
     webhook::{DeleteWebhook, UpdateWebhook, Webhook},
 };
 use authrai_net::outbound::{self, PrivateHosts};
@@ -163,6 +164,9 @@ fn update(
     names: &ResourceNames,
 ) -> ApiResult<()> {
     check_unchanged("format", old.format, entry.format.unwrap_or(old.format), "webhook")?;
+    if old.disabled.is_none() || entry.enabled.is_some() {
+        planner.adopt(path, &ConfigObject::webhook(old));
+    }
     if entry.url.is_none() {
         planner.skip_url(path, entry.url_env.as_deref(), Permission::WebhooksWrite);
     }

@@ -46,7 +46,7 @@ pub(super) fn change_sets() -> impl Strategy<Value = Action> {
     (vec(action, 1..5), proptest::bool::weighted(0.1)).prop_map(|(actions, is_outdated)| {
         let precondition = Precondition { policy_epoch: is_outdated.into(), ..Default::default() };
         let changes = actions.into_iter().filter_map(change_of).collect();
-        ApplyChanges { precondition, changes, overwrite: Vec::new() }.into()
+        ApplyChanges { precondition, changes, overwrite: Vec::new(), clear: Vec::new() }.into()
     })
 }
 
@@ -87,4 +87,8 @@ pub(super) fn fit_to_state(state: &State, actor: Actor, set: &mut ApplyChanges) 
     let outdated_by = set.precondition.policy_epoch;
     set.precondition = Precondition::of(state, tenant, &set.changes);
     set.precondition.policy_epoch += outdated_by;
+
+    let marks = state.marks.iter().filter(|(owner, _)| *owner == tenant);
+    set.overwrite = marks.map(|(_, mark)| mark).collect();
+    set.clear = set.overwrite.iter().copied().step_by(2).collect();
 }

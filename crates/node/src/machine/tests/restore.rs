@@ -5,6 +5,7 @@ use authrai_core::{
     api_key::DeleteApiKey,
     audit::chain,
     codec,
+    grant::Presented,
     id::{OrgId, Tenant},
     idempotency::IdempotencyClaim,
     reply::Outcome,
@@ -34,10 +35,15 @@ fn machine() -> AuthMachine {
     machine
 }
 
-/// Returns the same machine with a person and another token.
+/// Returns the same machine with a person, and a token on their behalf.
 fn machine_with_people() -> AuthMachine {
     let mut machine = machine();
-    let token = World::with_people().current(new_token(3, 1, S0, 100));
+    let mut world = World::new();
+    for command in people_commands::setup() {
+        world.accepts(&command);
+    }
+
+    let token = world.grant_token(3, 1, Presented::Code);
     let others = [by_provider(new_scim_user(1)), by_holder(token)];
     for (index, command) in (105..).zip(people_commands::setup().into_iter().chain(others)) {
         apply(&mut machine, index, T0, &command).reply.expect("accepted");
@@ -83,7 +89,7 @@ fn a_snapshot_has_every_kind_of_record_and_reads_back() {
     assert_eq!(joined(&magic, &frames), bytes);
     let mut tags: Vec<u8> = frames.iter().map(|frame| frame[1]).collect();
     tags.dedup();
-    let last = [11, 13, 14, 15, 21, 40, 45, 46, 47, 71, 74, 80, 81, 82, 83, 84, 200, 201, 202, 12];
+    let last = [11, 13, 15, 21, 40, 45, 46, 47, 71, 74, 75, 80, 81, 82, 83, 84, 200, 201, 202, 12];
     assert_eq!(tags, (1..=9).chain(last).collect::<Vec<u8>>());
     assert_eq!(restored(&bytes).state(), machine.state());
 }

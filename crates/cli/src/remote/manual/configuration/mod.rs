@@ -79,7 +79,7 @@ pub fn with_files(command: Command) -> Command {
 
 fn plan_flags() -> [clap::Arg; 2] {
     let prune = "Delete the objects that a section does not list. Agents are revoked";
-    let overwrite = "Restore access that was withdrawn from this object by hand. Can be repeated";
+    let overwrite = "Change this object even if it was last changed by hand. Can be repeated";
     [
         flag::switch("prune", prune),
         flag::with_value("overwrite", "NAME", overwrite).action(ArgAction::Append),
@@ -125,17 +125,16 @@ pub async fn apply(client: &Client, files: &Files, flags: &ArgMatches) -> Result
     let mut plan = fetch(client, files, flags).await?;
     let format = Format::of(flags);
     show(&plan, files, format)?;
-    plan.check_conflicts(files)?;
+    plan.resolve_conflicts(files, Confirm::of(flags))?;
     findings::enforce_strict(plan.warnings(), flags)?;
+    plan.check_permissions()?;
+    plan.confirm(Confirm::of(flags))?;
 
-    if !plan.details.changes.is_empty() {
-        plan.check_permissions()?;
-        plan.confirm(Confirm::of(flags))?;
-        plan = plan.apply(client, files).await?;
-
-        if format == Format::Table {
-            styled::show(&changes::applied(&plan.details.changes, styled::columns()))?;
-        }
+    // Apply even an empty plan, because an entry that equals its object clears the object's mark.
+    let has_changes = !plan.details.changes.is_empty();
+    let plan = plan.apply(client, files).await?;
+    if format == Format::Table && has_changes {
+        styled::show(&changes::applied(&plan.details.changes, styled::columns()))?;
     }
 
     if format == Format::Table { Ok(()) } else { print(&plan.response, format) }

@@ -7,6 +7,7 @@ use super::{files::Files, findings};
 use crate::{
     Exit, Failure,
     confirm::Confirm,
+    invocation,
     model::{self, ConfigurationPlan, ConfiguredKind, PlannedAction, PlannedChange, Problem},
     output::counted,
     progress,
@@ -35,7 +36,7 @@ pub struct Plan {
 
 impl Plan {
     /// Asks a node to compare `files` with the environment. `overwrite` names the objects that may
-    /// be changed even if that restores access that was revoked manually.
+    /// be changed even if they were last changed by hand.
     ///
     /// # Errors
     /// If the files are invalid, or the request fails.
@@ -84,25 +85,54 @@ impl Plan {
         Err(Failure::new(Exit::Denied, message))
     }
 
-    /// Fails if a change would restore access that was withdrawn by hand.
+    /// Fails if the plan would change an object that was last changed by hand.
     pub(super) fn check_conflicts(&self, files: &Files) -> Result<(), Failure> {
         let conflicts = &self.details.conflicts;
         if conflicts.is_empty() {
             return Ok(());
         }
 
-        let mut report =
-            "the files would restore access that was withdrawn by hand, so nothing was changed:"
-                .to_owned();
-        for conflict in conflicts {
+        let flags: Vec<_> = conflicts
+            .iter()
+            .map(|conflict| format!("--overwrite {}", invocation::quoted(&conflict.name)))
+            .collect();
+        let message = format!(
+            "the files conflict with changes made by hand, so nothing was changed:{}\n\
+             To discard them, add {}",
+            self.conflict_report(files),
+            untrusted::line(&flags.join(" "))
+        );
+        Err(Failure::new(Exit::Data, message))
+    }
+
+    /// Like [`Plan::check_conflicts`], but offers to overwrite if a person can be asked. `--yes`
+    /// never overwrites, because pipelines always pass it.
+    pub(super) fn resolve_conflicts(
+        &mut self,
+        files: &Files,
+        confirm: Confirm,
+    ) -> Result<(), Failure> {
+        if self.details.conflicts.is_empty() || !confirm.is_interactive() {
+            return self.check_conflicts(files);
+        }
+
+        confirm.warn(&format!(
+            "The files conflict with changes made by hand:{}\nContinuing discards them.",
+            self.conflict_report(files)
+        ))?;
+        self.overwrite.extend(self.details.conflicts.drain(..).map(|conflict| conflict.name));
+        Ok(())
+    }
+
+    fn conflict_report(&self, files: &Files) -> String {
+        let mut report = String::new();
+        for conflict in &self.details.conflicts {
             let (place, _) = files.locate(&conflict.path);
             report += "\n  ";
             report += &untrusted::line(&format!("{place}{}", conflict.message));
         }
-
-        report += "\nUpdate the files to match `authrai export`. To restore the access instead, add \
-                   --overwrite NAME for each object";
-        Err(Failure::new(Exit::Data, report))
+        report
+            + "\nTo keep those changes, first apply files that match `authrai export` for these objects."
     }
 
     /// Asks before deleting objects or moving resources.
