@@ -82,12 +82,15 @@ groups:
           summary: "{{ $labels.instance }} has less than 10% free disk space"
           description: A node with a full disk stops. See "A full disk".
       - alert: AuthraiDiskFillsUp
-        expr: authrai_disk_full_in_seconds / 86400 < 14
+        # A mostly empty disk is exempt, because a new node grows quickly until retention starts to prune.
+        expr: >-
+          authrai_disk_free_bytes / -(deriv(authrai_disk_free_bytes[1d]) < 0) / 86400 < 14
+          and authrai_disk_free_bytes < 0.6 * authrai_disk_total_bytes
         for: 30m
         labels: { severity: warning }
         annotations:
           summary: 'The disk of {{ $labels.instance }} will be full in {{ $value | printf "%.1f" }} days'
-          description: The audit log is outgrowing the disk, despite any configured retention. See "A full disk".
+          description: This extrapolates the last 24 hours. See "A full disk".
       - alert: AuthraiCapacityLow
         expr: authrai_limit_used_ratio > 0.8
         for: 5m

@@ -49,7 +49,7 @@ use authrai_node::{
         ArchiveConfig, FetchCache, KeyStore, NodeContext, OnFailure, Proposals, Supervisor,
         TrustedKeys, key_file::distribution::KeyOffers,
     },
-    audit::{AuditLog, Signer, growths},
+    audit::{AuditLog, Signer},
     config::{self, Config},
     delivery::Deliverer,
     host::Host,
@@ -295,15 +295,12 @@ impl Services {
     ) -> Self {
         let cluster = handle.status().cluster_id;
         let log_signer = Signer::new(cluster, Arc::clone(&key_file));
-        let journal = handle.journal();
         let audit =
-            AuditLog::new(Arc::new(journal.clone()), views.clone(), cluster, &config.data_dir);
+            AuditLog::new(Arc::new(handle.journal()), views.clone(), cluster, &config.data_dir);
 
         let node = handle.clone();
         let certificates = move || [tls.as_ref().map(Tls::certificate), node.peer_certificate()];
-        let host_views = views.clone();
-        let chain_growths = move || growths(&journal, &host_views.load().state);
-        let host = Host::watch(config, certificates, chain_growths);
+        let host = Host::watch(config, certificates);
 
         Self { handle, views, key_file, network, log_signer, audit, host, scheduler }
     }

@@ -106,9 +106,6 @@ pub const HOST_MEASURED_EVERY_S: u64 = 10;
 pub const MEMORY_ASSUMED_BYTES: u64 = 4 * 1024 * 1024 * 1024;
 /// Disk space reserved for the log and for revocations, in addition to room for a snapshot.
 pub const DISK_RESERVE_BYTES: u64 = 1024 * 1024 * 1024;
-/// The pause between disk growth measurements is this value times the number of audit chains.
-/// Measuring one chain takes about 1% of this time.
-pub const GROWTH_PAUSE_PER_CHAIN_MS: u64 = 300;
 
 /// A chain with this many unarchived events is uploaded without waiting for `audit.archive_every`.
 pub const UPLOAD_DUE_EVENTS: u64 = 50_000;
@@ -160,21 +157,8 @@ pub const AUDIT_VERIFY_TURN_RECORDS: u64 = 16_384;
 /// The margin on each side of the time range that is searched for a token's events. That range runs
 /// from the timestamp in the token's id to its latest possible expiry.
 pub const AUDIT_TOKEN_SLACK_S: u64 = 3_600;
-/// The window for measuring audit log growth: one day, to cover both peak and off-peak hours.
-pub const AUDIT_GROWTH_PERIOD_MAX_S: u64 = 86_400;
-/// The minimum window, used for a newly created cluster.
-pub const AUDIT_GROWTH_PERIOD_MIN_S: u64 = 60;
-/// How many events the journal's sealed segments must hold before the disk forecast uses their
-/// measured size.
-pub const AUDIT_GROWTH_SAMPLE_MIN_EVENTS: u64 = 1_000;
-/// The event size that is assumed until there are enough events to measure. It is the size of a
-/// `token.issued` event plus its index entries.
+/// The size of a `token.issued` event plus its index entries.
 pub const AUDIT_EVENT_USUAL_BYTES: u64 = 130;
-/// The size of an event's row in the statistics summaries.
-pub const AUDIT_EVENT_SUMMARY_BYTES: u64 = 22;
-/// How long the archive or a webhook may hold an expired event before the disk forecast assumes
-/// that the chain is no longer being pruned. Uploads are hourly.
-pub const AUDIT_PRUNING_OVERDUE_S: u64 = 3 * 3_600;
 /// Time limit for counting the events that a shorter retention would prune.
 pub const AUDIT_EXPIRY_COUNT_MAX_S: u64 = 3;
 

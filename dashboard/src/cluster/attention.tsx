@@ -6,12 +6,12 @@ import { IconAlertTriangle } from "@tabler/icons-react";
 import { Link } from "@tanstack/react-router";
 import { Children, type ReactNode } from "react";
 import { NeedsAttention } from "../ui/attention";
-import { count, roughly, words } from "../ui/format";
+import { count, words } from "../ui/format";
 import { Row } from "../ui/page";
 import { Time } from "../ui/time";
 import { type Cluster, confirmClock, raiseVersion } from "./actions";
 
-/** How far ahead to warn about an expiring certificate or a full disk. */
+/** How far ahead to warn about an expiring certificate. */
 const NOTICE_S = 14 * 86_400;
 
 export const CERTIFICATES = { api: "API certificate", peers: "Peer certificate" };
@@ -29,9 +29,8 @@ const button = (label: string, onClick: () => void) => (
 );
 
 function ofNode({
-  node: { id, not_ready, not_ready_detail, snapshot_rejected, renewing, audit_gaps, certificates, disk_forecast },
+  node: { id, not_ready, not_ready_detail, snapshot_rejected, renewing, audit_gaps, certificates },
 }: Cluster) {
-  const fullIn = disk_forecast?.full_in_seconds ?? Number.POSITIVE_INFINITY;
   const expiring = certificates.filter(({ expires_at }) => Date.parse(expires_at) < serverNow() + NOTICE_S * 1_000);
   return [
     not_ready && (
@@ -56,14 +55,6 @@ function ofNode({
     renewing && (
       <Item key="renewing">
         <b>Node {id}'s store was corrupted.</b> It will not vote until it has received its data again.
-      </Item>
-    ),
-    fullIn < NOTICE_S && (
-      <Item key="disk">
-        <b>
-          Node {id}'s disk will be full in {roughly(fullIn)}.
-        </b>{" "}
-        Shorten the retention period or expand the disk.
       </Item>
     ),
     ...expiring.map(({ of, expires_at }) => (

@@ -3,7 +3,7 @@
 import { Stack, Text } from "@mantine/core";
 import { Meter } from "../ui/meter";
 import { Id } from "../ui/copy";
-import { bytes, count, number, retention, roughly } from "../ui/format";
+import { bytes, count, number, retention } from "../ui/format";
 import { Name } from "../ui/name";
 import { Facts, Panel, Row, Rows } from "../ui/page";
 import { Status } from "../ui/status";
@@ -12,11 +12,6 @@ import type { Cluster } from "./actions";
 import { CERTIFICATES } from "./attention";
 
 export function ThisNode({ cluster: { node } }: { cluster: Cluster }) {
-  const forecast = node.disk_forecast;
-  const outlook =
-    forecast?.full_in_seconds == null
-      ? "levels off before the disk is full"
-      : `disk full in ${roughly(forecast.full_in_seconds)}`;
   const certificates = node.certificates.map(({ of, expires_at }) => [
     CERTIFICATES[of],
     `Valid until ${exact(expires_at)}`,
@@ -33,7 +28,6 @@ export function ThisNode({ cluster: { node } }: { cluster: Cluster }) {
         <Facts
           facts={{
             "Log and events": bytes(node.store_bytes),
-            Growth: forecast && `${bytes(forecast.bytes_per_day)} per day; ${outlook}`,
             Snapshot:
               node.snapshot_index === null
                 ? "None yet"

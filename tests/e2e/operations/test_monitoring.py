@@ -30,7 +30,7 @@ FIRING = {
     "AuthraiAuditGap": ("authrai_audit_lost_events", "40x60"),
     "AuthraiSnapshotRejected": ("authrai_snapshots_rejected_total", "0+1x60"),
     "AuthraiDiskAlmostFull": ("authrai_disk_free_bytes", "1x60"),
-    "AuthraiDiskFillsUp": ("authrai_disk_full_in_seconds", "864000x60"),
+    "AuthraiDiskFillsUp": ("authrai_disk_free_bytes", "5000-1x60"),
     "AuthraiCapacityLow": ('authrai_limit_used_ratio{limit="memory"}', "0.81x60"),
     "AuthraiShareExhausted": ('authrai_capacity_rejections_total{limit="agent"}', "0+1x60"),
     "AuthraiClusterFull": ('authrai_capacity_rejections_total{limit="cluster"}', "0+1x60"),
@@ -48,6 +48,7 @@ CONTEXT = {
     ],
     "AuthraiNodeBehind": [('authrai_applied_index{instance="ahead"}', "20000x60")],
     "AuthraiDiskAlmostFull": [("authrai_disk_total_bytes", "100x60")],
+    "AuthraiDiskFillsUp": [("authrai_disk_total_bytes", "10000x60")],
 }
 
 
@@ -84,11 +85,20 @@ def test_every_alert_fires(tmp_path):
     run_rule_tests(tests, tmp_path)
 
 
-def test_the_disk_forecast_alerts_only_within_two_weeks_and_names_the_days(tmp_path):
-    values = {"soon": "216000x60", "late": "1296000x60", "never": "Inf " * 60, "briefly": "1296000x40 9x20"}
-    series = [
-        {"series": f'authrai_disk_full_in_seconds{{instance="{name}"}}', "values": values[name]} for name in values
-    ]
+def test_a_filling_disk_alerts_only_within_two_weeks_and_names_the_days(tmp_path):
+    free = {
+        "soon": "3650-1x60",
+        "late": "30000-1x60",
+        "steady": "3650x60",
+        "pruned": "3650+1x60",
+        "briefly": "30000x40 9x20",
+        "new": "99000-100x60",
+    }
+    series = []
+    for name, values in free.items():
+        series.append({"series": f'authrai_disk_free_bytes{{instance="{name}"}}', "values": values})
+        series.append({"series": f'authrai_disk_total_bytes{{instance="{name}"}}', "values": "100000x60"})
+
     rule = next(rule for rule in rules() if rule["alert"] == "AuthraiDiskFillsUp")
     alert = {
         "exp_labels": {"instance": "soon", **rule["labels"]},

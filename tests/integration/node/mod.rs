@@ -3,7 +3,6 @@
 mod actors;
 mod crash;
 mod demo;
-mod disk_forecast;
 mod fuzz_seeds;
 mod log_output;
 mod observability;

@@ -57,7 +57,6 @@ const LOG_END: &str = "authrai_last_log_index";
 const MESSAGES: &str = "authrai_peer_messages_total";
 const DISK_FREE: &str = "authrai_disk_free_bytes";
 const DISK_TOTAL: &str = "authrai_disk_total_bytes";
-const DISK_FULL_IN: &str = "authrai_disk_full_in_seconds";
 const CERTIFICATE_END: &str = "authrai_certificate_expiry_timestamp_seconds";
 
 /// Buckets for revocation latency, in seconds. A revocation may wait for a single message, for a
@@ -151,10 +150,6 @@ fn describe_cluster() {
 
     describe_gauge!(DISK_FREE, "Free space on the data directory's disk, in bytes.");
     describe_gauge!(DISK_TOTAL, "Size of the data directory's disk, in bytes.");
-    describe_gauge!(
-        DISK_FULL_IN,
-        "Time until the audit log fills the data disk, in seconds, or +Inf."
-    );
     describe_gauge!(CERTIFICATE_END, "Expiry of the API or peer certificate in use, as Unix time.");
 }
 
@@ -219,8 +214,6 @@ fn measure(handle: &Handle<AuthMachine>) {
 fn measure_host(host: &HostStatus) {
     gauge!(DISK_FREE).set(host.disk_free_bytes as f64);
     gauge!(DISK_TOTAL).set(host.disk_total_bytes as f64);
-    let full_in_s = host.disk_forecast.and_then(|forecast| forecast.full_in_s);
-    gauge!(DISK_FULL_IN).set(full_in_s.map_or(f64::INFINITY, |seconds| seconds as f64));
     for certificate in &host.certificates {
         gauge!(CERTIFICATE_END, "of" => certificate.of).set(certificate.expires_at_s as f64);
     }
@@ -290,7 +283,6 @@ mod tests {
             MESSAGES,
             DISK_FREE,
             DISK_TOTAL,
-            DISK_FULL_IN,
             CERTIFICATE_END,
             ATTEMPTS_METRIC,
             ATTEMPT_SECONDS_METRIC,

@@ -6,17 +6,6 @@ use utoipa::ToSchema;
 
 use crate::schema;
 
-/// Projected disk usage if events keep arriving at the rate of the last 24 hours.
-#[derive(Debug, Serialize, ToSchema)]
-pub struct DiskForecast {
-    /// The disk space used by one day of events, in bytes.
-    pub bytes_per_day: u64,
-    /// The number of seconds until the disk is full, or null if the audit log stops growing before
-    /// then.
-    #[schema(required)]
-    pub full_in_seconds: Option<u64>,
-}
-
 /// Consecutive audit events that were lost to disk damage.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct AuditGap {

@@ -15,7 +15,7 @@ use authrai_cluster::{Admission, Handle, MemberStatus, WaitingNode};
 use authrai_core::operator_key::OperatorRole;
 use authrai_node::{
     audit::Gap,
-    host::{self, HostStatus, forecast::Forecast},
+    host::{self, HostStatus},
     machine::AuthMachine,
     requests::WithSecret,
 };
@@ -28,7 +28,7 @@ use crate::keys::public_key;
 
 use archive::ClusterAudit;
 use capacity::ClusterCapacity;
-use disk::{AuditGap, DiskForecast};
+use disk::AuditGap;
 use suspension::Restored;
 
 /// The cluster's status, as seen by one node.
@@ -302,9 +302,6 @@ pub struct ClusterNode {
     pub disk_free_bytes: u64,
     /// The size of that disk, in bytes.
     pub disk_total_bytes: u64,
-    /// The projected disk usage of the audit log, or null if the node has not measured it yet.
-    #[schema(required)]
-    pub disk_forecast: Option<DiskForecast>,
     /// The node's limit on open files and connections.
     pub open_files_max: u64,
     /// The certificates that the node presents. Replaced files count once the node has loaded them.
@@ -372,9 +369,6 @@ impl Cluster {
                 audit_gaps: Gap::all(&handle.journal().gaps()).map(AuditGap::from).collect(),
                 disk_free_bytes: host.disk_free_bytes,
                 disk_total_bytes: host.disk_total_bytes,
-                disk_forecast: host.disk_forecast.map(|Forecast { bytes_per_day, full_in_s }| {
-                    DiskForecast { bytes_per_day, full_in_seconds: full_in_s }
-                }),
                 open_files_max: host.open_files_max,
                 certificates: host.certificates.iter().map(NodeCertificate::new).collect(),
                 not_ready: not_ready.as_ref().map(|reason| schema::NotReady(reason.name())),

@@ -11,8 +11,8 @@ use super::session;
 use crate::{
     Exit, Failure,
     model::{
-        Cluster, ClusterAudit, ClusterCapacity, ClusterMember, ClusterNode, DiskForecast,
-        NodeCertificate, Readiness, RetentionHold,
+        Cluster, ClusterAudit, ClusterCapacity, ClusterMember, ClusterNode, NodeCertificate,
+        Readiness, RetentionHold,
     },
     pasted,
     remote::api::{client::Client, flags::with_flags, request::Request},
@@ -27,8 +27,6 @@ const LAG_MAX: u64 = 10_000;
 /// One tenth of the disk should be free. On a large disk, [`DISK_FREE_ENOUGH`] bytes suffice.
 const DISK_FREE_PART: u64 = 10;
 const DISK_FREE_ENOUGH: u64 = 10 << 30;
-/// Warn if the disk will fill up within two weeks.
-const DISK_LEFT_MIN_DAYS: f64 = 14.0;
 /// With an open file limit below this, a node cannot accept the default number of connections.
 const OPEN_FILES_MIN: u64 = 20_480;
 /// Warn two weeks before a certificate expires.
@@ -190,11 +188,7 @@ fn check_capacity(capacity: &ClusterCapacity) -> Vec<Check> {
 
 /// Checks the responding node's host.
 fn check_machine(node: &ClusterNode) -> Vec<Check> {
-    let mut checks = vec![
-        check_disk(node),
-        check_disk_forecast(node.disk_forecast.as_ref()),
-        check_open_files(node.open_files_max),
-    ];
+    let mut checks = vec![check_disk(node), check_open_files(node.open_files_max)];
     checks.extend(node.certificates.iter().map(|certificate| check_certificate(node, certificate)));
     checks
 }
@@ -220,31 +214,6 @@ fn check_open_files(limit: u64) -> Check {
         format!("Raise it to {OPEN_FILES_MIN} or more: LimitNOFILE= in systemd, or ulimit -n.")
     });
     Check::new("open files", format!("limit {limit}"), remedy)
-}
-
-/// Reports how many days remain until the audit log fills the disk.
-fn check_disk_forecast(forecast: Option<&DiskForecast>) -> Check {
-    let what = "disk forecast";
-    let Some(forecast) = forecast else {
-        return Check::skipped(what, "the node has not measured its audit log yet");
-    };
-
-    let rate =
-        format!("events take {:.1} MiB a day", forecast.bytes_per_day as f64 / f64::from(1 << 20));
-    let Some(seconds) = forecast.full_in_seconds else {
-        return Check::new(
-            what,
-            format!("{rate}; the audit log will level off before the disk is full"),
-            None,
-        );
-    };
-
-    let days = seconds as f64 / 86_400.0;
-    let remedy = "Enlarge the disk, or run `authrai cluster update-settings --audit-retention \
-                  PERIOD` with a shorter period. A failing archive or an active webhook \
-                  that lags keeps old events on the disk. See docs/runbooks/full-disk.md.";
-    let remedy = (days < DISK_LEFT_MIN_DAYS).then(|| remedy.to_owned());
-    Check::new(what, format!("{rate}; the disk will be full in {days:.1} days"), remedy)
 }
 
 /// Checks that old audit events are being archived and pruned.

@@ -1,16 +1,14 @@
-//! Host health for operators: free disk space and its forecast, the memory and open file limits,
-//! and certificate expiry.
+//! Host health for operators: free disk space, the memory and open file limits, and certificate
+//! expiry.
 //!
 //! A dedicated thread measures every few seconds, because a call to a failed disk can block
 //! forever. Readers get the latest result immediately.
-
-pub mod forecast;
 
 use std::{
     path::Path,
     sync::{Arc, Weak},
     thread,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use arc_swap::ArcSwap;
@@ -22,8 +20,7 @@ use x509_parser::prelude::FromDer;
 
 use crate::{
     config::Config,
-    host::forecast::{Forecast, Growth},
-    limits::{GROWTH_PAUSE_PER_CHAIN_MS, HOST_MEASURED_EVERY_S, MEMORY_ASSUMED_BYTES},
+    limits::{HOST_MEASURED_EVERY_S, MEMORY_ASSUMED_BYTES},
 };
 
 /// The result of a measurement.
@@ -33,8 +30,6 @@ pub struct HostStatus {
     pub disk_free_bytes: u64,
     /// The size of that disk, in bytes.
     pub disk_total_bytes: u64,
-    /// That disk's usage forecast, or `None` until its growth has been measured.
-    pub disk_forecast: Option<Forecast>,
     /// The memory that this process may use, or `None` if the measurement failed.
     pub memory_bytes: Option<u64>,
     /// How many files and connections this process can have open.
@@ -67,21 +62,17 @@ pub struct Host(Arc<ArcSwap<HostStatus>>);
 
 impl Host {
     /// Measures the host once, then periodically on a dedicated thread.
-    ///
-    /// `growths` returns each audit chain's growth, or `None` if it cannot be measured. It is only
-    /// called on that thread, so it may be slow.
     #[must_use]
     pub fn watch(
         config: &Config,
         certificates: impl Fn() -> CertificatesInUse + Send + 'static,
-        growths: impl Fn() -> Option<Vec<Growth>> + Send + 'static,
     ) -> Self {
         let data_dir = config.data_dir.clone();
         let status = Arc::new(ArcSwap::from_pointee(measure(&data_dir, certificates())));
 
         let weak_status = Arc::downgrade(&status);
         let thread = thread::Builder::new().name("host".into());
-        let spawned = thread.spawn(move || monitor(&weak_status, &data_dir, certificates, growths));
+        let spawned = thread.spawn(move || monitor(&weak_status, &data_dir, certificates));
         if let Err(error) = spawned {
             tracing::error!(%error, "free disk space is not being monitored: restart the node");
         }
@@ -100,25 +91,9 @@ fn monitor(
     status: &Weak<ArcSwap<HostStatus>>,
     data_dir: &Path,
     certificates: impl Fn() -> CertificatesInUse,
-    measure_growths: impl Fn() -> Option<Vec<Growth>>,
 ) {
-    let mut latest_growths = None;
-    let mut growths_due_at = Instant::now();
-
     while let Some(status) = status.upgrade() {
-        if Instant::now() >= growths_due_at
-            && let Some(growths) = measure_growths()
-        {
-            let pause_ms = GROWTH_PAUSE_PER_CHAIN_MS * growths.len() as u64;
-            growths_due_at = Instant::now() + Duration::from_millis(pause_ms);
-            latest_growths = Some(growths);
-        }
-
-        let mut host = measure(data_dir, certificates());
-        if let Some(growths) = &latest_growths {
-            host.disk_forecast = Some(Forecast::new(growths, host.disk_free_bytes));
-        }
-        status.store(Arc::new(host));
+        status.store(Arc::new(measure(data_dir, certificates())));
 
         drop(status);
         thread::sleep(Duration::from_secs(HOST_MEASURED_EVERY_S));
@@ -135,7 +110,6 @@ fn measure(data_dir: &Path, certificates: CertificatesInUse) -> HostStatus {
     HostStatus {
         disk_free_bytes,
         disk_total_bytes,
-        disk_forecast: None,
         memory_bytes: memory_bytes(),
         open_files_max: process::getrlimit(process::Resource::Nofile).current.unwrap_or(u64::MAX),
         certificates: certificates.collect(),
