@@ -51,6 +51,14 @@ test("I found this token in a log. Whose is it, is it valid, and what derives fr
   await find(page, derived, "deputy");
   await expect(page.getByRole("heading", { level: 1 })).toHaveText("Token for deputy");
   await expect(main.getByRole("note")).toContainText("It was revoked");
+
+  // A minute after a token expires, only the audit log has it.
+  await page.route(/\/v1\/search\?.*kind=token/, (route) =>
+    route.fulfill({ json: { data: [], names: {}, truncated: false } }),
+  );
+  await page.reload();
+  await expect(page.getByRole("heading", { level: 1 })).toHaveText("Token for deputy");
+  await expect(main.getByRole("note")).toContainText("It has expired or was revoked");
 });
 
 test("token verification shows what it checked, and clears its result when the input changes", async ({

@@ -54,7 +54,8 @@ test("a request ID finds its event, and filters find events and tokens by name",
   await pick(page, "Resource", "mai", "Mail");
   await expect(tokens).toHaveText([/mail\.send.*Mail/]);
 
-  await find(page, requestId, "token.issued");
+  const [event] = (await api.get(`/audit?request_id=${requestId}`)).data;
+  await page.goto(new URL(`/dashboard/audit/${event.id}`, page.url()).href);
   await expect(region(page, "In the log")).toContainText("From127.0.0.1");
   await page.getByRole("navigation", { name: "Breadcrumb" }).getByRole("link").click();
   const events = region(page, "Events").getByRole("listitem");

@@ -52,7 +52,6 @@ kinds! {
     Domain "domain" Some(Permission::DomainsRead),
     IdentityProvider "identity_provider" Some(Permission::IdentityProvidersRead),
     TrustedIssuer "trusted_issuer" Some(Permission::TrustedIssuersRead),
-    Event "event" Some(Permission::AuditRead),
     Organization "organization" None,
 }
 
@@ -65,8 +64,8 @@ pub struct SearchQuery {
     /// returned.
     #[param(value_type = Option<schema::SearchText>, nullable = false)]
     pub q: Option<String>,
-    /// Only return objects of this kind. Tokens and events can be found only by ID, and approvals
-    /// also by their agent's name.
+    /// Only return objects of this kind. Tokens can be found only by ID, and approvals also by
+    /// their agent's name.
     #[param(nullable = false)]
     pub kind: Option<SearchKind>,
     /// The maximum number of results. Defaults to 20, and to 100 for IDs.
@@ -110,8 +109,8 @@ pub struct SearchResult {
     /// The object's ID. For a tool, this is its resource's ID.
     #[schema(examples("agent_01j1qz4zk8e6m2v7x9c3b5n0ah"))]
     pub id: String,
-    /// The object's name. Tokens and approvals use their agent's name, grants their client's, and
-    /// events their type. If the name is missing or the caller cannot read it, this is the ID.
+    /// The object's name. Tokens and approvals use their agent's name, and grants their client's.
+    /// If the name is missing or the caller cannot read it, this is the ID.
     #[schema(examples("mailer"))]
     pub name: String,
     /// A detail that distinguishes it from others with the same name, such as an owner, email
@@ -119,19 +118,13 @@ pub struct SearchResult {
     #[schema(required, examples("sales"))]
     pub detail: Option<String>,
     /// The object's status, or null if its kind has none. A token is `valid`, `paused`,
-    /// `revoked` or `expired`. A pasted secret that has been rotated is `replaced`, and an object
-    /// found only in the audit log is `deleted`.
+    /// `revoked` or `expired`. A pasted secret that has been rotated is `replaced`.
     #[schema(required, examples("active"))]
     pub status: Option<&'static str>,
     /// The agent's ID. Present only for tokens, grants and approvals.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub agent_id: Option<schema::AgentId>,
-    /// The `seq` of the audit event that this result came from. Present only for results from the
-    /// audit log.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false, minimum = 1)]
-    pub seq: Option<u64>,
 }
 
 impl SearchResult {
@@ -144,7 +137,6 @@ impl SearchResult {
             detail: None,
             status: None,
             agent_id: None,
-            seq: None,
         }
     }
 

@@ -157,8 +157,6 @@ pub const AUDIT_VERIFY_TURN_RECORDS: u64 = 16_384;
 /// The margin on each side of the time range that is searched for a token's events. That range runs
 /// from the timestamp in the token's id to its latest possible expiry.
 pub const AUDIT_TOKEN_SLACK_S: u64 = 3_600;
-/// The size of a `token.issued` event plus its index entries.
-pub const AUDIT_EVENT_USUAL_BYTES: u64 = 130;
 /// Time limit for counting the events that a shorter retention would prune.
 pub const AUDIT_EXPIRY_COUNT_MAX_S: u64 = 3;
 

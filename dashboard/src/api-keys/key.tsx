@@ -4,7 +4,6 @@ import { Alert, Button } from "@mantine/core";
 import { Link, useNavigate } from "@tanstack/react-router";
 import { hasStatus } from "../api/client";
 import { type Query, useGet } from "../api/hooks";
-import { useName } from "../api/names";
 import { useCan, useIdentity } from "../api/session";
 import { Address } from "../audit/address";
 import { Events, History } from "../audit/events";
@@ -41,8 +40,7 @@ export function KeyPage({ id }: { id: string }) {
 
 /** Deleting a key leaves its tokens and the secrets it has seen valid, so it can still be contained. */
 function DeletedKey({ id, exposure }: { id: string; exposure: Query<Containment> }) {
-  const known = useName(id, true);
-  const name = exposure.data?.name ?? known;
+  const name = exposure.data?.name;
   return (
     <Page
       title={name ?? "API key"}

@@ -3,7 +3,7 @@
 import { useQuery } from "@tanstack/react-query";
 import { useSearch } from "@tanstack/react-router";
 import { type Schema, send } from "../api/client";
-import { get } from "../api/hooks";
+import { get, PAGE_MAX } from "../api/hooks";
 import { useCan } from "../api/session";
 
 /** The organization log an operator selected. An empty object means the caller's own log. */
@@ -15,12 +15,29 @@ export function useLog(): Log {
   return isOperator && organization_id ? { organization_id, environment: environment as Log["environment"] } : {};
 }
 
+const ULID_DIGITS = "0123456789abcdefghjkmnpqrstvwxyz";
+
+/** Finds an event among those of the millisecond that its ID starts with. */
+async function seqOf(id: string, log: Log) {
+  const timestamp = /^evt_(0[0-9a-z]{9})[0-9a-z]{16}$/.exec(id)?.[1];
+  if (!timestamp) return undefined;
+  const at = [...timestamp].reduce((ms, digit) => ms * 32 + ULID_DIGITS.indexOf(digit), 0);
+  const query = { ...log, from: new Date(at).toISOString(), to: new Date(at + 1).toISOString(), limit: PAGE_MAX };
+
+  let after_seq: number | undefined;
+  do {
+    const { data, has_more } = await get("/v1/audit", { query: { ...query, after_seq } });
+    const event = data.find((event) => event.id === id);
+    if (event) return event.seq;
+    after_seq = has_more ? data.at(-1)?.seq : undefined;
+  } while (after_seq);
+  return undefined;
+}
+
 /** Loads an event by `seq` or ID. `event` is undefined if the log has no such event. */
 export function useEvent(id: string, log: Log) {
   const queryFn = async () => {
-    const seq = /^\d+$/.test(id)
-      ? Number(id)
-      : (await get("/v1/search", { query: { q: id, kind: "event" } })).data.find((result) => result.id === id)?.seq;
+    const seq = /^\d+$/.test(id) ? Number(id) : await seqOf(id, log);
     if (!seq) return {};
     const { data, names } = await get("/v1/audit", { query: { ...log, after_seq: seq - 1, limit: 1 } });
     return { event: data.find((event) => event.seq === seq), names };

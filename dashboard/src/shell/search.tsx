@@ -30,7 +30,6 @@ const KINDS: Record<Schema<"SearchResult">["kind"], string> = {
   domain: "Domain",
   identity_provider: "Identity provider",
   trusted_issuer: "Trusted issuer",
-  event: "Event",
   organization: "Organization",
 };
 
@@ -52,7 +51,9 @@ export function Search({ onClose }: { onClose: () => void }) {
       ? "Searching…"
       : response.data.truncated
         ? "Some results are not shown. Type more of the name."
-        : !results.length && !pages.length && "No matches among what you can see in this environment.";
+        : !results.length &&
+          !pages.length &&
+          "No matches among what you can see in this environment. Events, expired tokens and deleted objects are in the audit log.";
   const openFirst = () => document.querySelector<HTMLElement>(".found:first-child")?.click();
   return (
     <Spotlight.Root
@@ -68,7 +69,7 @@ export function Search({ onClose }: { onClose: () => void }) {
         // The dialog would focus it a moment later, and lose the first letters.
         autoFocus
         aria-label="Search"
-        placeholder="Search, or paste any ID, token or key"
+        placeholder="Search, or paste an ID, token or key"
         leftSection={<IconSearch size={18} />}
         onKeyDown={({ key }) => {
           if (key === "Escape") onClose();

@@ -1,12 +1,13 @@
 // The token detail page: its holder, status and descendants.
 //
-// Search returns any token's status. Details come from the tokens API while it is active, and from the audit log
-// afterward.
+// Search returns a token's status until it expires. Details come from the tokens API while it is active, and from the
+// audit log afterward.
 
 import { Alert, Button } from "@mantine/core";
 import { IconTicketOff } from "@tabler/icons-react";
 import { hasStatus, type Schema } from "../api/client";
 import { EVERY, useGet } from "../api/hooks";
+import { useName } from "../api/names";
 import { useCan, useIdentity } from "../api/session";
 import { History } from "../audit/events";
 import { Actor } from "../audit/sentence";
@@ -21,7 +22,7 @@ import { revokeToken, TokenMenu } from "./actions";
 import { DelegationTree } from "./delegation";
 
 type Issued = Schema<"TokenIssuedEvent">;
-type Found = Schema<"SearchResult">;
+type Found = Pick<Schema<"SearchResult">, "id" | "status" | "detail" | "agent_id">;
 
 /** Fields common to an active token and its issuance event. */
 type Description = Pick<
@@ -40,6 +41,7 @@ const NOT_VALID: Record<string, string> = {
   revoked:
     "It was revoked, either directly or along with its agent, grant, person or an ancestor token. All tokens derived from it are revoked too.",
   expired: "It has expired, along with all tokens derived from it.",
+  inactive: "It has expired or was revoked, along with all tokens derived from it.",
 };
 
 const PROOFS: Record<string, string> = {
@@ -50,14 +52,21 @@ const PROOFS: Record<string, string> = {
   none: "The grant alone",
 };
 
+const useIssuance = (id: string, enabled: boolean) =>
+  useGet("/v1/audit", { query: { token_id: id, event: "token.issued", limit: 1 } }, { enabled, every: EVERY.never });
+
 export function TokenPage({ id }: { id: string }) {
   // Any other string could be a secret, which must not appear in a request URL.
   const isToken = isId(id) && id.startsWith("tok_");
   const search = useGet("/v1/search", { query: { q: id, kind: "token" } }, { enabled: isToken, every: EVERY.often });
-  const found = search.data?.data.find((result) => result.id === id);
+  const current = search.data?.data.find((result) => result.id === id);
+
+  const mayAudit = useCan()("audit:read");
+  const log = useIssuance(id, mayAudit && search.data !== undefined);
+  const issued = log.data?.data[0] as Issued | undefined;
+  const found = current ?? (issued && { id, status: "inactive", detail: null, agent_id: issued.agent_id });
 
   const { environment } = useIdentity();
-  const mayAudit = useCan()("audit:read");
   const unknown = (
     <Empty icon={IconTicketOff} title="Token not found">
       It is not active in the {environment} environment, and{" "}
@@ -79,7 +88,15 @@ export function TokenPage({ id }: { id: string }) {
     <Page title="Token" parent={PARENT} id={isToken ? id : undefined}>
       {isToken ? (
         <Loaded query={search} what="the token" height={320}>
-          {() => unknown}
+          {() =>
+            mayAudit ? (
+              <Loaded query={log} what="the token's issuance" height={320}>
+                {() => unknown}
+              </Loaded>
+            ) : (
+              unknown
+            )
+          }
         </Loaded>
       ) : (
         unknown
@@ -88,16 +105,13 @@ export function TokenPage({ id }: { id: string }) {
   );
 }
 
-function Known({ found: { id, name, status, detail, agent_id = "" } }: { found: Found }) {
+function Known({ found: { id, status, detail, agent_id = "" } }: { found: Found }) {
   const can = useCan();
+  const name = useName(agent_id, false);
   const isLive = status === "valid" || status === "paused";
 
   const live = useGet("/v1/tokens/{token_id}", { path: { token_id: id } }, { enabled: isLive });
-  const log = useGet(
-    "/v1/audit",
-    { query: { token_id: id, event: "token.issued", limit: 1 } },
-    { enabled: can("audit:read"), every: EVERY.never },
-  );
+  const log = useIssuance(id, can("audit:read"));
 
   // The token may expire or be revoked between the two responses.
   const isDescribed = isLive && !hasStatus(live.error, 404);
@@ -124,7 +138,7 @@ function Known({ found: { id, name, status, detail, agent_id = "" } }: { found: 
 
   return (
     <Page
-      title={isId(name) ? "Token" : `Token for ${name}`}
+      title={name ? `Token for ${name}` : "Token"}
       parent={PARENT}
       id={id}
       badges={status && <Status status={status} />}
@@ -133,7 +147,7 @@ function Known({ found: { id, name, status, detail, agent_id = "" } }: { found: 
     >
       {status !== "valid" && (
         <Alert
-          color={status === "expired" ? "gray" : status === "paused" ? "yellow" : "red"}
+          color={status === "expired" || status === "inactive" ? "gray" : status === "paused" ? "yellow" : "red"}
           role="note"
           title="No node accepts this token"
         >

@@ -27,18 +27,17 @@ def test_a_request_id_finds_its_events_only_for_their_readers(node, tenant):
     request_id = tenant.call("POST", "/v1/agents", json={"name": "a", "owner": "b"}).headers["X-Request-Id"]
     tenant.agent()
     (event,) = tenant.get("/v1/audit", request_id=request_id)["data"]
-    (found,) = tenant.get("/v1/search", q=request_id)["data"]
-    assert (found["kind"], found["id"], found["seq"]) == ("event", event["id"], event["seq"])
+    assert (event["event"], event["request_id"]) == ("agent.created", request_id)
     blind = tenant.post("/v1/api-keys", {"name": "k", "environment": "live", "permissions": ["agents:read"]}, 201)
-    for key in (blind["key"], node.api_key):
-        assert tenant.call("GET", "/v1/search", key, params={"q": request_id}).json()["data"] == []
+    assert tenant.call("GET", "/v1/audit", blind["key"], params={"request_id": request_id}).status_code == 403
+    assert node.get("/v1/audit", request_id=request_id)["data"] == []
 
 
 def test_a_request_id_that_the_client_chose_finds_every_event_with_it(tenant):
     headers = {"Authorization": f"Bearer {tenant.api_key}", "X-Request-Id": "Deploy/42"}
     for _ in range(2):
         requests.post(f"{tenant.url}/v1/agents", json={"name": "a", "owner": "b"}, headers=headers, timeout=TIMEOUT_S)
-    assert [it["name"] for it in tenant.get("/v1/search", q="Deploy/42")["data"]] == ["agent.created"] * 2
+    assert [it["event"] for it in tenant.get("/v1/audit", request_id="Deploy/42")["data"]] == ["agent.created"] * 2
 
 
 def test_tokens_are_filtered_by_resource_and_by_the_scopes_that_cover_one(tenant):

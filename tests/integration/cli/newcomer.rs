@@ -78,6 +78,8 @@ authrai resource update Files --add-scope 'c.*' | 1 | got 'c.*'
 authrai resource update Files --add-scope c --remove-scope b --json | 0 | "name": "c"
 authrai policy create p --rules '[{"effect":"deny","scopes":["a b"]}]' | 1 | in 'a b'
 authrai policy create p --rules '[{effect: deny}]' | 64 | single-quote the whole value
+authrai key create spare --environment live -q && authrai key delete spare --yes | 0 | Deleted the API key spare
+authrai search deploy-7 | 0 | --request-id
 authrai apply policies.yaml | 64 | --file <PATH>
 authrai agent create -f - <<< '[1]' | 65 | one object
 authrai webhook update x --url https://example.com/hook --events '*' | 64 | --new-url

@@ -102,7 +102,7 @@ pub fn one_tool(text: &str) -> Result<String, String> {
     Ok(text.to_owned())
 }
 
-pub fn request_id(text: &str) -> Result<String, String> {
+pub(super) fn request_id(text: &str) -> Result<String, String> {
     let is_valid = (1..=REQUEST_ID_MAX_BYTES).contains(&text.len())
         && text.bytes().all(|byte| byte.is_ascii_graphic());
     if !is_valid {

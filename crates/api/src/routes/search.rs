@@ -25,10 +25,9 @@ pub(crate) fn router() -> Routes {
 /// Find objects by name or ID
 ///
 /// Finds objects by ID, or by part of their name, email address or URL. Results include only what
-/// the caller can read in the caller's environment. Operators find organizations and cluster
-/// events.
+/// the caller can read in the caller's environment. Operators find organizations.
 ///
-/// With the `audit:read` permission, an ID also finds events, expired tokens and deleted objects.
+/// For events, expired tokens and deleted objects, use the filters of `GET /v1/audit` instead.
 /// Fails with 403 `missing_permission` if the caller cannot read the `kind`, or with 422 if `q`
 /// contains a secret. URLs end up in logs, so search for secrets with `POST /v1/search`.
 #[utoipa::path(

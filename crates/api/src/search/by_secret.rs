@@ -5,12 +5,7 @@
 
 use authrai_api_base::{app::App, objects::Object};
 use authrai_api_types::search::{SearchKind, SearchResult};
-use authrai_core::{
-    GrantRejection, Hash,
-    agent::AgentStatus,
-    token::TokenFingerprint,
-    verify::{self, Reason, Verdict, VerifyRequest, View},
-};
+use authrai_core::{GrantRejection, Hash, agent::AgentStatus, token::TokenFingerprint};
 use authrai_protocol::{
     oauth::grant_secrets::{Binding, GrantSecret, REFRESH_PREFIX},
     webhook::{SIGNING_SECRET_PREFIX, SigningSecret},
@@ -23,20 +18,9 @@ use super::results::CallerView;
 /// The status of a secret that has been rotated.
 const REPLACED: &str = "replaced";
 
-/// The result of looking up a secret in the state.
-pub enum SecretMatch {
-    /// The secret belongs to this object.
-    Found(SearchResult),
-    /// The object is no longer in the state, but the secret contains this ID, which may be in the
-    /// audit log.
-    Gone(String),
-    /// No object that the caller can read has this secret.
-    Unknown,
-}
-
-/// Returns the owner of `secret`. `view` must hold the same state as `caller`.
-pub fn find(app: &App, view: &View, caller: CallerView<'_>, secret: &str) -> SecretMatch {
-    let owner = match authrai_secrets::parse(secret) {
+/// Returns the owner of `secret`, if the caller can read it.
+pub fn find(app: &App, caller: CallerView<'_>, secret: &str) -> Option<SearchResult> {
+    match authrai_secrets::parse(secret) {
         Ok((kind, _)) => find_key(caller, kind, &authrai_token::hash(secret)),
         Err(_) if secret.starts_with(REFRESH_PREFIX) => find_refresh_token(app, caller, secret),
         Err(_) if secret.starts_with(SIGNING_SECRET_PREFIX) => find_webhook(app, caller, secret),
@@ -44,16 +28,13 @@ pub fn find(app: &App, view: &View, caller: CallerView<'_>, secret: &str) -> Sec
             // Try the JWT with and without the prefix. The token endpoint issues tokens without
             // one, and a prefixed token may have lost its prefix in a log.
             let prefix = caller.reader.tenant.environment.prefix().as_str();
-            find_token(app, view, caller, secret)
-                .or_else(|| find_token(app, view, caller, &format!("{prefix}{secret}")))
+            find_token(caller, secret).or_else(|| find_token(caller, &format!("{prefix}{secret}")))
         }
-        Err(_) => find_token(app, view, caller, secret),
-    };
-
-    owner.unwrap_or(SecretMatch::Unknown)
+        Err(_) => find_token(caller, secret),
+    }
 }
 
-fn find_key(caller: CallerView<'_>, kind: KeyKind, hash: &Hash) -> Option<SecretMatch> {
+fn find_key(caller: CallerView<'_>, kind: KeyKind, hash: &Hash) -> Option<SearchResult> {
     let CallerView { state, reader, at } = caller;
     let result = match kind {
         KeyKind::ApiLive | KeyKind::ApiTest => {
@@ -71,10 +52,10 @@ fn find_key(caller: CallerView<'_>, kind: KeyKind, hash: &Hash) -> Option<Secret
         KeyKind::Operator | KeyKind::Session | KeyKind::SignInLink => return None,
     };
 
-    Some(SecretMatch::Found(result))
+    Some(result)
 }
 
-fn find_agent(caller: CallerView<'_>, hash: &Hash) -> Option<SecretMatch> {
+fn find_agent(caller: CallerView<'_>, hash: &Hash) -> Option<SearchResult> {
     if !caller.can_list(SearchKind::Agent) {
         return None;
     }
@@ -82,10 +63,10 @@ fn find_agent(caller: CallerView<'_>, hash: &Hash) -> Option<SecretMatch> {
     let lists = AgentStatus::ALL.map(|status| (caller.reader.tenant, status));
     let mut agents = lists.iter().flat_map(|list| caller.state.agents.list(list));
     let owner = agents.find(|agent| agent.secret_hash == Some(*hash))?;
-    caller.object(Object::Agent(owner)).map(SecretMatch::Found)
+    caller.object(Object::Agent(owner))
 }
 
-fn find_webhook(app: &App, caller: CallerView<'_>, text: &str) -> Option<SecretMatch> {
+fn find_webhook(app: &App, caller: CallerView<'_>, text: &str) -> Option<SearchResult> {
     let tenant = caller.reader.tenant;
     let hash = authrai_token::hash(text);
 
@@ -97,10 +78,10 @@ fn find_webhook(app: &App, caller: CallerView<'_>, text: &str) -> Option<SecretM
             })
             .any(|secret| authrai_token::hash(&secret.text()) == hash)
     })?;
-    caller.object(Object::Webhook(webhook)).map(SecretMatch::Found)
+    caller.object(Object::Webhook(webhook))
 }
 
-fn find_refresh_token(app: &App, caller: CallerView<'_>, text: &str) -> Option<SecretMatch> {
+fn find_refresh_token(app: &App, caller: CallerView<'_>, text: &str) -> Option<SearchResult> {
     let issuer = app.issuer_of(caller.state, caller.reader.tenant);
     let token = GrantSecret::parse(text)?;
     if !token.has_valid_mac(&app.key_file, Binding::to_issuer(&issuer)) {
@@ -108,31 +89,20 @@ fn find_refresh_token(app: &App, caller: CallerView<'_>, text: &str) -> Option<S
     }
 
     let used = token.exchanged_for(&token);
-    let Some(grant) = caller.state.grants.get(&token.grant) else {
-        return Some(SecretMatch::Gone(token.grant.to_string()));
-    };
+    let grant = caller.state.grants.get(&token.grant)?;
     let result = caller.grant(grant)?;
     if !grant.has_issued(&used) {
         return None;
     }
 
     let is_old = grant.used(&used, caller.at, token.key_version) == Err(GrantRejection::Reused);
-    Some(SecretMatch::Found(if is_old { mark_replaced(result) } else { result }))
+    Some(if is_old { mark_replaced(result) } else { result })
 }
 
-fn find_token(app: &App, view: &View, caller: CallerView<'_>, text: &str) -> Option<SecretMatch> {
+fn find_token(caller: CallerView<'_>, text: &str) -> Option<SearchResult> {
     let TokenFingerprint { id, hash } = TokenFingerprint::of(text);
-    if let Some(record) = caller.token_record(id) {
-        let result = caller.token(record)?;
-        return (record.hash == hash).then_some(SecretMatch::Found(result));
-    }
-
-    // A signing key is removed after its last token expires. A very old token's signature can
-    // therefore no longer be checked, and the token is matched only by its ID.
-    match verify::decide(view, &app.issuer, caller.at, &VerifyRequest::of(text)) {
-        Verdict::Invalid(Reason::Malformed | Reason::BadSignature) => None,
-        _ => Some(SecretMatch::Gone(id.to_string())),
-    }
+    let record = caller.token_record(id).filter(|record| record.hash == hash)?;
+    caller.token(record)
 }
 
 fn mark_replaced(result: SearchResult) -> SearchResult {

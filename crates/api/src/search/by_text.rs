@@ -188,8 +188,8 @@ impl<'a> Matches<'a> {
                 self.is_truncated |= newest.next.is_some();
                 self.examine(newest.page.iter().map(|(id, _)| Candidate::Token(*id)));
             }
-            // Tokens have no text, and events are not in the state.
-            SearchKind::Token | SearchKind::Event => {}
+            // Tokens have no text.
+            SearchKind::Token => {}
         }
     }
 

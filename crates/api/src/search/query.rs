@@ -35,9 +35,6 @@ impl ParsedQuery {
         if let Some(secret) = secret_in(text) {
             return Ok(Self::Secret(secret.to_owned()));
         }
-        if let Some(id) = generated_request_id(text) {
-            return Ok(Self::Text(id.to_owned()));
-        }
 
         let is_list_of_urls =
             list_items(text).count() > 1 && list_items(text).any(|item| item.contains("://"));
@@ -76,16 +73,6 @@ fn keys_in(text: &str) -> Vec<String> {
 /// Splits `text` into words made of ASCII letters, digits and `symbols`.
 fn words<'a>(text: &'a str, symbols: &'static str) -> impl Iterator<Item = &'a str> {
     text.split(move |c: char| !c.is_ascii_alphanumeric() && !symbols.contains(c))
-}
-
-/// Returns the first node-generated request ID in `text`. If a pasted error body or log line also
-/// contains other IDs, the request ID takes precedence, because the request's events lead to those
-/// objects anyway.
-fn generated_request_id(text: &str) -> Option<&str> {
-    words(text, "-").find(|word| {
-        let Some(digits) = word.strip_prefix("req-") else { return false };
-        digits.len() == 24 && digits.bytes().all(|byte| byte.is_ascii_hexdigit())
-    })
 }
 
 /// Returns the first secret in `text`, which may be a whole log line.
@@ -133,10 +120,6 @@ mod tests {
             ("https://a.example,urn:b".into(), "keys https://a.example|urn:b".into()),
             ("https://a.example".into(), "text https://a.example".into()),
             (" sk_test_runner ".into(), "text sk_test_runner".into()),
-            (
-                format!(r#"{{"detail":"{id}","request_id":"req-{:024}"}}"#, 7),
-                format!("text req-{:024}", 7),
-            ),
             ("Lovelace, Ada".into(), "text Lovelace, Ada".into()),
             (
                 "nightly_export_of_the_sales_tables".into(),

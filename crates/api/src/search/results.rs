@@ -26,11 +26,7 @@ pub struct CallerView<'a> {
 impl<'a> CallerView<'a> {
     /// Whether the caller can list objects of this kind.
     pub fn can_list(self, kind: SearchKind) -> bool {
-        let is_own_chain = kind == SearchKind::Event && self.reader.is_operator();
-        is_own_chain
-            || kind
-                .permission()
-                .is_none_or(|permission| self.reader.permissions.contains(permission))
+        kind.permission().is_none_or(|permission| self.reader.permissions.contains(permission))
     }
 
     /// Returns the object with this ID, or the resource with this URL.
@@ -159,13 +155,13 @@ impl<'a> CallerView<'a> {
     }
 
     /// Returns a result named after its agent.
-    pub fn of_agent(self, kind: SearchKind, id: impl Display, agent: AgentId) -> SearchResult {
+    fn of_agent(self, kind: SearchKind, id: impl Display, agent: AgentId) -> SearchResult {
         let name = self.name_of(&agent.to_string());
         SearchResult::new(kind, id, name).of_agent(agent)
     }
 
     /// Describes what a token allows, as in "files.read at Files".
-    pub fn access(self, scope: &[String], target: &str, resource: Option<ResourceId>) -> String {
+    fn access(self, scope: &[String], target: &str, resource: Option<ResourceId>) -> String {
         let resource = resource.and_then(|id| self.reader.find(self.state, &id.to_string()));
         let service = match resource.and_then(Object::name) {
             Some(name) => name.into_owned(),

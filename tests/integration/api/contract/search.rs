@@ -1,17 +1,12 @@
 //! Search by name, id or pasted secret, limited to what the caller may read.
 
-use authrai_api_base::app::{Parts, views::PublishedViews};
-use authrai_core::{
-    State,
-    verify::{View, Views},
-};
 use reqwest::Method;
 use serde_json::{Value, json};
 
 use crate::{
     api::people::grants::Fixture,
     testkit::{
-        harness::{Caller, TestNode, assert_fields, caller_of, text},
+        harness::{Caller, text},
         mcp_host::RESOURCE,
     },
 };
@@ -58,7 +53,7 @@ async fn a_query_ranks_the_best_match_first_among_what_the_caller_can_read() {
     assert_eq!(get(api, "q=HTTPS://mcp.example.com:443/mcp").await, ["resource Files -"]);
     let newest = api.get("/v1/search?kind=agent&limit=1").await.expect(200);
     assert_eq!((summary(&newest).len(), &newest["truncated"]), (1, &json!(true)));
-    assert_eq!(get(api, "kind=event&limit=1").await, ["event agent.created -"]);
+    api.get("/v1/search?kind=event").await.expect_problem(422, "validation_failed");
     api.get("/v1/search?kind=token&q=mail").await.expect_problem(422, "validation_failed");
     assert_eq!(api.get("/v1/agents?q=MAIL").await.expect(200)["total"], 5);
 
@@ -131,80 +126,25 @@ async fn a_pasted_secret_finds_its_owner_only_in_its_own_tenant_and_changes_noth
     api.post("/v1/tokens/revoke", &json!({"token_id": token_id})).await.expect(200);
     assert_eq!(paste(api, &token).await, ["token mailer revoked"]);
     api.delete(&grant.grant_path()).await.expect(200);
-    assert!(paste(api, &grant.refresh).await[0].ends_with(" ended"));
+    assert_eq!(paste(api, &grant.refresh).await, [""; 0]);
     scene.node.stop().await;
 }
 
 #[tokio::test]
-async fn the_audit_log_finds_events_and_objects_removed_from_the_state() {
+async fn a_list_of_ids_finds_the_existing_objects_in_its_own_order() {
     let scene = Fixture::start().await;
-    let (node, api) = (&scene.node, &scene.node.api);
+    let api = &scene.node.api;
     let agent = api.agent("mailer").await;
-    let (_, with_all) = api.token(&agent, &["a"]).await;
-    api.post(&format!("/v1/agents/{agent}/revoke-tokens"), &json!({})).await.expect(200);
-    let ((token, expired), (_, alone)) =
-        (api.token(&agent, &["a", "b"]).await, api.token(&agent, &["a"]).await);
-    api.post("/v1/tokens/revoke", &json!({"token_id": alone})).await.expect(200);
-    let key =
-        api.post("/v1/api-keys", &json!({"name": "ci", "environment": "live"})).await.expect(201);
-    let key = text(&key, "id");
-    api.delete(&format!("/v1/api-keys/{key}")).await.expect(200);
-    let event = api.newest("token.revoked").await;
-    let only_live = node.key("live", &["tokens:read"]).await;
+    let (_, token) = api.token(&agent, &["a"]).await;
+    let ids = [&token, "tok_01j1qz4zk8e6m2v7x9c3b5n0ah", RESOURCE, &agent].join(",");
 
-    let later = after_the_tokens(node).await;
-    let unknown = "tok_01j1qz4zk8e6m2v7x9c3b5n0ah";
-    let ids = [&with_all, &alone, unknown, &expired, &key, &text(&event, "id"), RESOURCE].join(",");
-    let page = later.get(&format!("/v1/search?q={ids}")).await.expect(200);
-    let expected = [
-        "token mailer revoked",
-        "token mailer revoked",
-        "token mailer expired",
-        "api_key ci deleted",
-        "event token.revoked -",
-        "resource Files -",
-    ];
-    assert_eq!(summary(&page), expected);
-    assert_fields(
-        &page["data"][2],
-        json!({"id": expired, "agent_id": agent, "detail": "a b at any resource"}),
-    );
-    assert_eq!((&page["data"][4]["seq"], &page["truncated"]), (&event["seq"], &json!(false)));
-    assert_eq!(paste(&later, &token).await, ["token mailer expired"]);
-    assert_eq!(paste(&later.with_key(only_live.key.as_deref()), &token).await, [""; 0]);
+    let expected = ["token mailer valid", "resource Files -", "agent mailer active"];
+    assert_eq!(get(api, &format!("q={ids}")).await, expected);
+    assert_eq!(get(api, &format!("q={ids}&kind=agent")).await, ["agent mailer active"]);
+    for (limit, is_truncated) in [(2, true), (3, false)] {
+        let page = api.get(&format!("/v1/search?q={ids}&limit={limit}")).await.expect(200);
+        assert_eq!(summary(&page), expected[..limit]);
+        assert_eq!(page["truncated"], is_truncated);
+    }
     scene.node.stop().await;
-}
-
-#[tokio::test]
-async fn a_request_id_finds_its_events_for_those_who_can_read_them() {
-    let node = TestNode::start().await;
-    let (api, body) = (&node.api, json!({"name": "mailer", "owner": "o"}));
-    let created = api.post("/v1/agents", &body).await;
-    let generated = created.header("x-request-id").expect("a request ID");
-    let path = format!("/v1/agents/{}", text(&created.expect(201), "id"));
-    api.send_with(Method::DELETE, &path, None, &[("X-Request-Id", "deploy-7")]).await.expect(200);
-
-    let line = format!("POST {path} failed (request_id={generated})");
-    assert_eq!(paste(api, &line).await, ["event agent.created -"]);
-    for query in ["q=deploy-7", "q=deploy-7&kind=event"] {
-        assert_eq!(get(api, query).await, ["event agent.revoked -"]);
-    }
-    assert_eq!(get(api, "q=deploy").await, [""; 0]);
-    for outsider in [
-        node.key("live", &["agents:read"]).await,
-        node.key("test", &["audit:read"]).await,
-        node.operator.organization("other", "unlimited").await,
-    ] {
-        assert_eq!(get(&outsider, "q=deploy-7").await, [""; 0]);
-    }
-    node.stop().await;
-}
-
-/// Serves the API of `node` from its state as of one minute after its tokens expire.
-async fn after_the_tokens(node: &TestNode) -> Caller {
-    let (app, views) = (node.server().app(), Views::default());
-    let view = app.views.without_lease();
-    let state = State { tokens: State::default().tokens, ..view.state.clone() };
-    views.publish(View { index: view.index, state });
-    caller_of(node, Parts { views: PublishedViews::new(views), ..Parts::clone(app) }).await
 }

@@ -145,10 +145,10 @@ fn remedy(code: &str, context: &Context<'_>) -> Option<String> {
                 format!("The key for {url} is from {source}. Run `authrai login` to replace it.")
             }
         },
-        // Search does not cover cluster objects.
+        // Cluster objects belong to no organization.
         "not_found" if !context.path.starts_with("/v1/cluster/") => {
-            "`authrai search ID` also finds inactive objects, and `authrai whoami` shows your \
-             key's organization and environment."
+            "`authrai audit list --about ID` shows an object's history, and `authrai whoami` shows \
+             your key's organization and environment."
                 .into()
         }
         "no_such_route" => format!(

@@ -5,6 +5,8 @@ use authrai_secrets::KeyKind;
 use authrai_sys::clock;
 use authrai_text::untrusted;
 use clap::{ArgMatches, Command};
+use percent_encoding::percent_decode_str;
+use reqwest::Method;
 use serde_json::{Value, json};
 
 use super::{approvals, arguments, bulk, irreversible, scopes};
@@ -69,7 +71,13 @@ pub async fn run(operation: &Operation, flags: &ArgMatches) -> Result<(), Failur
     irreversible::confirm(&client, operation, &request, flags).await?;
 
     let client = client.with_terms(arguments::terms(operation, flags, &request));
+    let name = name_before_deletion(&client, &request, flags).await;
     let mut response = send(&client, operation, &request, flags).await?;
+    if let Some(name) = name
+        && response["deleted"] == true
+    {
+        response["name"] = name;
+    }
 
     if matches!(operation.id, "createAgent" | "updateAgent")
         && request.body.as_ref().is_some_and(|body| body["name"].is_string())
@@ -98,6 +106,26 @@ pub async fn run(operation: &Operation, flags: &ArgMatches) -> Result<(), Failur
         output::note(show::list::TRUNCATED);
     }
     require_positive(operation, &response)
+}
+
+/// Looks up the name for a deletion's confirmation while the object still exists. A deletion by ID
+/// skips this, so that it never waits for a read.
+async fn name_before_deletion(
+    client: &Client,
+    request: &Request,
+    flags: &ArgMatches,
+) -> Option<Value> {
+    if request.method != Method::DELETE || Format::of(flags) != Format::Table {
+        return None;
+    }
+
+    let id = request.path.rsplit('/').next()?;
+    let id = percent_decode_str(id).decode_utf8_lossy();
+    let typed = flags.try_get_one::<String>("id").ok()??;
+    if *typed == id {
+        return None;
+    }
+    show::names::of(client, &json!(id)).await.remove(&*id)
 }
 
 /// Builds the request from the flags, and checks it for usage mistakes.

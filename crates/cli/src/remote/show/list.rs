@@ -157,7 +157,10 @@ fn explain_empty_page(
     let (things, step, command) = first_step(operation.id);
     let is_filtered = request.query.iter().any(|(name, _)| !PAGING.contains(&name.as_str()));
     if operation.noun == "search" {
-        return Text::from("No matches among the objects this key can read.").wrapped(room);
+        let message = "No matches among the objects this key can read. For events, expired tokens \
+                       and deleted objects, use `authrai audit list` with --request-id, --token \
+                       or --about.";
+        return Text::from(message).wrapped(room);
     }
     if is_filtered || page["has_more"] == true {
         return Text::from(format!("No {things} match.")).wrapped(room);
