@@ -234,7 +234,7 @@ def test_a_read_only_key_plans_with_warnings_and_a_replay_but_cannot_apply(repo)
     repo.write({"policies": [{"name": "Sales sends nothing", "rules": rules}]}, "new.yaml")
     reader = repo.with_key([*READ, "audit:read"])
     with repo.unchanged():
-        planned = reader.plan(code=1)
+        planned = reader.plan("--replay", code=1)
     assert "1 of 1 request from the last 7 days would now be denied" in planned, planned
     assert any("new.yaml:" in line and '"mialer" matches no agent' in line for line in planned.splitlines()), planned
     assert "policies:write" in reader.rejects(code=77)

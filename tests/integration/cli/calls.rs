@@ -267,7 +267,7 @@ async fn a_call_is_simulated_and_replayed_without_being_charged() {
         let change = json!({"policies": [{"name": "p", "rules": rules}]});
         std::fs::write(&file, change.to_string()).expect("written");
 
-        let plan = shop.admin.run(&["plan", "-f", &file]).await;
+        let plan = shop.admin.run(&["plan", "-f", &file, "--replay"]).await;
         let replay = String::from_utf8_lossy(&plan.stdout);
         assert_has(&replay, said);
     }
@@ -281,7 +281,7 @@ async fn a_plan_for_a_budget_of_one_cent_gives_no_verdict() {
     let path = shop.admin.path("policies.yaml");
     std::fs::write(&path, POLICIES.replace("limit: 50000", "limit: 1")).expect("written");
 
-    let output = output_of(shop.admin.command(&["plan", "-f", &path])).await;
+    let output = output_of(shop.admin.command(&["plan", "-f", &path, "--replay"])).await;
 
     let plan = String::from_utf8(output.stdout).expect("UTF-8");
     assert_has(&plan, "No verdict on 1 rule that the replay cannot evaluate: refunds, rule 2: ");

@@ -1,11 +1,10 @@
-//! The part of `authrai plan` that shows how the changes would have affected past token
-//! requests and calls.
+//! `authrai plan --replay`: how the changes would have affected past token requests and calls.
 
 use std::collections::BTreeSet;
 
 use authrai_core::{policy::rule_number, rfc3339};
 use authrai_text::untrusted::{self, word};
-use clap::{Arg, ArgMatches};
+use clap::Arg;
 use serde_json::json;
 
 use super::units::{duration, number};
@@ -30,25 +29,21 @@ const COUNT_COLUMNS: usize = 7;
 const DECIDING_KINDS: &[ConfiguredKind] =
     &[ConfiguredKind::Agent, ConfiguredKind::Resource, ConfiguredKind::Settings];
 
-/// Returns the flags `--since` and `--no-replay`.
-pub fn flags() -> [Arg; 2] {
-    let help = "Replay token requests and calls from this period, such as 12h or 30d";
-    let since = flag::with_value("since", "PERIOD", help)
-        .default_value("7d")
-        .value_parser(times::positive_seconds);
-    [
-        since,
-        flag::switch("no-replay", "Do not replay past token requests and calls")
-            .conflicts_with("since"),
-    ]
+/// Returns the flag `--replay`.
+pub fn flag() -> Arg {
+    let help = "Show how the changes would have decided the token requests and calls of the last \
+                7 days, or of a period such as 12h or 30d";
+    flag::with_value("replay", "PERIOD", help)
+        .num_args(0..=1)
+        .default_missing_value("7d")
+        .value_parser(times::positive_seconds)
 }
 
-/// Replays the period in `flags` against the policy changes in `plan` and returns the output lines.
+/// Replays the last `period_s` against the policy changes in `plan` and returns the output lines.
 /// A failure is reported as a line too, because the plan is valid without a replay.
-pub async fn show(client: &Client, flags: &ArgMatches, plan: &ConfigurationPlan) -> Vec<Text> {
-    let Some(&period_s) = flags.get_one::<u64>("since") else { return Vec::new() };
-    if flags.get_flag("no-replay") {
-        return Vec::new();
+pub async fn show(client: &Client, period_s: u64, plan: &ConfigurationPlan) -> Vec<Text> {
+    if plan.policy_changes.is_empty() {
+        return vec![Text::default(), "No policy changes, so nothing was replayed.".into()];
     }
 
     // Ignore newly created agents and resources, because they have no past requests.
@@ -98,7 +93,7 @@ async fn fetch(
     // has already used that to fetch the plan.
     if model::parse::<Problem>(&problem).is_ok_and(|problem| problem.code == "missing_permission") {
         let message =
-            "this key lacks the permission audit:read. Use a key that has it, or pass --no-replay.";
+            "this key lacks the permission audit:read. Use a key that has it, or omit --replay.";
         return Err(Failure::new(failure.exit, message));
     }
     Err(failure)

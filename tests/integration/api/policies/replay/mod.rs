@@ -193,14 +193,14 @@ async fn a_replay_reports_where_pruning_truncated_its_period() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_plan_says_why_it_has_no_replay() {
+async fn a_plan_replays_only_on_request_and_says_why_it_cannot() {
     let node = TestNode::start().await;
     let key = node.key("live", &["policies:read", "policies:write"]).await.key.expect("a key");
     let user = User::log_in(&node.api.url, &key).await;
     let file = user.path("policies.yaml");
     std::fs::write(&file, "{policies: [{name: p, rules: [{effect: deny}]}]}").expect("written");
-    for (flag, is_explained) in [("--since=1h", true), ("--no-replay", false)] {
-        let planned = user.run(&["plan", "-f", &file, flag]).await;
+    for (flags, is_explained) in [(&["--replay=1h"][..], true), (&[], false)] {
+        let planned = user.run(&[&["plan", "-f", &file], flags].concat()).await;
         let said = String::from_utf8_lossy(&planned.stdout);
         assert!(
             planned.status.code() == Some(1) && said.starts_with("+ policy p\n"),
@@ -208,5 +208,8 @@ async fn a_plan_says_why_it_has_no_replay() {
         );
         assert_eq!(said.contains("lacks the permission audit:read"), is_explained, "{said}");
     }
+
+    let as_json = user.run(&["plan", "-f", &file, "--replay", "--json"]).await;
+    assert_eq!(as_json.status.code(), Some(64), "{as_json:?}");
     node.stop().await;
 }

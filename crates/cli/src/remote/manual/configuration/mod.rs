@@ -59,7 +59,7 @@ tests. `authrai export` prints the current ones. A gateway.yaml and its tools fi
 pub fn plan_command() -> Command {
     let about = "Show what applying files would change; exits with 1 if anything would";
     let command = with_files(Command::new("plan")).about(about).args(plan_flags());
-    with_flags(command.args(replay::flags()))
+    with_flags(command.arg(replay::flag()))
 }
 
 /// `authrai apply`
@@ -96,14 +96,20 @@ async fn fetch(client: &Client, files: &Files, flags: &ArgMatches) -> Result<Pla
 /// # Errors
 /// Fails with [`Exit::Negative`] if there are changes. No other failure uses that exit code.
 pub async fn plan(client: &Client, files: &Files, flags: &ArgMatches) -> Result<(), Failure> {
+    if flags.contains_id("replay") && Format::of(flags) != Format::Table {
+        let message = "--replay needs the default output format. For JSON, send the plan's \
+                       policy_changes to POST /v1/policies/replay";
+        return Err(Failure::new(Exit::Usage, message));
+    }
+
     let plan = fetch(client, files, flags).await?;
     let format = Format::of(flags);
     show(&plan, files, format)?;
 
     if format != Format::Table {
         print(&plan.response, format)?;
-    } else if !plan.details.policy_changes.is_empty() {
-        styled::show(&replay::show(client, flags, &plan.details).await)?;
+    } else if let Some(&period_s) = flags.get_one::<u64>("replay") {
+        styled::show(&replay::show(client, period_s, &plan.details).await)?;
     }
 
     plan.check_conflicts(files)?;
@@ -112,8 +118,11 @@ pub async fn plan(client: &Client, files: &Files, flags: &ArgMatches) -> Result<
         return Ok(());
     }
 
-    let message = "the environment differs from the files. To change it, run `authrai apply` with \
-                   the same arguments";
+    let except = if flags.contains_id("replay") { ", except --replay" } else { "" };
+    let message = format!(
+        "the environment differs from the files. To change it, run `authrai apply` with the same \
+         arguments{except}"
+    );
     Err(Failure::new(Exit::Negative, message))
 }
 
