@@ -97,7 +97,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Someone has used over 80% of their limit on {{ $labels.limit }}"
-          description: Run `authrai doctor` to see who. See "A full cluster".
+          description: Run `authrai cluster doctor` to see who. See "A full cluster".
       - alert: AuthraiShareExhausted
         expr: increase(authrai_capacity_rejections_total{limit!="cluster"}[5m]) > 0
         for: 10m
@@ -117,14 +117,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} cannot archive the audit log"
-          description: Nothing is lost, but the disks are filling up. `authrai doctor` names the cause. See "A failing archive".
+          description: Nothing is lost, but the disks are filling up. `authrai cluster doctor` names the cause. See "A failing archive".
       - alert: AuthraiRetentionHeld
         expr: authrai_retention_held_age_seconds > 0
         for: 30m
         labels: { severity: info }
         annotations:
           summary: A webhook is holding audit events on the nodes past their retention period
-          description: "`authrai doctor` names the webhook and its organization. See \"A failing archive\"."
+          description: "`authrai cluster doctor` names the webhook and its organization. See \"A failing archive\"."
       - alert: AuthraiCertificateEnds
         expr: authrai_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels: { severity: warning }

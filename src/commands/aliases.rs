@@ -14,7 +14,6 @@ type Table = &'static [(&'static [&'static str], &'static [&'static str])];
 const NOUNS: Table = &[
     (&["agent"], &["agents"]),
     (&["approval"], &["approvals"]),
-    (&["budget"], &["budgets"]),
     (&["call"], &["calls", "activity"]),
     (&["completions"], &["completion"]),
     (&["context"], &["contexts"]),
@@ -71,13 +70,19 @@ const FLAGS: Table = &[
 
 /// Adds the aliases to every command and flag of `program`.
 pub fn add_to(program: Command) -> Command {
-    program.mut_subcommands(|group| {
-        let noun = group.get_name().to_owned();
-        with_flag_aliases(group).aliases(find(NOUNS, &noun)).mut_subcommands(|command| {
-            let verb = command.get_name();
-            let aliases = [find(VERBS, verb), find(VERBS, &format!("{noun} {verb}"))].concat();
-            with_flag_aliases(command).aliases(aliases)
-        })
+    program.mut_subcommands(with_noun_aliases)
+}
+
+fn with_noun_aliases(group: Command) -> Command {
+    let noun = group.get_name().to_owned();
+    with_flag_aliases(group).aliases(find(NOUNS, &noun)).mut_subcommands(|command| {
+        if command.has_subcommands() {
+            return with_noun_aliases(command);
+        }
+
+        let verb = command.get_name();
+        let aliases = [find(VERBS, verb), find(VERBS, &format!("{noun} {verb}"))].concat();
+        with_flag_aliases(command).aliases(aliases)
     })
 }
 

@@ -10,18 +10,14 @@ const EXAMPLES: &str = include_str!("examples.txt");
 const BORROWED_EXAMPLES: usize = 3;
 
 /// The headings of `authrai --help`, and their commands.
-const GROUPS: [(&str, &[&str]); 8] = [
+const GROUPS: [(&str, &[&str]); 7] = [
     ("Getting started", &["dev", "login", "logout", "whoami", "context"]),
-    (
-        "Agents and tokens",
-        &["agent", "token", "delegate", "policy", "approval", "resource", "gateway"],
-    ),
-    ("People and credentials", &["person", "grant", "key", "provider", "issuer"]),
-    ("Activity", &["call", "budget", "audit", "stats", "search", "webhook"]),
-    ("Organization", &["settings", "domain", "billing"]),
-    ("Configuration as code", &["check", "plan", "apply", "export", "schema"]),
-    ("Operations", &["serve", "cluster", "org", "backup", "config", "health", "doctor"]),
-    ("Additional commands", &["explain", "completions", "man", "openapi", "version"]),
+    ("Agents and tokens", &["agent", "token", "policy", "approval", "resource", "gateway"]),
+    ("Organization", &["org", "person", "key"]),
+    ("Activity", &["call", "audit", "search", "webhook"]),
+    ("Configuration as code", &["check", "plan", "apply", "export"]),
+    ("Operations", &["serve", "cluster", "backup", "config", "health"]),
+    ("Additional commands", &["explain", "completions", "docs"]),
 ];
 
 /// Adds the groups and examples to `program`.

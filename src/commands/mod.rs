@@ -82,7 +82,7 @@ over. Every start prints the API key and the operator key, which are saved in \
     Dev(run::dev::Dev),
     /// Start a production node
     Serve(run::serve::Serve),
-    /// Create and administer a cluster
+    /// Create, diagnose and administer a cluster
     #[command(subcommand)]
     Cluster(cluster::Command),
     /// Protect MCP servers and HTTP APIs that you cannot change
@@ -115,6 +115,13 @@ The script also completes IDs by querying the current context's node (see authra
         /// Shell to generate completions for
         shell: Shell,
     },
+    /// Print man pages, the OpenAPI document or the schema of files
+    #[command(subcommand)]
+    Docs(Docs),
+}
+
+#[derive(Debug, Subcommand)]
+enum Docs {
     /// Print the man page, or write all man pages to a directory
     Man {
         /// Write a page per command to this directory: authrai.1, authrai-dev.1 and so on
@@ -123,6 +130,8 @@ The script also completes IDs by querying the current context's node (see authra
     },
     /// Print the API's OpenAPI document
     Openapi,
+    /// Print the JSON Schema of configuration files, for editors
+    Schema,
 }
 
 /// Parses the process arguments and runs the command.
@@ -145,7 +154,9 @@ pub fn run() -> ExitCode {
 fn dispatch(matches: &ArgMatches) -> Result<(), Failure> {
     match matches.subcommand() {
         Some(("token", flags)) if flags.subcommand().is_none() => block_on(agent::token(flags)),
-        Some(("delegate", flags)) => block_on(agent::delegate(flags)),
+        Some(("token", group)) if let Some(("delegate", flags)) = group.subcommand() => {
+            block_on(agent::delegate(flags))
+        }
         Some(("call", group)) if let Some(("decide", flags)) = group.subcommand() => {
             block_on(agent::call::run(flags))
         }
@@ -153,7 +164,6 @@ fn dispatch(matches: &ArgMatches) -> Result<(), Failure> {
             block_on(authrai_gateway_cli::tools::run(flags))
         }
         Some(("check", flags)) => configuration::check::run(flags),
-        Some(("schema", _)) => configuration::schema(),
         Some(("plan", flags)) => block_on(configuration::plan(flags)),
         Some(("apply", flags)) => block_on(configuration::apply(flags)),
         _ => match remote::work(matches) {
@@ -187,8 +197,9 @@ fn dispatch_derived(matches: &ArgMatches) -> Result<(), Failure> {
         Command::Key(command) => key::run(&command),
         Command::Explain { code } => explain::run(code.as_deref()),
         Command::Completions { shell } => completions::completions(shell),
-        Command::Man { out } => completions::man(command(), out.as_deref()),
-        Command::Openapi => print(authrai_api::DOCUMENT),
+        Command::Docs(Docs::Man { out }) => completions::man(command(), out.as_deref()),
+        Command::Docs(Docs::Schema) => configuration::schema(),
+        Command::Docs(Docs::Openapi) => print(authrai_api::DOCUMENT),
     }
 }
 
@@ -207,7 +218,6 @@ fn parser_for(word: &str) -> clap::Command {
 
 fn command_with(only: Option<&str>) -> clap::Command {
     let mut program = remote::extend(Cli::command(), only)
-        .subcommand(agent::delegate_command())
         .subcommand(configuration::check::command())
         .mut_subcommand("token", agent::with_flags)
         .mut_subcommand("gateway", authrai_gateway_cli::with_flags)
@@ -293,8 +303,7 @@ health
 key generate
 explain
 completions
-man
-openapi
+docs man openapi schema
 ";
 
     #[test]
@@ -332,6 +341,11 @@ openapi
                 assert!(described(partial) == described(full), "{word}");
             }
         }
+    }
+
+    #[test]
+    fn there_are_at_most_30_top_level_commands() {
+        assert!(command().get_subcommands().count() <= 30, "nest the new command in a group");
     }
 
     #[test]

@@ -24,7 +24,7 @@ pub fn completions(shell: Shell) -> Result<(), Failure> {
     print(&String::from_utf8_lossy(&script))
 }
 
-/// Runs `authrai man`.
+/// Runs `authrai docs man`.
 ///
 /// # Errors
 /// If standard output or a file cannot be written.

@@ -85,8 +85,8 @@ impl<'a> AuditEvent<'a> {
 pub fn parse<T: DeserializeOwned>(response: &Value) -> Result<T, Failure> {
     T::deserialize(response).map_err(|error| {
         let message = format!(
-            "cannot read the node's response: {error}. Run `authrai version`, and use a CLI of the \
-             node's version"
+            "cannot read the node's response: {error}. Run `authrai cluster version`, and use a \
+             CLI of the node's version"
         );
         Failure::new(Exit::Data, message)
     })

@@ -1,5 +1,5 @@
-//! `authrai check`, `plan`, `apply` and `schema`. They live here because the CLI crate can neither
-//! read gateway files nor run tests.
+//! `authrai check`, `plan`, `apply` and `docs schema`. They live here because the CLI crate can
+//! neither read gateway files nor run tests.
 
 pub mod check;
 mod gateways;
@@ -25,7 +25,7 @@ pub async fn apply(flags: &ArgMatches) -> Result<(), Failure> {
     configuration::apply(&client, &input.files, flags).await
 }
 
-/// Runs `authrai schema`.
+/// Runs `authrai docs schema`.
 pub fn schema() -> Result<(), Failure> {
     let (tests, definitions) = authrai_api::check::schemas();
     configuration::schema(tests, definitions)

@@ -158,7 +158,7 @@ def test_a_wrong_bucket_wrong_credentials_and_an_unreachable_store_are_reported_
         with running_node(folder, **right | wrong) as node:
             assert cause in until("a failure", lambda node=node: status(node)["failure"])
             node.token(node.agent()["id"])
-            code, shown = authrai(node, "doctor")
+            code, shown = authrai(node, "cluster", "doctor")
             assert code == 1 and "FAULT  archive" in shown and cause in shown, shown
             assert "\nauthrai_archive_failing 1\n" in node.call("GET", "/metrics").text
         log = (folder / "log").read_text().replace(str(folder), "")

@@ -229,7 +229,7 @@ def test_applying_an_export_adopts_more_objects_than_one_entry_holds(repo):
 
 
 def test_the_schema_is_the_committed_one_and_rejects_typos(repo):
-    schema = json.loads(repo.run("schema"))
+    schema = json.loads(repo.run("docs", "schema"))
     Draft202012Validator.check_schema(schema)
     assert schema == json.loads(SCHEMA.read_text())
     text = json.dumps(company())

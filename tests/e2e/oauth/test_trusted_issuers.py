@@ -148,7 +148,7 @@ def test_no_keys_are_fetched_from_a_private_address(tmp_path):
 
 def test_a_platform_can_address_its_tokens_to_the_token_endpoint(node, tmp_path):
     platform, endpoint = Platform(), f"{node.url}/oauth/token"
-    command = f"authrai issuer trust {platform.url} --name platform --kind workload --audiences {endpoint} -q"
+    command = f"authrai org issuer trust {platform.url} --name platform --kind workload --audiences {endpoint} -q"
     workload(node, run_shell(node, command, tmp_path).stdout.strip())
     assert ask(node, assertion=platform.sign(endpoint)) == (200, None)
     assert ask(node, assertion=platform.sign(node.url)) == (400, "invalid_grant")

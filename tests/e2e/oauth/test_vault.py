@@ -50,7 +50,7 @@ class Deployer:
 
     def exchange(self, token, **env):
         variables = " ".join(f"{name}={value}" for name, value in env.items())
-        done = self.shell(f"{variables} authrai delegate --subject-token - --ttl 30s <<< {PREFIX}{token}")
+        done = self.shell(f"{variables} authrai token delegate --subject-token - --ttl 30s <<< {PREFIX}{token}")
         assert_shows("ey…", done)
         return done.stdout.strip()
 

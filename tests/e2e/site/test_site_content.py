@@ -68,7 +68,7 @@ def test_every_example_response_is_the_ordinary_success():
 
 def test_every_command_has_a_page_with_all_its_options(tmp_path):
     # The site parses --help, so the man pages are an independent list.
-    subprocess.run([os.environ["AUTHRAI_BIN"], "man", "--out", tmp_path], check=True)
+    subprocess.run([os.environ["AUTHRAI_BIN"], "docs", "man", "--out", tmp_path], check=True)
     manuals = [file.read_text().replace("\\-", "-") for file in tmp_path.iterdir()]
     assert len(manuals) == len(list(SITE.glob("cli/**/index.html")))
 

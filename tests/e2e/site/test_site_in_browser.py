@@ -15,7 +15,7 @@ SEARCHES = {
     "POST /v1/tokens": ["api/tokens/issue-token/"],
     "REST API": ["http-api/", "api/"],
     "HTTP API": ["http-api/"],
-    "openapi": ["api/", "cli/openapi/"],
+    "openapi": ["api/", "cli/docs/openapi/"],
     "restore": ["runbooks/restore/"],
     "gateway add": ["cli/gateway/add/"],
     "single sign-on": ["single-sign-on/"],

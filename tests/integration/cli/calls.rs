@@ -97,9 +97,9 @@ async fn the_exit_code_of_a_call_tells_its_decision() {
     let (exit, printed) = shop.call("refund", r#"{"cents": 100}"#, &["--format", "json"]).await;
     let decision: Value = serde_json::from_str(&printed).expect("JSON");
     assert_eq!((exit, &decision["decision"]), (0, &json!("allowed")));
-    let budgets = shop.admin.get(&["budget", "list", "--policy", "refunds"]).await;
+    let budgets = shop.admin.get(&["policy", "budgets", "--policy", "refunds"]).await;
     assert_has(&budgets, "daily-refunds support-bot 5,000 50,000 45,000 in ");
-    assert_has(&shop.admin.get(&["stats", "--group-by", "tool"]).await, "refund 2 1 1 1");
+    assert_has(&shop.admin.get(&["audit", "stats", "--group-by", "tool"]).await, "refund 2 1 1 1");
     shop.node.stop().await;
 }
 
@@ -255,7 +255,7 @@ async fn a_call_is_simulated_and_replayed_without_being_charged() {
             ["policy", "simulate", "support-bot", "--resource", "Payments", "--call", &call];
         assert_has(&shop.admin.get(&words).await, said);
     }
-    assert_has(&shop.admin.get(&["budget", "list"]).await, " 0 50,000 50,000");
+    assert_has(&shop.admin.get(&["policy", "budgets"]).await, " 0 50,000 50,000");
 
     assert_eq!(shop.call("refund", r#"{"cents": 4900, "note": "a"}"#, &[]).await.0, 0);
     for (condition, said) in [

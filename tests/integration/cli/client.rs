@@ -404,7 +404,8 @@ async fn the_command_line_works_while_the_leader_hangs_and_after_it_was_killed()
     signal(&info, 0, "-KILL");
     let token = token.expect("a token");
     assert_eq!(run(&variables, &["token", "--scope", "a,b"]).await, token, "the token is kept");
-    let less = run(&variables, &["delegate", "--subject-token", &token, "--scope", "a"]).await;
+    let less =
+        run(&variables, &["token", "delegate", "--subject-token", &token, "--scope", "a"]).await;
     let verdict = run(&admin, &["token", "verify", &less, "-o", "json"]).await;
     let verdict: Value = serde_json::from_str(&verdict).unwrap();
     assert_eq!(verdict["scope"], json!(["a"]));

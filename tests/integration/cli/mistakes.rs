@@ -101,7 +101,7 @@ async fn the_address_printed_by_cluster_init_is_reachable() {
 fn every_referenced_man_page_exists() {
     let folder = tempfile::tempdir().expect("a folder");
     let pages = folder.path().join("man1");
-    let written = run(&["man", "--out", pages.to_str().expect("UTF-8")]);
+    let written = run(&["docs", "man", "--out", pages.to_str().expect("UTF-8")]);
     assert!(written.status.success(), "{}", String::from_utf8_lossy(&written.stderr));
     let files = fs::read_dir(&pages).expect("a directory").map(|file| file.expect("a file").path());
     let files: Vec<_> = files.collect();

@@ -15,6 +15,9 @@ authrai agent describe CRAWLER -o json | 0 | "owner"
 authrai agent delete crawler | 64 | This revokes the agent crawler
 authrai delete agents crawler | 64 | 'agent revoke'
 authrai offboard ada@example.com | 64 | 'person offboard'
+authrai doctor | 64 | 'cluster doctor'
+authrai domains list | 64 | 'org domain'
+authrai org domains ls | 0 | authrai org domain add
 authrai agent pause crawler | 0 | crawler is paused
 authrai token verify "$TOKEN" | 1 | authrai agent resume
 authrai agent enable crawler --json | 0 | "status": "active"
@@ -68,7 +71,7 @@ authrai token issue crawler --scope a --resource files -o json | 0 | "https://fi
 authrai token issue crawler --scope a --resource Fiels -q | 64 | Did you mean "Files"?
 authrai audit list --resource Fiels | 1 | Did you mean "Files"?
 authrai token list --target-service plain | 0 | No active tokens match
-authrai grant list --resource Files -o json | 0 | "data": []
+authrai person grant list --resource Files -o json | 0 | "data": []
 authrai call decide t --token "$TOKEN" --resource Fiels | 64 | Did you mean "Files"?
 authrai token issue crawler --scope a,z --resource Files -q | 0 | Files does not define the scope 'z'
 authrai audit list --resource https://file.example.com | 1 | Did you mean "Files"?
@@ -89,9 +92,9 @@ env -u AUTHRAI_KEY AUTHRAI_API_KEY=x authrai agent list | 64 | AUTHRAI_API_KEY i
 authrai org list | 64 | no operator key
 authrai agent list --url "https${AUTHRAI_URL#http}" | 69 | needs http://
 authrai agent list --url "$NOBODY" | 69 | `authrai dev` starts one
-authrai version | 0 | node    0.
-authrai version --url "$NOBODY" | 0 | No response from
-authrai settings set --default-effect allow --json | 0 | "default_effect": "allow"
+authrai cluster version | 0 | node    0.
+authrai cluster version --url "$NOBODY" | 0 | No response from
+authrai org settings set --default-effect allow --json | 0 | "default_effect": "allow"
 authrai token verify token.txt | 1 | - < FILE
 authrai token issue crawler --scope a -o json|authrai token verify - | 1 | add -q
 authrai audit export - | 64 | cannot write to standard output

@@ -55,7 +55,8 @@ async fn a_terminal_gets_colors_and_lines_that_fit_and_a_pipe_gets_everything() 
     let name = "検索".repeat(40);
     let agent = node.api.agent(&name).await;
     node.api.post("/v1/tokens", &json!({"agent_id": agent, "scope": ["a.b"]})).await.expect(201);
-    for words in [&["token", "list"][..], &["audit", "list"], &["agent", "get", &agent], &["stats"]]
+    for words in
+        [&["token", "list"][..], &["audit", "list"], &["agent", "get", &agent], &["audit", "stats"]]
     {
         let shown = on_terminal(&user, 60, words, false).await;
         assert!(shown.contains("\u{1b}[") && shown.contains("検索"), "{shown}");

@@ -92,7 +92,7 @@ async fn a_token_is_issued_and_revoked_from_the_cli() {
     let said = user.get(&["audit", "export", &export]).await;
     let check = said.rsplit("authrai ").next().expect("the next command");
     assert_success(&user.run(&check.split_whitespace().collect::<Vec<_>>()).await);
-    assert!(user.get(&["doctor"]).await.contains("ok     node: ready"));
+    assert!(user.get(&["cluster", "doctor"]).await.contains("ok     node: ready"));
     let rules = json!([{"effect": "require_approval", "scopes": ["prod.*"]}]);
     node.api.post("/v1/policies", &json!({"name": "p", "rules": rules})).await.expect(201);
     let agent = node.api.agent("deployer").await;

@@ -126,7 +126,7 @@ async fn no_command_prints_a_hidden_character_or_a_line_injected_by_a_tenant() {
         &["token", "list"],
         &["token", "tree", &agent],
         &["audit", "list"],
-        &["stats", "--group-by", "resource"],
+        &["audit", "stats", "--group-by", "resource"],
         &["search", &agent],
         &["token", "verify", &token],
         &["approval", "get", &approval],

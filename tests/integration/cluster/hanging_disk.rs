@@ -66,7 +66,8 @@ async fn a_leader_whose_disk_hangs_hands_over_and_the_others_stay_ready() {
     fs::remove_file(dir.path().join("hang")).expect("removed");
     until_true("the recovery of node 1", async || reason(&nodes[0]).await.is_null()).await;
     until_true("the round trips in the report of doctor", async || {
-        let report = String::from_utf8(operate(&operator, &["doctor"]).await.stdout).expect("text");
+        let report = String::from_utf8(operate(&operator, &["cluster", "doctor"]).await.stdout)
+            .expect("text");
         let line = report.lines().find(|line| line.starts_with("ok     round trips of node 1: "));
         line.is_some_and(|line| line.ends_with(" ms to node 3 (limit 200 ms)"))
     })

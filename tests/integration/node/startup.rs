@@ -40,7 +40,7 @@ async fn an_invalid_environment_variable_is_named_at_startup_without_its_value()
         let printed = ended(&output_of(init).await, CONFIG);
         assert!(printed.contains(name) && !printed.contains(value.trim()), "{printed}");
     }
-    let mut client = authrai(&["version", "--url", "https://192.0.2.1"]);
+    let mut client = authrai(&["cluster", "version", "--url", "https://192.0.2.1"]);
     client.env("https_proxy", "htp://proxy");
     assert!(ended(&output_of(client).await, CONFIG).contains("https_proxy"));
 }

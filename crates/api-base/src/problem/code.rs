@@ -70,8 +70,8 @@ codes! {
     401 NONCE_USED = "nonce_used", "The request's nonce was already used",
         "Generate a new nonce for each request. Do not resend a signed request.";
     401 ASSERTION_REJECTED = "assertion_rejected", "The trusted issuer's token was rejected",
-        "See `detail` for the reason. Use `authrai issuer check` to test a token without making a \
-         token request.";
+        "See `detail` for the reason. Use `authrai org issuer check` to test a token without \
+         making a token request.";
     402 PLAN_LIMIT_REACHED = "plan_limit_reached", "A plan limit was reached",
         "Delete what you no longer need, or upgrade to the plan in `upgrade_to`.";
     403 WRONG_KIND_OF_KEY = "wrong_kind_of_key", "The route does not accept this kind of key",
@@ -219,7 +219,7 @@ codes! {
         "Use another node, or retry after the delay in `Retry-After`. Until then, treat the token \
          as invalid. See `reason` for the cause.";
     503 ISSUER_UNREACHABLE = "issuer_unreachable", "A trusted issuer's keys are unavailable",
-        "Retry shortly. `authrai issuer check` shows why this node cannot fetch them.";
+        "Retry shortly. `authrai org issuer check` shows why this node cannot fetch them.";
     503 UPSTREAM_UNAVAILABLE = "upstream_unavailable", "The upstream token could not be refreshed",
         "Retry after the delay in `Retry-After`. The account is still connected.";
     503 VOTER_REQUIRED = "voter_required", "Learners do not handle upstream credentials",

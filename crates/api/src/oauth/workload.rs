@@ -91,7 +91,7 @@ pub fn remove_wide(
 
 /// The error for an unknown issuer or an invalid signature. It does not reveal which.
 const NOT_TRUSTED: &str = "The token is not signed by a known agent or trusted issuer. Run \
-    `authrai issuer check` or `authrai provider check` for details.";
+    `authrai org issuer check` or `authrai org provider check` for details.";
 
 fn rejected(detail: impl Into<String>) -> Problem {
     as_error(Code::ASSERTION_REJECTED.problem(detail.into()), 401, "invalid_client")
@@ -137,13 +137,13 @@ pub fn no_keys(error: &CacheError) -> Problem {
         CacheError::Full(full) => too_many_fetches(*full),
         // Reveal the cause, but not the keys' URL, to an unauthenticated client.
         CacheError::Fetch(failure) if failure.is_permanent => rejected(format!(
-            "The trusted issuer's keys cannot be fetched: {}. Run `authrai issuer check` or \
-             `authrai provider check` to see what to fix.",
+            "The trusted issuer's keys cannot be fetched: {}. Run `authrai org issuer check` or \
+             `authrai org provider check` to see what to fix.",
             failure.cause
         )),
         CacheError::Fetch(failure) => Code::ISSUER_UNREACHABLE.problem(format!(
             "The trusted issuer's keys cannot be fetched right now: {}. Retry shortly. If this \
-             persists, run `authrai issuer check` or `authrai provider check`.",
+             persists, run `authrai org issuer check` or `authrai org provider check`.",
             failure.cause
         )),
     }

@@ -1,5 +1,5 @@
-//! Commands that agents run: `authrai token` gets a token, `authrai delegate` exchanges one, and
-//! `authrai call decide` makes a call with one.
+//! Commands that agents run: `authrai token` gets a token, `authrai token delegate` exchanges one,
+//! and `authrai call decide` makes a call with one.
 //!
 //! These commands need no API key, because the agent authenticates to its organization's
 //! authorization server. Environment variables supply the agent's credentials and the server's URL.
@@ -40,10 +40,11 @@ The agent authenticates with one of these:
   AUTHRAI_ASSERTION_FILE                       a file with a platform-issued token
   a GitHub Actions job                         with the permission id-token: write";
 
-/// Adds the `authrai token` flags to the `token` command group.
+/// Adds the agent's flags and `delegate` to the `token` command group.
 pub fn with_flags(group: Command) -> Command {
     let group = group
         .about("Get a token as an agent; issue, verify and revoke tokens")
+        .subcommand(delegate_command())
         .subcommand_required(false)
         .arg_required_else_help(false)
         .args_conflicts_with_subcommands(true)
@@ -54,8 +55,8 @@ pub fn with_flags(group: Command) -> Command {
         .arg(flag::switch("no-cache", "Get a new token, even if the cached one is still valid"))
 }
 
-/// `authrai delegate`
-pub fn delegate_command() -> Command {
+/// `authrai token delegate`
+fn delegate_command() -> Command {
     let subject = "Token to exchange; use - to read it from standard input and keep it out of the \
                    process list";
     let command = Command::new("delegate")
@@ -111,7 +112,7 @@ pub async fn token(flags: &ArgMatches) -> Result<(), Failure> {
     print_token(&response, flags)
 }
 
-/// Runs `authrai delegate`.
+/// Runs `authrai token delegate`.
 ///
 /// # Errors
 ///

@@ -49,26 +49,37 @@ pub fn extend(program: Command, only: Option<&str>) -> Command {
         .subcommand(login::command())
         .subcommand(login::logout_command())
         .subcommand(session::whoami_command())
-        .subcommand(session::version_command())
         .subcommand(contexts::context_command())
-        .subcommand(doctor::command())
         .subcommand(configuration::plan_command())
         .subcommand(configuration::apply_command())
         .subcommand(configuration::export_command())
-        .subcommand(configuration::schema_command());
+        .mut_subcommand("cluster", |group| {
+            group.subcommand(doctor::command()).subcommand(session::version_command())
+        });
 
-    let single = operations::all()
-        .filter(|operation| only.is_none_or(|noun| operation.noun == noun))
-        .map(|operation| (operation.noun, call::command(operation)));
-    let combined = COMBINED.iter().map(|(noun, command)| (*noun, flags::with_flags(command())));
-    for (noun, command) in single.chain(combined) {
-        program = match program.find_subcommand(noun) {
-            None if command.get_name().is_empty() => program.subcommand(command.name(noun)),
-            Some(_) => program.mut_subcommand(noun, |group| group.subcommand(command)),
-            None => program.subcommand(group(noun).subcommand(command)),
-        };
+    for operation in operations::all() {
+        let words = operation.words();
+        if let Some((name, groups)) = words.split_last()
+            && only.is_none_or(|noun| words[0] == noun)
+        {
+            program = insert(program, groups, call::command(operation).name(*name));
+        }
+    }
+    for (noun, command) in COMBINED {
+        program = insert(program, &[noun], flags::with_flags(command()));
     }
     program
+}
+
+/// Adds `command` below the nested `groups` of `parent`, and creates those that are missing.
+fn insert(parent: Command, groups: &[&'static str], command: Command) -> Command {
+    let Some((&noun, rest)) = groups.split_first() else { return parent.subcommand(command) };
+
+    if parent.find_subcommand(noun).is_some() {
+        parent.mut_subcommand(noun, |group| insert(group, rest, command))
+    } else {
+        parent.subcommand(insert(group(noun), rest, command))
+    }
 }
 
 fn group(noun: &'static str) -> Command {
@@ -81,30 +92,28 @@ fn group(noun: &'static str) -> Command {
 
 /// Returns the future that runs the command, if it belongs to this module.
 pub fn work(matches: &ArgMatches) -> Option<LocalBoxFuture<'_, Result<(), Failure>>> {
-    let (noun, inner) = matches.subcommand()?;
-    match noun {
-        "login" => return Some(login::run(inner).boxed_local()),
-        "logout" => return Some(async { login::logout(inner) }.boxed_local()),
-        "whoami" => return Some(session::whoami(inner).boxed_local()),
-        "version" => return Some(session::version(inner).boxed_local()),
-        "context" => return Some(async { contexts::choose(inner) }.boxed_local()),
-        "doctor" => return Some(doctor::run(inner).boxed_local()),
-        "export" => return Some(configuration::export(inner).boxed_local()),
-        _ => {}
+    let mut words = Vec::new();
+    let mut flags = matches;
+    while let Some((word, inner)) = flags.subcommand() {
+        words.push(word);
+        flags = inner;
     }
 
-    let (verb, flags) = inner.subcommand().unwrap_or(("", inner));
-    let generated =
-        operations::all().find(|operation| operation.noun == noun && operation.verb == verb);
-    if let Some(operation) = generated {
-        return Some(call::run(operation, flags).boxed_local());
-    }
-
-    Some(match (noun, verb) {
-        ("approval", "watch") => watch::run(flags).boxed_local(),
-        ("token", "tree") => tree::run(flags).boxed_local(),
-        ("audit", "tail") => follow::tail(flags).boxed_local(),
-        ("webhook", "listen") => follow::listen(flags).boxed_local(),
-        _ => return None,
+    Some(match words[..] {
+        ["login"] => login::run(flags).boxed_local(),
+        ["logout"] => async move { login::logout(flags) }.boxed_local(),
+        ["whoami"] => session::whoami(flags).boxed_local(),
+        ["context"] => async move { contexts::choose(flags) }.boxed_local(),
+        ["export"] => configuration::export(flags).boxed_local(),
+        ["cluster", "version"] => session::version(flags).boxed_local(),
+        ["cluster", "doctor"] => doctor::run(flags).boxed_local(),
+        ["approval", "watch"] => watch::run(flags).boxed_local(),
+        ["token", "tree"] => tree::run(flags).boxed_local(),
+        ["audit", "tail"] => follow::tail(flags).boxed_local(),
+        ["webhook", "listen"] => follow::listen(flags).boxed_local(),
+        _ => {
+            let operation = operations::all().find(|operation| operation.words() == words)?;
+            call::run(operation, flags).boxed_local()
+        }
     })
 }

@@ -119,7 +119,7 @@ settings! {
             /// The maximum round-trip time between voters, in milliseconds. Heartbeat, vote and
             /// election timeouts are derived from it. A smaller value replaces a failed leader
             /// sooner, but a value below the real round-trip time halts the cluster.
-            /// `authrai doctor` reports the measured times.
+            /// `authrai cluster doctor` reports the measured times.
             round_trip_max_ms: u64, in (1..=300) = "200";
         }
 

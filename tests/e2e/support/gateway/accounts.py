@@ -248,7 +248,7 @@ def operate(node, script, folder):
 def assert_stored_nowhere(node, secrets, folder):
     """Exports what the node shows into `folder`, and asserts that no file under it contains one of `secrets`."""
     script = "authrai audit export audit.jsonl; authrai export --out config\n"
-    script += 'for kind in grant resource token; do authrai $kind list -o json > "$kind.json"; done'
+    script += 'for kind in "person grant" resource token; do authrai $kind list -o json > "$kind.json"; done'
     exports = folder / f"exports-{uuid.uuid4().hex}"
     exports.mkdir()
     operate(node, script, exports)

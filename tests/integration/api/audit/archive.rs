@@ -93,7 +93,7 @@ async fn until_pruned(api: &Caller) {
 }
 
 async fn doctor(operator: &Caller) -> String {
-    String::from_utf8(operate(operator, &["doctor"]).await.stdout).expect("UTF-8")
+    String::from_utf8(operate(operator, &["cluster", "doctor"]).await.stdout).expect("UTF-8")
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -120,9 +120,9 @@ async fn no_route_that_writes_drops_a_field() {
 async fn doctor_reports_ok_only_for_what_it_checked() {
     let node = TestNode::start().await;
     let user = User::log_in(&node.api.url, node.api.key.as_deref().expect("a key")).await;
-    let shown = user.get(&["doctor"]).await;
+    let shown = user.get(&["cluster", "doctor"]).await;
     assert!(shown.contains("skip   members"), "{shown}");
-    let mut with_wrong_key = user.command(&["doctor"]);
+    let mut with_wrong_key = user.command(&["cluster", "doctor"]);
     with_wrong_key.env("AUTHRAI_OPERATOR_KEY", "rai_op_wrong");
     let output = crate::testkit::process::output_of(with_wrong_key).await;
     assert!(String::from_utf8_lossy(&output.stdout).contains("FAULT  members"), "{output:?}");

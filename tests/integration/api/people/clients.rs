@@ -71,7 +71,7 @@ async fn set_clients(admin: &Caller, clients: Value) -> TestResponse {
 /// Returns the `--clients` value from the command that a page suggests.
 fn advised(page: &TestResponse) -> Value {
     let page = shown(page);
-    let (_, rest) = page.split_once("authrai settings update --clients '").expect("a command");
+    let (_, rest) = page.split_once("authrai org settings update --clients '").expect("a command");
     serde_json::from_str(rest.split_once('\'').expect("a quote").0).expect("JSON")
 }
 

@@ -354,7 +354,7 @@ fn not_listed(
 fn settings_command(name: &str, value: serde_json::Value) -> String {
     let mut clients = json!({});
     clients[name] = value;
-    format!("authrai settings update --clients {}", shell_word(&clients.to_string()))
+    format!("authrai org settings update --clients {}", shell_word(&clients.to_string()))
 }
 
 /// Returns the command that creates an agent for the host with this document.

@@ -176,7 +176,7 @@ pub(super) fn not_valid(problem: &str) -> Failure {
 
 fn for_administrator() -> Markup {
     html! {
-        p.muted { "For an administrator: " code { "authrai provider check" } " lists each problem and how to fix it." }
+        p.muted { "For an administrator: " code { "authrai org provider check" } " lists each problem and how to fix it." }
     }
 }
 

@@ -1,4 +1,4 @@
-//! Records failed sign-ins for `authrai provider check` to report. Personal data is left out.
+//! Records failed sign-ins for `authrai org provider check` to report. Personal data is left out.
 
 use authrai_api_base::{app::App, peers::failure_log::FailureKind};
 use authrai_core::{PersonRejection, id::ProviderId};

@@ -43,14 +43,14 @@ pub const ALL: &[Noun] = nouns! {
     pol "policy" "policy list" "/v1/policies" [name];
     res "resource" "resource list" "/v1/resources" [name identifier];
     wh "webhook" "webhook list" "/v1/webhooks" [name url description];
-    dom "domain" "domain list" "/v1/domains" [domain];
-    idp "provider" "provider list" "/v1/identity-providers" [name issuer];
-    tis "issuer" "issuer list" "/v1/trusted-issuers" [name issuer];
+    dom "domain" "org domain list" "/v1/domains" [domain];
+    idp "provider" "org provider list" "/v1/identity-providers" [name issuer];
+    tis "issuer" "org issuer list" "/v1/trusted-issuers" [name issuer];
     org "organization" "org list" "/v1/organizations" [name];
     op "operator key" "cluster operator-keys" "/v1/cluster/operator-keys" [name];
     tok "token" "token list" "/v1/tokens" [];
     apr "approval" "approval list" "/v1/approvals" [];
-    grt "grant" "grant list" "/v1/grants" [];
+    grt "grant" "person grant list" "/v1/grants" [];
     sig "signing key" "cluster keys" "/v1/cluster/keys" [];
     idn "identity" "agent identities AGENT" "" [];
     dlv "delivery" "webhook deliveries WEBHOOK" "" [];

@@ -5,9 +5,9 @@ use serde_json::Value;
 /// An API operation exposed as a command.
 #[derive(Debug)]
 pub struct Operation {
-    /// The first word of the command.
+    /// The command's group, which may be [nested](NESTED) in another.
     pub noun: &'static str,
-    /// The second word, or empty for a one-word command.
+    /// The last word, or empty for a one-word command.
     pub verb: &'static str,
     /// The OpenAPI operation ID.
     pub id: &'static str,
@@ -37,6 +37,13 @@ impl Preset {
 }
 
 impl Operation {
+    /// Returns the words that run the command, such as `org domain add`.
+    pub fn words(&self) -> Vec<&'static str> {
+        let parent = NESTED.iter().find(|(_, nouns)| nouns.contains(&self.noun));
+        let parent = parent.map(|(parent, _)| *parent);
+        parent.into_iter().chain([self.noun, self.verb]).filter(|word| !word.is_empty()).collect()
+    }
+
     /// Returns whether the response is paginated. Some lists are short, or only the top results.
     pub fn has_pages(&self) -> bool {
         let unpaged = ["search", "listBudgets", "listAgentRules", "listAgentAuthFailures"];
@@ -83,24 +90,27 @@ pub fn with_id(id: &str) -> &'static Operation {
     OPERATIONS.iter().find(|operation| operation.id == id).expect("a listed operation")
 }
 
+/// Nouns that contain other nouns.
+const NESTED: [(&str, &[&str]); 2] =
+    [("org", &["settings", "provider", "issuer", "domain", "billing"]), ("person", &["grant"])];
+
 /// Help text for each noun.
-pub const ABOUT: [(&str, &str); 16] = [
+pub const ABOUT: [(&str, &str); 15] = [
     ("agent", "Register, pause and revoke agents"),
     ("token", "Issue, verify and revoke tokens"),
     ("policy", "Control which tokens agents get and which calls they make"),
     ("call", "See which tool calls were allowed or denied, and why"),
-    ("budget", "See what has been spent of each budget"),
     ("settings", "Show and change environment settings"),
     ("approval", "Approve or deny pending token requests and calls"),
     ("webhook", "Send events to your endpoints and chats"),
     ("resource", "Register resources that accept tokens"),
     ("issuer", "Trust tokens from the platforms your agents run on"),
     ("provider", "Let people sign in with your identity provider"),
-    ("person", "Assign roles, and offboard or erase people"),
+    ("person", "Assign roles, revoke grants, and offboard or erase people"),
     ("grant", "List and revoke people's grants to MCP hosts"),
     ("domain", "Verify domain ownership"),
     ("billing", "Show usage, and plans if the cluster has any"),
-    ("org", "Create, suspend and delete organizations (for operators)"),
+    ("org", "Manage organizations: settings, sign-in, issuers, domains, billing"),
 ];
 
 /// Every operation that has a command. If an operation lists no columns, its result is shown field
@@ -131,7 +141,7 @@ pub const OPERATIONS: &[Operation] = operations! {
     policy "simulate" simulatePolicies ("agent_id") [];
     call "list" listActivity [at decision agent_id tool id];
     call "get" getActivity [];
-    budget "list" listBudgets [name holder spent limit];
+    policy "budgets" listBudgets [name holder spent limit];
     settings "show" getSettings [];
     settings "update" updateSettings [];
     approval "list" listApprovals [status agent_id request id | created_at target_service intent];
@@ -140,7 +150,7 @@ pub const OPERATIONS: &[Operation] = operations! {
     approval "deny" denyApproval [];
     audit "list" listAuditLog [seq at event];
     audit "check" verifyAuditLog [];
-    stats "" getStats [];
+    audit "stats" getStats [];
     search "" search ("q") [kind name status id | detail];
     key "list" listApiKeys [name status environment key last_used_at | expires_at id created_by];
     key "get" getApiKey [];

@@ -108,8 +108,7 @@ fn for_command(mut text: String, terms: &Terms) -> String {
         text = replace_route(text, operation_id, command);
     }
     for operation in OPERATIONS {
-        let command = format!("{} {}", operation.noun, operation.verb);
-        text = replace_route(text, operation.id, command.trim_end());
+        text = replace_route(text, operation.id, &operation.words().join(" "));
     }
 
     if let Some(start) = text.find(OUTSIDE_ALLOWED_SCOPE) {
@@ -153,10 +152,11 @@ fn remedy(code: &str, context: &Context<'_>) -> Option<String> {
         }
         "no_such_route" => format!(
             "Check that {url} is a node's base URL, without a page or API path. Run `authrai \
-             version` to see whether the node is older than this CLI."
+             cluster version` to see whether the node is older than this CLI."
         ),
         "plan_limit_reached" => {
-            "Run `authrai billing show` for usage, or `authrai billing plans` for available plans."
+            "Run `authrai org billing show` for usage, or `authrai org billing plans` for \
+             available plans."
                 .into()
         }
         _ => return None,

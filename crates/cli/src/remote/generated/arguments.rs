@@ -489,7 +489,8 @@ mod tests {
             let (field, value) = body.iter().next().unwrap();
             let flag = format!("--{}={}", field.replace('_', "-"), format_for_url(value));
             let list = format!("{noun} list");
-            let prefix = nouns::ALL.iter().find(|it| it.command == list).unwrap().prefix;
+            let prefix =
+                nouns::ALL.iter().find(|kind| kind.command.ends_with(&list)).unwrap().prefix;
             let id = AGENT.replace("agent", prefix);
             let (short, long) =
                 (request(noun, verb, &[&id]), request(noun, "update", &[&id, &flag]));

@@ -1,4 +1,4 @@
-//! `authrai doctor`: checks a node and this machine, and suggests a fix for each problem.
+//! `authrai cluster doctor`: checks a node and this machine, and suggests a fix for each problem.
 
 use std::fmt::Display;
 
@@ -35,7 +35,7 @@ const CERTIFICATE_LEFT_MIN_S: u64 = 14 * 24 * 3600;
 /// The width of the column that says `ok`, `skip` or `FAULT`.
 const STATUS_COLUMNS: usize = 7;
 
-/// `authrai doctor`
+/// `authrai cluster doctor`
 pub fn command() -> Command {
     with_flags(Command::new("doctor").about("Check a cluster for problems and suggest fixes"))
 }
@@ -81,7 +81,7 @@ impl Check {
     }
 }
 
-/// Runs `authrai doctor`. With an operator key, checks every member.
+/// Runs `authrai cluster doctor`. With an operator key, checks every member.
 ///
 /// # Errors
 /// If a check fails.

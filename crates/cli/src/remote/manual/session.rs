@@ -1,4 +1,4 @@
-//! `authrai whoami` and `version`: which node the CLI talks to, and as whom.
+//! `authrai whoami` and `cluster version`: which node the CLI talks to, and as whom.
 
 use std::time::Duration;
 
@@ -79,12 +79,12 @@ pub fn whose(identity: &Identity) -> String {
     format!("{organization} ({environment})")
 }
 
-/// `authrai version`
+/// `authrai cluster version`
 pub fn version_command() -> Command {
     with_flags(Command::new("version").about("Show the CLI and node versions"))
 }
 
-/// Runs `authrai version`, which succeeds even without a node.
+/// Runs `authrai cluster version`, which succeeds even without a node.
 ///
 /// # Errors
 /// If a URL or context is invalid.

@@ -1,4 +1,4 @@
-//! Output of `authrai budget list`: what has been spent of each budget.
+//! Output of `authrai policy budgets`: what has been spent of each budget.
 
 use authrai_core::protected_resource::Unit;
 use authrai_text::untrusted::word;

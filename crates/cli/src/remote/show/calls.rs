@@ -303,7 +303,7 @@ impl Call {
             }
             Decision::Throttled => {
                 let agent = &self.agent_id;
-                Some(("To see what is left:", format!("authrai budget list --agent {agent}")))
+                Some(("To see what is left:", format!("authrai policy budgets --agent {agent}")))
             }
             Decision::Allowed | Decision::Denied | Decision::Unrecognized(_) => None,
         }

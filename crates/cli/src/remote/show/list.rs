@@ -188,7 +188,7 @@ fn first_step(list: &str) -> (&'static str, &'static str, &'static str) {
         "listAgentRules" => (
             "rules that can apply to this agent",
             "Its allowed scopes and the default effect apply:",
-            "settings show",
+            "org settings show",
         ),
         "listAgentAuthFailures" => ("failed authentications in the last 24 hours", "", ""),
         "listTokens" => ("active tokens", "Issue one:", "token issue AGENT --scope SCOPE"),
@@ -218,16 +218,16 @@ fn first_step(list: &str) -> (&'static str, &'static str, &'static str) {
         "listTrustedIssuers" => (
             "trusted issuers",
             "Trust the platform your agents run on:",
-            "issuer trust URL --name NAME --kind workload",
+            "org issuer trust URL --name NAME --kind workload",
         ),
         "listIdentityProviders" => (
             "identity providers",
             "Let people sign in:",
-            "provider add URL --name NAME --client-id ID",
+            "org provider add URL --name NAME --client-id ID",
         ),
         "listPeople" => ("people", "Invite someone:", "person create NAME --roles approver"),
         "listGrants" => ("grants", "One appears when a person connects an MCP host.", ""),
-        "listDomains" => ("domains", "Verify one that you own:", "domain add example.com"),
+        "listDomains" => ("domains", "Verify one that you own:", "org domain add example.com"),
         "listOrganizations" => ("organizations", "Create one:", "org create NAME"),
         _ => ("results", "", ""),
     }

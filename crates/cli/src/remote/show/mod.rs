@@ -166,7 +166,7 @@ async fn next_step(
             let id = word(&agent.id);
             let commands = vec![
                 format!("authrai call list --agent {id} --since today"),
-                format!("authrai budget list --agent {id}"),
+                format!("authrai policy budgets --agent {id}"),
             ];
             let step = "To see its calls, and what it has spent:";
             agent.last_token_at.is_some().then_some((step, commands))
@@ -183,7 +183,7 @@ async fn next_step(
         }
         ("domain", "get" | "add") => {
             let domain: Domain = model::parse(response).ok()?;
-            let commands = vec![format!("authrai domain check {}", word(&domain.domain))];
+            let commands = vec![format!("authrai org domain check {}", word(&domain.domain))];
             let step = "The domain is not verified. Publish the TXT record, then check it:";
             (domain.status != DomainStatus::Verified).then_some((step, commands))
         }

@@ -1,4 +1,4 @@
-//! Output of `authrai stats`: totals, a chart over time, and the largest groups.
+//! Output of `authrai audit stats`: totals, a chart over time, and the largest groups.
 
 use super::{
     table::{Column, Fit, table},

@@ -1,4 +1,4 @@
-//! `authrai plan`, `apply`, `export` and `schema`: an environment's configuration as files.
+//! `authrai plan`, `apply`, `export` and `docs schema`: an environment's configuration as files.
 //!
 //! The node compares the configuration with the environment and applies the changes. This module
 //! merges the files, and maps the node's errors and warnings back to their source lines.
@@ -21,7 +21,7 @@ pub use self::{
     export::{command as export_command, run as export},
     files::{Files, Origin},
     plan::Plan,
-    schema::{command as schema_command, run as schema},
+    schema::run as schema,
     source::Source,
 };
 use crate::{

@@ -1,17 +1,11 @@
-//! `authrai schema`: the JSON Schema of a configuration file, taken from the OpenAPI document.
+//! `authrai docs schema`: the JSON Schema of a configuration file, taken from the OpenAPI document.
 
-use clap::Command;
 use serde_json::{Map, Value, json};
 
 use crate::{Failure, output::print, remote::api::document::DOCUMENT};
 
-/// `authrai schema`
-pub fn command() -> Command {
-    Command::new("schema").about("Print the JSON Schema of configuration files, for editors")
-}
-
-/// Runs `authrai schema`. The OpenAPI document does not describe the `tests` section, so the caller
-/// passes that section's schema in `tests`, and the schemas it references in `schemas`.
+/// Runs `authrai docs schema`. The OpenAPI document does not describe the `tests` section, so the
+/// caller passes that section's schema in `tests`, and the schemas it references in `schemas`.
 ///
 /// # Errors
 /// If standard output cannot be written.
