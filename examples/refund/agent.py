@@ -5,7 +5,8 @@ from collections.abc import Callable
 from typing import Any
 
 import httpx2
-from authrai import Agent, Token
+from authrai import Agent
+from authrai.auth import Auth
 from authrai.langchain import GuardMiddleware
 from langchain.agents import create_agent
 from langchain_core.language_models import BaseChatModel
@@ -13,12 +14,12 @@ from langgraph.checkpoint.memory import InMemorySaver
 
 
 def refund_tool(agent: Agent, shop: str) -> Callable[..., str]:
-    """Returns the guarded tool for the shop with this URL."""
+    """Returns the tool for the shop with this URL. Its guard pauses the run if the shop holds a refund."""
 
-    @agent.guard("refunds.create", resource=shop)
-    def refund(order: int, cents: int, *, token: Token) -> str:
+    @agent.guard("refunds.create", resource=shop, decided_by="service")
+    def refund(order: int, cents: int, *, auth: Auth) -> str:
         """Refunds this many cents of an order."""
-        return httpx2.post(f"{shop}/refunds", json={"order": order, "cents": cents}, headers=token.headers).text
+        return httpx2.post(f"{shop}/refunds", json={"order": order, "cents": cents}, auth=auth, timeout=60).text
 
     return refund
 

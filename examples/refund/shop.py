@@ -1,4 +1,4 @@
-"""The service that pays refunds."""
+"""The service that pays refunds. It does not trust the agent's process, so it has each request decided."""
 
 from typing import Annotated
 
@@ -21,11 +21,11 @@ def shop(url: str) -> FastAPI:
     @app.post("/refunds", response_class=PlainTextResponse)
     async def refund(
         refund: Refund,
-        caller: Annotated[Caller, Depends(verifier.require("refunds.create", consume="refund"))],
-        authrai_call_id: Annotated[str, Header()],
+        caller: Annotated[Caller, Depends(verifier.require("refunds.create", decide="refund"))],
+        idempotency_key: Annotated[str, Header()],
     ) -> str:
-        # An agent that crashes after a payment retries its call with a new token and the same call id.
-        if (call := (caller.agent_id, authrai_call_id, refund.order, refund.cents)) not in paid:
+        # An agent that crashes after a payment retries its call with the same key.
+        if (call := (caller.agent_id, idempotency_key, refund.order, refund.cents)) not in paid:
             paid.add(call)
             print(f"The shop pays {refund.cents} cents for order {refund.order}.", flush=True)
         return f"Order {refund.order} is refunded."

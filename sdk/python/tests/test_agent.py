@@ -24,7 +24,6 @@ from authrai import (
     Token,
     Unavailable,
     _tokens,
-    tool_details,
 )
 from authrai.testing import DevNode
 from cryptography.hazmat.primitives.asymmetric import ec
@@ -167,11 +166,10 @@ def test_a_canceled_caller_does_not_fail_the_others(relay: Relay) -> None:
     assert len(relay.seen) == 1
 
 
-def test_only_identical_requests_share_a_token_and_action_tokens_are_never_shared(authrai: DevNode) -> None:
-    agent, details = authrai.agent("a b"), tool_details("pay", {}, "call_1")
+def test_only_identical_requests_share_a_token(authrai: DevNode) -> None:
+    agent = authrai.agent("a b")
     assert agent.token("a b") is agent.token(["b", "a"])
     different: list[Any] = [{}, {"resource": SERVICE}, {"resource": "name"}, {"ttl": 60}, {"intent": "Why not."}]
-    different += [{"details": details, "resource": SERVICE}, {"single_use": True}] * 2
     assert len({agent.token("a", **options).id for options in different}) == len(different)
 
 

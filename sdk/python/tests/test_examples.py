@@ -1,11 +1,23 @@
 """Runs the examples as a reader would: `examples/run` installs the built package into an empty environment."""
 
 import os
+import runpy
 import shutil
+import socket
 import subprocess
+import threading
+from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 
+import pytest
+import uvicorn
+from authrai import Agent
+from authrai.langchain import GuardMiddleware
 from authrai.testing import DevNode
+from langchain.agents import create_agent
+from langgraph.checkpoint.memory import InMemorySaver
+from tool_runs import scripted_chat_model, turn_of
 
 ROOT = Path(__file__).parents[3]
 # The examples ask for the latest libraries. Pin them to the versions that the other tests use.
@@ -40,6 +52,69 @@ def test_the_large_refund_is_paid_after_its_approval(authrai: DevNode) -> None:
         "The shop pays 14900 cents for order 8.",
         "The agent: Order 7 is refunded. Order 8 is refunded.",
     ]
+
+
+@pytest.fixture
+def shop(authrai: DevNode, monkeypatch: pytest.MonkeyPatch) -> Iterator[str]:
+    """Serves the shop of the refund example, where refunds above 100 EUR need approval."""
+    for name, value in authrai.env.items():
+        monkeypatch.setenv(name, value)
+
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        url = f"http://127.0.0.1:{listener.getsockname()[1]}"
+        resource = authrai.resource(url, "refunds.create")
+        rule = {"effect": "require_approval", "tools": ["refund"], "condition": "call.arguments.cents > 10000"}
+        policy = authrai.request("POST", "/v1/policies", {"name": url, "rules": [{**rule, "resources": [resource]}]})
+
+        app = runpy.run_path(str(ROOT / "examples/refund/shop.py"))["shop"](url)
+        server = uvicorn.Server(uvicorn.Config(app, log_config=None))
+        thread = threading.Thread(target=server.run, args=([listener],))
+        thread.start()
+        yield url
+
+        server.should_exit = True
+        thread.join()
+        # A later server may get the same port.
+        authrai.request("DELETE", f"/v1/policies/{policy['id']}")
+        authrai.request("DELETE", f"/v1/resources/{resource}")
+
+
+class Crashing(GuardMiddleware):
+    """Fails after the tool has run, before its result is saved."""
+
+    def wrap_tool_call(self, request: Any, handler: Any) -> Any:
+        super().wrap_tool_call(request, handler)
+        raise SystemError("crash")
+
+
+@pytest.mark.parametrize(("cents", "told"), [(4900, "Order 8 is refunded."), (14900, "already used")])
+def test_the_shop_pays_once_if_the_agent_crashes_after_the_payment(
+    authrai: DevNode,
+    shop: str,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+    cents: int,
+    told: str,
+) -> None:
+    for name, value in authrai.agent_env("refunds.create").items():
+        monkeypatch.setenv(name, value)
+    refund_tool = runpy.run_path(str(ROOT / "examples/refund/agent.py"))["refund_tool"]
+    model = scripted_chat_model({"a": {"order": 8, "cents": cents}})
+    saver = InMemorySaver()
+
+    def start(middleware: GuardMiddleware, request: Any) -> Any:
+        """Only the checkpoints survive from one start to the next."""
+        tools = [refund_tool(Agent.from_env(), shop)]
+        graph: Any = create_agent(model, tools, middleware=[middleware], checkpointer=saver)
+        return turn_of(graph.invoke(request, {"configurable": {"thread_id": "1"}}))
+
+    with pytest.raises(SystemError, match="crash"):
+        (approval_id,) = start(Crashing(), {"messages": "Go."}).pending
+        authrai.approve(approval_id)
+        start(Crashing(), None)
+
+    assert told in start(GuardMiddleware(), None).told["a"]
+    assert capsys.readouterr().out == f"The shop pays {cents} cents for order 8.\n"
 
 
 def test_the_python_mcp_server_allows_one_tool_and_rejects_the_other(authrai: DevNode) -> None:

@@ -2,12 +2,11 @@
 
 import asyncio
 import enum
-import inspect
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from datetime import date
 from decimal import Decimal
-from typing import Annotated, Any, get_type_hints
+from typing import Annotated, Any
 
 import pytest
 from authrai import (
@@ -17,13 +16,13 @@ from authrai import (
     Denied,
     GuardedCall,
     InvalidRequest,
-    InvalidToken,
     RateLimited,
-    Token,
 )
 from authrai.testing import DevNode
 from pydantic import BaseModel, Field, PlainSerializer, SecretStr
 from relay import Relay
+
+from services import sender
 
 BANK = "https://bank.guard.example"
 VAULT = "https://vault.guard.example"
@@ -47,13 +46,19 @@ def agent(authrai: DevNode) -> Agent:
     return authrai.agent("guard.*")
 
 
-def pay(cents: int, to: str = "ada", *, token: Token) -> Token:
-    return token
+def pay(cents: int, to: str = "ada") -> str:
+    return "Paid."
 
 
-def details_of(token: Token) -> Any:
-    assert token.details
-    return token.details[0]
+def decided(relay: Relay, field: str) -> list[Any]:
+    return [request.json.get(field) for request in relay.seen if request.path == "/v1/calls"]
+
+
+@pytest.fixture(params=["agent", "service"])
+def asking(request: pytest.FixtureRequest, agent: Agent, authrai: DevNode) -> Any:
+    """A new agent's function that needs approval, whoever decides its calls."""
+    function = pay if request.param == "agent" else sender(authrai.verifier(VAULT), "guard.ask", "pay")
+    return authrai.agent("guard.ask").guard("guard.ask", resource=VAULT, decided_by=request.param)(function)
 
 
 class Speed(enum.Enum):
@@ -65,26 +70,16 @@ class Address(BaseModel):
     since: date = date(2020, 1, 2)
 
 
-def test_a_token_is_single_use_and_bound_to_the_exact_arguments(agent: Agent, authrai: DevNode) -> None:
-    verifier, guarded = authrai.verifier(BANK), agent.guard("guard.pay", resource=BANK)(pay)
-    headers = guarded(5).headers
-    with pytest.raises(InvalidToken, match="wrong_details"):
-        verifier.consume_call(headers, "guard.pay", "pay", {"cents": 5, "to": "eve"})
-    verifier.consume_call(headers, "guard.pay", "pay", {"cents": 5, "to": "ada"})
-    with pytest.raises(InvalidToken, match="consumed"):
-        verifier.consume_call(headers, "guard.pay", "pay", {"cents": 5, "to": "ada"})
-    assert guarded(5).headers["AuthRAI-Call-Id"] != headers["AuthRAI-Call-Id"]
+def test_the_reviewer_sees_every_kind_of_argument(relay: Relay) -> None:
+    agent = relay.agent("guard.pay")
 
-
-def test_the_reviewer_sees_every_kind_of_argument(agent: Agent) -> None:
     class Shop:
         @agent.guard("guard.pay", resource=BANK, omit=["db"])
-        async def ship(self, db: object, to: Address, /, *rest: Any, token: Token, **more: Any) -> Token:
-            return token
+        async def ship(self, db: object, to: Address, /, *rest: Any, **more: Any) -> None: ...
 
-    token = asyncio.run(Shop().ship(object(), Address(city="Oslo"), Speed.FAST, 5.0, fee=Decimal("0.10"), rate=0.1))
+    asyncio.run(Shop().ship(object(), Address(city="Oslo"), Speed.FAST, 5.0, fee=Decimal("0.10"), rate=0.1))
     expected = {"to": {"city": "Oslo", "since": "2020-01-02"}, "rest": ["fast", 5], "fee": "0.10", "rate": 0.1}
-    assert details_of(token)["arguments"] == expected
+    assert decided(relay, "arguments") == [expected]
 
 
 class Account(BaseModel):
@@ -117,19 +112,8 @@ UNSEEN = {
 
 @pytest.mark.parametrize("to", UNSEEN.values(), ids=list(UNSEEN))
 def test_an_argument_that_a_reviewer_cannot_see_stops_the_call(agent: Agent, to: object) -> None:
-    for function in (pay, lambda cents, to: pytest.fail("The function ran.")):
-        with pytest.raises(InvalidRequest):
-            agent.guard("guard.pay", resource=BANK, tool="pay")(function)(5, to)
-
-
-def test_no_caller_sees_or_passes_the_token(agent: Agent) -> None:
-    guard = agent.guard("guard.pay", resource=BANK)
-    assert list(inspect.signature(guard(pay)).parameters) == ["cents", "to"]
-    assert "token" not in get_type_hints(guard(pay)) and "token" in get_type_hints(pay)
-    with pytest.raises(TypeError, match="Do not pass one"):
-        guard(lambda **arguments: arguments)(token="forged")
-    with pytest.raises(ConfigurationError, match="keyword-only"):
-        guard(lambda token: token)
+    with pytest.raises(InvalidRequest):
+        agent.guard("guard.pay", resource=BANK, tool="pay")(lambda to: pytest.fail("The function ran."))(to)
 
 
 def test_a_condition_can_compare_a_fraction(agent: Agent) -> None:
@@ -144,22 +128,23 @@ def test_a_denied_function_does_not_run(agent: Agent) -> None:
         agent.guard("other.pay", resource=BANK, tool="pay")(lambda: pytest.fail("The function ran."))()
 
 
-def test_an_approval_counts_only_for_the_same_id_and_arguments(agent: Agent, authrai: DevNode) -> None:
-    guarded = agent.guard("guard.ask", resource=VAULT)(pay)
+def test_an_approval_counts_only_for_the_same_id_and_arguments(asking: Any, authrai: DevNode) -> None:
     with pytest.raises(ApprovalRequired) as pending, GuardedCall("order-8", wait=False):
-        guarded(5)
+        asking(5)
     authrai.approve(pending.value.approval_id)
     for id, cents in [("order-9", 5), ("order-8", 6)]:
         with pytest.raises(ApprovalRequired), GuardedCall(id, wait=False):
-            guarded(cents)
+            asking(cents)
     with GuardedCall("order-8", wait=False):
-        assert details_of(guarded(5))["call_id"] == "order-8"
+        assert asking(5) == "Paid."
 
 
-def test_a_call_id_identifies_one_action_and_fits_in_a_header(agent: Agent) -> None:
-    guarded = agent.guard("guard.pay", resource=BANK)(pay)
+def test_a_call_id_identifies_one_action_and_can_be_any_string(relay: Relay) -> None:
+    guarded = relay.agent("guard.pay").guard("guard.pay", resource=BANK)(pay)
     with GuardedCall("ü\r\n" * 1000) as call:
-        first, other, retried = (details_of(guarded(cents))["call_id"] for cents in (5, 6, 5))
+        for cents in (5, 6, 5):
+            guarded(cents)
+    first, other, retried = decided(relay, "call_id")
     assert first == retried == call.id == GuardedCall("ü\r\n" * 1000).id != other
     assert call.id.isalnum()
 
@@ -185,13 +170,15 @@ def test_a_function_does_not_run_if_its_arguments_change_while_it_waits(
         asyncio.run(guard(amail)(to)) if is_async else guard(mail)(to)
 
 
-def test_no_unreviewed_data_reaches_a_function(agent: Agent) -> None:
+def test_no_unreviewed_data_reaches_a_function(relay: Relay) -> None:
+    agent = relay.agent("guard.pay")
     omitting = agent.guard("guard.pay", resource=BANK, omit=["to"])(pay)
-    assert details_of(omitting(5))["arguments"] == {"cents": 5}
+    omitting(5)
     with pytest.raises(InvalidRequest, match="no reviewer would see"):
         omitting(5, "eve")
-    book = agent.guard("guard.pay", resource=BANK, tool="book")(lambda cls, *, token: token)
-    assert details_of(book("first"))["arguments"] == {"cls": "first"}
+    book = agent.guard("guard.pay", resource=BANK, tool="book")(lambda cls: None)
+    book("first")
+    assert decided(relay, "arguments") == [{"cents": 5}, {"cls": "first"}]
 
 
 def test_a_generator_cannot_be_guarded(agent: Agent) -> None:
@@ -199,7 +186,7 @@ def test_a_generator_cannot_be_guarded(agent: Agent) -> None:
         agent.guard("guard.pay", resource=BANK)(lambda: (yield))
 
 
-@pytest.mark.parametrize("name", ["local", "alocal", "ignoring", "afailing"])
+@pytest.mark.parametrize("name", ["local", "alocal", "afailing"])
 def test_one_approval_runs_a_function_once(agent: Agent, authrai: DevNode, name: str) -> None:
     runs = []
 
@@ -209,13 +196,9 @@ def test_one_approval_runs_a_function_once(agent: Agent, authrai: DevNode, name:
     async def alocal() -> None:
         local()
 
-    def ignoring(*, token: Token) -> None:
+    async def afailing() -> None:
         local()
-        assert token.headers
-
-    async def afailing(*, token: Token) -> None:
-        local()
-        raise OSError(token.headers)
+        raise OSError
 
     guarded = agent.guard("guard.ask", resource=VAULT)(locals()[name])
 
@@ -235,7 +218,7 @@ def events(authrai: DevNode, agent: Agent, event: str) -> list[Any]:
     return list(authrai.request("GET", f"/v1/audit?agent_id={agent.id}&event={event}")["data"])
 
 
-def test_a_function_without_a_token_shares_the_agents_cached_one(authrai: DevNode) -> None:
+def test_calls_share_the_agents_cached_token(authrai: DevNode) -> None:
     agent = authrai.agent("guard.pay")
     mail = agent.guard("guard.pay", resource=BANK, tool="mail")(lambda body: len(body))
     assert [mail("x" * size) for size in (1, 500_000)] == [1, 500_000]
@@ -249,14 +232,6 @@ def test_a_cached_token_that_was_revoked_elsewhere_is_replaced(authrai: DevNode)
     agent = authrai.agent("guard.pay")
     authrai.request("POST", "/v1/tokens/revoke", {"token": agent.token("guard.pay", resource=BANK).text})
     assert agent.guard("guard.pay", resource=BANK, tool="ping")(lambda: "ran")() == "ran"
-
-
-def test_a_function_that_takes_a_token_gets_it_unconsumed_whatever_its_code(agent: Agent, authrai: DevNode) -> None:
-    def indirect(*, token: Token) -> Any:
-        return locals()["token"]
-
-    token = agent.guard("guard.pay", resource=BANK)(indirect)()
-    assert authrai.verifier(BANK).consume_call(token.headers, "guard.pay", "indirect", {}).token_id == token.id
 
 
 def test_a_waiting_call_asks_for_each_approval_once(agent: Agent, authrai: DevNode, relay: Relay) -> None:
@@ -273,14 +248,13 @@ def test_a_waiting_call_asks_for_each_approval_once(agent: Agent, authrai: DevNo
     assert len(set(announced)) == len(announced) == 2
 
 
-@pytest.mark.parametrize("function", [pay, lambda cents: None], ids=["token", "no token"])
-def test_a_denial_has_the_reviewers_reason_and_no_advice(agent: Agent, authrai: DevNode, function: Any) -> None:
-    guarded, call = agent.guard("guard.ask", resource=VAULT, tool="pay")(function), GuardedCall(wait=False)
+def test_a_denial_has_the_reviewers_reason_and_no_advice(asking: Any, authrai: DevNode) -> None:
+    call = GuardedCall(wait=False)
     with pytest.raises(ApprovalRequired) as pending, call:
-        guarded(5)
+        asking(5)
     authrai.deny(pending.value.approval_id, "Schon zurückgezahlt")
     with pytest.raises(Denied) as denied, call:
-        guarded(5)
+        asking(5)
     assert denied.value.message == 'A reviewer denied this request: "Schon zurückgezahlt"'
 
 

@@ -14,15 +14,19 @@ import jwt
 import pytest
 import relay
 import tool_runs
-from authrai import Agent, AuthRAI, PermissionDenied, Token, Verifier
+from authrai import Agent, AuthRAI, PermissionDenied, Verifier
+from authrai.auth import Auth
 from authrai.langchain import each_tool_call
 from authrai.testing import DevNode
 from cryptography.hazmat.primitives.asymmetric import ec
+from fastapi.testclient import TestClient
 from jwt.algorithms import ECAlgorithm
 from langgraph.checkpoint.memory import InMemorySaver
 from mcp.client.client import Client
 from mcp.client.streamable_http import streamable_http_client
 from mcp_servers import protected, serving
+
+from services import service_app
 
 PAY, SCOPE = "https://pay.example", "refunds.create"
 POLICY = json.loads((Path(__file__).parents[3] / "tests/vectors/refund-policy.json").read_text())
@@ -106,7 +110,7 @@ def paid() -> list[int]:
     return []
 
 
-@pytest.fixture(params=["langgraph", "langgraph with a token", "mcp", "fastmcp"])
+@pytest.fixture(params=["langgraph", "langgraph with a service", "mcp", "fastmcp"])
 def refund(request: pytest.FixtureRequest, node: DevNode, paid: list[int]) -> Iterator[Refund]:
     agent = node.agent(SCOPE)
 
@@ -115,10 +119,10 @@ def refund(request: pytest.FixtureRequest, node: DevNode, paid: list[int]) -> It
         paid.append(cents)
         return "Paid."
 
-    def through_the_service(order: int, cents: int, *, token: Token) -> str:
+    def through_the_service(order: int, cents: int, *, auth: Auth) -> str:
         """Refunds an order."""
-        node.verifier(PAY).consume_call(token.headers, SCOPE, "refund", {"order": order, "cents": cents})
-        return refund(order, cents)
+        client = TestClient(service_app(node.verifier(PAY), SCOPE, "refund", refund))
+        return client.post(PAY, params={"order": order, "cents": cents}, auth=auth).text
 
     def server(verifier: Verifier, _: object) -> Any:
         mcp = protected(request.param, verifier, scope=SCOPE, tool_scopes={"refund": SCOPE})
@@ -128,11 +132,11 @@ def refund(request: pytest.FixtureRequest, node: DevNode, paid: list[int]) -> It
     if "mcp" in request.param:
         with serving(server, node, service=PAY) as served:
             yield over_mcp(agent, served.url)
-    else:
+    elif "service" in request.param:
         through_the_service.__name__ = "refund"
-        yield in_langgraph(
-            agent.guard(SCOPE, resource=PAY)(through_the_service if "token" in request.param else refund)
-        )
+        yield in_langgraph(agent.guard(SCOPE, resource=PAY, decided_by="service")(through_the_service))
+    else:
+        yield in_langgraph(agent.guard(SCOPE, resource=PAY)(refund))
 
 
 def approval_in(told: str) -> str:

@@ -16,25 +16,19 @@ from authrai import (
     Denied,
     GuardedCall,
     InvalidRequest,
-    Token,
     tool_list,
 )
 from authrai.testing import DevNode
 from pydantic import BaseModel, Field
 from relay import Relay
 
+from services import sender
+
 SCOPE = "store.refund"
 
 
 def local(cents: int) -> str:
     return "Paid."
-
-
-def with_token(cents: int, *, token: Token) -> str:
-    return "Paid."
-
-
-each_function = pytest.mark.parametrize("function", [local, with_token])
 
 
 @pytest.fixture
@@ -47,20 +41,22 @@ def agent(authrai: DevNode) -> Agent:
     return authrai.agent("store.*")
 
 
+@pytest.fixture(params=["agent", "service"])
+def refund(request: pytest.FixtureRequest, authrai: DevNode, agent: Agent, store: str) -> Any:
+    function = local if request.param == "agent" else sender(authrai.verifier(store), SCOPE, "refund")
+    return agent.guard(SCOPE, resource=store, decided_by=request.param)(function)
+
+
 @pytest.mark.parametrize("resource", ["Store", "store.example", "res_01j1qz4zk8e6m2v7x9c3b5n0ah", "any", "", None])
 def test_a_guard_rejects_anything_but_an_identifier(agent: Agent, resource: Any) -> None:
     with pytest.raises(ConfigurationError, match="authrai resource list"):
         agent.guard(SCOPE, resource=resource)
 
 
-@each_function
-def test_a_function_runs_only_while_its_resource_is_registered(
-    authrai: DevNode, agent: Agent, store: str, function: Any
-) -> None:
-    refund = agent.guard(SCOPE, resource=store)(function)
+def test_a_function_runs_only_while_its_resource_is_registered(authrai: DevNode, store: str, refund: Any) -> None:
 
     def assert_unknown() -> None:
-        with pytest.raises(ConfigurationError, match=store) as error:
+        with pytest.raises(ConfigurationError, match=f"{store}|this service is not a registered") as error:
             refund(5)
         assert error.value.code == "unknown_resource"
 
@@ -105,8 +101,6 @@ def test_a_guard_takes_its_tenant_from_its_issuer(authrai: DevNode, relay: Relay
     issuer = f"{authrai.url}/o/{authrai.organization}/test"
     agent = Agent(relay.url, issuer=issuer, client_id=created.id, client_secret=created.secret_key)
 
-    with GuardedCall():
-        agent.guard(SCOPE, resource=store)(with_token)(5)
     agent.guard(SCOPE, resource=store)(local)(5)
 
     tenants = {
@@ -114,17 +108,14 @@ def test_a_guard_takes_its_tenant_from_its_issuer(authrai: DevNode, relay: Relay
         for request in relay.seen
         if request.path.startswith("/v1/")
     }
-    assert tenants == dict.fromkeys(["/v1/tokens/consume", "/v1/calls"], (authrai.organization, "test"))
+    assert tenants == {"/v1/calls": (authrai.organization, "test")}
 
 
-@each_function
-def test_a_guard_does_not_take_its_organization_from_its_token(
-    authrai: DevNode, relay: Relay, store: str, function: Any
-) -> None:
+def test_a_guard_does_not_take_its_organization_from_its_token(authrai: DevNode, relay: Relay, store: str) -> None:
     authrai.resource(store, SCOPE)
     agent = relay.agent(SCOPE, organization="org_01j1qz4zk8e6m2v7x9c3b5n0ah")
     with pytest.raises(AuthRAIError, match="organization"):
-        agent.guard(SCOPE, resource=store)(function)(5)
+        agent.guard(SCOPE, resource=store)(local)(5)
 
 
 def test_a_guard_rejects_another_organizations_issuer(authrai: DevNode, relay: Relay, store: str) -> None:
@@ -158,7 +149,6 @@ def test_the_listed_schema_admits_every_kind_of_argument(authrai: DevNode, agent
             *speeds: Speed,
             wrap: Literal["paper", "foil"] = "paper",
             note: str | None = None,
-            token: Token,
         ) -> str:
             """Ships a parcel.
 
@@ -196,26 +186,21 @@ def test_rules_are_checked_against_the_list(authrai: DevNode, agent: Agent, stor
         authrai.request("POST", "/v1/policies", {"name": store, "rules": [rule]})
 
 
-@each_function
 def test_an_evaluation_error_names_the_argument_and_not_the_rules_message(
-    authrai: DevNode, agent: Agent, store: str, function: Any
+    authrai: DevNode, store: str, refund: Any
 ) -> None:
     rule = {"effect": "deny", "tools": ["*"], "condition": "call.arguments.cents > 5", "message": "Too much."}
     policy = {"name": store, "rules": [{**rule, "resources": [authrai.resource(store, SCOPE)]}]}
     authrai.request("POST", "/v1/policies", policy)
     with pytest.raises(Denied, match="cents") as denied:
-        agent.guard(SCOPE, resource=store)(function)("five")
+        refund("five")
     assert "Too much" not in denied.value.message
 
 
-@each_function
-def test_a_call_waits_until_every_approval_requirement_is_met(
-    authrai: DevNode, agent: Agent, store: str, function: Any
-) -> None:
+def test_a_call_waits_until_every_approval_requirement_is_met(authrai: DevNode, store: str, refund: Any) -> None:
     rule = {"effect": "require_approval", "resources": [authrai.resource(store, SCOPE)], "tools": ["*"]}
     rules = [rule, {**rule, "approvers": {"groups": ["finance"]}}]
     authrai.request("POST", "/v1/policies", {"name": store, "rules": rules})
-    refund = agent.guard(SCOPE, resource=store)(function)
     call = GuardedCall(wait=False)
     with pytest.raises(ApprovalRequired) as first, call:
         refund(5)
@@ -231,7 +216,7 @@ def test_a_list_that_no_resource_could_have_is_rejected(agent: Agent, store: str
     mistakes: dict[str, list[object]] = {
         "local has no guard": [local],
         "Two tools are named local": [refund, refund],
-        "one resource at a time": [refund, agent.guard(SCOPE, resource="https://other.example")(with_token)],
+        "one resource at a time": [refund, agent.guard(SCOPE, resource="https://other.example")(local)],
         "exactly one scope": [agent.guard("store.read store.write", resource=store)(local)],
     }
     for message, tools in mistakes.items():

@@ -1,35 +1,38 @@
-"""A FastAPI route accepts exactly the approved JSON, whatever types it declares."""
+"""A FastAPI route runs on exactly the arguments that were decided, whatever types it declares."""
 
 from collections.abc import Callable
-from datetime import datetime, timedelta, timezone
+from datetime import datetime, timedelta
 from decimal import Decimal
 from typing import Annotated, Any
-from uuid import UUID
+from uuid import UUID, uuid4
 
 import pytest
-from authrai import ConfigurationError, tool_details
+from authrai import ConfigurationError
 from authrai.testing import DevNode
 from fastapi import Body, Cookie, Depends, FastAPI, Form, Header, Query, Request
 from fastapi.requests import HTTPConnection
 from fastapi.testclient import TestClient
-from pydantic import AfterValidator, Base64Bytes, BaseModel, Field, HttpUrl, SecretStr, create_model
-from relay import SERVICE
+from pydantic import AfterValidator, BaseModel, Field, HttpUrl, SecretStr, create_model
+from relay import SERVICE, Relay
 
 Serve = Callable[..., Any]
 
 
-@pytest.fixture(scope="module")
-def serve(authrai: DevNode) -> Serve:
-    """Returns a function that serves one route and returns a client with a token for the approved arguments."""
-    agent, verifier = authrai.agent("pay"), authrai.verifier(SERVICE)
+@pytest.fixture
+def serve(authrai: DevNode, relay: Relay) -> Serve:
+    """Returns a function that serves one route and returns a client with a token."""
+    agent = authrai.agent("pay")
 
-    def serve(route: Any, approved: Any, path: str = "/") -> TestClient:
-        app = FastAPI(dependencies=[Depends(verifier.require("pay", consume="pay"))])
+    def serve(route: Any, path: str = "/") -> TestClient:
+        app = FastAPI(dependencies=[Depends(relay.verifier().require("pay", decide="pay"))])
         app.post(path)(route)
-        token = agent.token("pay", resource=SERVICE, details=tool_details("pay", approved, "1"), single_use=True)
-        return TestClient(app, headers=token.headers)
+        return TestClient(app, headers=agent.token("pay", resource=SERVICE).headers)
 
     return serve
+
+
+def decided(relay: Relay) -> list[Any]:
+    return [request.json["arguments"] for request in relay.seen]
 
 
 def taking(annotation: Any) -> Any:
@@ -45,84 +48,86 @@ def statuses(client: TestClient, *bodies: Any, url: str = "/") -> list[int]:
 
 @pytest.mark.parametrize("place", ["model", "embedded", "query", "query model"])
 @pytest.mark.parametrize(
-    ("kind", "approved", "other"),
+    ("kind", "sent", "seen"),
     [
-        (datetime, "2026-01-02T03:04:05.000Z", "2026-01-02T03:04:06.000Z"),
-        (timedelta, "PT90M", "PT91M"),
-        (Decimal, 5, 6),
-        (float, 5.0, 5.5),
-        (int, "8", "9"),
-        (bool, True, False),
-        (UUID, "A" * 32, "B" * 32),
-        (HttpUrl, "https://EXAMPLE.com", "https://example.org"),
-        (set[int], [3, 1, 3], [3]),
-        (Base64Bytes, "/w==", "/g=="),
-        (Annotated[str, AfterValidator(str.lower)], "Ada", "ada"),
-        (SecretStr, "DE01", "DE02"),
-        (SecretStr, "**********", "DE02"),
+        (datetime, "2026-01-02T03:04:05+00:00", "2026-01-02T03:04:05Z"),
+        (timedelta, "PT90M", "PT1H30M"),
+        (Decimal, 5, "5"),
+        (float, 5.5, 5.5),
+        (int, "8", 8),
+        (bool, "yes", True),
+        (UUID, "A" * 32, str(UUID("a" * 32))),
+        (HttpUrl, "https://EXAMPLE.com", "https://example.com/"),
+        (list[int], [3, 1, 3], [3, 1, 3]),
+        (Annotated[str, AfterValidator(str.lower)], "Eve", "eve"),
+        (set[int], [3, 1, 3], None),
+        (SecretStr, "DE01", None),
     ],
 )
-def test_exactly_the_approved_json_passes(serve: Serve, place: str, kind: Any, approved: Any, other: Any) -> None:
-    declared: Any = create_model("Arguments", value=kind, note=(str, "none")) if "model" in place else kind
+def test_rules_see_the_validated_value_or_the_route_does_not_run(
+    serve: Serve, relay: Relay, place: str, kind: Any, sent: Any, seen: Any
+) -> None:
+    declared: Any = create_model("Arguments", value=kind) if "model" in place else kind
     marker = Query() if "query" in place else Body(embed=place == "embedded")
-    client = serve(taking(Annotated[declared, marker]), {"value": approved})
     option = "params" if "query" in place else "json"
-    assert [client.post("/", **{option: {"value": it}}).status_code for it in (other, approved)] == [401, 200]
+    response = serve(taking(Annotated[declared, marker])).post("/", **{option: {"value": sent}})
+    assert (response.status_code, decided(relay)) == ((400, []) if seen is None else (200, [{"value": seen}]))
 
 
-def test_a_python_tool_can_send_a_datetime_in_iso_format(serve: Serve) -> None:
-    at = datetime(2026, 1, 2, tzinfo=timezone.utc)
-    client = serve(taking(create_model("Arguments", at=datetime)), {"at": at})
-    assert statuses(client, {"at": at.isoformat()}) == [200]
+def test_a_default_that_the_route_would_generate_again_is_rejected(serve: Serve) -> None:
+    client = serve(taking(create_model("Arguments", id=(UUID, Field(default_factory=uuid4)))))
+    with pytest.raises(ConfigurationError, match="differs each time"):
+        client.post("/", json={})
 
 
 class Patch(BaseModel, populate_by_name=True):
     limit: int | None = Field(None, alias="dailyLimit")
 
 
-@pytest.mark.parametrize(("approved", "other"), [({}, {"limit": None}), ({"limit": None}, {})])
-def test_sending_a_default_differs_from_omitting_it(serve: Serve, approved: Any, other: Any) -> None:
-    assert statuses(serve(taking(Patch), approved), other, approved) == [401, 200]
+def test_sending_a_default_and_omitting_it_need_separate_approvals(serve: Serve, relay: Relay) -> None:
+    statuses(serve(taking(Patch)), {}, {"limit": None}, {})
+    omitted, sent, repeated = (request.json["call_id"] for request in relay.seen)
+    assert omitted == repeated != sent
 
 
-def test_an_alias_cannot_override_the_value_that_a_policy_reads(serve: Serve) -> None:
-    patches = [{"limit": 1, "dailyLimit": 9000}]
-    assert statuses(serve(taking(list[Patch]), {"value": patches}), patches) == [422]
+def test_an_alias_cannot_override_the_value_that_a_policy_reads(serve: Serve, relay: Relay) -> None:
+    statuses(serve(taking(list[Patch])), [{"limit": 1, "dailyLimit": 9000}], [{"limit": 9000}])
+    assert decided(relay) == [{"value": [{"dailyLimit": 9000}]}] * 2
 
 
-def test_an_argument_cannot_move_to_where_the_route_ignores_it(serve: Serve) -> None:
+def test_rules_do_not_see_an_argument_that_the_route_ignores(serve: Serve, relay: Relay) -> None:
     def route(patch: Patch, dry_run: bool = False) -> None: ...
 
-    client = serve(route, {"limit": 1, "dry_run": True})
-    assert statuses(client, {"limit": 1, "dry_run": True}) == [422]
-    assert statuses(client, {}, {"limit": 1}, url="/?limit=1&dry_run=true") == [401, 200]
+    statuses(serve(route), {"dry_run": True}, url="/?dailyLimit=1")
+    assert decided(relay) == [{"dailyLimit": None, "dry_run": False}]
 
 
 def test_a_dict_body_has_every_argument(serve: Serve) -> None:
-    client = serve(taking(dict[str, Any]), {"order": 8, "cents": 5}, "/{order}")
-    assert statuses(client, {"cents": 5}, {"order": 8, "cents": 5}, url="/8") == [422, 200]
+    client = serve(taking(dict[str, Any]), "/{order}")
+    assert statuses(client, {"cents": 5}, {"order": 8, "cents": 5}, url="/8") == [400, 200]
 
 
 def test_duplicate_keys_are_rejected(serve: Serve) -> None:
-    client, headers = serve(taking(Patch), {"limit": 1}), {"Content-Type": "application/json"}
-    assert client.post("/", content='{"limit": 9, "limit": 1}', headers=headers).status_code == 422
+    client, headers = serve(taking(Patch)), {"Content-Type": "application/json"}
+    assert client.post("/", content='{"limit": 9, "limit": 1}', headers=headers).status_code == 400
 
 
 @pytest.mark.parametrize("marker", [Header, Cookie, Form])
-def test_a_route_with_an_input_that_cannot_be_bound_is_rejected(serve: Serve, marker: Any) -> None:
-    with pytest.raises(ConfigurationError, match="cannot bind `value`"):
-        serve(taking(Annotated[str, marker()]), {}).post("/", headers={"value": "eve", "Cookie": "value=eve"})
+def test_a_route_with_an_input_that_rules_cannot_see_is_rejected(serve: Serve, marker: Any) -> None:
+    with pytest.raises(ConfigurationError, match="cannot show rules `value`"):
+        serve(taking(Annotated[str, marker()])).post("/", headers={"value": "eve", "Cookie": "value=eve"})
 
 
 @pytest.mark.parametrize("annotation", [Request, HTTPConnection, Annotated[None, Depends(taking(Request))]])
 def test_a_route_that_can_read_any_header_is_rejected(serve: Serve, annotation: Any) -> None:
-    with pytest.raises(ConfigurationError, match="cannot bind `value`"):
-        serve(taking(annotation), {}).post("/", headers={"X-Account": "eve"})
+    with pytest.raises(ConfigurationError, match="cannot show rules `value`"):
+        serve(taking(annotation)).post("/", headers={"X-Account": "eve"})
 
 
-def test_the_parameters_of_a_dependency_override_are_bound(serve: Serve) -> None:
+def test_the_parameters_of_a_dependency_override_are_decided(serve: Serve, relay: Relay) -> None:
     def account() -> None: ...
 
-    client = serve(taking(Annotated[None, Depends(account)]), {})
+    client = serve(taking(Annotated[None, Depends(account)]))
     client.app.dependency_overrides[account] = lambda account="own": None
-    assert [client.post(url).status_code for url in ("/?account=other", "/")] == [401, 200]
+    client.post("/?account=other")
+    assert decided(relay) == [{"account": "other"}]

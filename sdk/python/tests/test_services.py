@@ -1,10 +1,11 @@
 """The FastAPI dependency and the ASGI middleware."""
 
 import asyncio
+import uuid
 from typing import Annotated, Any
 
 import pytest
-from authrai import Caller, ConfigurationError, Verifier, tool_details
+from authrai import Caller, ConfigurationError, Verifier
 from authrai.asgi import RequireToken
 from authrai.testing import DevNode
 from fastapi import APIRouter, Body, Depends, FastAPI, Query, Request, WebSocket
@@ -137,7 +138,7 @@ class Refund(BaseModel):
 
 def refunds(verifier: Verifier) -> FastAPI:
     """Returns a service that takes the same two arguments in every way that FastAPI supports."""
-    router, nested = (APIRouter(dependencies=[Depends(verifier.require("pay", consume="refund"))]) for _ in range(2))
+    router, nested = (APIRouter(dependencies=[Depends(verifier.require("pay", decide="refund"))]) for _ in range(2))
 
     @router.post("/model")
     def model(refund: Refund) -> None: ...
@@ -162,25 +163,27 @@ def refunds(verifier: Verifier) -> FastAPI:
 
 
 @pytest.mark.parametrize("path", ["/model", "/members", "/query", "/query-model", "/dependency", "/orders/{}/query"])
-def test_a_route_consumes_a_token_only_for_its_real_arguments(authrai: DevNode, path: str) -> None:
-    details = tool_details("refund", {"order": 8, "amount": 5.5}, "call_1")
-    token = authrai.agent("pay").token("pay", resource=SERVICE, details=details, single_use=True)
-    client, approved = TestClient(refunds(authrai.verifier(SERVICE))), {"order": 8, "amount": 5.5}
+def test_an_approval_admits_only_the_real_arguments_of_a_route_and_only_once(authrai: DevNode, path: str) -> None:
+    agent = authrai.agent("pay")
+    rule = {"effect": "require_approval", "agents": [agent.id], "tools": ["*"]}
+    authrai.request("POST", "/v1/policies", {"name": uuid.uuid4().hex, "rules": [rule]})
+    token = agent.token("pay", resource=SERVICE)
+    verifier = authrai.verifier(SERVICE)
+    client, approved = TestClient(refunds(verifier)), {"order": 8, "amount": 5.5}
 
-    def post(order: object, **headers: str) -> int:
+    def post(order: object, **headers: str) -> Any:
         # The locations that the route does not read always hold the approved values.
         real: Any = {**approved, "order": order}
         body = real if path in ("/model", "/members") else approved
         query = real if path in ("/query", "/query-model", "/dependency") else approved
-        return client.post(path.format(order), json=body, params=query, headers=token.headers | headers).status_code
+        return client.post(path.format(order), json=body, params=query, headers=token.headers | headers)
 
-    assert [post(9), post("eight"), post(8, **{"AuthRAI-Call-Id": "call_2"}), post(8), post(8)] == [
-        401,
-        422,
-        401,
-        200,
-        401,
-    ]
+    approval_id = post(8).json()["approval_id"]
+    assert verifier.held_call(token, approval_id).arguments == approved
+    authrai.approve(approval_id)
+
+    responses = [post(9), post("eight"), post(8, **{"Idempotency-Key": "other"}), post(8), post(8)]
+    assert [response.status_code for response in responses] == [403, 422, 403, 200, 403]
 
 
 class Payment(BaseModel):
@@ -194,7 +197,7 @@ class Payment(BaseModel):
 
 def payments(verifier: Verifier) -> FastAPI:
     """Returns a service whose routes each get an argument in a way that is easy to overlook."""
-    app, router = FastAPI(dependencies=[Depends(verifier.require("pay", consume="pay"))]), APIRouter()
+    app, router = FastAPI(dependencies=[Depends(verifier.require("pay", decide="pay"))]), APIRouter()
 
     def account(id: Annotated[str, Query(alias="account")] = "own") -> None: ...
 
@@ -250,13 +253,8 @@ def payments(verifier: Verifier) -> FastAPI:
     @app.post("/open")
     def with_extras(item: Open) -> None: ...
 
-    class BothWays(InEuros):
-        @field_serializer("cents")
-        def to_euros(self, cents: int) -> int:
-            return cents // 100
-
-    @app.post("/both-ways")
-    def both_ways(item: BothWays) -> None: ...
+    @app.post("/euros-twice", dependencies=[Depends(euros)])
+    def euros_twice(item: InEuros) -> None: ...
 
     app.include_router(router, dependencies=[Depends(account)])
     app.mount("/mounted/{order}", mounted)
@@ -266,62 +264,63 @@ def payments(verifier: Verifier) -> FastAPI:
 ITEMS = {"items": [{"cents": 5}]}
 
 
+@pytest.fixture
+def client(authrai: DevNode, relay: Relay) -> TestClient:
+    return TestClient(payments(relay.verifier()), headers=authrai.agent("pay").token("pay", resource=SERVICE).headers)
+
+
 @pytest.mark.parametrize(
-    ("approved", "other", "same"),
+    ("url", "body", "decided"),
     [
-        ({"cents": 100}, ("/model", {"cents": 100, "to": "eve"}), ("/model", {"cents": 100})),
-        ({"cents": 100}, ("/model", {"cents": 199}), ("/model", {"cents": 100})),
-        ({"id": "own", "account": "own"}, ("/same-name?id=other", None), ("/same-name?id=own", None)),
-        (ITEMS, ("/both", {**ITEMS, "to": "eve"}), ("/both", ITEMS)),
-        (ITEMS, ("/both", {"items": [{"cents": 5, "to": "eve"}]}), ("/both", ITEMS)),
-        ({"order": 8}, ("/path/9", {"order": 8}), ("/path/8", {"order": 8})),
-        ({"account": "own"}, ("/included?account=other", None), ("/included", None)),
-        ({"order": 8}, ("/mounted/8/query?order=9", None), ("/mounted/8/query?order=8", None)),
-        ({"cents": 5}, ("/limit", 9), ("/limit", None)),
-        ({"orders": [8]}, ("/either", {"orders": [8]}), ("/either", [8])),
-        ({"order": 8}, ("/twice?order=9&order=8", None), ("/twice?order=8", None)),
-        ({"cents": 5}, ("/both-ways", {"cents": 0.05}), ("/both-ways", {"cents": 5})),
+        ("/model", {"cents": 100}, {"cents": 100}),
+        ("/same-name?id=other", None, {"id": "other", "account": "own"}),
+        ("/both", {"items": [{"cents": 5, "to": "eve"}], "to": "eve"}, ITEMS),
+        ("/path/8", {"order": 8}, {"order": 8}),
+        ("/included?account=other", None, {"account": "other"}),
+        ("/mounted/8/query?order=8", None, {"order": 8}),
+        ("/limit", 9, {"cents": 9}),
+        ("/limit", None, {"cents": 5}),
+        ("/either", [8], {"orders": [8]}),
+        ("/twice?order=9&order=8", None, {"order": 8}),
     ],
 )
-def test_no_argument_reaches_a_route_unchecked(authrai: DevNode, approved: Any, other: Any, same: Any) -> None:
-    details = tool_details("pay", approved, "call_1")
-    token = authrai.agent("pay").token("pay", resource=SERVICE, details=details, single_use=True)
-    client = TestClient(payments(authrai.verifier(SERVICE)), headers=token.headers)
-    assert client.post(other[0], json=other[1]).status_code in (401, 422)
-    assert client.post(same[0], json=same[1]).status_code == 200
+def test_rules_see_every_argument_that_reaches_a_route(
+    client: TestClient, relay: Relay, url: str, body: Any, decided: Any
+) -> None:
+    assert client.post(url, json=body).status_code == 200
+    assert [request.json["arguments"] for request in relay.seen] == [decided]
 
 
-def test_an_extra_key_cannot_stand_in_for_a_field(authrai: DevNode) -> None:
-    details = tool_details("pay", {"amount": 5}, "call_1")
-    token = authrai.agent("pay").token("pay", resource=SERVICE, details=details, single_use=True)
-    client = TestClient(payments(authrai.verifier(SERVICE)), headers=token.headers)
-    assert client.post("/open", json={"amount": 5}).status_code == 422
+@pytest.mark.parametrize(
+    ("url", "body"),
+    [
+        ("/model", {"cents": 100, "to": "eve"}),
+        ("/model", {"cents": 199}),
+        ("/path/9", {"order": 8}),
+        ("/mounted/8/query?order=9", None),
+        ("/either", {"orders": [8]}),
+        ("/open", {"amount": 5}),
+        ("/euros-twice", {"cents": 5}),
+    ],
+)
+def test_a_request_that_rules_would_misread_is_rejected_undecided(
+    client: TestClient, relay: Relay, url: str, body: Any
+) -> None:
+    response = client.post(url, json=body)
+    assert (response.status_code, response.json()["code"], relay.seen) == (400, "invalid_arguments", [])
 
 
-def test_a_body_counts_only_if_the_route_reads_it_as_json(authrai: DevNode) -> None:
-    details = tool_details("pay", {"dry_run": True}, "call_1")
-    token = authrai.agent("pay").token("pay", resource=SERVICE, details=details, single_use=True)
-    client = TestClient(payments(authrai.verifier(SERVICE)), headers=token.headers)
+def test_a_body_counts_only_if_the_route_reads_it_as_json(client: TestClient) -> None:
     for headers in ({}, {"Content-Type": "text/plain"}, {"Content-Type": "application/a/b+json"}):
-        assert client.post("/defaults", content='{"dry_run": true}', headers=headers).status_code == 422
+        assert client.post("/defaults", content='{"dry_run": true}', headers=headers).status_code == 400
     headers = {"Content-Type": "application/merge-patch+json; charset=utf-8"}
     assert client.post("/defaults", content='{"dry_run": true}', headers=headers).status_code == 200
 
 
-def test_the_check_does_not_change_what_the_route_gets(authrai: DevNode) -> None:
-    details = tool_details("pay", {"cents": 5}, "call_1")
-    token = authrai.agent("pay").token("pay", resource=SERVICE, details=details, single_use=True)
-    client = TestClient(payments(authrai.verifier(SERVICE)), headers=token.headers)
-    assert client.post("/euros", json={"cents": 5}).json() == 500
+def test_the_route_and_the_rules_get_the_same_converted_value(client: TestClient, relay: Relay) -> None:
+    assert client.post("/euros", json={"cents": 5}).json() == relay.seen[0].json["arguments"]["cents"] == 500
 
 
 def test_no_request_can_choose_its_scope(authrai: DevNode) -> None:
     with pytest.raises(ConfigurationError, match="choose its own scope"):
         FastAPI().post("/", dependencies=[Depends(authrai.verifier(SERVICE).require)])(lambda: None)
-
-
-def test_a_rejection_names_what_the_service_compared(authrai: DevNode) -> None:
-    details = tool_details("pay_order", {"order": 8}, "call_1")
-    token = authrai.agent("pay").token("pay", resource=SERVICE, details=details, single_use=True)
-    rejected = TestClient(payments(authrai.verifier(SERVICE)), headers=token.headers).post("/path/8", json={"order": 8})
-    assert rejected.json()["detail"].endswith("The service sees pay(order: int).")

@@ -18,7 +18,7 @@ import agents
 import pydantic_ai
 import pytest
 import tool_runs
-from authrai import Agent, ConfigurationError, Token, Unavailable
+from authrai import Agent, ConfigurationError, HeldCall, Unavailable
 from authrai.langchain import GuardMiddleware
 from authrai.openai_agents import guarded_tool, wake
 from authrai.testing import DevNode
@@ -30,6 +30,7 @@ from langgraph.checkpoint.memory import InMemorySaver
 from langgraph.graph import START, MessagesState, StateGraph
 from langgraph.prebuilt import tools_condition
 from pydantic import BaseModel
+from relay import Relay
 from tool_runs import BANK, FRAMEWORKS, SCOPE, TOOLS, Calls, Turn, refund_tool, scripted_chat_model, turn_of
 
 SMALL, LARGE, HUGE = ({"order": order, "cents": cents} for order, cents in [(1, 50), (2, 500), (3, 500_000)])
@@ -88,13 +89,22 @@ def approvals(authrai: DevNode, env: dict[str, str]) -> list[dict[str, Any]]:
     return [it for it in listed if it["request"]["agent_id"] == env["AUTHRAI_CLIENT_ID"]]
 
 
-def test_an_allowed_call_runs_with_one_token_and_a_denial_reaches_the_model(
+def held(authrai: DevNode, approval_id: str) -> HeldCall:
+    return authrai.verifier(BANK).held_call(Agent.from_env().token(SCOPE, resource=BANK), approval_id)
+
+
+def admitted(authrai: DevNode, env: dict[str, str]) -> int:
+    return len(authrai.request("GET", f"/v1/audit?agent_id={env['AUTHRAI_CLIENT_ID']}&event=call.allowed")["data"])
+
+
+def test_an_allowed_call_is_decided_once_and_a_denial_reaches_the_model(
     run: Run, authrai: DevNode, env: dict[str, str]
 ) -> None:
     turn = run.start({"a": SMALL, "b": HUGE})
     assert (turn.pending, turn.told["a"], paid(run.folder)) == ({}, "Refunded order 1.", [1])
     assert "A policy denies this call." in turn.told["b"]
     assert len(authrai.request("GET", f"/v1/tokens?agent_id={env['AUTHRAI_CLIENT_ID']}")["data"]) == 1
+    assert admitted(authrai, env) == 1
 
 
 @pytest.mark.parametrize("run", ["langchain", "openai_agents", "pydantic_ai"], indirect=True)
@@ -104,12 +114,12 @@ def test_an_approval_survives_a_restart_and_the_saved_state_has_no_secret(
     ((id, url),) = run.start({"a": SMALL, "b": LARGE}).pending.items()
     (approval,) = approvals(authrai, env)
     assert (approval["id"], approval["approval_url"]) == (id, url)
-    details = [{"type": "refund", "arguments": {**LARGE, "currency": "EUR"}, "call_id": "b"}]
-    assert approval["request"]["authorization_details"] == details
+    assert held(authrai, id).arguments == {**LARGE, "currency": "EUR"}
     authrai.approve(id)
     command = [sys.executable, tool_runs.__file__, run.framework, run.tool, str(run.folder)]
     told = json.loads(subprocess.run(command, stdout=subprocess.PIPE, check=True, timeout=120).stdout)
     assert (told["b"], paid(run.folder)) == ("Refunded order 2.", [1, 2])
+    assert admitted(authrai, env) == 2
     state = b"".join(path.read_bytes() for path in run.folder.glob("state*"))
     secrets = [*(run.folder / "paid").read_text().split()[1::2], env["AUTHRAI_CLIENT_SECRET"]]
     assert b"Refunded order 2." in state and not any(secret.encode() in state for secret in secrets)
@@ -121,10 +131,10 @@ def test_parallel_calls_run_once_each_and_only_after_their_own_approval(
     pending = run.start({"a": SMALL, "b": LARGE, "c": {**LARGE, "order": 4}}).pending
     for _ in range(2):
         assert (run.resume().pending, paid(run.folder)) == (pending, [1])
-    by_call = {it["request"]["authorization_details"][0]["call_id"]: it["id"] for it in approvals(authrai, env)}
-    authrai.approve(by_call["b"])
-    assert (list(run.resume().pending), paid(run.folder)) == ([by_call["c"]], [1, 2])
-    authrai.deny(by_call["c"], "Order 4 was never paid")
+    by_order = {held(authrai, id).arguments["order"]: id for id in pending}
+    authrai.approve(by_order[2])
+    assert (list(run.resume().pending), paid(run.folder)) == ([by_order[4]], [1, 2])
+    authrai.deny(by_order[4], "Order 4 was never paid")
     turn = run.resume()
     assert (turn.pending, paid(run.folder), len(approvals(authrai, env))) == ({}, [1, 2], 2)
     assert "Order 4 was never paid" in turn.told["c"]
@@ -171,7 +181,6 @@ def test_an_expired_approval_and_a_throttle_reach_the_model(
     assert paid(tmp_path) == [1]
 
 
-@pytest.mark.parametrize("tool", ["no token"])
 @pytest.mark.parametrize("run", ["langchain", "pydantic_ai"], indirect=True)
 def test_the_approval_of_an_access_token_is_not_mistaken_for_the_calls(
     run: Run, authrai: DevNode, env: dict[str, str]
@@ -183,8 +192,8 @@ def test_the_approval_of_an_access_token_is_not_mistaken_for_the_calls(
     assert run.resume().told == {"a": "Refunded order 1."}
 
 
-def test_the_model_cannot_supply_the_token(run: Run) -> None:
-    run.start({"a": {**SMALL, "token": "forged"}})
+def test_the_model_cannot_supply_the_auth(run: Run) -> None:
+    run.start({"a": {**SMALL, "auth": "forged"}})
     # A framework either rejects the call or drops the argument.
     assert paid(run.folder) in ([], [1]) and "forged" not in (run.folder / "paid").read_text()
 
@@ -258,16 +267,36 @@ def test_concurrent_openai_agents_runs_with_equal_call_ids_are_admitted_separate
         await asyncio.gather(*(agents.Runner.run(agent, "Go.") for agent in (first, second)))
 
     asyncio.run(run())
-    event = "token.consumed" if tool == "token" else "call.allowed"
-    admitted = authrai.request("GET", f"/v1/audit?agent_id={env['AUTHRAI_CLIENT_ID']}&event={event}")["data"]
-    assert paid(tmp_path) == [1, 1] and len(admitted) >= 2
+    assert paid(tmp_path) == [1, 1] and admitted(authrai, env) >= 2
+
+
+def test_an_openai_agents_run_that_resumes_in_its_process_sends_the_approved_request_once(
+    tmp_path: Path, authrai: DevNode
+) -> None:
+    async def run() -> Any:
+        agent = tool_runs.openai_agent(refund_tool(tmp_path), {"b": LARGE}, False)
+        state = (await agents.Runner.run(agent, "Go.")).to_state()
+        authrai.approve((await wake(state))[0].approval_id)
+        assert (await wake(state), paid(tmp_path)) == ([], [])
+        return await agents.Runner.run(agent, state)
+
+    assert "Refunded order 2." in str(asyncio.run(run()).to_input_list())
+    assert paid(tmp_path) == [2]
+
+
+def test_a_tool_that_would_run_before_its_input_guardrails_is_rejected(tmp_path: Path) -> None:
+    agent = tool_runs.openai_agent(refund_tool(tmp_path), {"a": SMALL}, False)
+    agent.tools[0].tool_input_guardrails = [agents.ToolInputGuardrail(lambda _: pytest.fail("It ran too late."))]
+    with pytest.raises(Exception, match="before its input guardrails"):
+        asyncio.run(agents.Runner.run(agent, "Go."))
+    assert paid(tmp_path) == []
 
 
 def test_a_call_that_was_decided_early_is_charged_once_and_stopped_by_a_revocation(
     tmp_path: Path, authrai: DevNode, env: dict[str, str]
 ) -> None:
     async def run(is_revoked: bool) -> None:
-        agent = tool_runs.openai_agent(TOOLS["no token"](tmp_path), {"b": LARGE}, False)
+        agent = tool_runs.openai_agent(TOOLS["local"](tmp_path), {"b": LARGE}, False)
         state = (await agents.Runner.run(agent, "Go.")).to_state()
         authrai.approve((await wake(state))[0].approval_id)
         assert await wake(state) == []
@@ -277,8 +306,7 @@ def test_a_call_that_was_decided_early_is_charged_once_and_stopped_by_a_revocati
 
     for is_revoked in (False, True):
         asyncio.run(run(is_revoked))
-    admitted = authrai.request("GET", f"/v1/audit?agent_id={env['AUTHRAI_CLIENT_ID']}&event=call.allowed")["data"]
-    assert (paid(tmp_path), len(admitted)) == ([2], 2)
+    assert (paid(tmp_path), admitted(authrai, env)) == ([2], 2)
 
 
 def test_an_unguarded_tool_is_not_mistaken_for_a_guarded_one() -> None:
@@ -297,18 +325,16 @@ def for_langchain(
     config: RunnableConfig,
     state: Annotated[dict[str, Any], InjectedState],
     id: Annotated[str, InjectedToolCallId],
-    *,
-    token: Token,
 ) -> str:
-    return json.dumps(token.details)
+    return "Ran."
 
 
-def for_openai(context: agents.RunContextWrapper[None], cents: int, parcel: Parcel, *, token: Token) -> str:
-    return json.dumps(token.details)
+def for_openai(context: agents.RunContextWrapper[None], cents: int, parcel: Parcel) -> str:
+    return "Ran."
 
 
-def for_pydantic(context: pydantic_ai.RunContext[None], cents: int, parcel: Parcel, *, token: Token) -> str:
-    return json.dumps(token.details)
+def for_pydantic(context: pydantic_ai.RunContext[None], cents: int, parcel: Parcel) -> str:
+    return "Ran."
 
 
 def in_langchain(tool: Any, calls: Calls) -> tuple[Any, str]:
@@ -332,12 +358,12 @@ def in_pydantic(tool: Any, calls: Calls) -> tuple[Any, str]:
     ("function", "call"), [(for_langchain, in_langchain), (for_openai, in_openai), (for_pydantic, in_pydantic)]
 )
 def test_the_model_and_the_reviewer_see_the_arguments_and_nothing_else(
-    function: Callable[..., str], call: Callable[[Any, Calls], tuple[Any, str]]
+    function: Callable[..., str], call: Callable[[Any, Calls], tuple[Any, str]], relay: Relay
 ) -> None:
-    tool = Agent.from_env().guard(SCOPE, resource=BANK, tool="refund")(function)
+    tool = relay.agent(SCOPE).guard(SCOPE, resource=BANK, tool="refund")(function)
     tool.__name__, tool.__doc__ = "refund", "Refunds a parcel."
     schema, told = call(tool, {"a": {"cents": "5", "parcel": {}}})
     assert list(schema["properties"]) == ["cents", "parcel"]
-    assert json.loads(told) == [
-        {"type": "refund", "arguments": {"cents": 5, "parcel": {"weight": 1.5}}, "call_id": "a"}
-    ]
+    decided = relay.seen[-1].json
+    assert (told, decided["tool"], decided["call_id"]) == ("Ran.", "refund", "a")
+    assert decided["arguments"] == {"cents": 5, "parcel": {"weight": 1.5}}

@@ -22,7 +22,7 @@ from langchain_core.tools import StructuredTool
 
 PAGE = (Path(__file__).parents[3] / "docs" / "tools.md").read_text()
 BLOCKS = re.findall(r"^```python[^\n]*\n(.*?)^```", PAGE, re.MULTILINE | re.DOTALL)
-GUARD, PLAIN, LIST, LANGCHAIN, RESUME, LANGGRAPH, OPENAI, WAKE, PYDANTIC, WOKEN, READY_MADE, WITH_TOKEN, SERVICE = (
+GUARD, PLAIN, LIST, LANGCHAIN, RESUME, LANGGRAPH, OPENAI, WAKE, PYDANTIC, WOKEN, READY_MADE, AT_SERVICE, SERVICE = (
     BLOCKS
 )
 CALLS = {"call_1": {"order": 8, "cents": 14900}}
@@ -98,14 +98,18 @@ def test_the_tool_list_is_printed_as_shown(reader: Reader) -> None:
     assert f"```text\n{reader.printed[-1]}\n```" in PAGE
 
 
-def test_the_service_pays_only_what_the_token_is_for_and_only_once(reader: Reader) -> None:
-    reader.run(WITH_TOKEN)
+def test_the_service_pays_a_large_refund_only_after_approval_even_without_the_guard(reader: Reader) -> None:
+    reader.run(AT_SERVICE)
     assert reader.names["refund"](7, 4900) == '"Order 7 is refunded."'
-    guard = reader.names["agent"].guard("refunds.create", resource=f"http://{reader.address}", tool="refund")
-    headers = guard(lambda order, cents, *, token: token.headers)(7, 80)
-    bodies = [{"order": 7, "cents": cents} for cents in (8000, 80, 80)]
-    responses = [httpx2.post(f"http://{reader.address}/refunds", json=body, headers=headers) for body in bodies]
-    assert [response.status_code for response in responses] == [401, 200, 401]
+    reader.run(PLAIN)
+    reader.approve()
+    reader.run(PLAIN)
+    assert reader.printed[-1] == '"Order 8 is refunded."'
+
+    shop = f"http://{reader.address}"
+    auth = reader.names["agent"].auth("refunds.create", resource=shop)
+    response = httpx2.post(f"{shop}/refunds", json=CALLS["call_1"], auth=auth, timeout=60)
+    assert (response.status_code, response.json()["code"]) == (403, "approval_required")
 
 
 def test_langchain_and_langgraph_pause_and_resume(reader: Reader) -> None:

@@ -19,12 +19,9 @@ from authrai import (
     Token,
     Unavailable,
     Verifier,
-    tool_details,
 )
 from authrai.testing import DevNode
 from relay import NOBODY, PATIENCE, SERVICE, Relay, Reply, Seen, until
-
-REFUND = tool_details("refund", {"cents": 500}, "call_1")
 
 
 @pytest.fixture(scope="module")
@@ -179,26 +176,6 @@ def test_every_transport_failure_raises_unavailable(relay: Relay, token: Token, 
     relay.faults = [lambda _: (status, {"Retry-After": "3600"}, b"")]
     with pytest.raises(Unavailable):
         relay.verifier().verify(token, "db.read")
-
-
-def test_a_token_is_consumed_once_and_for_its_action_even_if_a_response_is_lost(authrai: DevNode, relay: Relay) -> None:
-    verifier = relay.verifier()
-    token = authrai.agent("pay").token("pay", resource=SERVICE, details=REFUND, single_use=True)
-    assert reason_of(verifier.verify, token, "pay") == "single_use"
-    for arguments in ({"cents": 501}, {"cents": "9" * 3000}, {"cents": "\ud800"}, {"cents": object()}):
-        assert reason_of(verifier.consume_call, token.headers, "pay", "refund", arguments) == "wrong_details"
-    relay.faults = [relay.drop_response]
-    assert verifier.consume_call(token.headers, "pay", "refund", {"cents": 500.0}).token_id == token.id
-    assert reason_of(verifier.consume, token, "pay", REFUND) == "consumed"
-
-
-def test_a_token_can_be_bound_to_fractions_and_long_arguments(authrai: DevNode) -> None:
-    arguments = {"rate": 0.1 + 0.2, "patch": "x" * 100_000}
-    token = authrai.agent("pay").token("pay", resource=SERVICE, details=tool_details("apply", arguments))
-    consume = authrai.verifier(SERVICE).consume_call
-    for other in ({"rate": 0.3}, {"rate": "0.30000000000000004"}, {"patch": "x" * 99_999 + "y"}):
-        assert reason_of(consume, token.headers, "pay", "apply", arguments | other) == "wrong_details"
-    assert consume(token.headers, "pay", "apply", arguments).token_id == token.id
 
 
 @pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")

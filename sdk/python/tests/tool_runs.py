@@ -12,9 +12,15 @@ import sys
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import Annotated, Any
 
-from authrai import Agent, Token, Verifier
+import httpx2
+from authrai import Agent, Verifier
+from authrai.auth import Auth
+from fastapi import Header
+from fastapi.testclient import TestClient
+
+from services import service_app
 
 BANK = "https://bank.tools.example"
 SCOPE = "tools.refund"
@@ -32,31 +38,33 @@ class Turn:
 
 
 def refund_tool(folder: Path, is_async: bool = False) -> Callable[..., Any]:
-    """Returns a tool that consumes its token as a service would, and records each payment in the folder."""
-    agent, verifier = Agent.from_env(), Verifier.from_env(service=BANK)
+    """Returns a tool whose service decides each call, and records each payment in the folder."""
 
-    def pay(order: int, cents: int, currency: str, token: Token) -> str:
-        verifier.consume_call(token.headers, SCOPE, "refund", {"order": order, "cents": cents, "currency": currency})
+    def pay(order: int, cents: int, currency: str, authorization: Annotated[str, Header()]) -> str:
         with (folder / "paid").open("a") as paid:
-            paid.write(f"{order} {token.text}\n")
+            paid.write(f"{order} {authorization.split()[1]}\n")
         return f"Refunded order {order}."
 
-    @agent.guard(SCOPE, resource=BANK)
-    def refund(order: int, cents: int, currency: str = "EUR", *, token: Token) -> str:
-        """Refunds an order."""
-        return pay(order, cents, currency, token)
+    app = service_app(Verifier.from_env(service=BANK), SCOPE, "refund", pay)
+    guard = Agent.from_env().guard(SCOPE, resource=BANK, tool="refund", decided_by="service")
 
-    @agent.guard(SCOPE, resource=BANK, tool="refund")
-    async def arefund(order: int, cents: int, currency: str = "EUR", *, token: Token) -> str:
+    @guard
+    def refund(order: int, cents: int, currency: str = "EUR", *, auth: Auth) -> str:
         """Refunds an order."""
-        return pay(order, cents, currency, token)
+        return TestClient(app).post(BANK, params={"order": order, "cents": cents, "currency": currency}, auth=auth).text
+
+    @guard
+    async def arefund(order: int, cents: int, currency: str = "EUR", *, auth: Auth) -> str:
+        """Refunds an order."""
+        async with httpx2.AsyncClient(transport=httpx2.ASGITransport(app), auth=auth) as client:
+            return (await client.post(BANK, params={"order": order, "cents": cents, "currency": currency})).text
 
     arefund.__name__ = "refund"
     return arefund if is_async else refund
 
 
 def local_tool(folder: Path, is_async: bool = False) -> Callable[..., Any]:
-    """Like `refund_tool`, but takes no token. It records the agent's cached one."""
+    """Like `refund_tool`, but its guard decides. It records the agent's cached token."""
     agent = Agent.from_env()
 
     def refund(order: int, cents: int, currency: str = "EUR") -> str:
@@ -72,7 +80,7 @@ def local_tool(folder: Path, is_async: bool = False) -> Callable[..., Any]:
     return agent.guard(SCOPE, resource=BANK)(arefund if is_async else refund)
 
 
-TOOLS = {"token": refund_tool, "no token": local_tool}
+TOOLS = {"service": refund_tool, "local": local_tool}
 Maker = Callable[..., Callable[..., Any]]
 
 

@@ -22,7 +22,7 @@ export interface AgentOptions extends IssuerOptions {
 }
 
 /** Options for `Agent.fetch`. */
-export interface FetchOptions extends Omit<TokenOptions, keyof CallOptions | "singleUse" | "details" | "approvalId"> {
+export interface FetchOptions extends Omit<TokenOptions, keyof CallOptions | "approvalId"> {
   /** The resource's identifier, never its name. */
   resource: string;
   /** The URL that you call, if it differs from `resource`. */
@@ -52,8 +52,6 @@ const TOKEN_OPTIONS: readonly string[] = [
   "resource",
   "ttl",
   "intent",
-  "details",
-  "singleUse",
   "wait",
   "approvalId",
   "onApproval",
@@ -138,14 +136,13 @@ export class Agent {
    * Returns a function that runs `action` only if your policies allow the call. Rules and reviewers see its exact
    * arguments. A call waits for approval, throws `RateLimited` over budget, and otherwise throws like `token`.
    *
-   * If `action` declares a second parameter, it gets a single-use token for the call, which the service must consume.
-   * Otherwise, a node decides the call and nothing else checks it. That restrains a model, not a compromised process.
+   * That restrains a model, not a compromised process. To have a service or a gateway decide instead, see `decidedBy`.
    *
    * @throws {ConfigurationError} If `resource` is not a URL, or the agent's organization is unknown.
    * @example
    * const refund = agent.guard("refunds.create", { resource, tool: "refund" }, (args: Refund) => shop.refund(args));
-   * const pay = agent.guard("pay.send", { resource: bank, tool: "pay" }, (args: Payment, token) =>
-   *   fetch(`${bank}/payments`, { method: "POST", headers: token.headers, body: JSON.stringify(args) }),
+   * const pay = agent.guard("pay.send", { resource, tool: "pay", decidedBy: "service" }, (args: Payment, fetch) =>
+   *   fetch("/payments", { method: "POST", headers, body: JSON.stringify(args) }),
    * );
    */
   guard<Args extends object, Result, Context = unknown>(
@@ -158,6 +155,8 @@ export class Agent {
   guard(scope: Scope, options: GuardOptions, action?: Action<object, unknown>): Guard | Guarded<object, unknown> {
     const authority: Authority = {
       issuer: this.#shared.issuer,
+      send: this.#shared.send,
+      allowHttp: this.#shared.allowHttp,
       token: (scope, options) => this.token(scope, options),
       drop: (token) => this.#shared.cache.drop(token.text),
       untilDecided: (attempt, options) => this.#untilDecided(attempt, options),
@@ -194,20 +193,20 @@ export class Agent {
   }
 
   #requestOf(scope: Scope, options: TokenOptions): TokenRequest {
-    // A misspelled option, such as `single_use`, would otherwise yield a broader token than intended.
+    // A misspelled option, such as `resources`, would otherwise yield a broader token than intended.
     if (Object.keys(options).some((name) => !TOKEN_OPTIONS.includes(name))) {
       throw new ConfigurationError(
         `Token options must be an object with only these keys: ${TOKEN_OPTIONS.join(", ")}.`,
       );
     }
 
-    const { resource, ttl, intent, details, singleUse } = options;
+    const { resource, ttl, intent } = options;
     if (resource !== undefined && (typeof resource !== "string" || !resource.trim())) {
       throw new ConfigurationError("resource must be a non-empty string: the resource's identifier.");
     }
 
     const subject = this.#subject;
-    return { scope: scopesOf(scope).sort(), resource, ttl, intent, details, singleUse, subject, mayAct: undefined };
+    return { scope: scopesOf(scope).sort(), resource, ttl, intent, subject, mayAct: undefined };
   }
 
   #obtain(request: TokenRequest, options: TokenOptions): Promise<Token> {
@@ -239,7 +238,7 @@ export class Agent {
   #attempt(request: TokenRequest, approvalId: string | undefined, options: TokenOptions): Promise<Token> {
     const { traceparent } = options;
     const load = (signal?: AbortSignal) => this.#shared.issuer.token(request, approvalId, { signal, traceparent });
-    if (request.details || request.singleUse || request.mayAct) return load(options.signal);
+    if (request.mayAct) return load(options.signal);
 
     const renew = (signal: AbortSignal) =>
       this.#shared.issuer.token(request, undefined, { signal, traceparent }).catch(async (error) => {

@@ -7,7 +7,7 @@ export type RequestHeaders = Headers | Readonly<Record<string, string | string[]
 
 /** The response to a rejected request. The body is JSON. */
 export interface Rejection {
-  status: 401 | 403 | 503;
+  status: 400 | 401 | 403 | 429 | 503;
   headers: Record<string, string>;
   body: string;
 }

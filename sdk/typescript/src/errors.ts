@@ -99,7 +99,7 @@ export class RateLimited extends AuthRAIError {
 /** The token is missing or not valid for this service. Respond with 401. */
 export class InvalidToken extends AuthRAIError {
   override readonly name = "InvalidToken";
-  /** The node's reason, such as `expired`, `revoked`, `wrong_target` or `consumed`, or `missing` for no token. */
+  /** The node's reason, such as `expired`, `revoked` or `wrong_target`, or `missing` for no token. */
   readonly reason: string;
 
   /** @param hint A sentence that says what the service expected. */
@@ -117,10 +117,6 @@ export class InvalidToken extends AuthRAIError {
 
 const REMEDIES = new Map([
   ["missing", "Send a token in the `Authorization: Bearer` header."],
-  ["wrong_details", "Request a token for exactly these arguments, and send all of its headers."],
-  ["invalid_details", "No token can be bound to these arguments."],
-  ["single_use", "The service must consume a single-use token instead of verifying it."],
-  ["not_single_use", "Request a single-use token."],
   ["wrong_environment", "Use an agent in the environment that the service accepts."],
   ["wrong_organization", "Use an agent in the organization that the service accepts."],
 ]);

@@ -1,17 +1,18 @@
-/** Express middleware. Accepted requests get `req.caller`; the rest are rejected with 401, 403 or 503. */
+/** Express middleware. Accepted requests get `req.caller`, and the rest never reach the route. */
 
 import type { NextFunction, Request, Response } from "express";
-import { bearerToken, hasBody, rejectionOf } from "./bearer.ts";
-import type { Caller } from "./caller.ts";
+import { invalidArguments } from "./arguments.ts";
+import { bearerToken, hasBody, type Rejection, rejectionOf } from "./bearer.ts";
+import { Caller } from "./caller.ts";
 import { seesMounts } from "./express-mounts.ts";
-import { type Consume, consumeRoute, isProtocolHeader, pathUnseen } from "./route-arguments.ts";
+import { argumentsOf, decideRequest, isProtocolHeader, pathUnseen } from "./route-arguments.ts";
 import { type RequiredScope, scopesOf } from "./scope.ts";
 import type { Verifier } from "./verifier.ts";
 
 declare global {
   namespace Express {
     interface Request {
-      /** The agent behind the request. Only routes behind `requireScope` or `consumeToken` have it. */
+      /** The agent behind the request. Only routes behind `requireScope` or `decideCall` have it. */
       caller: Caller;
     }
   }
@@ -33,27 +34,27 @@ export function requireScope(verifier: Verifier, scope: RequiredScope): Middlewa
 }
 
 /**
- * Accepts a request only once, and only with a token for this `tool` and the request's exact arguments.
+ * Decides each request as a call of `tool`, under your call rules, budgets and approvals. Unless the call is allowed,
+ * the route does not run, and the response is the gateway's problem document.
  *
  * @param args Returns everything that the route acts on. Defaults to the path parameters plus the body fields for POST,
  * PUT and PATCH (so parse the body first), or plus the query for other methods. With the default, the route sees only
  * protocol headers.
  * @example
- * app.post("/refunds", express.json(), consumeToken(verifier, "refunds.create", "refund"), refund);
+ * app.post("/refunds", express.json(), decideCall(verifier, "refunds.create", "refund"), refund);
  */
-export function consumeToken(
+export function decideCall(
   verifier: Verifier,
   scope: RequiredScope,
   tool: string,
   args?: (req: Request) => unknown,
 ): Middleware {
-  return middleware(scope, async (req, next) => {
-    const consume: Consume = (found) => verifier.consumeCall(req.headers, scope, tool, found);
-    return args ? consume(await args(req)) : consumeRequest(req, next, consume);
-  });
+  return middleware(scope, (req, next) =>
+    decideRequest(verifier, scope, tool, req.headers, () => (args ? args(req) : readArguments(req, next))),
+  );
 }
 
-function consumeRequest(req: Request, next: NextFunction, consume: Consume): Promise<Caller> {
+function readArguments(req: Request, next: NextFunction): object {
   // `req.route` may be left over from an earlier route. `next` is the router's own only outside a route.
   if (!req.route || next === req.next) throw pathUnseen();
   const pattern = req.route.path;
@@ -61,16 +62,20 @@ function consumeRequest(req: Request, next: NextFunction, consume: Consume): Pro
   if (!seesMounts(req)) throw pathUnseen("Mount its routers at string paths with mergeParams: true");
 
   // A body parser after this middleware would give the route unchecked arguments.
-  if (hasBody(req.headers) && !req.readableEnded) return consume(undefined);
+  if (hasBody(req.headers) && !req.readableEnded) {
+    throw invalidArguments("The body was not parsed. Send JSON, and put express.json() before decideCall.");
+  }
   // Parsers for other content types, such as uploads, may put arguments outside `req.body`.
-  if (hasBody(req.headers) && !req.is(["json", "+json", "urlencoded"])) return consume(undefined);
+  if (hasBody(req.headers) && !req.is(["json", "+json", "urlencoded"])) {
+    throw invalidArguments("Rules cannot see a body of this content type. Send JSON.");
+  }
 
   if (!hasBody(req.headers)) req.body ??= {};
   hideHeaders(req);
-  return consumeRoute({ method: req.method, pattern, path: req.params, query: req.query, body: req.body }, consume);
+  return argumentsOf({ method: req.method, pattern, path: req.params, query: req.query, body: req.body });
 }
 
-/** Removes the headers that a token cannot bind from everywhere a route could read them. */
+/** Removes the headers that rules do not see from everywhere a route could read them. */
 function hideHeaders(req: Request): void {
   // Node builds the first two from `rawHeaders` when they are first read. cookie-parser adds `cookies`.
   for (const parsed of [req.headers, req.headersDistinct, req.cookies]) {
@@ -79,22 +84,26 @@ function hideHeaders(req: Request): void {
   req.rawHeaders = req.rawHeaders.filter((_, index, all) => isProtocolHeader(all[index - (index % 2)] ?? ""));
 }
 
-function middleware(scope: RequiredScope, check: (req: Request, next: NextFunction) => Promise<Caller>): Middleware {
+function middleware(
+  scope: RequiredScope,
+  check: (req: Request, next: NextFunction) => Promise<Caller | Rejection>,
+): Middleware {
   // Fail at startup on an invalid scope, rather than on the first request.
   scopesOf(scope);
 
   return (req, res, next) => {
-    const pass = (caller: Caller) => {
-      req.caller = caller;
-      next();
-    };
-    const reject = (error: unknown) => {
-      const { status, headers, body } = rejectionOf(error);
-      res.status(status).set(headers).send(body);
+    const settle = (outcome: Caller | Rejection) => {
+      if (outcome instanceof Caller) {
+        req.caller = outcome;
+        next();
+      } else {
+        res.status(outcome.status).set(outcome.headers).send(outcome.body);
+      }
     };
 
     check(req as Request, next)
-      .then(pass, reject)
+      .catch(rejectionOf)
+      .then(settle)
       // Express treats `next` with a falsy value as permission to continue.
       .catch((error) => next(error instanceof Error ? error : new Error("The token could not be checked.")));
   };

@@ -1,16 +1,12 @@
 /** Enforces policies on a function: each call is decided on its exact arguments before it runs. */
 
-import { toolArguments } from "./details.ts";
-import { ConfigurationError, Denied, InvalidRequest } from "./errors.ts";
-import type { Issuer } from "./issuer.ts";
-import { type Authority, DecisionPermit, TokenPermit } from "./permit.ts";
-import { SHARES_IO } from "./platform.ts";
+import { toolArguments } from "./arguments.ts";
+import { ConfigurationError, InvalidRequest } from "./errors.ts";
+import { type Authority, Permit } from "./permit.ts";
 import { type Scope, scopesOf } from "./scope.ts";
-import type { Token } from "./token.ts";
 import type { TokenOptions, WaitOptions } from "./token-options.ts";
 import { DECLARATION, type Declaration } from "./tool-list.ts";
-import { resourceIdentifier } from "./urls.ts";
-import { abortable } from "./waiting.ts";
+import { resourceIdentifier, safeUrl } from "./urls.ts";
 
 /** Options for `Agent.guard`. */
 export interface GuardOptions extends Pick<TokenOptions, "ttl" | "intent"> {
@@ -21,6 +17,14 @@ export interface GuardOptions extends Pick<TokenOptions, "ttl" | "intent"> {
   resource: string;
   /** The name that rules and reviewers see. Defaults to the function's name, so set it if your code is minified. */
   tool?: string | undefined;
+  /**
+   * By default, the guard asks AuthRAI. With `"service"`, **the guard decides nothing**: the function sends one request
+   * to a gateway, or to a service that decides calls, with the `fetch` that is its second parameter. The guard throws
+   * if the call is rejected, and runs the function again once a held call is approved.
+   */
+  decidedBy?: "agent" | "service" | undefined;
+  /** The URL of that service, if it differs from `resource`. */
+  baseUrl?: string | URL | undefined;
   /** The tool's title in `toolList`. */
   title?: string | undefined;
   /** The arguments' Zod 4 schema or JSON Schema, for `toolList`. The guard does not validate with it. */
@@ -30,18 +34,18 @@ export interface GuardOptions extends Pick<TokenOptions, "ttl" | "intent"> {
 /** One call of a guarded function. */
 export interface GuardedCall<Context = unknown> extends WaitOptions {
   /**
-   * A later call with the same id and arguments, in any process, picks up the decision on this one. An id that is not
-   * valid in a header is replaced by its hash. Defaults to a random id.
+   * A later call with the same id and arguments, in any process, picks up the decision on this one. Unless it is at
+   * most 128 visible ASCII characters, it is replaced by its hash. Defaults to a random id.
    */
   id?: string | undefined;
   /** Anything else that the function needs, such as a framework's context. It is neither reviewed nor checked. */
   context?: Context | undefined;
 }
 
-/** The function behind a guard. If it declares a second parameter, it sends `token.headers` to the service. */
+/** The function behind a guard. It gets `fetch` and `call` only if a service decides the call. */
 export type Action<Args, Result, Context = unknown> = (
   args: Args,
-  token: Token,
+  fetch: typeof globalThis.fetch,
   call: GuardedCall<Context>,
 ) => Result | Promise<Result>;
 
@@ -57,6 +61,8 @@ export type Guard = <Args extends object, Result, Context = unknown>(
 /** A guarded function in two phases, for frameworks that can pause only before a call. */
 export interface Phases {
   tool: string;
+  /** Whether a service decides the call, so that its outcome is known only once the function has run. */
+  isRemote: boolean;
   /** Prepares one execution. */
   prepare(args: unknown, id: string | undefined): Promise<Execution>;
 }
@@ -65,20 +71,19 @@ export interface Phases {
 export interface Execution {
   /**
    * Returns the function, ready to run, or throws unless the call is allowed. To run it later, call this again first.
-   * Within a minute, that charges nothing.
+   * Within a minute, that charges nothing. If a service decides the call, this checks only a known approval.
    */
   admit(call: GuardedCall): Promise<() => Promise<unknown>>;
 }
 
 const phases = new WeakMap<object, Phases>();
-/** The calls running in this process. */
-const running = new Map<string, Promise<unknown>>();
 
 /** See `Agent.guard`. */
 export function guard(authority: Authority, wanted: Scope, options: GuardOptions): Guard {
   const resource = resourceIdentifier(options?.resource);
   const scope = scopesOf(wanted);
   const access = { resource, ttl: options.ttl, intent: options.intent };
+  const url = serviceUrlOf(options, authority.allowHttp);
   // Fails now instead of at the first call.
   authority.issuer.tenant();
 
@@ -86,50 +91,62 @@ export function guard(authority: Authority, wanted: Scope, options: GuardOptions
     if (typeof action !== "function" || !tool) {
       throw new ConfigurationError("Pass a named function, or set the tool option.");
     }
-    const Permit = action.length > 1 ? TokenPermit : DecisionPermit;
+    if (Boolean(url) !== action.length > 1) {
+      throw new ConfigurationError(
+        `${tool} must take fetch as its second parameter if decidedBy is "service", and only then.`,
+      );
+    }
 
     async function prepare(args: unknown, id: string | undefined): Promise<Execution> {
       const reviewed = toolArguments(args);
-      const callId = await fitForHeader(id || `call_${crypto.randomUUID()}`);
+      const callId = await callIdOf(id || `call_${crypto.randomUUID()}`);
       const permit = new Permit(authority, { tool, arguments: reviewed, callId, scope, access });
 
-      const run = async (token: Token | undefined, call: GuardedCall) => {
+      // The key includes the arguments, because some models reuse the same id in every run.
+      const service = url && { url, key: await sha256(canonical([callId, tool, reviewed])) };
+
+      const run = async (...more: unknown[]) => {
         checkUnchanged(tool, args, reviewed);
-        try {
-          return await Reflect.apply(action, undefined, token ? [args, token, call] : [args]);
-        } finally {
-          // Only a call with an id can be retried.
-          if (token && id) await retire(authority.issuer, token, call.traceparent);
-        }
+        return Reflect.apply(action, undefined, [args, ...more]);
       };
 
       return {
         async admit(call) {
           const { wait, approvalId, onApproval, signal, traceparent } = call;
-          const token = await permit.obtain({ wait, approvalId, onApproval, signal, traceparent });
-          return () => run(token, call);
+          const waiting = { wait, approvalId, onApproval, signal, traceparent };
+          if (service) {
+            await permit.ready(waiting);
+            return () => permit.send(service, (fetch) => run(fetch, call), waiting);
+          }
+
+          await permit.obtain(waiting);
+          return () => run();
         },
       };
     }
 
     const { title: description, inputSchema: schema } = options;
     const declaration: Declaration = { resource, name: tool, scope, description, schema };
-    return inOnePhase({ tool, prepare }, declaration);
+    return inOnePhase({ tool, isRemote: Boolean(url), prepare }, declaration);
   };
+}
+
+function serviceUrlOf(options: GuardOptions, allowHttp: boolean | undefined): URL | undefined {
+  const { decidedBy = "agent", baseUrl, resource } = options;
+  if (decidedBy === "service") return safeUrl(baseUrl ?? resource, "baseUrl (or resource)", allowHttp);
+  if (decidedBy === "agent" && !baseUrl) return undefined;
+  throw new ConfigurationError('decidedBy must be "agent" or "service", and only "service" takes a baseUrl.');
 }
 
 function inOnePhase<Args, Result, Context>(of: Phases, declaration: Declaration): Guarded<Args, Result, Context> {
   const guarded: Guarded<Args, Result, Context> = async (args, call = {}) => {
-    const { id, signal } = call;
+    const { id } = call;
     if (!id && (call.wait === false || call.approvalId)) {
       throw new ConfigurationError("Give the call an id. Only a call with the same id can pick up its approval.");
     }
 
-    const run = async () => {
-      const execution = await of.prepare(args, id);
-      return (await execution.admit(call))() as Promise<Result>;
-    };
-    return id && SHARES_IO ? inTurn(canonical([id, of.tool, toolArguments(args)]), run, signal) : run();
+    const execution = await of.prepare(args, id);
+    return (await execution.admit(call))() as Promise<Result>;
   };
 
   phases.set(guarded, of);
@@ -159,24 +176,11 @@ function canonical(json: unknown): string {
   );
 }
 
-/** Consumes the token if no service did. Until it is consumed, its approval can be redeemed again. */
-async function retire(issuer: Issuer, token: Token, traceparent: string | undefined): Promise<void> {
-  await issuer.consume(token, { traceparent }).catch((error) => {
-    // The function has run. Throwing would discard its result and invite a retry.
-    if (!(error instanceof Denied)) console.warn(`AuthRAI: could not confirm that ${token} was consumed. ${error}`);
-  });
+async function callIdOf(id: string): Promise<string> {
+  return /^[!-~]{1,128}$/.test(id) ? id : sha256(id);
 }
 
-/** Serializes concurrent attempts at the same call. */
-async function inTurn<T>(key: string, run: () => Promise<T>, signal: AbortSignal | undefined): Promise<T> {
-  while (running.has(key)) await abortable(Promise.allSettled([running.get(key)]), signal);
-  const result = run().finally(() => running.delete(key));
-  running.set(key, result);
-  return result;
-}
-
-async function fitForHeader(id: string): Promise<string> {
-  if (/^[!-~]{1,128}$/.test(id)) return id;
-  const hash = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(id));
+async function sha256(text: string): Promise<string> {
+  const hash = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(text));
   return Array.from(new Uint8Array(hash), (byte) => byte.toString(16).padStart(2, "0")).join("");
 }

@@ -1,10 +1,10 @@
-/** Hono middleware. Accepted requests get `c.var.caller`; the rest are rejected with 401, 403 or 503. */
+/** Hono middleware. Accepted requests get `c.var.caller`, and the rest never reach the route. */
 
 import type { Context, MiddlewareHandler } from "hono";
 import { routePath } from "hono/route";
-import { bearerToken, rejectionOf } from "./bearer.ts";
-import type { Caller } from "./caller.ts";
-import { type Consume, consumeRoute, isProtocolHeader, pathUnseen } from "./route-arguments.ts";
+import { bearerToken, type Rejection, rejectionOf } from "./bearer.ts";
+import { Caller } from "./caller.ts";
+import { argumentsOf, decideRequest, isProtocolHeader, pathUnseen } from "./route-arguments.ts";
 import { type RequiredScope, scopesOf } from "./scope.ts";
 import type { Verifier } from "./verifier.ts";
 
@@ -24,27 +24,25 @@ export function requireScope(verifier: Verifier, scope: RequiredScope): Middlewa
 }
 
 /**
- * Accepts a request only once, and only with a token for this `tool` and the request's exact arguments.
+ * Decides each request as a call of `tool`, under your call rules, budgets and approvals. Unless the call is allowed,
+ * the route does not run, and the response is the gateway's problem document.
  *
  * @param args Returns everything that the route acts on. Defaults to the path parameters plus the JSON body fields for
  * POST, PUT and PATCH, or plus the query for other methods. With the default, the route sees only protocol headers. The
  * body is read before the token is checked, so use `bodyLimit`.
  * @example
- * app.post("/refunds", consumeToken(verifier, "refunds.create", "refund"), refund);
+ * app.post("/refunds", decideCall(verifier, "refunds.create", "refund"), refund);
  */
-export function consumeToken(
+export function decideCall(
   verifier: Verifier,
   scope: RequiredScope,
   tool: string,
-  args?: (c: Context) => unknown,
+  args: (c: Context) => unknown = readArguments,
 ): MiddlewareHandler<CallerEnv> {
-  return middleware(scope, async (c) => {
-    const consume: Consume = (found) => verifier.consumeCall(c.req.raw.headers, scope, tool, found);
-    return args ? consume(await args(c)) : consumeRequest(c, consume);
-  });
+  return middleware(scope, (c) => decideRequest(verifier, scope, tool, c.req.raw.headers, () => args(c)));
 }
 
-async function consumeRequest(c: Context, consume: Consume): Promise<Caller> {
+async function readArguments(c: Context): Promise<object> {
   // An asterisk inside braces is part of a parameter's pattern; any other is a wildcard.
   if (/\*(?![^{]*\})/.test(routePath(c))) throw pathUnseen();
 
@@ -70,20 +68,21 @@ async function consumeRequest(c: Context, consume: Consume): Promise<Caller> {
     query: Object.fromEntries(query),
     body,
   };
-  return consumeRoute(inputs, consume);
+  return argumentsOf(inputs);
 }
 
-function middleware(scope: RequiredScope, check: (c: Context) => Promise<Caller>): MiddlewareHandler<CallerEnv> {
+function middleware(
+  scope: RequiredScope,
+  check: (c: Context) => Promise<Caller | Rejection>,
+): MiddlewareHandler<CallerEnv> {
   // Fail at startup on an invalid scope, rather than on the first request.
   scopesOf(scope);
 
   return async (c, next) => {
-    try {
-      c.set("caller", await check(c));
-    } catch (error) {
-      const { status, headers, body } = rejectionOf(error);
-      return c.body(body, status, headers);
-    }
+    const outcome = await check(c).catch(rejectionOf);
+    if (!(outcome instanceof Caller)) return c.body(outcome.body, outcome.status, outcome.headers);
+
+    c.set("caller", outcome);
     await next();
   };
 }

@@ -9,7 +9,6 @@ export {
 export { bearerToken } from "./bearer.ts";
 export { type Actor, Caller } from "./caller.ts";
 export type { AllowedCall, Decision, DeniedCall, HeldCall, PendingCall, ThrottledCall } from "./calls.ts";
-export { CALL_ID_HEADER, type Details, toolDetails } from "./details.ts";
 export {
   ApprovalRequired,
   AuthenticationError,

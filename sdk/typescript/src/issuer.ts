@@ -1,12 +1,11 @@
 /** An agent's client for one environment's OAuth endpoints. It does not cache tokens or wait for approvals. */
 
 import { Calls } from "./calls.ts";
-import type { Details } from "./details.ts";
 import { AuthenticationError, ConfigurationError, Denied, NotFound, unexpectedResponse } from "./errors.ts";
 import { type Identity, type IdentityOptions, identityOf } from "./identity.ts";
 import { type Fetch, variable } from "./platform.ts";
 import { covers } from "./scope.ts";
-import { type Tenant, tenantOf, tenantPath } from "./tenant.ts";
+import { type Tenant, tenantOf } from "./tenant.ts";
 import { Token } from "./token.ts";
 import { type CallOptions, TIMEOUT_MS, Transport, type TransportOptions } from "./transport.ts";
 import { listOf, safeUrl } from "./urls.ts";
@@ -28,15 +27,13 @@ export interface TokenRequest {
   resource: string | undefined;
   ttl: number | undefined;
   intent: string | undefined;
-  details: Details | undefined;
-  singleUse: boolean | undefined;
   /** The agent that may exchange the token. */
   mayAct: string | undefined;
   /** The raw token to exchange (RFC 8693). */
   subject: string | undefined;
 }
 
-type Parameters = Record<string, string | number | boolean | undefined>;
+type Parameters = Record<string, string | number | undefined>;
 
 /** An authorization server, and the identity that one agent uses to call it. */
 export class Issuer {
@@ -71,18 +68,10 @@ export class Issuer {
 
   /** Requests a token once. A node omits scopes that the agent may not have; this method treats that as a denial. */
   async token(request: TokenRequest, approvalId: string | undefined, options: CallOptions): Promise<Token> {
-    // Issuing a bound token decides its call, so only the configured organization may do it.
-    const base = request.details ? tenantPath(this.#path, this.#organization) : this.#path;
     const parameters = { ...parametersOf(request), approval_id: approvalId };
-    const { body, sentAt } = await this.#post(base, "token", parameters, options);
+    const { body, sentAt } = await this.#post("token", parameters, options);
 
-    const {
-      access_token: text,
-      token_id: id,
-      expires_in: seconds,
-      scope,
-      authorization_details: details,
-    } = Object(body);
+    const { access_token: text, token_id: id, expires_in: seconds, scope } = Object(body);
     if (typeof text !== "string" || typeof scope !== "string" || typeof seconds !== "number") {
       throw unexpectedResponse("a token");
     }
@@ -98,35 +87,15 @@ export class Issuer {
     // The node counts the lifetime from the start of the second in which it issued the token.
     const expiresAt = new Date(sentAt + (seconds - 1) * 1000);
     const resource = request.resource;
-    const singleUse = Object(body).single_use;
-    return new Token(text, { id, scope: scope.split(" "), expiresAt, resource, singleUse, details });
+    return new Token(text, { id, scope: scope.split(" "), expiresAt, resource });
   }
 
   /** Revokes a token and all derived tokens (RFC 7009). */
   async revoke(token: string, options: CallOptions): Promise<void> {
-    await this.#post(this.#path, "revoke", { token }, options);
+    await this.#post("revoke", { token }, options);
   }
 
-  /** Consumes a single-use token, and its approval with it. Throws `Denied` if it is no longer valid. */
-  async consume(token: Token, { signal, traceparent }: CallOptions): Promise<void> {
-    const json = {
-      token: token.text,
-      target_service: token.resource,
-      authorization_details: token.details,
-      attempt_id: crypto.randomUUID(),
-      ...this.tenant(),
-    };
-    const call = { method: "POST", path: "/v1/tokens/consume", json, signal, traceparent };
-    const { valid, reason } = Object((await this.#transport.request(call)).body);
-
-    if (reason === "wrong_organization" || reason === "wrong_environment") {
-      throw new ConfigurationError("The agent is in another organization. Correct AUTHRAI_ORGANIZATION.");
-    }
-    if (valid !== true)
-      throw new Denied(`This call's token is no longer valid (${reason}).`, { code: "invalid_token" });
-  }
-
-  async #post(base: string, endpoint: string, parameters: Parameters, { signal, traceparent }: CallOptions) {
+  async #post(endpoint: string, parameters: Parameters, { signal, traceparent }: CallOptions) {
     let sentAt = 0;
     const form = async (signal: AbortSignal) => {
       const proof = {
@@ -139,21 +108,20 @@ export class Issuer {
       return new URLSearchParams(given.map(([name, value]) => [name, `${value}`]));
     };
 
-    const path = `${base}/oauth/${endpoint}`;
+    const path = `${this.#path}/oauth/${endpoint}`;
     const { body } = await this.#transport
       .request({ method: "POST", path, form, signal, traceparent })
       .catch((error) => {
-        throw this.#withIssuer(error, base);
+        throw this.#withIssuer(error);
       });
     return { body, sentAt };
   }
 
   /** A wrong issuer is the usual cause of both errors, and only the SDK knows how it was configured. */
-  #withIssuer(error: unknown, base: string): unknown {
+  #withIssuer(error: unknown): unknown {
     if (!(error instanceof AuthenticationError || error instanceof NotFound)) return error;
     const { code, status, requestId, body } = error;
-    let hint = `This agent uses the issuer ${this.#url}; if \`authrai login\` shows another, set AUTHRAI_ISSUER.`;
-    if (base !== this.#path) hint += ` If its organization is not ${this.#organization}, correct AUTHRAI_ORGANIZATION.`;
+    const hint = `This agent uses the issuer ${this.#url}; if \`authrai login\` shows another, set AUTHRAI_ISSUER.`;
     const facts = { code, status, requestId, body };
     if (error instanceof NotFound) return new ConfigurationError(`The node has no such issuer. ${hint}`, facts);
     return new AuthenticationError(`${error.message} ${hint}`, facts);
@@ -171,7 +139,5 @@ function parametersOf(request: TokenRequest): Parameters {
     ttl: request.ttl,
     intent: request.intent,
     may_act: request.mayAct,
-    authorization_details: JSON.stringify(request.details),
-    single_use: request.singleUse,
   };
 }

@@ -42,6 +42,8 @@ export type GuardedToolOptions<
 
 /** A call that was decided while the run could still pause. */
 type Prefetched = Execution | AuthRAIError;
+/** What a call comes to: a function that returns its result, or the reason why it has not run. */
+type Outcome = (() => Promise<unknown>) | AuthRAIError;
 type Invocation = Parameters<FunctionTool["invoke"]>;
 
 /** Per-tool limit on calls that have been decided but not yet run. An evicted call is decided again. */
@@ -52,7 +54,7 @@ const callsOfTools = new WeakMap<object, Calls>();
 
 /**
  * Returns a tool that reports denials to the model, and interrupts the run while an approval is pending. An outage
- * fails the run, because the model cannot fix it. A function that takes a token also gets the `RunContext`.
+ * fails the run, because the model cannot fix it. A function that takes `fetch` also gets the `RunContext`.
  *
  * @param guarded The result of `agent.guard`. Its tool name is the default name.
  * @throws {ConfigurationError} If the function has no guard.
@@ -84,6 +86,13 @@ export function guardedTool(first: object, second: object): object {
 function fromFunction(guarded: object, options: ToolOptions<undefined>): FunctionTool {
   const phases = phasesOf(guarded);
   if ("needsApproval" in options) throw new ConfigurationError(OWN_APPROVAL);
+  if (phases.isRemote && (options.inputGuardrails?.length || options.timeoutMs !== undefined)) {
+    throw new ConfigurationError(
+      `A service decides ${phases.tool}, so it runs before its input guardrails and timeout would apply. ` +
+        "Move them into the function.",
+    );
+  }
+
   const toolWith = (execute: () => unknown) => tool({ name: phases.tool, ...options, execute });
   const inert = toolWith(() => Promise.reject(new ConfigurationError("A guarded tool does not run undecided.")));
   const schema = isConvertible(options.parameters) ? options.parameters : inert.parameters;
@@ -125,14 +134,14 @@ function withCalls(
   phases: Phases,
   proceed: (run: () => Promise<unknown>, invocation: Invocation) => Promise<unknown>,
 ): FunctionTool {
-  const calls = new Calls(async (id, input) => phases.prepare(argumentsOf(base, input), id));
-  const needsApproval = async (_: unknown, args: unknown, id = "") =>
-    (await calls.prefetch(id, JSON.stringify(args))) instanceof ApprovalRequired;
+  const Kind = phases.isRemote ? ServiceCalls : Calls;
+  const calls = new Kind(async (id, input) => phases.prepare(argumentsOf(base, input), id));
+  const needsApproval = (context: object, args: unknown, id = "") => calls.mustPause(id, JSON.stringify(args), context);
 
   const invoke = async (...invocation: Invocation) => {
     const [context, input, details] = invocation;
     const id = details?.toolCall?.callId ?? crypto.randomUUID();
-    const outcome = await calls.admit(id, input, { signal: details?.signal, context }).catch(recoverable);
+    const outcome = await calls.take(id, input, context, details?.signal);
     if (!(outcome instanceof AuthRAIError)) return proceed(outcome, invocation);
     return rejectCall(base, `This call is not allowed (${outcome.code}): ${outcome.message}`, outcome, invocation);
   };
@@ -219,6 +228,9 @@ export function approvalOf(interruption: RunToolApprovalItem): ApprovalRequired 
  * Prefer this to `state.approve`. The OpenAI Agents SDK cannot interrupt an approved call, so a call resumed too early
  * does not run, and the model is told that it lacks approval. Waking uses the approval, so run the state right away.
  *
+ * A call that a service decides is left to the run, which sends it again or pauses again. Its approval is returned only
+ * if the call has paused in this process.
+ *
  * @throws {Unavailable} If no node responds. Retry with the same state.
  */
 export async function wake(
@@ -231,7 +243,7 @@ export async function wake(
 
     const prefetched = await call.calls.prefetch(call.id, call.input);
     if (prefetched instanceof ApprovalRequired) pending.push(prefetched);
-    else state.approve(interruption);
+    else if (prefetched instanceof AuthRAIError || !(call.calls instanceof ServiceCalls)) state.approve(interruption);
   }
   return pending;
 }
@@ -257,12 +269,25 @@ class Calls {
     };
 
     const outcome = await decide().catch(recoverable);
-    trim(this.#prefetched.set(keyOf(id, input), outcome), CALLS_MAX);
+    this.keep(id, input, outcome);
     return outcome;
   }
 
+  async mustPause(id: string, input: string, _context: object): Promise<boolean> {
+    return (await this.prefetch(id, input)) instanceof ApprovalRequired;
+  }
+
+  /** Returns the outcome of a call that the framework is invoking. */
+  take(id: string, input: string, context: object, signal?: AbortSignal): Promise<Outcome> {
+    return this.#admit(id, input, { context, signal }).catch(recoverable);
+  }
+
+  protected keep(id: string, input: string, outcome: Prefetched): void {
+    trim(this.#prefetched.set(keyOf(id, input), outcome), CALLS_MAX);
+  }
+
   /** Returns a call that may run now. Its outcome is removed first, so that it never serves two executions. */
-  async admit(id: string, input: string, call: GuardedCall): Promise<() => Promise<unknown>> {
+  async #admit(id: string, input: string, call: GuardedCall): Promise<() => Promise<unknown>> {
     const earlier = this.#prefetched.get(keyOf(id, input));
     const approvalId = this.pending(id, input)?.approvalId;
     this.#prefetched.delete(keyOf(id, input));
@@ -274,6 +299,43 @@ class Calls {
   pending(id: string, input: string): ApprovalRequired | undefined {
     const outcome = this.#prefetched.get(keyOf(id, input));
     return outcome instanceof ApprovalRequired ? outcome : undefined;
+  }
+}
+
+/** Runs calls early and holds their results, because only the service's response says whether the run must pause. */
+class ServiceCalls extends Calls {
+  /** Keyed by each run's context, so that no run gets another's result. */
+  readonly #outcomes = new WeakMap<object, Map<string, Outcome>>();
+
+  override async mustPause(id: string, input: string, context: object): Promise<boolean> {
+    const outcome = await this.take(id, input, context);
+    if (outcome instanceof ApprovalRequired) {
+      this.keep(id, input, outcome);
+      return true;
+    }
+
+    const outcomes = this.#outcomes.get(context) ?? new Map();
+    this.#outcomes.set(context, outcomes.set(keyOf(id, input), outcome));
+    return false;
+  }
+
+  override async take(id: string, input: string, context: object, signal?: AbortSignal): Promise<Outcome> {
+    const outcomes = this.#outcomes.get(context);
+    const earlier = outcomes?.get(keyOf(id, input));
+    outcomes?.delete(keyOf(id, input));
+    if (earlier) return earlier;
+
+    const run = await super.take(id, input, context, signal);
+    if (run instanceof AuthRAIError) return run;
+
+    const result = run();
+    try {
+      await result;
+    } catch (error) {
+      if (error instanceof AuthRAIError) return recoverable(error);
+    }
+    // The function's own error goes to the tool's `errorFunction`.
+    return () => result;
   }
 }
 

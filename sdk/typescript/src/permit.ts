@@ -1,6 +1,6 @@
-/** The two ways to get permission for a guarded call: a token that is bound to it, or a decision on it. */
+/** Gets permission for a guarded call, either from a node or through the service that decides it. */
 
-import type { AllowedCall, DeniedCall, ThrottledCall } from "./calls.ts";
+import type { AllowedCall, DeniedCall, HeldCall, ThrottledCall } from "./calls.ts";
 import {
   ApprovalRequired,
   type AuthRAIError,
@@ -12,12 +12,17 @@ import {
   RateLimited,
 } from "./errors.ts";
 import type { Issuer } from "./issuer.ts";
+import type { Fetch } from "./platform.ts";
+import { errorIn, Held, IDEMPOTENCY_KEY } from "./problems.ts";
+import { resourceFetch, type TokenSource } from "./resource-fetch.ts";
 import type { Token } from "./token.ts";
 import type { TokenOptions, WaitOptions } from "./token-options.ts";
 
 /** What a guard needs from its agent. */
 export interface Authority {
   issuer: Issuer;
+  send: Fetch;
+  allowHttp: boolean | undefined;
   token(scope: readonly string[], options: TokenOptions): Promise<Token>;
   /** Evicts a token from the cache. */
   drop(token: Token): void;
@@ -34,40 +39,27 @@ export interface Intended {
   access: Pick<TokenOptions, "ttl" | "intent"> & { resource: string };
 }
 
-/** Permission for one execution of a call. Obtaining it again charges nothing while it is still good. */
-export interface Permit {
-  /** Returns the token to pass to the function, if it takes one. Throws unless the call may run now. */
-  obtain(options: WaitOptions): Promise<Token | undefined>;
+/** The service that decides a call, and the idempotency key to send it. */
+export interface Service {
+  url: URL;
+  key: string | undefined;
 }
 
 const POLL_S = 2;
+/** Why an approval with this status admits no call, in the words of a node. */
+const UNUSABLE: Partial<Record<HeldCall["status"], string>> = {
+  canceled: "A revocation canceled this approval.",
+  consumed: "This approval was already used.",
+  denied: "A reviewer denied this request.",
+  expired: "The approval has expired.",
+};
 
-/** A single-use token that is bound to the call. The service that receives it checks it. */
-export class TokenPermit implements Permit {
-  readonly #authority: Authority;
-  readonly #call: Intended;
-  #token: Token | undefined;
-
-  constructor(authority: Authority, call: Intended) {
-    this.#authority = authority;
-    this.#call = call;
-  }
-
-  async obtain(options: WaitOptions): Promise<Token> {
-    if (this.#token && this.#token.expiresAt > new Date()) return this.#token;
-    const { tool, arguments: args, callId, scope, access } = this.#call;
-    const details = [{ type: tool, arguments: args, call_id: callId }] as const;
-    this.#token = await this.#authority.token(scope, { ...access, ...options, details });
-    return this.#token;
-  }
-}
-
-/** A decision on a call that the agent makes with its cached access token. */
-export class DecisionPermit implements Permit {
+/** Permission for one execution of a call, which the agent makes with its cached access token. */
+export class Permit {
   readonly #authority: Authority;
   readonly #call: Intended;
   readonly #attemptId = crypto.randomUUID();
-  /** Kept until a node rejects it, because each delegated token is a different caller. */
+  /** Kept until it is rejected, because each delegated token is a different caller. */
   #token: Token | undefined;
   /** The approval that the latest request named. A repeated attempt must name the same one. */
   #approvalId: string | undefined;
@@ -77,7 +69,8 @@ export class DecisionPermit implements Permit {
     this.#call = call;
   }
 
-  async obtain({ approvalId, ...options }: WaitOptions): Promise<undefined> {
+  /** Throws unless a node allows the call. Obtaining it again within a minute charges nothing. */
+  async obtain({ approvalId, ...options }: WaitOptions): Promise<void> {
     if (approvalId && (await this.#isHeld(approvalId, options))) this.#approvalId = approvalId;
     const outcome = await this.#authority.untilDecided((pendingId) => {
       this.#approvalId = pendingId ?? this.#approvalId;
@@ -86,15 +79,57 @@ export class DecisionPermit implements Permit {
     if (outcome.decision !== "allowed") throw denialOf(outcome);
   }
 
+  /** Returns once there is a token, and any call that the service held is approved. This decides and charges nothing. */
+  async ready({ approvalId, ...options }: WaitOptions): Promise<void> {
+    if (approvalId && (await this.#isHeld(approvalId, options))) this.#approvalId = approvalId;
+    await this.#accessToken(options);
+    const heldId = this.#approvalId;
+    if (heldId === undefined) return;
+
+    const { status, reason } = await this.#authority.untilDecided(async () => {
+      const held = await this.#held(heldId, options);
+      if (held.status === "pending") throw new ApprovalRequired(held, { retryAfter: POLL_S });
+      return held;
+    }, options);
+    if (status === "denied" && reason) throw callDenied(`A reviewer denied this request: "${reason}"`);
+    if (status !== "approved") throw callDenied(UNUSABLE[status] ?? "The approval is no longer valid.");
+  }
+
+  /** Runs a function whose service decides the call. If the call is held, runs it once more after the approval. */
+  async send(
+    service: Service,
+    run: (send: typeof fetch) => unknown,
+    { approvalId: _, ...options }: WaitOptions,
+  ): Promise<unknown> {
+    const tokens: TokenSource = { get: () => this.#accessToken(options), drop: (token) => this.#drop(token) };
+    try {
+      return await withOneRequest(resourceFetch(service.url, tokens, this.#authority.send), service.key, run);
+    } catch (error) {
+      if (!(error instanceof Held)) throw error;
+      if (this.#approvalId !== undefined) {
+        throw callDenied(`The approval was already used, or ${this.#call.tool} did not send the same request again.`);
+      }
+      // Only the id is taken from the service. The link that a person opens comes from a node.
+      this.#approvalId = String(error.body.approval_id);
+    }
+
+    await this.ready(options);
+    return this.send(service, run, options);
+  }
+
   /** An earlier `ApprovalRequired` may have been for the access token rather than the call. */
   async #isHeld(approvalId: string, options: WaitOptions): Promise<boolean> {
     try {
-      await this.#withToken((token) => this.#authority.issuer.calls.held(token, approvalId, options), options);
+      await this.#held(approvalId, options);
       return true;
     } catch (error) {
       if (error instanceof NotFound) return false;
       throw error;
     }
+  }
+
+  #held(approvalId: string, options: WaitOptions): Promise<HeldCall> {
+    return this.#withToken((token) => this.#authority.issuer.calls.held(token, approvalId, options), options);
   }
 
   async #decide(token: string, options: WaitOptions): Promise<AllowedCall | DeniedCall | ThrottledCall> {
@@ -107,24 +142,64 @@ export class DecisionPermit implements Permit {
     return outcome;
   }
 
+  async #accessToken(options: WaitOptions): Promise<Token> {
+    this.#token ??= await this.#authority.token(this.#call.scope, { ...this.#call.access, ...options });
+    return this.#token;
+  }
+
+  #drop(token: Token): void {
+    this.#token = undefined;
+    this.#authority.drop(token);
+  }
+
   /** Retries once with a new token after a 401. */
   async #withToken<T>(send: (token: string) => Promise<T>, options: WaitOptions, mayRetry = true): Promise<T> {
-    const token = this.#token ?? (await this.#authority.token(this.#call.scope, { ...this.#call.access, ...options }));
-    this.#token = token;
-
+    const token = await this.#accessToken(options);
     try {
       return await send(token.text);
     } catch (error) {
       if (error instanceof InsufficientScope) throw asDenied(error);
       if (!(error instanceof InvalidToken)) throw error;
 
-      this.#token = undefined;
-      this.#authority.drop(token);
-      if (token.singleUse) throw needsReusableToken(this.#call);
+      this.#drop(token);
       if (!mayRetry) throw asDenied(error);
       return this.#withToken(send, options, false);
     }
   }
+}
+
+/** Runs a function with a `fetch` for one request. Throws the service's rejection, even if the function catches it. */
+async function withOneRequest(send: typeof fetch, key: Service["key"], run: (send: typeof fetch) => unknown) {
+  let isUsed = false;
+  let failure: AuthRAIError | undefined;
+
+  const sendOnce: typeof fetch = async (input, init) => {
+    if (isUsed) {
+      const message = "A guarded function can send only one request, because it runs again after an approval.";
+      failure ??= new ConfigurationError(`${message} Split the tool, and turn off retries.`);
+      throw failure;
+    }
+    isUsed = true;
+
+    const headers = new Headers(init?.headers ?? (input instanceof Request ? input.headers : undefined));
+    if (key && !headers.has(IDEMPOTENCY_KEY)) headers.set(IDEMPOTENCY_KEY, key);
+    const response = await send(input, { ...init, headers });
+    failure ??= await errorIn(response);
+    if (failure) throw failure;
+    return response;
+  };
+
+  try {
+    const result = await run(sendOnce);
+    if (!failure) return result;
+  } catch (error) {
+    if (!failure) throw error;
+  }
+  throw failure;
+}
+
+function callDenied(message: string): Denied {
+  return new Denied(message, { code: "call_denied" });
 }
 
 function denialOf(outcome: DeniedCall | ThrottledCall): AuthRAIError {
@@ -136,11 +211,4 @@ function denialOf(outcome: DeniedCall | ThrottledCall): AuthRAIError {
 /** An agent is denied where a service would respond with 401 or 403. */
 function asDenied({ message, code, requestId }: AuthRAIError): Denied {
   return new Denied(message, { code, requestId });
-}
-
-function needsReusableToken({ tool, scope }: Intended): ConfigurationError {
-  return new ConfigurationError(
-    `A policy makes tokens for ${scope.join(" ")} single-use, but ${tool} takes no token. ` +
-      `To approve each call, give the rule \`tools: [${tool}]\` instead of \`single_use\`.`,
-  );
 }

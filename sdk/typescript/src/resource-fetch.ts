@@ -1,6 +1,5 @@
 /** A `fetch` that sends a token to one service only. */
 
-import { CALL_ID_HEADER } from "./details.ts";
 import { ConfigurationError } from "./errors.ts";
 import type { Fetch } from "./platform.ts";
 import type { Token } from "./token.ts";
@@ -20,7 +19,7 @@ interface Hop extends RequestInit {
 
 const REDIRECTS = new Set([301, 302, 303, 307, 308]);
 const REDIRECTS_MAX = 20;
-const CREDENTIALS = ["authorization", "proxy-authorization", "cookie", CALL_ID_HEADER];
+const CREDENTIALS = ["authorization", "proxy-authorization", "cookie"];
 const BODY_HEADERS = ["content-type", "content-length", "content-encoding", "content-language", "content-location"];
 
 /** Returns a `fetch` for URLs under `base`. It follows redirects itself, so that it can check each target. */

@@ -31,12 +31,3 @@ export function tenantOf(issuerPath: string, organization: string | undefined): 
       "organization id (org_…), or pass `organization` to Agent. `authrai dev` and `authrai login` print it.",
   );
 }
-
-/**
- * Returns a path to the issuer's endpoints that names the tenant, if it is known. The root issuer is also served under
- * its organization's path, where a node rejects all other organizations' agents.
- */
-export function tenantPath(issuerPath: string, organization: string | undefined): string {
-  if (!organization || !ORGANIZATION.test(organization) || ISSUER_PATH.test(issuerPath)) return issuerPath;
-  return `${issuerPath}/o/${organization}/live`;
-}

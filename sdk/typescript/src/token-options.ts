@@ -1,6 +1,5 @@
 /** The options of a token request, shared by `Agent` and its guards. */
 
-import type { Details } from "./details.ts";
 import type { ApprovalRequired } from "./errors.ts";
 import type { CallOptions } from "./transport.ts";
 
@@ -25,8 +24,4 @@ export interface TokenOptions extends WaitOptions {
   ttl?: number | undefined;
   /** The purpose, shown to reviewers and recorded in the audit log. It cannot be erased, so omit personal data. */
   intent?: string | undefined;
-  /** The one call that the token allows; see `toolDetails`. Such a token is always single-use. */
-  details?: Details | undefined;
-  /** Whether the token can be consumed only once. Single-use tokens are never cached. */
-  singleUse?: boolean | undefined;
 }

@@ -1,10 +1,9 @@
 /** The service-side client. It checks every token with a node, and never caches a verdict. */
 
+import { toolArguments } from "./arguments.ts";
 import { Batcher, type Waiting } from "./batcher.ts";
-import { bearerToken, headerOf, type RequestHeaders } from "./bearer.ts";
 import { Caller, isValidVerdict } from "./caller.ts";
 import { Calls, type Decision, type HeldCall } from "./calls.ts";
-import { CALL_ID_HEADER, type Details, toolArguments, toolDetails } from "./details.ts";
 import {
   AuthRAIError,
   ConfigurationError,
@@ -77,7 +76,6 @@ export class Verifier {
   readonly #transport: Transport;
   readonly #calls: Calls;
   readonly #timeoutMs: number;
-  readonly #writeTimeoutMs: number;
   readonly #conditions: ReturnType<typeof conditionsOf>;
   readonly #batcher = new Batcher<Query, Caller>(BATCH_MAX, (batch) =>
     this.#settle(batch, performance.now() + this.#timeoutMs),
@@ -88,8 +86,7 @@ export class Verifier {
     this.#conditions = conditionsOf(Object(options));
     this.#timeoutMs = options.timeoutMs ?? TIMEOUT_MS;
     this.#transport = new Transport({ ...options, timeoutMs: this.#timeoutMs });
-    this.#writeTimeoutMs = Math.max(this.#timeoutMs, WRITE_TIMEOUT_MS);
-    this.#calls = new Calls(this.#transport, this.#writeTimeoutMs);
+    this.#calls = new Calls(this.#transport, Math.max(this.#timeoutMs, WRITE_TIMEOUT_MS));
   }
 
   /** Reads `url` from `AUTHRAI_URL` and `organization` from `AUTHRAI_ORGANIZATION`, unless they are in `options`. */
@@ -167,61 +164,6 @@ export class Verifier {
   async heldCall(token: Presented, approvalId: string, options: CallOptions = {}): Promise<HeldCall> {
     return this.#calls.held(queryOf(token, NO_SCOPE, options).token, approvalId, options).catch((error) => {
       throw asUnavailable(error, [InvalidToken, InvalidRequest, NotFound]);
-    });
-  }
-
-  /**
-   * Consumes a single-use token and returns the caller. Only one such call succeeds across the cluster. It throws the
-   * same errors as `verify`; do not act if it throws. As a write, it has a deadline of at least 30 seconds.
-   *
-   * @param details Describes the call that the service is about to perform; see `toolDetails`. Pass null for a token
-   * that is not bound to a call.
-   */
-  async consume(
-    token: Presented,
-    scope: RequiredScope,
-    details: Details | null,
-    options: CallOptions = {},
-  ): Promise<Caller> {
-    const query = queryOf(token, scope, options);
-    const more = { authorization_details: details === null ? null : checked(details), attempt_id: crypto.randomUUID() };
-    const json = { ...this.#bodyOf(query), ...more };
-    const { signal, traceparent } = options;
-    const call = { path: "/v1/tokens/consume", json, signal, traceparent, timeoutMs: this.#writeTimeoutMs };
-
-    const { body, requestId } = await this.#post(call).catch((error) => {
-      // All other fields were validated already.
-      if (!(error instanceof InvalidRequest)) throw asUnavailable(error);
-      throw new InvalidToken("invalid_details", { requestId: error.requestId }, error.message);
-    });
-    return this.#callerOf(query, body, requestId);
-  }
-
-  /**
-   * Like `consume`, for a request from a guarded tool. Reads the token and the call id from `headers`.
-   *
-   * @param tool The name of the tool, as its guard knows it.
-   * @param args The arguments that the service is about to act on.
-   */
-  async consumeCall(headers: RequestHeaders, scope: RequiredScope, tool: string, args: unknown): Promise<Caller> {
-    const token = bearerToken(headerOf(headers, "authorization"));
-    if (!token) throw new InvalidToken("missing");
-
-    let details: Details;
-    try {
-      details = toolDetails(tool, args as object, headerOf(headers, CALL_ID_HEADER));
-    } catch {
-      throw new InvalidToken("wrong_details");
-    }
-
-    return this.consume(token, scope, details, { traceparent: headerOf(headers, "traceparent") }).catch((error) => {
-      if (!(error instanceof InvalidToken) || error.reason !== "wrong_details") throw error;
-      const compared = Object.entries(Object(args)).map(([name, value]) => `${name}: ${typeof value}`);
-      throw new InvalidToken(
-        error.reason,
-        { requestId: error.requestId },
-        `The service sees ${tool}(${compared.join(", ")}).`,
-      );
     });
   }
 
@@ -324,11 +266,6 @@ function queryOf(presented: Presented, wanted: RequiredScope, options: CallOptio
     throw new InvalidToken("malformed");
   }
   return { token, scope, traceparent: options.traceparent };
-}
-
-function checked(details: Details): Details {
-  if (Array.isArray(details) && details.length === 1) return details;
-  throw new ConfigurationError("details must be an array of exactly one object. Use toolDetails to build it.");
 }
 
 /** An error about the request itself, such as a rate limit, says nothing about the token. */

@@ -5,7 +5,7 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { after, type TestContext, test } from "node:test";
 import { inspect } from "node:util";
-import { Agent, AuthenticationError, AuthRAI, ConfigurationError, Denied, toolDetails } from "@authrai/sdk";
+import { Agent, AuthenticationError, AuthRAI, ConfigurationError, Denied } from "@authrai/sdk";
 import { DevNode } from "@authrai/sdk/testing";
 import { exportJWK, generateKeyPair, SignJWT } from "jose";
 import { DEAD, failureOf, gate, SERVICE, serve, tap, travel, until } from "./wire.ts";
@@ -106,8 +106,7 @@ test("concurrent callers share one request, and only the same request shares a t
   const tokens = await Promise.all(Array.from({ length: 1000 }, () => agent.token("a.one a.two", { resource })));
   tokens.push(await agent.token(["a.two", "a.one"], { resource }));
   assert.deepEqual([new Set(tokens).size, sent.length], [1, 1]);
-  const details = toolDetails("read", {}, "call_1");
-  const others = [{ resource: "other" }, { ttl: 60 }, { intent: "x" }, { details }, { details }, { singleUse: true }];
+  const others = [{ resource: "other" }, { ttl: 60 }, { intent: "x" }];
   for (const options of others) tokens.push(await agent.token("a.one a.two", { resource, ...options }));
   assert.equal(new Set(tokens).size, 1 + others.length);
 });
@@ -175,7 +174,7 @@ test("an unset value or a misspelled option never widens a token", async () => {
   await assert.rejects(agent.token(""), ConfigurationError);
   await assert.rejects(agent.token("a.read", { resource: "" }), ConfigurationError);
   await assert.rejects(agent.token("a.read", SERVICE as never), ConfigurationError);
-  await assert.rejects(agent.token("a.read", { single_use: true } as never), ConfigurationError);
+  await assert.rejects(agent.token("a.read", { resources: SERVICE } as never), ConfigurationError);
   await assert.rejects(agent.delegate("a.read", { to: "" }), ConfigurationError);
   for (const nothing of ["", undefined, null, {}]) {
     assert.throws(() => agent.actingFor(nothing as never), ConfigurationError);

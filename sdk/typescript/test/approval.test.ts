@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
-import { ApprovalRequired, Denied, toolDetails } from "@authrai/sdk";
+import { ApprovalRequired, Denied } from "@authrai/sdk";
 import { DevNode } from "@authrai/sdk/testing";
 import { failureOf, SERVICE, tap, travel, until } from "./wire.ts";
 
@@ -64,14 +64,13 @@ test("waiting for approval survives ten minutes and an outage longer than the de
 
 test("a caller that does not wait gets the token later", async () => {
   const agent = await node.agent("pay.*");
-  const details = toolDetails("pay", { cents: 500 }, "call_1");
-  const options = { resource: SERVICE, details, wait: false };
+  const options = { resource: SERVICE, wait: false };
   const pending = await failureOf(agent.token("pay.send", options));
   assert.ok(pending instanceof ApprovalRequired && pending.expiresAt > new Date());
   assert.ok(pending.approvalUrl.endsWith(pending.approvalId));
   await node.approve(pending.approvalId);
   const token = await agent.token("pay.send", { ...options, approvalId: pending.approvalId });
-  await node.verifier(SERVICE).consume(token, "pay.send", details);
+  await node.verifier(SERVICE).verify(token, "pay.send");
 });
 
 test("a denial ends the wait", async () => {

@@ -15,12 +15,15 @@ import { DEAD, SERVICE as resource } from "./wire.ts";
 
 const node = await DevNode.start();
 after(() => node.stop());
-await node.requireApproval("refunds.large");
 await node.api.policies.create({ name: "No gifts", rules: [{ effect: "deny", scopes: ["refunds.gift"] }] });
 const SCOPES = "refunds.small refunds.large refunds.gift";
 const policy = await registerRefunds(node, SCOPES);
 await node.resource(resource, SCOPES);
 await node.api.policies.create({ name: "mail", rules: [{ effect: "require_approval", tools: ["mail"] }] });
+await node.api.policies.create({
+  name: "Large",
+  rules: [{ effect: "require_approval", tools: ["large_refund"] }],
+});
 const verifier = node.verifier(resource);
 const ORDER = { order: 8, cents: 450 };
 
@@ -32,7 +35,7 @@ async function start(scope: string, ...calls: Parameters<typeof botWith>[1][]) {
     clientId: env.AUTHRAI_CLIENT_ID,
     clientSecret: env.AUTHRAI_CLIENT_SECRET,
   });
-  const { tool, tokens } = refundTool(agent, scope, verifier);
+  const { tool, tokens } = await refundTool(agent, scope, verifier);
   const bot = botWith(tool, ...calls);
   return { env, bot, tokens, result: await run(bot, "Refund") };
 }
@@ -46,10 +49,10 @@ function idOf(interruption: RunToolApprovalItem | undefined): string {
 test("an allowed call runs immediately, and no secret is in the state or a trace", async () => {
   const { env, result, tokens } = await start("refunds.small", ORDER);
   assert.equal(result.finalOutput, "Refunded order 8.");
-  assert.equal(tokens[0]?.headers["AuthRAI-Call-Id"], "call_refund_0");
+  assert.equal(tokens.length, 1);
   for (const kept of [result.state.toString(), spans.join()]) {
     assert.match(kept, /Refunded order 8/);
-    for (const secret of [`${tokens[0]?.text}`, env.AUTHRAI_CLIENT_SECRET]) assert.ok(!kept.includes(secret));
+    for (const secret of [`${tokens[0]}`, env.AUTHRAI_CLIENT_SECRET]) assert.ok(!kept.includes(secret));
   }
 });
 
@@ -73,7 +76,7 @@ test("another process resumes the run, but only after the decision", async () =>
   assert.deepEqual(resume(), { pending: [], said: "Refunded order 8." });
 });
 
-test("parallel calls have their own approvals, and a token that wake fetched stays out of the state", async () => {
+test("parallel calls have their own approvals, and the token stays out of the state", async () => {
   const { bot, result, tokens } = await start("refunds.large", ORDER, ORDER);
   const [first, second] = result.interruptions.map(idOf);
   await node.approve(`${first}`);
@@ -84,10 +87,10 @@ test("parallel calls have their own approvals, and a token that wake fetched sta
   const woken = result.state.toString();
   const paused = await run(bot, await RunState.fromString(bot, woken));
   assert.deepEqual([tokens.length, paused.interruptions.map(idOf)], [1, [second]]);
-  assert.ok(!woken.includes(`${tokens[0]?.text}`));
+  assert.ok(!woken.includes(`${tokens[0]}`));
   await node.deny(`${second}`, "Paid twice.");
   const { finalOutput } = await run(bot, paused.state);
-  assert.match(`${finalOutput}`, /^Refunded order 8.\nThis call is not allowed \(approval_denied\).*Paid twice/);
+  assert.match(`${finalOutput}`, /^Refunded order 8.\nThis call is not allowed \(call_denied\).*Paid twice/);
   assert.equal(tokens.length, 1);
 });
 
@@ -109,12 +112,28 @@ test("invalid arguments go back to the model, and no person is asked", async () 
 });
 
 test("a pending approval in an agent used as a tool pauses the outer run", async () => {
-  const { tool, tokens } = refundTool(await node.agent("refunds.*"), "refunds.large", verifier);
+  const { tool, tokens } = await refundTool(await node.agent("refunds.*"), "refunds.large", verifier);
   const outer = botWith(botWith(tool, ORDER).asTool({ toolName: "support" }), { input: "Refund" });
   const { interruptions, state } = await run(outer, "Help");
   await node.approve(idOf(interruptions[0]));
   assert.deepEqual(await wake(state), []);
   assert.deepEqual([(await run(outer, state)).finalOutput, tokens.length], ["Refunded order 8.", 1]);
+});
+
+test("concurrent runs with equal calls are each sent and charged once, and the model learns of a rejection", async () => {
+  const agent = await node.agent("refunds.*");
+  const { tool, tokens } = await refundTool(agent, "refunds.small", node.verifier(PAY));
+  const calls = [ORDER, { order: 9, cents: -1 }, { order: 9, cents: 50_001 }];
+  for (const { finalOutput } of await Promise.all([1, 2].map(() => run(botWith(tool, ...calls), "Refund")))) {
+    assert.match(`${finalOutput}`, /^Refunded order 8.\n.*\(call_denied\).*\n.*\(policy_throttled\)/);
+  }
+  assert.deepEqual([tokens.length, await spentBy(node, policy.id, agent.id)], [2, 900]);
+});
+
+test("a tool that would run before its input guardrails is rejected", async () => {
+  const { refund } = await refundTool(await node.agent("refunds.*"), "refunds.small", verifier);
+  const inputGuardrails = [{ name: "late", run: () => assert.fail("It ran too late.") }];
+  assert.throws(() => guardedTool(refund, { description: "", parameters, inputGuardrails }), /before its input/);
 });
 
 test("wake ignores other tools' interruptions", async () => {
@@ -128,7 +147,7 @@ test("wake ignores other tools' interruptions", async () => {
 });
 
 test("with an output schema, errorFunction gets the denial", async () => {
-  const { refund } = refundTool(await node.agent("refunds.*"), "refunds.gift");
+  const { refund } = await refundTool(await node.agent("refunds.*"), "refunds.gift", verifier);
   const strict = guardedTool(refund, {
     description: "",
     parameters,
@@ -139,7 +158,11 @@ test("with an output schema, errorFunction gets the denial", async () => {
 });
 
 test("an outage fails the run, and is not a denial", async () => {
-  const { tool } = refundTool(await node.agent("refunds.*", { url: DEAD, timeoutMs: 50 }), "refunds.small");
+  const { tool } = await refundTool(
+    await node.agent("refunds.*", { url: DEAD, timeoutMs: 50 }),
+    "refunds.small",
+    verifier,
+  );
   await assert.rejects(run(botWith(tool, ORDER), "Refund"), (error) => Object(error).error instanceof Unavailable);
 });
 
@@ -206,7 +229,7 @@ test("a tool with its own invoke is decided on the model's JSON", async () => {
   assert.deepEqual([inputs, await spentBy(node, policy.id, agent.id)], [['{"cents":5,"note":null}'], 5]);
 });
 
-test("a tool without a token pauses the run, and one approval runs it once", async () => {
+test("a tool that its guard decides pauses the run, and one approval runs it once", async () => {
   const options = { description: "", parameters: z.object({ cents: z.int() }) };
   const mail = () => "Ran 1.";
   const toolsBy = [

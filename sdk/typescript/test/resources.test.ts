@@ -2,11 +2,12 @@
 
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
-import { Agent, AuthRAI, type Token, toolList } from "@authrai/sdk";
+import { Agent, AuthRAI, toolList } from "@authrai/sdk";
 import { guardedTool } from "@authrai/sdk/openai-agents";
 import { DevNode } from "@authrai/sdk/testing";
 import { run, tool } from "@openai/agents";
 import { z } from "zod";
+import { post, serviceFor } from "./service.ts";
 import { botWith } from "./support-bot.ts";
 import { tap } from "./wire.ts";
 
@@ -18,7 +19,9 @@ const UNKNOWN = { name: "ConfigurationError", code: "unknown_resource" };
 const agent = await node.agent("store.*");
 const newStore = () => `https://${crypto.randomUUID()}.example`;
 const local = (_args: object) => "Paid.";
-const withToken = (_args: object, _token: Token) => "Paid.";
+const byGuard = async (resource: string) => agent.guard(SCOPE, { resource }, local);
+const byService = async (resource: string) =>
+  agent.guard(SCOPE, (await serviceFor(node.verifier(resource), SCOPE, "refund")).options, post);
 
 test("a guard rejects anything but an identifier", () => {
   for (const resource of ["Store", "store.example", "res_01j1qz4zk8e6m2v7x9c3b5n0ah", "any", ""]) {
@@ -26,10 +29,11 @@ test("a guard rejects anything but an identifier", () => {
   }
 });
 
-for (const action of [local, withToken]) {
-  test(`${action.name}: a function runs only while its resource is registered`, async () => {
+for (const decided of [byGuard, byService]) {
+  test(`${decided.name}: a function runs only while its resource is registered`, async (t) => {
+    t.mock.method(console, "error", () => {});
     const resource = newStore();
-    const refund = agent.guard(SCOPE, { resource }, action);
+    const refund = await decided(resource);
 
     // Each change revokes the token that the previous call left in the cache.
     await assert.rejects(refund({}), UNKNOWN);
@@ -46,13 +50,13 @@ for (const action of [local, withToken]) {
     await assert.rejects(refund({}), UNKNOWN);
   });
 
-  test(`${action.name}: an evaluation error names the argument, and not the rule's message`, async () => {
+  test(`${decided.name}: an evaluation error names the argument, and not the rule's message`, async () => {
     const resource = newStore();
     const resources = [await node.resource(resource, SCOPE)];
     const condition = "call.arguments.cents > 5";
     const rule = { effect: "deny" as const, resources, tools: ["*"], condition, message: "Too much." };
     await node.api.policies.create({ name: resource, rules: [rule] });
-    const refund = agent.guard(SCOPE, { resource }, action);
+    const refund = await decided(resource);
     await assert.rejects(refund({ cents: "five" }), { name: "Denied", message: /^(?!.*Too much).*cents/ });
   });
 }
@@ -71,9 +75,7 @@ test("a guard takes its organization from its configuration, and never from its 
   assert.throws(() => without.guard(SCOPE, { resource }), /Set AUTHRAI_ORGANIZATION/);
 
   const wrong = await node.agent(SCOPE, { organization: "org_01j1qz4zk8e6m2v7x9c3b5n0ah" });
-  for (const action of [local, withToken]) {
-    await assert.rejects(wrong.guard(SCOPE, { resource }, action)({}), /organization/);
-  }
+  await assert.rejects(wrong.guard(SCOPE, { resource }, local)({}), /organization/);
 });
 
 test("a guard rejects another organization's issuer", async () => {
@@ -91,13 +93,12 @@ test("a guard takes its tenant from its issuer", async () => {
   const issuer = `${node.url}/o/${node.organization}/test`;
   const guard = new Agent({ issuer, clientId: id, clientSecret: `${secret_key}`, fetch }).guard(SCOPE, { resource });
 
-  await guard(withToken)({}, { id: "1" });
   await guard(local)({});
 
   const bodies = sent.filter(({ url }) => url.includes("/v1/")).map(({ body }) => JSON.parse(body));
   assert.deepEqual(
     bodies.map(({ organization_id, environment }) => [organization_id, environment]),
-    Array(2).fill([node.organization, "test"]),
+    [[node.organization, "test"]],
   );
 });
 
@@ -140,6 +141,6 @@ test("a list that no resource could have is rejected", () => {
   const refund = agent.guard(SCOPE, { resource }, local);
   assert.throws(() => toolList([local]), /local has no guard/);
   assert.throws(() => toolList([refund, refund]), /Two tools are named local/);
-  assert.throws(() => toolList([refund, agent.guard(SCOPE, { resource: newStore() }, withToken)]), /one resource/);
+  assert.throws(() => toolList([refund, agent.guard(SCOPE, { resource: newStore() }, local)]), /one resource/);
   assert.throws(() => toolList([agent.guard("store.read store.write", { resource }, local)]), /exactly one scope/);
 });

@@ -2,11 +2,12 @@
 
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
-import { Agent, type Token, Verifier } from "@authrai/sdk";
-import { guardedTool, wake } from "@authrai/sdk/openai-agents";
+import { Agent, Verifier } from "@authrai/sdk";
+import { approvalOf, guardedTool, wake } from "@authrai/sdk/openai-agents";
 import { type AgentInputItem, Agent as Bot, RunState, run, setTraceProcessors, type Tool } from "@openai/agents";
 import { assistantMessage, functionCall, modelResponder, ScriptedModel } from "@openai/agents/testing";
 import { z } from "zod";
+import { post, serviceFor } from "./service.ts";
 import { SERVICE as resource } from "./wire.ts";
 
 /** Every span of this process, as JSON. */
@@ -31,21 +32,22 @@ export function botWith(tool: Tool, ...calls: (string | Record<string, unknown>)
   return new Bot({ name: `Bot of ${tool.name}`, tools: [tool], model: new ScriptedModel(Array(4).fill(step)) });
 }
 
-/** Returns a refund tool, and the tokens that it ran with. With a verifier, it also acts as the service. */
-export function refundTool(agent: Agent, scope: string, verifier?: Verifier) {
-  const tokens: Token[] = [];
-  const refund = agent.guard(scope, { resource }, async function refund(args: z.infer<typeof parameters>, token) {
-    tokens.push(token);
-    await verifier?.consumeCall(token.headers, scope, "refund", args);
+/** Returns a refund tool whose service decides its calls, and the tokens that the service ran with. */
+export async function refundTool(agent: Agent, scope: string, verifier: Verifier) {
+  const { options, tokens } = await serviceFor(verifier, scope, scope === "refunds.large" ? "large_refund" : "refund");
+  const refund = agent.guard(scope, options, async (args: z.infer<typeof parameters>, fetch) => {
+    await post(args, fetch);
     return `Refunded order ${args.order}.`;
   });
   return { tool: guardedTool(refund, { description: "Refunds an order.", parameters }), refund, tokens };
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
-  const bot = botWith(refundTool(Agent.fromEnv(), "refunds.large", Verifier.fromEnv({ service: resource })).tool);
+  const { tool } = await refundTool(Agent.fromEnv(), "refunds.large", Verifier.fromEnv({ service: resource }));
+  const bot = botWith(tool);
   const state = await RunState.fromString(bot, await text(process.stdin));
-  const pending = (await wake(state)).map(({ approvalId }) => approvalId);
+  await wake(state);
   const result = await run(bot, state);
+  const pending = result.interruptions.map((interruption) => approvalOf(interruption)?.approvalId);
   console.log(JSON.stringify({ pending, said: result.interruptions.length > 0 ? null : result.finalOutput }));
 }

@@ -34,9 +34,9 @@ test("a small refund is paid immediately, and a large one after approval", async
   const [shop = ""] = blocks('yaml title="shop.yaml"');
   writeFileSync(join(folder, "shop.yaml"), shop.replaceAll("8000", `${port}`));
 
-  const [guard, start, resume, list, withToken, service, ...others] = blocks("typescript");
+  const [guard, start, resume, list, atService, service, ...others] = blocks("typescript");
   assert.deepEqual(others, []);
-  const program = [service, guard, MODEL, start, APPROVE, resume, list, withToken, "process.exit();"].join("\n");
+  const program = [service, guard, MODEL, start, APPROVE, resume, list, atService, "process.exit();"].join("\n");
   const script = `
     authrai() { command "\${AUTHRAI_BIN:-authrai}" "$@"; }
     pushd "$1" >&2; { ${blocks("sh")[0]?.replaceAll("8000", `${port}`)} } >&2; popd >&2

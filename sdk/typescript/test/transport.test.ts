@@ -106,7 +106,8 @@ test("a redirect is not followed", async (t) => {
 test("a signal aborts a call with its reason, even if fetch ignores it", async () => {
   const [stop, reached] = [new AbortController(), gate()];
   const { fetch } = tap(() => new Promise(() => reached.open()));
-  const call = (await node.agent("a.read", { fetch })).token("a.read", { signal: stop.signal, singleUse: true });
+  const agent = await node.agent("a.read", { fetch });
+  const call = agent.delegate("a.read", { to: agent.id, signal: stop.signal });
   await reached.opened;
   stop.abort(new RangeError("enough"));
   await assert.rejects(call, RangeError);

@@ -2,15 +2,7 @@
 
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
-import {
-  ConfigurationError,
-  InsufficientScope,
-  InvalidRequest,
-  NO_SCOPE,
-  toolDetails,
-  Unavailable,
-  Verifier,
-} from "@authrai/sdk";
+import { ConfigurationError, InsufficientScope, InvalidRequest, NO_SCOPE, Unavailable, Verifier } from "@authrai/sdk";
 import { DevNode } from "@authrai/sdk/testing";
 import { DEAD, gate, SERVICE, type Sent, tap } from "./wire.ts";
 
@@ -53,12 +45,11 @@ test("fromEnv needs the organization in the environment", async () => {
   assert.equal((await Verifier.fromEnv({ service: SERVICE }).verify(token, "a.read")).agentId, agent.id);
 });
 
-test("omitting the scope or the details fails closed", async () => {
+test("omitting the scope fails closed", async () => {
   for (const scope of [undefined, null, "", " ", [], [""], [undefined], 7, {}, ["a b"]]) {
     await assert.rejects(verifier.verify(token, scope as never), ConfigurationError);
   }
   await assert.rejects(verifier.verify(token, "a.read", "a.write" as never), ConfigurationError);
-  await assert.rejects(verifier.consume(token, "a.read", undefined as never), ConfigurationError);
   assert.ok(!(await verifier.verify(token, NO_SCOPE)).hasScope("a.write"));
 });
 
@@ -145,35 +136,16 @@ test("with maxStaleness, a token that a stale node cannot verify fails alone", a
   assert.match(`${sent[0]?.body}`, /"max_staleness":300/);
 });
 
-test("a token is consumed once, for its own arguments, even if a response is lost", async () => {
-  const details = toolDetails("pay", { amount: 1.5, note: "x".repeat(20_000) }, "call_1");
-  const once = await agent.token("a.pay", { resource, details });
-  const { fetch, sent } = tap(async (send, n) => {
-    const response = await send();
-    return n === 1 ? Promise.reject(new TypeError("lost")) : response;
-  });
-  assert.equal(await outcomeOf(verifier.verify(once, "a.pay")), "single_use");
-  const other = toolDetails("pay", { amount: 15, note: "x".repeat(20_000) }, "call_1");
-  assert.equal(await outcomeOf(verifier.consume(once, "a.pay", other)), "wrong_details");
-  assert.equal(await outcomeOf(node.verifier(SERVICE, { fetch }).consume(once, "a.pay", details)), "valid");
-  assert.equal(sent.length, 2);
-  assert.equal(await outcomeOf(verifier.consume(once, "a.pay", details)), "consumed");
-});
+test("a decision keeps numbers as numbers, and hides or rounds no argument", async () => {
+  const { fetch, sent } = tap();
+  const decide = (args: unknown) => node.verifier(SERVICE, { fetch }).decide(token, "a.read", "get", args as object);
+  await decide({ deep: { numbers: [5.0, -0, 0.1, 7n] }, absent: undefined });
 
-test("details keep numbers as numbers, and hide no argument", () => {
-  assert.deepEqual(toolDetails("t", { deep: { numbers: [5.0, -0, 0.1, 7n] }, absent: undefined }, "c"), [
-    { type: "t", arguments: { deep: { numbers: [5, 0, 0.1, 7] } }, call_id: "c" },
-  ]);
-  for (const args of [{ to: new Map([["a", 1]]) }, { to: () => {} }, { n: Number.NaN }, [1], null]) {
-    assert.throws(() => toolDetails("t", args as never, "c"), InvalidRequest);
-  }
-});
-
-test("details that no token can have are rejected with their field", async () => {
-  const consuming = verifier.consume(token, "a.read", toolDetails("pay", { Cents: 1, cents: 2 }));
-  await assert.rejects(consuming, { reason: "invalid_details", message: /arguments\.cents/ });
-});
-
-test("a number that JavaScript may round is never sent for a decision", () => {
-  for (const id of [2 ** 53, 2n ** 53n + 1n]) assert.throws(() => toolDetails("get", { id }), InvalidRequest);
+  const hidden = [{ to: new Map([["a", 1]]) }, { to: () => {} }, { n: Number.NaN }, [1], null];
+  for (const args of [...hidden, { id: 2 ** 53 }, { id: 2n ** 53n + 1n }])
+    await assert.rejects(decide(args), InvalidRequest);
+  assert.deepEqual(
+    sent.map(({ body }) => JSON.parse(body).arguments),
+    [{ deep: { numbers: [5, 0, 0.1, 7] } }],
+  );
 });

@@ -3,13 +3,10 @@
 Every SDK has such a driver. It creates an agent, a verifier and, if the SDK has one, an `AuthRAI` client from the
 environment. The agent and the verifier use the resource in SERVICE. Each JSON line gets one JSON response, in order:
 
-  {"do": "token", "scope": S, "callers": N, "wait": B, "details": D}
-      N concurrent callers request a token, and the response is {"ok": [each caller's raw token]}. If D is not
-      null, the token has these details and is single-use.
+  {"do": "token", "scope": S, "callers": N, "wait": B}
+      N concurrent callers request a token, and the response is {"ok": [each caller's raw token]}.
   {"do": "verify", "tokens": [T, …], "scope": S}
       Verifies all concurrently: {"ok": ["valid", or the rejection reason, …]}.
-  {"do": "consume", "token": T, "scope": S, "details": D}
-      {"ok": "valid", or the rejection reason}.
   {"do": "revoke", "token": T}
       The agent revokes its token: {"ok": null}.
   {"do": "create_agent", "name": N}
@@ -66,17 +63,13 @@ def verdict(result):
     return result.reason if isinstance(result, InvalidToken) else succeeded(result) and "valid"
 
 
-def token(scope, callers, wait, details):
-    options = {"resource": SERVICE, "wait": wait, "details": details, "single_use": details is not None}
+def token(scope, callers, wait):
+    options = {"resource": SERVICE, "wait": wait}
     return [succeeded(it).text for it in concurrently(agent, "token", [[scope]] * callers, **options)]
 
 
 def verify(tokens, scope):
     return [verdict(it) for it in concurrently(verifier, "verify", [[token, scope] for token in tokens])]
-
-
-def consume(token, scope, details):
-    return verdict(*concurrently(verifier, "consume", [[token, scope, details]]))
 
 
 def revoke(token):
@@ -88,7 +81,7 @@ def create_agent(name):
     return done(api.agents.get(done(api.agents.create(name=name, owner="tests")).id)).id
 
 
-COMMANDS = {command.__name__: command for command in (token, verify, consume, revoke, create_agent)}
+COMMANDS = {command.__name__: command for command in (token, verify, revoke, create_agent)}
 for line in sys.stdin:
     command = json.loads(line)
     try:

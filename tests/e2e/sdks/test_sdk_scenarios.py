@@ -18,8 +18,7 @@ from support.harness import PROGRAMS, SCRIPTS, TIMEOUT_S
 
 SERVICE = "https://reports.example"
 PAGE_SCOPES = [f"reports.page{number}" for number in range(20)]
-SCOPES = ["files.read", "orders.cancel", "refunds.create", "reports.read", "reports.write", *PAGE_SCOPES]
-REFUND = [{"type": "refund", "arguments": {"order": 8, "cents": 500}}]
+SCOPES = ["files.read", "refunds.create", "reports.read", "reports.write", *PAGE_SCOPES]
 SDKS = ["python", "python-async", "typescript", "rust"]
 #: The Rust client has no `AuthRAI`.
 MANAGING_SDKS = SDKS[:-1]
@@ -70,12 +69,12 @@ class Driver:
         assert "ok" in response, response
         return response["ok"]
 
-    def ask(self, scope, callers=1, wait=False, details=None):
+    def ask(self, scope, callers=1, wait=False):
         """Sends a command that requests a token."""
-        self.send("token", scope=scope, callers=callers, wait=wait, details=details)
+        self.send("token", scope=scope, callers=callers, wait=wait)
 
-    def token(self, scope, details=None):
-        return self.ok("token", scope=scope, callers=1, wait=False, details=details)[0]
+    def token(self, scope):
+        return self.ok("token", scope=scope, callers=1, wait=False)[0]
 
 
 class World:
@@ -185,15 +184,6 @@ def test_a_create_runs_once_even_if_its_response_is_lost(cluster, world, relay):
     assert [agent["id"] for agent in agents if agent["name"] == name] == [created]
 
 
-def test_a_single_use_token_works_once_even_if_a_response_is_lost(cluster, world, relay):
-    driver, relay.loses = world.driver([relay.url, cluster.nodes[2].url]), "/v1/tokens/consume"
-    call = {"token": driver.token("orders.cancel", REFUND), "scope": "orders.cancel"}
-    assert driver.ok("consume", **call, details=REFUND) == "valid"
-    assert relay.loses is None
-    assert driver.ok("consume", **call, details=REFUND) == "consumed"
-    assert driver.token("orders.cancel", REFUND) != call["token"]
-
-
 def test_a_revoked_token_fails_the_very_next_request(cluster, world):
     driver = world.driver([cluster.nodes[2].url])
     for number, scope in enumerate(PAGE_SCOPES[:5]):
@@ -207,7 +197,7 @@ def test_a_revoked_token_fails_the_very_next_request(cluster, world):
 
 
 def test_a_thousand_concurrent_callers_cause_one_token_request(world, relay):
-    tokens = world.driver([relay.url]).ok("token", scope="reports.read", callers=1000, wait=False, details=None)
+    tokens = world.driver([relay.url]).ok("token", scope="reports.read", callers=1000, wait=False)
     assert (len(tokens), len(set(tokens))) == (1000, 1)
     assert [path.rpartition("/oauth/")[2] for path in relay.paths] == ["token"]
 
@@ -227,19 +217,14 @@ def test_each_of_many_concurrent_verifications_gets_its_own_verdict(world):
 
 def test_an_approval_survives_a_restart_of_the_agent(world):
     driver = world.driver()
-    driver.ask("refunds.create", details=REFUND)
+    driver.ask("refunds.create")
     pending = driver.receive()
     assert pending["error"] == "ApprovalRequired"
     world.kill_drivers()
     world.decide_approval(pending["approval_id"], "approve")
 
     driver = world.driver()
-    call = {"token": driver.token("refunds.create", REFUND), "scope": "refunds.create"}
-    assert (
-        driver.ok("consume", **call, details=[{**REFUND[0], "arguments": {"order": 8, "cents": 99_999}}])
-        == "wrong_details"
-    )
-    assert driver.ok("consume", **call, details=REFUND) == "valid"
+    assert driver.ok("verify", tokens=[driver.token("refunds.create")], scope="refunds.create") == ["valid"]
 
 
 def test_a_denial_ends_the_wait_for_an_approval(world):

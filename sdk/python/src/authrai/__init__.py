@@ -10,7 +10,6 @@ from ._scope import NO_SCOPE
 from ._version import __version__ as __version__
 from .caller import Caller, Delegation
 from .calls import AllowedCall, Decision, DeniedCall, HeldCall, PendingCall, ThrottledCall
-from .details import tool_details
 from .errors import (
     ApprovalRequired,
     AuthenticationError,
@@ -91,7 +90,6 @@ __all__ = [
     "Token",
     "Unavailable",
     "Verifier",
-    "tool_details",
     "tool_list",
     "verify_webhook",
 ]

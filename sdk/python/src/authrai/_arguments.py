@@ -11,8 +11,8 @@ from typing import Annotated, Any, Union, get_args, get_origin, get_type_hints
 
 from .errors import ConfigurationError, InvalidRequest
 
-TOKEN = "token"
-"""The parameter that receives the token."""
+AUTH = "auth"
+"""The parameter that the guard supplies if a service decides the call."""
 
 # (package, name) of the types that mark a parameter as injected by a framework rather than supplied by the model.
 _INJECTED = {
@@ -30,10 +30,10 @@ class Parameters:
     """The parameters of a guarded function.
 
     Raises:
-        ConfigurationError: It is not a plain function, a caller could pass `token`, or `omit` has an unknown name.
+        ConfigurationError: It is not a plain function, it lacks a required `auth`, or `omit` has an unknown name.
     """
 
-    def __init__(self, function: Callable[..., Any], omit: Collection[str]) -> None:
+    def __init__(self, function: Callable[..., Any], omit: Collection[str], takes_auth: bool) -> None:
         is_generator = inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function)
         if not inspect.isroutine(function) or is_generator:
             raise ConfigurationError(
@@ -42,28 +42,27 @@ class Parameters:
 
         signature = inspect.signature(function)
         others = dict(signature.parameters)
-        token = others.pop(TOKEN, None)
-        if token and token.kind is not Parameter.KEYWORD_ONLY:
-            raise ConfigurationError(f"Make `token` keyword-only: def {function.__name__}(..., *, token: Token).")
+        if takes_auth and (AUTH not in others or others.pop(AUTH).kind is not Parameter.KEYWORD_ONLY):
+            raise ConfigurationError(f"Add a keyword-only `auth`: def {function.__name__}(..., *, auth: Auth).")
         if isinstance(omit, str) or not set(omit) <= others.keys():
             raise ConfigurationError(f"omit must be a list of parameters of {function.__name__}.")
 
-        self.takes_token = token is not None
+        self._takes_auth = takes_auth
         self._function = function
         self._signature = signature.replace(parameters=list(others.values()))
         self._omit = set(omit)
 
-    def hide_token(self, wrapper: Any) -> None:
-        """Removes `token` from everything that frameworks inspect to describe a tool."""
+    def hide_auth(self, wrapper: Any) -> None:
+        """Removes `auth` from everything that frameworks inspect to describe a tool."""
         wrapper.__signature__ = self._signature
         wrapper.__annotations__ = {
-            name: annotation for name, annotation in wrapper.__annotations__.items() if name != TOKEN
+            name: annotation for name, annotation in wrapper.__annotations__.items() if name != AUTH
         }
 
     def arguments(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> dict[str, Any]:
         """Returns the arguments by name, including defaults. Raises `TypeError` if they do not fit the signature."""
-        if TOKEN in kwargs:
-            raise TypeError(f"{self._function.__name__}() gets its token from the guard. Do not pass one.")
+        if self._takes_auth and AUTH in kwargs:
+            raise TypeError(f"{self._function.__name__}() gets its auth from the guard. Do not pass one.")
 
         bound = self._signature.bind(*args, **kwargs)
         bound.apply_defaults()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Mapping
 from dataclasses import fields
 from typing import Any, TypeVar
@@ -9,12 +10,13 @@ from typing import Any, TypeVar
 from ._transport import Call, Transport, json_of
 from .caller import caller_of, time_of
 from .calls import AllowedCall, Attempt, Decision, DeniedCall, HeldCall, PendingCall, ThrottledCall
-from .errors import AuthRAIError, InsufficientScope, InvalidToken, Unavailable
+from .errors import AuthRAIError, InsufficientScope, InvalidToken, NotFound, Unavailable
 
 T = TypeVar("T")
 
 # How long nodes remember an attempt, in seconds. A later retry would be charged again.
 _ATTEMPT_MEMORY = 60.0
+_APPROVAL = re.compile(r"apr_[0-7][0-9a-hjkmnp-tv-z]{25}")
 
 
 async def decide(
@@ -27,8 +29,15 @@ async def decide(
 
 
 async def held_call(transport: Transport, token: str, approval_id: str) -> HeldCall:
-    """Returns the call that an approval is for. `approval_id` must be safe to put in a path."""
+    """Returns the call that an approval is for."""
+    if not _APPROVAL.fullmatch(approval_id):
+        raise no_held_call()
     return await _send(transport, Call("GET", f"/v1/calls/{approval_id}", headers=_bearer(token)), _held_call_of)
+
+
+def no_held_call() -> NotFound:
+    """Returns the error for an approval that a token cannot use."""
+    return NotFound("This token's caller has no held call with this ID.", code="not_found", status=404)
 
 
 def _bearer(token: str) -> dict[str, str]:

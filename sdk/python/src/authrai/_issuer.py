@@ -2,23 +2,20 @@
 
 from __future__ import annotations
 
-import json
 import time
-import uuid
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from datetime import datetime, timezone
 from typing import Any
 from urllib.parse import urlsplit
 
-from ._decisions import decide
+from ._decisions import decide, held_call
 from ._identity import Identity
 from ._scope import covers
 from ._settings import node_urls, web_url
-from ._tenant import Tenant, tenant_of, tenant_path
+from ._tenant import Tenant, tenant_of
 from ._transport import Call, Transport, json_of
-from .calls import Attempt, Decision
-from .details import Details
+from .calls import Attempt, Decision, HeldCall
 from .errors import AuthenticationError, AuthRAIError, ConfigurationError, Denied, NotFound
 from .token import Token
 
@@ -31,15 +28,13 @@ class TokenRequest:
     resource: str | None = None
     ttl: int | None = None
     intent: str | None = None
-    details: Details | None = None
-    single_use: bool = False
     may_act: str | None = None
     subject: str | None = field(default=None, repr=False)
 
     @property
     def is_shared(self) -> bool:
-        """Whether callers can share one token. Tokens for a single call or for delegation are never shared."""
-        return self.details is None and not self.single_use and self.may_act is None
+        """Whether callers can share one token. Tokens for delegation are never shared."""
+        return self.may_act is None
 
     def parameters(self) -> dict[str, Any]:
         """Returns the parameters for the token endpoint, with `None` for absent ones."""
@@ -55,8 +50,6 @@ class TokenRequest:
             "resource" if "://" in (self.resource or "") else "audience": self.resource,
             "ttl": self.ttl,
             "intent": self.intent,
-            "authorization_details": None if self.details is None else json.dumps(self.details),
-            "single_use": "true" if self.single_use else None,
             "may_act": self.may_act,
         }
 
@@ -91,9 +84,7 @@ class Issuer:
 
     async def token(self, request: TokenRequest, approval_id: str | None) -> Token:
         """Requests a token once. Raises `Denied` if a requested scope was not granted."""
-        # Issuing a bound token decides its call, so only the configured organization may do it.
-        path = self._path if request.details is None else tenant_path(self._path, self._organization)
-        payload, sent_at = await self._post(path, "token", {**request.parameters(), "approval_id": approval_id})
+        payload, sent_at = await self._post("token", {**request.parameters(), "approval_id": approval_id})
         token = _token_of(payload, request, sent_at)
 
         if missing := [scope for scope in request.scope if not covers(token.scope, scope)]:
@@ -106,30 +97,18 @@ class Issuer:
 
     async def revoke(self, token: str) -> None:
         """Returns once no node accepts the token or any token derived from it."""
-        await self._post(self._path, "revoke", {"token": token})
+        await self._post("revoke", {"token": token})
 
     async def decide(self, token: Token, attempt: Attempt) -> Decision:
         """Decides a call that the agent is about to run itself."""
         conditions = {"target_service": str(token.resource), **asdict(self.tenant())}
         return await decide(self._transport, token.text, attempt, conditions, self._transport.timeout)
 
-    async def consume(self, token: Token) -> None:
-        """Consumes a single-use token, and its approval with it. Raises `Denied` if it is no longer valid."""
-        body = {
-            "token": token.text,
-            "target_service": token.resource,
-            "authorization_details": token.details,
-            "attempt_id": str(uuid.uuid4()),
-            **asdict(self.tenant()),
-        }
-        verdict = json_of(await self._transport.request(Call("POST", "/v1/tokens/consume", json=body)))
+    async def held_call(self, token: Token, approval_id: str) -> HeldCall:
+        """Returns a call of this agent that a service held for approval."""
+        return await held_call(self._transport, token.text, approval_id)
 
-        if verdict.get("reason") in ("wrong_organization", "wrong_environment"):
-            raise ConfigurationError("The agent is in another organization. Correct AUTHRAI_ORGANIZATION.")
-        if verdict.get("valid") is not True:
-            raise Denied(f"This call's token is no longer valid ({verdict.get('reason')}).", code="invalid_token")
-
-    async def _post(self, path: str, endpoint: str, parameters: Mapping[str, Any]) -> tuple[dict[str, Any], float]:
+    async def _post(self, endpoint: str, parameters: Mapping[str, Any]) -> tuple[dict[str, Any], float]:
         """Returns the response body, and the time at which the successful attempt was sent."""
         sent_at = 0.0
 
@@ -144,12 +123,10 @@ class Issuer:
             return {name: str(value) for name, value in {**parameters, **proof}.items() if value is not None}
 
         try:
-            response = await self._transport.request(Call("POST", f"{path}/oauth/{endpoint}", form=form))
+            response = await self._transport.request(Call("POST", f"{self._path}/oauth/{endpoint}", form=form))
         except (AuthenticationError, NotFound) as error:
             # A wrong issuer is the usual cause of both errors, and only the SDK knows how it was configured.
             hint = f"This agent uses the issuer {self.url}; if `authrai login` shows another, set AUTHRAI_ISSUER."
-            if path != self._path:
-                hint += f" If its organization is not {self._organization}, correct AUTHRAI_ORGANIZATION."
             facts: dict[str, Any] = {"code": error.code, "status": error.status, "request_id": error.request_id}
             if isinstance(error, NotFound):
                 raise ConfigurationError(f"The node has no such issuer. {hint}", **facts) from None
@@ -165,8 +142,6 @@ def _token_of(payload: Mapping[str, Any], request: TokenRequest, sent_at: float)
             scope=tuple(payload["scope"].split()),
             resource=request.resource,
             expires_at=datetime.fromtimestamp(sent_at + payload["expires_in"], timezone.utc),
-            details=payload.get("authorization_details"),
-            single_use=payload.get("single_use", False),
         )
     except (AttributeError, KeyError, TypeError):
         raise AuthRAIError("The response contains no token. Check that the URL points to AuthRAI.") from None

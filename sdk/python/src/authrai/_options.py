@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TypedDict
 
-from .details import Details
 from .errors import ApprovalRequired
 
 OnApproval = Callable[[ApprovalRequired], object]
@@ -21,10 +20,6 @@ class TokenOptions(TypedDict, total=False):
     """The token's lifetime in seconds. Defaults to 300."""
     intent: str | None
     """The purpose of the token. Reviewers see it, and it is recorded permanently in the audit log."""
-    details: Details | None
-    """The one call that the token allows. Such a token is single-use, and is never cached."""
-    single_use: bool
-    """Whether the token can be consumed only once. Single-use tokens are never cached."""
     wait: bool
     """Whether to wait for approval (the default). If false, a pending approval raises `ApprovalRequired`."""
     approval_id: str | None

@@ -1,163 +1,152 @@
-"""Collects the arguments of a FastAPI request as they were sent, so that a token can be compared with them.
+"""Reads a FastAPI request as a call, whose arguments are what the route receives: validated, and with defaults."""
 
-Validated values are never compared, because a type may hide its input (`SecretStr`) or rewrite it (`datetime`).
-"""
-
-import contextlib
+import copy
 import inspect
 import json
 import re
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from typing import Any
 
-from fastapi import HTTPException, Request, params
-from fastapi._compat import field_annotation_is_sequence
+from fastapi import Request, params
 from fastapi.dependencies.models import Dependant
 from fastapi.dependencies.utils import get_dependant, request_body_to_args, request_params_to_args, solve_dependencies
 from fastapi.exceptions import RequestValidationError
 from fastapi.requests import HTTPConnection
-from pydantic import BaseModel, RootModel
-from pydantic.fields import FieldInfo
+from pydantic import RootModel
 
-from ._json_form import distinct, fields_of, json_form
-from ._readings import ABSENT, Readings, aliases_of, ambiguous, as_guarded, text_readings
-from .details import CALL_ID_HEADER
-from .errors import ConfigurationError
+from ._json_form import distinct, fields_of
+from .calls import IDEMPOTENCY_KEY, digest_of, json_arguments
+from .errors import ConfigurationError, InvalidRequest
 
-_PROTOCOL_HEADERS = {"authorization", CALL_ID_HEADER.lower(), "traceparent"}
+_PROTOCOL_HEADERS = {"authorization", IDEMPOTENCY_KEY.lower(), "traceparent"}
 _JSON_TYPE = re.compile(r"application/([\w.-]+\+)?json *(;|$)", re.ASCII | re.IGNORECASE)
 # The sentinel for a missing body. Only newer FastAPI releases distinguish it from `null`.
 _NO_BODY = inspect.signature(solve_dependencies).parameters["body"].default
 
 
-async def arguments_of(connection: HTTPConnection, checker: type) -> list[dict[str, Any]]:
-    """Returns the tool arguments that the path, query and body could represent, most likely first.
+async def call_of(connection: HTTPConnection, tool: str, checker: type) -> tuple[dict[str, Any], str]:
+    """Returns a request's arguments as JSON, and its call id.
 
-    FastAPI validates a request only after running its dependencies. Validating here as well keeps a request that fails
-    with 422 from consuming its token. Dependencies of the `checker` class are exempt from the binding check.
+    FastAPI validates a request only after running its dependencies, so it is validated here as well. A request that
+    fails with 422 is therefore not charged. Dependencies of the `checker` class may read the whole request.
 
     Raises:
-        ConfigurationError: The route has an input that a token cannot bind.
+        InvalidRequest: Rules and the route could read the request differently.
+        ConfigurationError: The route has an input that rules cannot see.
     """
+    if not isinstance(connection, Request):
+        raise ConfigurationError("decide= cannot see WebSocket messages. Call verifier.adecide() for each one.")
+
     declared = list(_with_dependencies(_dependant_of(connection), connection.app.dependency_overrides))
     for dependant in declared:
         if not isinstance(dependant.call, checker):
-            _reject_unbound(dependant)
+            _reject_unseen(dependant)
 
-    reader = _Reader(connection)
-    reader.read_path([field for dependant in declared for field in dependant.path_params])
-    reader.read_query([field for dependant in declared for field in dependant.query_params])
-    await reader.read_body([field for dependant in declared for field in dependant.body_params])
-    return reader.readings.candidates()
+    body = await _json(connection) if any(dependant.body_params for dependant in declared) else _NO_BODY
+    arguments = await _Reader(connection, tool).read(declared, body)
+    if arguments != await _Reader(connection, tool).read(declared, body):
+        raise ConfigurationError(
+            f"An argument of {tool} differs each time it is validated, so the route would not get the decided value. "
+            "Generate random values and timestamps inside the route."
+        )
+
+    # A route can tell an omitted field from its default, so an approval must also cover what was sent.
+    sent = [sorted(connection.query_params), None if body is _NO_BODY else body]
+    return arguments, digest_of(connection.headers.getlist(IDEMPOTENCY_KEY), sent)
 
 
 class _Reader:
     """Reads each field separately, because a route and its dependencies can use one name for different things."""
 
-    def __init__(self, connection: HTTPConnection) -> None:
-        self.readings = Readings()
-        self._connection = connection
+    def __init__(self, request: Request, tool: str) -> None:
+        self._request = request
+        self._tool = tool
+        self._arguments: dict[str, Any] = {}
 
-    def read_path(self, fields: list[Any]) -> None:
-        path = self._connection.path_params
-        values = {field.alias: _valid(field, *request_params_to_args([field], path)) for field in fields}
-        for name, text in path.items():
-            self.readings.add(name, text_readings(str(text), values.get(name, text)))
+    async def read(self, declared: list[Dependant], body: Any) -> dict[str, Any]:
+        path = self._request.path_params
+        path_fields = [field for dependant in declared for field in dependant.path_params]
+        for field in path_fields:
+            self._add(field.alias, self._form(_valid(field, *request_params_to_args([field], path))))
 
-    def read_query(self, fields: list[Any]) -> None:
-        query = self._connection.query_params
-        undeclared = set(query)
-        sees_all = False
+        for dependant in declared:
+            self._read_query(dependant.query_params)
+        await self._read_body([field for dependant in declared for field in dependant.body_params], body)
+
+        for name in path.keys() - {field.alias for field in path_fields}:
+            if str(self._arguments.setdefault(name, str(path[name]))) != str(path[name]):
+                raise _ambiguous(name)
+        return self._arguments
+
+    def _read_query(self, fields: list[Any]) -> None:
+        values, errors = request_params_to_args(fields, self._request.query_params)
         for field in fields:
-            value = _valid(field, *request_params_to_args([field], query))
-            if isinstance(value, BaseModel):
-                sees_all = True
-                for name, info in fields_of(value).items():
-                    undeclared.discard(self._read_parameter(name, info, getattr(value, name), []))
-            else:
-                undeclared.discard(self._read_parameter(field.alias, field.field_info, value, self._default(value)))
+            value = _valid(field, values, errors)
+            members = self._form(value if fields_of(value) else {field.alias: value})
+            for name, member in members.items():
+                self._add(name, member)
 
-        if sees_all and undeclared:
-            raise HTTPException(422, f"The route does not declare the query parameter {min(undeclared)!a}.")
-
-    async def read_body(self, fields: list[Any]) -> None:
+    async def _read_body(self, fields: list[Any], body: Any) -> None:
         is_whole = len({field.name for field in fields}) == 1 and not getattr(fields[0].field_info, "embed", False)
-        members: dict[str, Any] = {}
-        validated: dict[str, Any] = {}
+        # A validator may mutate its input. As in FastAPI, all fields share one copy.
+        sent = body if body is _NO_BODY else copy.deepcopy(body)
 
         for field in fields:
-            sent = await _json(self._connection)
-            value = _valid(field, *await request_body_to_args([field], await _json(self._connection), not is_whole))
-            if is_whole and isinstance(sent, dict):
-                self._read_object(field, sent, value.root if isinstance(value, RootModel) else value)
+            value = _valid(field, *await request_body_to_args([field], sent, not is_whole))
+            form = self._form(value)
+            if is_whole and isinstance(form, dict):
+                self._read_object(field, form, value.root if isinstance(value, RootModel) else value)
             else:
-                members = sent if isinstance(sent, dict) else {} if sent is _NO_BODY else {field.alias: sent}
-                validated[self._find(field.alias, field.field_info, members, self._default(value))] = value
+                self._add(field.alias, form)
 
-        self._read_members(members, validated)
-
-    def _read_parameter(self, name: str, info: FieldInfo, value: Any, default: list[Any]) -> str:
-        alias = self._find(name, info, self._connection.query_params, default)
-        texts = self._connection.query_params.getlist(alias)
-        if texts and field_annotation_is_sequence(info.annotation):
-            items = list(value) if isinstance(value, Collection) and len(value) == len(texts) else texts
-            self.readings.add(alias, map(list, zip(*map(text_readings, texts, items), strict=True)))
-        elif len(texts) > 1:
-            raise ambiguous(alias)
-        elif texts:
-            self.readings.add(alias, text_readings(texts[0], value))
-        return alias
-
-    def _read_object(self, field: Any, sent: dict[str, Any], value: Any) -> None:
+    def _read_object(self, field: Any, members: dict[str, Any], value: Any) -> None:
         # Any other body is keyed by its parameter name. If the route accepts both, `{"name": [1]}` could mean `[1]`.
-        inner = sent.get(field.alias, {})
-        if not isinstance(inner, dict) and not field.validate(json_form(inner))[1]:
-            raise ambiguous(field.alias)
-        if isinstance(value, Mapping) and (missing := self.readings.sent() - sent.keys()):
-            raise HTTPException(422, f"The route could read {min(missing)!a} from its dict body. Send it there too.")
-        for name, info in fields_of(value).items():
-            self._find(name, info, sent, [])
-        self._read_members(sent, value)
+        inner = members.get(field.alias, {})
+        if not isinstance(inner, dict) and not field.validate(copy.deepcopy(inner))[1]:
+            raise _ambiguous(field.alias)
 
-    def _read_members(self, sent: dict[str, Any], validated: Any) -> None:
-        for name, guarded in as_guarded(sent, validated).items():
-            self.readings.add(name, [sent[name], guarded])
+        in_url = self._request.path_params.keys() | (self._arguments.keys() & self._request.query_params.keys())
+        if isinstance(value, Mapping) and (missing := in_url - members.keys()):
+            raise _invalid(f"The route could read {min(missing)!a} from its dict body. Send it there too.")
 
-    def _find(self, name: str, info: FieldInfo, sent: Collection[str], default: list[Any]) -> str:
-        """Returns the alias under which a field was sent, and records that no other place may supply it instead."""
-        aliases = aliases_of(name, info)
-        used = next((alias for alias in aliases if alias in sent), aliases[0])
-        for alias in aliases:
-            if alias != used:
-                self.readings.add(alias, [ABSENT])
-        if used not in sent:
-            self.readings.add(used, [ABSENT, *default])
-        return used
+        for name, member in members.items():
+            self._add(name, member)
 
-    def _default(self, value: Any) -> list[Any]:
-        """An omitted parameter also matches its default, unless the route can tell the two apart."""
-        with contextlib.suppress(ValueError):
-            return [] if fields_of(value) else [json_form(value)]
-        return []
+    def _add(self, name: str, value: Any) -> None:
+        """Records one place where the route reads `name`. Rules see one value, so all places must agree."""
+        if name in self._arguments and digest_of(self._arguments[name]) != digest_of(value):
+            raise _ambiguous(name)
+        self._arguments[name] = value
+
+    def _form(self, value: Any) -> Any:
+        return json_arguments(self._tool, {"value": value})["value"]
 
 
-def _reject_unbound(dependant: Dependant) -> None:
+def _ambiguous(name: str) -> InvalidRequest:
+    return _invalid(f"The argument {name!a} is ambiguous. Send one value, wherever the route declares it.")
+
+
+def _invalid(message: str) -> InvalidRequest:
+    return InvalidRequest(message, code="invalid_arguments")
+
+
+def _reject_unseen(dependant: Dependant) -> None:
     if name := dependant.request_param_name or dependant.http_connection_param_name or dependant.websocket_param_name:
         raise ConfigurationError(
-            f"consume= cannot bind `{name}`, which gives the route every request header. "
-            "Declare its inputs as parameters, or pass them to verifier.aconsume_call() in this route."
+            f"decide= cannot show rules `{name}`, which gives the route every request header. "
+            "Declare its inputs as parameters, or pass them to verifier.adecide() in this route."
         )
 
     headers = [
         field
         for field in dependant.header_params
-        if not {alias.lower() for alias in aliases_of(field.alias, field.field_info)} <= _PROTOCOL_HEADERS
+        if str(field.field_info.validation_alias or field.alias).lower() not in _PROTOCOL_HEADERS
     ]
     forms = [field for field in dependant.body_params if isinstance(field.field_info, params.Form)]
-    if unbound := [*headers, *dependant.cookie_params, *forms]:
+    if unseen := [*headers, *dependant.cookie_params, *forms]:
         raise ConfigurationError(
-            f"consume= cannot bind `{unbound[0].name}`, which is a header, a cookie or a form field. "
-            "Move it to the path, the query or a JSON body, or pass it to verifier.aconsume_call() in this route."
+            f"decide= cannot show rules `{unseen[0].name}`, which is a header, a cookie or a form field. "
+            "Move it to the path, the query or a JSON body, or pass it to verifier.adecide() in this route."
         )
 
 
@@ -182,17 +171,14 @@ def _valid(field: Any, values: dict[str, Any], errors: list[Any]) -> Any:
     return values[field.name]
 
 
-async def _json(connection: HTTPConnection) -> Any:
-    """Parses a fresh copy of the body, because a validator may mutate its input and the route uses FastAPI's copy."""
-    if not isinstance(connection, Request):
-        raise ConfigurationError("consume= reads only JSON bodies. Call verifier.aconsume_call() in this route.")
-    if not (body := await connection.body()):
+async def _json(request: Request) -> Any:
+    if not (body := await request.body()):
         return _NO_BODY
     # FastAPI does not parse other content types, so the route would get its defaults instead.
-    if not _JSON_TYPE.match(connection.headers.get("content-type", "")):
-        raise HTTPException(422, "Send the body with Content-Type: application/json.")
+    if not _JSON_TYPE.match(request.headers.get("content-type", "")):
+        raise _invalid("Send the body with Content-Type: application/json.")
 
     try:
         return json.loads(body, object_pairs_hook=distinct)
     except ValueError:
-        raise HTTPException(422, "The body must be valid JSON without duplicate keys.") from None
+        raise _invalid("The body must be valid JSON without duplicate keys.") from None

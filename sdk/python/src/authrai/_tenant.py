@@ -39,13 +39,3 @@ def tenant_of(issuer_path: str, organization: str | None) -> Tenant:
         "A guard needs its agent's organization, and the issuer does not name one. Set AUTHRAI_ORGANIZATION to your "
         "organization id (org_…), or pass `organization` to Agent. `authrai dev` and `authrai login` print it."
     )
-
-
-def tenant_path(issuer_path: str, organization: str | None) -> str:
-    """Returns a path to the issuer's endpoints that names the tenant, if it is known.
-
-    The root issuer is also served under its organization's path, where a node rejects all other organizations' agents.
-    """
-    if organization and ORGANIZATION.fullmatch(organization) and not _ISSUER_PATH.fullmatch(issuer_path):
-        return f"{issuer_path}/o/{organization}/live"
-    return issuer_path

@@ -9,14 +9,15 @@ import asyncio
 import copy
 import logging
 import time
-from collections.abc import Callable, Coroutine, Hashable
+from collections.abc import Awaitable, Callable, Coroutine, Hashable
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime, timezone
 from typing import Any, TypeVar
 
 from ._issuer import Issuer, TokenRequest
 from ._runtime import spawn
-from .calls import Attempt, Decision, DeniedCall, PendingCall, ThrottledCall
+from .calls import Attempt, DeniedCall, PendingCall, ThrottledCall
 from .errors import (
     ApprovalRequired,
     AuthRAIError,
@@ -39,8 +40,15 @@ RENEWAL_SHARE = 2 / 3
 EXPIRY_MARGIN = 5.0
 # Seconds between renewal retries and between approval polls, unless the node specifies an interval.
 PAUSE = 5.0
-# Seconds between polls for a call that is decided without a token of its own.
+# Seconds between polls for a call's approval.
 CALL_PAUSE = 2.0
+# Why an approval with this status admits no call, in the words of a node.
+_UNUSABLE = {
+    "canceled": "A revocation canceled this approval.",
+    "consumed": "This approval was already used.",
+    "denied": "A reviewer denied this request.",
+    "expired": "The approval has expired.",
+}
 
 Request = Callable[[str | None], Coroutine[Any, Any, T]]
 """Sends a request that may need approval, given the id of the approval that it is waiting for."""
@@ -98,10 +106,7 @@ class Tokens:
         The token may need an approval of its own, which is then the one in `approval_id`.
         """
         token = await self.get(request, None if approval_id == attempt.approval_id else approval_id)
-        try:
-            decision = await self._decide(request, attempt, token)
-        except (InsufficientScope, InvalidToken) as error:
-            raise Denied(error.message, code=error.code, request_id=error.request_id) from None
+        decision = await self._present(request, token, lambda token: self._issuer.decide(token, attempt))
 
         match decision:
             case DeniedCall(message, policy_id):
@@ -111,10 +116,24 @@ class Tokens:
                 raise RateLimited(message, code="policy_throttled", retry_after=retry_after, body=body)
             case PendingCall(id, url, expires_at):
                 attempt.approval_id = id
-                message = f"A person must approve this call at {url}"
-                raise ApprovalRequired(
-                    message, approval_id=id, approval_url=url, expires_at=expires_at, retry_after=CALL_PAUSE
-                )
+                raise _pending(id, url, expires_at)
+
+    async def ready(self, request: TokenRequest, held_id: str | None, approval_id: str | None) -> None:
+        """Returns once a token is cached, and the call that a service held under `held_id` is approved.
+
+        This decides and charges nothing. As in `admit`, `approval_id` may be the token's own approval.
+        """
+        token = await self.get(request, None if approval_id == held_id else approval_id)
+        if held_id is None:
+            return
+
+        held = await self._present(request, token, lambda token: self._issuer.held_call(token, held_id))
+        if held.status == "pending":
+            raise _pending(held_id, held.approval_url, held.expires_at)
+        if held.status == "denied" and held.reason:
+            raise Denied(f'A reviewer denied this request: "{held.reason}"', code="call_denied")
+        if held.status != "approved":
+            raise Denied(_UNUSABLE.get(held.status, "The approval is no longer valid."), code="call_denied")
 
     async def collect(self, send: Request[T], approval: ApprovalRequired) -> T:
         """Polls until a person has decided, or another approval is needed. Tolerates outages until it expires."""
@@ -147,11 +166,14 @@ class Tokens:
                 if request.subject is None and entry.token.text != text
             }
 
-    async def _decide(self, request: TokenRequest, attempt: Attempt, token: Token) -> Decision:
+    async def _present(self, request: TokenRequest, token: Token, send: Callable[[Token], Awaitable[T]]) -> T:
+        """Retries once with a new token after a 401."""
         try:
-            return await self._issuer.decide(token, attempt)
-        except InvalidToken:
-            return await self._issuer.decide(await self.get(request, rejected=token), attempt)
+            with suppress(InvalidToken):
+                return await send(token)
+            return await send(await self.get(request, rejected=token))
+        except (InsufficientScope, InvalidToken) as error:
+            raise Denied(error.message, code=error.code, request_id=error.request_id) from None
 
     def _flight(self, key: Hashable, work: Callable[[], Coroutine[Any, Any, T]]) -> asyncio.Task[T]:
         """Returns the in-flight task for `key`, or starts one. The task outlives canceled callers."""
@@ -185,3 +207,8 @@ class Tokens:
         if len(self._entries) > CAPACITY:
             del self._entries[min(self._entries.items(), key=lambda item: item[1].used_at)[0]]
         return token
+
+
+def _pending(id: str, url: str, expires_at: datetime) -> ApprovalRequired:
+    message = f"A person must approve this call at {url}"
+    return ApprovalRequired(message, approval_id=id, approval_url=url, expires_at=expires_at, retry_after=CALL_PAUSE)

@@ -10,7 +10,7 @@ import os
 import threading
 from collections import deque
 from collections.abc import Collection, Sequence
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, Literal, TypeVar
 
 from ._identity import identity_of
 from ._issuer import Issuer, TokenRequest
@@ -153,16 +153,9 @@ class Agent:
         Args:
             base_url: The URL that you call, if it differs from `resource`.
         """
-        from .auth import Auth
-
         options: TokenOptions = {"resource": _named(resource, "resource"), "ttl": ttl, "intent": intent, "wait": wait}
-        request = self._request(scope, options)
         require_encryption(web_url(base_url or resource, "base_url (or resource)"), self._allow_http)
-        return Auth(
-            base_url or resource,
-            lambda rejected: self._obtain(request, options, rejected),
-            lambda rejected: self._aobtain(request, options, rejected),
-        )
+        return self._auth(base_url or resource, scope, options)
 
     def guard(
         self,
@@ -171,6 +164,8 @@ class Agent:
         resource: str,
         tool: str | None = None,
         omit: Collection[str] = (),
+        decided_by: Literal["agent", "service"] = "agent",
+        base_url: str | None = None,
         ttl: int | None = None,
         intent: str | None = None,
     ) -> Guard:
@@ -179,16 +174,17 @@ class Agent:
         Rules and reviewers see the arguments, including defaults. A call waits for approval, unless a `GuardedCall` or
         a framework adapter overrides this. It raises the same errors as `token`, and `RateLimited` for a budget.
 
-        A keyword-only `token` parameter receives a single-use `Token` bound to the call, for the service to consume.
-        It is removed from the function's signature, and callers cannot pass it. Without that parameter, the call is
-        decided with the agent's cached token, which restrains the model but not a compromised process.
-
         Args:
             resource: The identifier of a registered resource, never its name. If it is not registered, every call
                 raises `ConfigurationError` with the code `unknown_resource`. See `tool_list`.
             tool: The name that rules match. Defaults to the function's name.
             omit: Parameters that hold a handle, such as a client. Passing data in one is an error. `self` and
                 framework contexts are omitted automatically.
+            decided_by: By default, the guard asks AuthRAI, which restrains the model but not a compromised process.
+                With `"service"`, **the guard decides nothing**: the function sends one request to a gateway, or to a
+                service that decides calls, with its keyword-only `auth` parameter. The guard supplies that parameter,
+                raises if the call is rejected, and runs the function again once a held call is approved.
+            base_url: The URL of that service, if it differs from `resource`.
 
         Raises:
             ConfigurationError: `resource` is not a URL, or the agent's organization is unknown.
@@ -196,7 +192,14 @@ class Agent:
         options: TokenOptions = {"resource": resource_identifier(resource), "ttl": ttl, "intent": intent}
         # Fails now instead of at the first call.
         self._issuer.tenant()
-        return Guard(self, self._issuer, scopes_of(scope), options, tool, omit)
+
+        service_url = None
+        if decided_by == "service":
+            service_url = base_url or resource
+            require_encryption(web_url(service_url, "base_url (or resource)"), self._allow_http)
+        elif decided_by != "agent" or base_url:
+            raise ConfigurationError('decided_by must be "agent" or "service", and only "service" takes a base_url.')
+        return Guard(self, scopes_of(scope), options, tool, omit, service_url)
 
     def delegate(self, scope: Scope, *, to: str, **options: Unpack[TokenOptions]) -> Token:
         """Returns a new token that the agent with id `to` can pass to `acting_for`. Raises like `token`."""
@@ -255,8 +258,6 @@ class Agent:
             resource=None if resource is None else _named(resource, "resource"),
             ttl=options.get("ttl"),
             intent=options.get("intent"),
-            details=options.get("details"),
-            single_use=options.get("single_use", False),
             may_act=may_act,
             subject=self._subject,
         )
@@ -272,6 +273,22 @@ class Agent:
         if (token := tokens.fresh(request)) and token is not rejected:
             return token
         return await self._asend(lambda approval_id: tokens.get(request, approval_id, rejected), options)
+
+    def _auth(self, url: str, scope: Scope, options: TokenOptions) -> Auth:
+        from .auth import Auth
+
+        request = self._request(scope, options)
+        return Auth(
+            url,
+            lambda rejected: self._obtain(request, options, rejected),
+            lambda rejected: self._aobtain(request, options, rejected),
+        )
+
+    def _ready(self, scope: Scope, held_id: str | None, options: TokenOptions) -> None:
+        self._send(functools.partial(self._tokens.get().ready, self._request(scope, options), held_id), options)
+
+    async def _aready(self, scope: Scope, held_id: str | None, options: TokenOptions) -> None:
+        await self._asend(functools.partial(self._tokens.get().ready, self._request(scope, options), held_id), options)
 
     def _admit(self, attempt: Attempt, options: TokenOptions) -> None:
         self._send(self._admission(attempt, options), options)

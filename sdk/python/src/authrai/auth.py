@@ -7,11 +7,15 @@ import importlib.util
 import logging
 import re
 from collections.abc import AsyncGenerator, Awaitable, Callable, Generator
+from contextlib import aclosing, suppress
 from typing import TYPE_CHECKING, Any, TypeVar
 from urllib.parse import SplitResult, unquote, urljoin, urlsplit
 
+from ._problems import error_in, may_be_problem
 from ._settings import web_url
 from ._trace import traceparent
+from .calls import IDEMPOTENCY_KEY
+from .errors import AuthRAIError, ConfigurationError
 from .token import Token
 
 R = TypeVar("R")
@@ -167,6 +171,65 @@ class Auth(_LibraryAuth):
                 "differs from its resource, pass base_url to agent.auth().",
                 self._area.url,
             )
+
+
+class CallAuth(Auth):
+    """Sends the one request of a guarded function, and raises if the service rejects the call.
+
+    Attributes:
+        failure: What it raised. The guard reads this, because an HTTP client may catch or wrap the exception.
+    """
+
+    def __init__(self, auth: Auth, key: str | None) -> None:
+        super().__init__(auth._area.url, auth._token, auth._atoken)
+        self.failure: AuthRAIError | None = None
+        self._key = key
+        self._is_used = False
+
+    def sync_auth_flow(self, request: Any) -> Generator[Any, Any, None]:
+        flow = super().sync_auth_flow(self._begin(request))
+        response = yield next(flow)
+        with suppress(StopIteration):
+            response = yield flow.send(response)
+
+        if may_be_problem(response):
+            response.read()
+            self._fail(error_in(response))
+
+    async def async_auth_flow(self, request: Any) -> AsyncGenerator[Any, Any]:
+        async with aclosing(super().async_auth_flow(self._begin(request))) as flow:
+            response = yield await anext(flow)
+            with suppress(StopAsyncIteration):
+                response = yield await flow.asend(response)
+
+        if may_be_problem(response):
+            await response.aread()
+            self._fail(error_in(response))
+
+    def __call__(self, request: R) -> R:
+        def check(response: Any, **_: Any) -> None:
+            if may_be_problem(response):
+                self._fail(error_in(response))
+
+        super().__call__(self._begin(request)).register_hook("response", check)
+        return request
+
+    def _begin(self, request: Any) -> Any:
+        if self._is_used:
+            message = "A guarded function can send only one request, because it runs again after an approval."
+            self._fail(self.failure or ConfigurationError(f"{message} Split the tool, and turn off retries."))
+        self._is_used = True
+
+        if not self._area.has(str(request.url)):
+            self._fail(ConfigurationError(f"The URL is not under {self._area.url}. Pass base_url to agent.guard()."))
+        if self._key:
+            request.headers.setdefault(IDEMPOTENCY_KEY, self._key)
+        return request
+
+    def _fail(self, error: AuthRAIError | None) -> None:
+        if error:
+            self.failure = error
+            raise error
 
 
 def _present(request: Any, token: Token) -> Any:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import hashlib
+import json
 import uuid
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -9,6 +11,10 @@ from datetime import datetime
 from typing import Any, Literal
 
 from .caller import Caller
+from .errors import InvalidRequest
+
+IDEMPOTENCY_KEY = "Idempotency-Key"
+"""The header that identifies a call to a service. It stays the same when the call is retried."""
 
 
 @dataclass
@@ -124,3 +130,22 @@ class HeldCall:
     reason: str | None
     approval_url: str
     expires_at: datetime
+
+
+def json_arguments(tool: str, arguments: Mapping[str, Any]) -> dict[str, Any]:
+    """Returns a copy of a call's arguments as JSON. Models, dates, enums and the like use Pydantic's JSON form."""
+    from ._json_form import json_form
+
+    try:
+        form: dict[str, Any] = json_form(arguments)
+        # Rejects NaN, infinities and lone surrogates.
+        json.dumps(form, allow_nan=False, ensure_ascii=False).encode()
+    except ValueError as error:
+        message = f"An argument of {tool} cannot be shown to policies and reviewers: {error}"
+        raise InvalidRequest(message, code="invalid_arguments") from None
+    return form
+
+
+def digest_of(*parts: object) -> str:
+    """Hashes JSON values, ignoring the order of members."""
+    return hashlib.sha256(json.dumps(parts, sort_keys=True).encode()).hexdigest()

@@ -5,17 +5,18 @@
 from collections.abc import Mapping
 from typing import Any, Protocol
 
-from fastapi import HTTPException, params
+from fastapi import HTTPException, Response, params
 from fastapi.openapi.models import HTTPBearer
 from fastapi.requests import HTTPConnection
 from fastapi.security.base import SecurityBase
 
 from ._bearer import rejection_of, token_in
-from ._route_arguments import arguments_of
+from ._problems import Problem, problem_of
+from ._route_arguments import call_of
 from ._scope import NO_SCOPE, NoScope, Scope, scopes_of
 from .caller import Caller
-from .details import CALL_ID_HEADER
-from .errors import AuthRAIError, ConfigurationError, InvalidToken
+from .calls import AllowedCall, Decision
+from .errors import UNKNOWN_RESOURCE, AuthRAIError, ConfigurationError
 
 
 class _Verifier(Protocol):
@@ -23,9 +24,9 @@ class _Verifier(Protocol):
 
     async def averify(self, token: str, scope: Scope | NoScope) -> Caller: ...
 
-    async def aconsume_call(
-        self, headers: Mapping[str, str], scope: Scope | NoScope, tool: str, arguments: Mapping[str, Any]
-    ) -> Caller: ...
+    async def adecide(
+        self, token: str, scope: Scope | NoScope, tool: str, arguments: Mapping[str, Any], *, call_id: str | None
+    ) -> Decision: ...
 
 
 class Requirement(SecurityBase, params.Depends):
@@ -38,36 +39,46 @@ class Requirement(SecurityBase, params.Depends):
     __hash__ = object.__hash__
     __repr__ = object.__repr__
 
-    def __init__(self, verifier: _Verifier, scope: Scope | NoScope, consume: str | None) -> None:
-        if consume is not None and not (isinstance(consume, str) and consume):
-            raise ConfigurationError('consume must be the name of the guarded tool, such as consume="refund".')
+    def __init__(self, verifier: _Verifier, scope: Scope | NoScope, tool: str | None) -> None:
+        if tool is not None and not (isinstance(tool, str) and tool):
+            raise ConfigurationError('decide must be the name of a tool, such as decide="refund".')
         params.Depends.__init__(self, self)
         self.model = HTTPBearer(description="An AuthRAI token for this service.")
         self.scheme_name = "AuthRAI"
         self._verifier = verifier
         self._scope: Scope | NoScope = " ".join(scopes_of(scope)) or NO_SCOPE
-        self._consume = consume
+        self._tool = tool
 
     async def __call__(self, connection: HTTPConnection) -> Caller:
         token = token_in(connection.scope)
+        if self._tool is not None:
+            return await self._decide(connection, token, self._tool)
+
         try:
-            if self._consume is None or not token:
-                return await self._verifier.averify(token, self._scope)
-            headers = {"Authorization": f"Bearer {token}", CALL_ID_HEADER: connection.headers.get(CALL_ID_HEADER, "")}
-            return await self._consume_any(headers, self._consume, await arguments_of(connection, Requirement))
+            return await self._verifier.averify(token, self._scope)
         except ConfigurationError:
             raise
         except AuthRAIError as error:
             raise HTTPException(*rejection_of(error)) from None
 
-    async def _consume_any(self, headers: dict[str, str], tool: str, candidates: list[dict[str, Any]]) -> Caller:
-        """Tries each interpretation of the request. A mismatch does not consume the token."""
-        mismatches = []
-        for arguments in candidates:
-            try:
-                return await self._verifier.aconsume_call(headers, self._scope, tool, arguments)
-            except InvalidToken as error:
-                if error.reason != "wrong_details":
-                    raise
-                mismatches.append(error)
-        raise mismatches[0]
+    async def _decide(self, connection: HTTPConnection, token: str, tool: str) -> Caller:
+        # A dependency cannot return a response, and FastAPI would nest the body of an `HTTPException` under `detail`.
+        handlers, _ = connection.scope["starlette.exception_handlers"]
+        handlers[Problem] = _respond
+
+        try:
+            # Without a token, the verifier rejects any call, so there is no need to validate the request.
+            arguments, call_id = await call_of(connection, tool, Requirement) if token else ({}, None)
+            decision = await self._verifier.adecide(token, self._scope, tool, arguments, call_id=call_id)
+        except AuthRAIError as error:
+            if isinstance(error, ConfigurationError) and error.code != UNKNOWN_RESOURCE:
+                raise
+            raise problem_of(error) from None
+
+        if not isinstance(decision, AllowedCall):
+            raise problem_of(decision)
+        return decision.caller
+
+
+async def _respond(_: HTTPConnection, problem: Problem) -> Response:
+    return Response(problem.body, problem.status, problem.headers, "application/json")

@@ -6,49 +6,37 @@ is handled, and then checks the `Outcome` to pause the run or report an error to
 
 from __future__ import annotations
 
-import asyncio
 import functools
 import hashlib
 import inspect
-import json
-import logging
 import re
-import time
 import uuid
-from collections.abc import AsyncIterator, Callable, Collection, Iterator, Mapping, Sequence
-from contextlib import AsyncExitStack, ExitStack, asynccontextmanager, contextmanager, suppress
+from collections.abc import Awaitable, Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass
-from datetime import datetime, timezone
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
-from . import _runtime
-from ._arguments import TOKEN, Parameters
+from ._arguments import Parameters
 from ._options import TokenOptions
+from ._problems import Held
 from ._scope import Scope
-from .calls import Attempt
-from .details import Details, tool_details
+from .calls import Attempt, digest_of, json_arguments
 from .errors import ApprovalRequired, AuthRAIError, ConfigurationError, Denied, InvalidRequest, ServerError, Unavailable
-from .token import Token
 from .tools import DECLARE, Declaration
 
 if TYPE_CHECKING:
-    from typing_extensions import Unpack
-
-    from ._issuer import Issuer
+    from .auth import Auth
 
 __all__ = ["Guard", "GuardedCall"]
 
 R = TypeVar("R")
 
-log = logging.getLogger("authrai")
-
 MARK = "_authrai_guard"
 """The attribute that marks a function as guarded."""
+SERVICE_MARK = "_authrai_service"
+"""The attribute that marks a guarded function whose service decides its calls."""
 
-# How often a call checks whether a concurrent attempt at the same call has finished, in seconds.
-_TURN_POLL = 0.05
-_running: _runtime.PerProcess[dict[str, object]] = _runtime.PerProcess(dict)
 _current: ContextVar[GuardedCall | None] = ContextVar("authrai_call", default=None)
 
 
@@ -61,8 +49,8 @@ class GuardedCall:
     Any other guarded call gets a new id and waits for approval.
 
     Args:
-        id: A later call with the same id and arguments picks up the decision on this one. An id that is not valid
-            in a header is replaced by its hash. Defaults to a random id.
+        id: A later call with the same id and arguments picks up the decision on this one. Unless it is at most 128
+            visible ASCII characters, it is replaced by its hash. Defaults to a random id.
         wait: Whether to wait for approval. If false, a pending approval raises `ApprovalRequired`.
         approval_id: The approval from an earlier attempt. If it has expired or was consumed, the call fails
             instead of asking a person again.
@@ -72,14 +60,13 @@ class GuardedCall:
     """
 
     def __init__(self, id: str | None = None, *, wait: bool = True, approval_id: str | None = None) -> None:
-        self._is_retryable = True
         id = id or f"call_{uuid.uuid4().hex}"
         self.id = id if re.fullmatch(r"[!-~]{1,128}", id) else hashlib.sha256(ascii(id).encode()).hexdigest()
         self.wait = wait
         self.approval_id = approval_id
         self.pending: ApprovalRequired | None = None
-        self._action: tuple[Guard, Details] | None = None
-        self._prepared: Token | Attempt | None = None
+        self._action: tuple[Guard, str, dict[str, Any]] | None = None
+        self._prepared: Attempt | None = None
 
     def __enter__(self) -> GuardedCall:
         self.pending = None
@@ -89,15 +76,8 @@ class GuardedCall:
     def __exit__(self, *_: object) -> None:
         _current.reset(self._outer)
 
-    @classmethod
-    def _anonymous(cls) -> GuardedCall:
-        """Returns a call that cannot be retried, because its caller never learns the id."""
-        call = cls()
-        call._is_retryable = False
-        return call
-
     @contextmanager
-    def _authorizing(self) -> Iterator[Token | Attempt | None]:
+    def _authorizing(self) -> Iterator[Attempt | None]:
         """Hands out what was prepared, at most once, and records the approval if it is left pending."""
         prepared = self._prepared
         self._prepared = None
@@ -112,9 +92,11 @@ class GuardedCall:
 class Authority(Protocol):
     """The part of `Agent` that a guard uses."""
 
-    def token(self, scope: Scope, **options: Unpack[TokenOptions]) -> Token: ...
+    def _auth(self, url: str, scope: Scope, options: TokenOptions) -> Auth: ...
 
-    async def atoken(self, scope: Scope, **options: Unpack[TokenOptions]) -> Token: ...
+    def _ready(self, scope: Scope, held_id: str | None, options: TokenOptions) -> None: ...
+
+    async def _aready(self, scope: Scope, held_id: str | None, options: TokenOptions) -> None: ...
 
     def _admit(self, attempt: Attempt, options: TokenOptions) -> None: ...
 
@@ -126,30 +108,39 @@ class Guard:
     """What `Agent.guard` returns. Use it as a decorator, or pass it to an adapter along with a ready-made tool."""
 
     _agent: Authority
-    _issuer: Issuer
     _scope: tuple[str, ...]
     _options: TokenOptions
     _tool: str | None
     _omit: Collection[str]
+    _service_url: str | None
+    """The service that decides the calls, or `None` if the guard does."""
 
     def __call__(self, function: Callable[..., R]) -> Callable[..., R]:
         """Returns the wrapper that replaces `function`."""
-        parameters = Parameters(function, self._omit)
+        parameters = Parameters(function, self._omit, takes_auth=bool(self._service_url))
         action: Callable[..., Any] = function
 
         def invocation(args: Sequence[Any], kwargs: Mapping[str, Any]) -> Invocation:
-            return Invocation(self, action.__name__, lambda: parameters.arguments(args, kwargs), parameters.takes_token)
+            return Invocation(self, action.__name__, lambda: parameters.arguments(args, kwargs))
 
         def run(*args: Any, **kwargs: Any) -> Any:
-            with invocation(args, kwargs).admitted() as passed:
-                return action(*args, **kwargs, **passed)
+            call = invocation(args, kwargs)
+            if self._service_url:
+                return call.send(lambda auth: action(*args, **kwargs, auth=auth))
+            call.admit()
+            return action(*args, **kwargs)
 
         async def arun(*args: Any, **kwargs: Any) -> Any:
-            async with invocation(args, kwargs).aadmitted() as passed:
-                return await action(*args, **kwargs, **passed)
+            call = invocation(args, kwargs)
+            if self._service_url:
+                return await call.asend(lambda auth: action(*args, **kwargs, auth=auth))
+            await call.aadmit()
+            return await action(*args, **kwargs)
 
         guarded: Callable[..., Any] = functools.wraps(action)(arun if inspect.iscoroutinefunction(function) else run)
-        parameters.hide_token(guarded)
+        if self._service_url:
+            parameters.hide_auth(guarded)
+            vars(guarded)[SERVICE_MARK] = True
         vars(guarded)[MARK] = invocation
         vars(guarded)[DECLARE] = lambda: [self._declaration(action.__name__, action.__doc__, parameters.schema())]
         return guarded
@@ -169,126 +160,106 @@ class Invocation:
         arguments: Returns the current arguments, which other code may mutate while the call waits.
     """
 
-    def __init__(
-        self, guard: Guard, name: str, arguments: Callable[[], Mapping[str, Any]], takes_token: bool = False
-    ) -> None:
+    def __init__(self, guard: Guard, name: str, arguments: Callable[[], Mapping[str, Any]]) -> None:
         self._guard = guard
         self._tool = guard._tool or name
         self._arguments = arguments
-        self._takes_token = takes_token
+        self._reviewed = json_arguments(self._tool, arguments())
 
-        self._call = _current.get() or GuardedCall._anonymous()
-        self._details = self._current_details()
-        if self._call._action not in (None, (guard, self._details)):
-            self._call = GuardedCall._anonymous()
-            self._details = self._current_details()
-        self._call._action = (guard, self._details)
+        action = (guard, self._tool, self._reviewed)
+        current = _current.get()
+        self._call = current if current and current._action in (None, action) else GuardedCall()
+        self._call._action = action
+        self._options: TokenOptions = guard._options | {"wait": self._call.wait}
 
-    @contextmanager
-    def admitted(self) -> Iterator[dict[str, Token]]:
-        """Enters only if the call is allowed. Yields the extra keyword arguments for the tool."""
-        agent = self._guard._agent
-        call = self._call
-        with ExitStack() as stack:
-            if not self._takes_token:
-                with self._deciding() as (attempt, options):
-                    agent._admit(attempt, options)
-                yield self._if_unchanged({})
-                return
+    def admit(self) -> None:
+        """Returns only if the call is allowed. Run the tool once, right away."""
+        with self._deciding() as attempt:
+            self._guard._agent._admit(attempt, self._options)
 
-            while not self._take_turn(stack):
-                time.sleep(_TURN_POLL)
-            with self._requesting() as (prepared, options):
-                token = prepared or agent.token(self._guard._scope, **options)
-            if call._is_retryable:
-                stack.callback(lambda: _runtime.run(self._retire(token)))
-            yield self._if_unchanged({TOKEN: token})
-
-    @asynccontextmanager
-    async def aadmitted(self) -> AsyncIterator[dict[str, Token]]:
-        """Async version of `admitted`."""
-        async with AsyncExitStack() as stack:
-            if not self._takes_token:
-                await self._aadmit()
-                yield self._if_unchanged({})
-                return
-
-            while not self._take_turn(stack):
-                await asyncio.sleep(_TURN_POLL)
-            token = await self._atoken()
-            if self._call._is_retryable:
-                stack.push_async_callback(lambda: asyncio.shield(_runtime.arun(self._retire(token))))
-            yield self._if_unchanged({TOKEN: token})
-
-    async def prepare(self) -> None:
-        """Decides the current `GuardedCall` early. Running it then uses this token, or resends this attempt."""
-        self._call._prepared = await (self._atoken() if self._takes_token else self._aadmit())
-
-    async def _aadmit(self) -> Attempt:
-        with self._deciding() as (attempt, options):
-            await self._guard._agent._aadmit(attempt, options)
+    async def aadmit(self) -> Attempt:
+        """Async version of `admit`."""
+        with self._deciding() as attempt:
+            await self._guard._agent._aadmit(attempt, self._options)
         return attempt
 
-    async def _atoken(self) -> Token:
-        with self._requesting() as (prepared, options):
-            return prepared or await self._guard._agent.atoken(self._guard._scope, **options)
+    def send(self, function: Callable[[Auth], R]) -> R:
+        """Runs a function whose service decides the call. If the call is held, runs it once more after the approval."""
+        with self._call._authorizing():
+            while True:
+                self._guard._agent._ready(self._guard._scope, self._call.approval_id, self._options)
+                try:
+                    with self._sending() as auth:
+                        return function(auth)
+                except Held as held:
+                    self._hold(held)
+
+    async def asend(self, function: Callable[[Auth], Awaitable[R]]) -> R:
+        """Async version of `send`."""
+        with self._call._authorizing():
+            while True:
+                await self._guard._agent._aready(self._guard._scope, self._call.approval_id, self._options)
+                try:
+                    with self._sending() as auth:
+                        return await function(auth)
+                except Held as held:
+                    self._hold(held)
+
+    async def prepare(self) -> None:
+        """Decides the current `GuardedCall` early. Running it then resends this attempt.
+
+        If a service decides the call, this only checks any approval that it is known to wait for.
+        """
+        if self._guard._service_url:
+            with self._call._authorizing():
+                await self._guard._agent._aready(self._guard._scope, self._call.approval_id, self._options)
+        else:
+            self._call._prepared = await self.aadmit()
 
     @contextmanager
-    def _deciding(self) -> Iterator[tuple[Attempt, TokenOptions]]:
-        """Yields the attempt, and the options for the agent's access token."""
+    def _deciding(self) -> Iterator[Attempt]:
+        if self._guard._service_url:
+            raise ConfigurationError(f"The ready-made tool {self._tool} cannot take `auth`. Remove decided_by.")
+
         call = self._call
-        arguments = self._details[0]["arguments"]
-        with call._authorizing() as attempt:
-            if not isinstance(attempt, Attempt):
-                attempt = Attempt(self._tool, arguments, self._guard._scope, call.id, call.approval_id)
+        with call._authorizing() as prepared:
+            attempt = prepared or Attempt(self._tool, self._reviewed, self._guard._scope, call.id, call.approval_id)
             try:
-                yield attempt, self._guard._options | {"wait": call.wait}
+                yield attempt
             finally:
                 call.approval_id = attempt.approval_id
+        self._check_unchanged()
 
     @contextmanager
-    def _requesting(self) -> Iterator[tuple[Token | None, TokenOptions]]:
-        """Yields the prepared token if it is still valid, and the options for requesting a new one."""
-        call = self._call
-        options: TokenOptions = {"details": self._details, "wait": call.wait, "approval_id": call.approval_id}
-        with call._authorizing() as token:
-            if not isinstance(token, Token) or token.expires_at <= datetime.now(timezone.utc):
-                token = None
-            try:
-                yield token, self._guard._options | options
-            except ApprovalRequired as approval:
-                call.approval_id = approval.approval_id
-                raise
+    def _sending(self) -> Iterator[Auth]:
+        """Raises the service's rejection, even if the function caught it."""
+        from .auth import CallAuth
 
-    def _take_turn(self, stack: ExitStack | AsyncExitStack) -> bool:
-        """Locks out other attempts at this call until `stack` exits, because each would replace the last one's token.
+        self._check_unchanged()
+        guard = self._guard
+        # The key includes the arguments, because some models reuse the same id in every run.
+        key = digest_of(self._call.id, self._tool, self._reviewed)
+        auth = CallAuth(guard._agent._auth(str(guard._service_url), guard._scope, self._options), key)
 
-        Returns false if one is already running.
-        """
-        running = _running.get()
-        key = json.dumps(self._details, sort_keys=True)
-        if running.setdefault(key, stack) is not stack:
-            return False
-        stack.callback(running.pop, key)
-        return True
-
-    async def _retire(self, token: Token) -> None:
-        """Consumes the token if no service did. Until it is consumed, its approval can be redeemed again."""
         try:
-            with suppress(Denied):
-                await self._guard._issuer.consume(token)
-        except AuthRAIError as error:
-            # The function has run. Raising would discard its result and invite a retry.
-            log.warning("Could not confirm that the token for %s was consumed: %s", self._tool, error)
+            yield auth
+        except Exception:
+            if not auth.failure:
+                raise
+        if auth.failure:
+            raise auth.failure
 
-    def _current_details(self) -> Details:
-        return tool_details(self._tool, self._arguments(), self._call.id)
+    def _hold(self, held: Held) -> None:
+        """Takes only the approval's id from the service. The link that a person opens comes from a node."""
+        if self._call.approval_id is not None:
+            message = f"The approval was already used, or {self._tool} did not send the same request again."
+            raise Denied(message, code="call_denied") from None
+        self._call.approval_id = str(held.body.get("approval_id"))
 
-    def _if_unchanged(self, passed: dict[str, Token]) -> dict[str, Token]:
-        if self._current_details() != self._details:
+    def _check_unchanged(self) -> None:
+        if json_arguments(self._tool, self._arguments()) != self._reviewed:
             message = f"The arguments of {self._tool} changed while the call was being decided. Pass it a copy."
             raise InvalidRequest(message, code="invalid_arguments")
-        return passed
 
 
 def unguarded(tool: str) -> str:

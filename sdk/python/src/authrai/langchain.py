@@ -112,13 +112,13 @@ def guarded_tool(tool: BaseTool, guard: Guard) -> BaseTool:
     # LangChain calls these two after validation, and inspects their signatures.
     @functools.wraps(tool._run)
     def run(*args: Any, **kwargs: Any) -> Any:
-        with invocation(tool._run, args, kwargs).admitted():
-            return tool._run(*args, **kwargs)
+        invocation(tool._run, args, kwargs).admit()
+        return tool._run(*args, **kwargs)
 
     @functools.wraps(tool._arun)
     async def arun(*args: Any, **kwargs: Any) -> Any:
-        async with invocation(tool._arun, args, kwargs).aadmitted():
-            return await tool._arun(*args, **kwargs)
+        await invocation(tool._arun, args, kwargs).aadmit()
+        return await tool._arun(*args, **kwargs)
 
     vars(run)[MARK] = invocation
     guarded = tool.model_copy()

@@ -11,7 +11,7 @@ from __future__ import annotations
 import copy
 import inspect
 import json
-from collections import OrderedDict
+import weakref
 from collections.abc import Awaitable, Callable, Collection
 from dataclasses import dataclass, field
 from typing import Any
@@ -24,13 +24,15 @@ from agents.tool_context import ToolContext
 from ._json_form import as_declared, distinct
 from ._schemas import Argument, schema_of
 from .errors import ApprovalRequired, AuthRAIError, ConfigurationError, InvalidRequest
-from .guard import MARK, Guard, GuardedCall, Invocation, Outcome, names_of, unguarded
+from .guard import MARK, SERVICE_MARK, Guard, GuardedCall, Invocation, Outcome, names_of, unguarded
 from .tools import DECLARE
 
 __all__ = ["GuardedAgent", "approval_of", "guarded_tool", "wake"]
 
 # Per-tool limit on calls that have been decided but not yet run. An evicted call is decided again.
 _CALLS_MAX = 1024
+
+_Key = tuple[str | None, str]
 
 
 @dataclass
@@ -109,7 +111,8 @@ def _of_function(function: Callable[..., Any], options: dict[str, Any]) -> Funct
 
     tool: FunctionTool = function_tool(function, failure_error_function=explain_others, **options)
     vars(tool)[DECLARE] = getattr(function, DECLARE)
-    return _Invoker(invocation, tool.on_invoke_tool).installed_in(tool)
+    invoker = _ServiceInvoker if hasattr(function, SERVICE_MARK) else _Invoker
+    return invoker(invocation, tool.on_invoke_tool).installed_in(tool)
 
 
 def _of_tool(tool: FunctionTool, guard: Guard) -> FunctionTool:
@@ -126,8 +129,8 @@ def _of_tool(tool: FunctionTool, guard: Guard) -> FunctionTool:
             call = invocation(arguments)
         except (ValueError, TypeError) as error:
             raise InvalidRequest(f"The arguments are not valid: {error}", code="invalid_arguments") from None
-        async with call.aadmitted():
-            return await tool.on_invoke_tool(context, arguments)
+        await call.aadmit()
+        return await tool.on_invoke_tool(context, arguments)
 
     guarded = copy.copy(tool)
     vars(guarded)[DECLARE] = lambda: [guard._declaration(tool.name, tool.description, _received_schema(tool))]
@@ -161,13 +164,16 @@ async def wake(state: RunState[Any, Any]) -> list[ApprovalRequired]:
     does not run, and the model is told that it lacks approval. This consumes approvals, so run the state next, in this
     process and within a minute.
 
+    If a service decides a call that paused in another process, only the service knows its approval. So this runs the
+    function, and holds its result for the run.
+
     Raises:
         Unavailable: No node responded. Retry with the same state.
     """
     pending = []
     for interruption in state.get_interruptions():
         if invoker := _invoker_of(interruption):
-            if approval := await invoker.prefetch(interruption.call_id, interruption.arguments):
+            if approval := await invoker.wake(state._context, interruption.call_id, interruption.arguments):
                 pending.append(approval)
             else:
                 state.approve(interruption)
@@ -180,7 +186,7 @@ class _Invoker:
     def __init__(
         self, invocation: Callable[[str], Invocation], invoke: Callable[[ToolContext[Any], str], Awaitable[Any]]
     ) -> None:
-        self.calls: OrderedDict[tuple[str | None, str], GuardedCall] = OrderedDict()
+        self.calls: dict[_Key, GuardedCall] = {}
         self._invocation = invocation
         self._invoke = invoke
 
@@ -189,8 +195,12 @@ class _Invoker:
         tool.needs_approval = self.needs_approval
         return tool
 
-    async def needs_approval(self, _: RunContextWrapper[Any], arguments: dict[str, Any], call_id: str) -> bool:
+    async def needs_approval(self, context: RunContextWrapper[Any], arguments: dict[str, Any], call_id: str) -> bool:
         return await self.prefetch(call_id, json.dumps(arguments)) is not None
+
+    async def wake(self, context: Any, call_id: str | None, arguments: str | None) -> ApprovalRequired | None:
+        """Returns the approval that a paused call is still waiting for."""
+        return await self.prefetch(call_id, arguments)
 
     async def prefetch(self, call_id: str | None, arguments: str | None) -> ApprovalRequired | None:
         """Decides the call without running the tool, and returns the approval if it is pending."""
@@ -204,9 +214,7 @@ class _Invoker:
                 return None
             await invocation.prepare()
 
-        self.calls[key] = call
-        if len(self.calls) > _CALLS_MAX:
-            self.calls.popitem(last=False)
+        _keep(self.calls, key, call)
         return call.pending
 
     async def __call__(self, context: ToolContext[Any], arguments: str) -> Any:
@@ -215,11 +223,80 @@ class _Invoker:
         return outcome.rejection or result
 
     def _take(self, call_id: str | None, arguments: str | None) -> GuardedCall:
-        """Removes the call while it is in use, so that concurrent runs never share a token or an attempt."""
+        """Removes the call while it is in use, so that concurrent runs never share an attempt."""
         return self.calls.pop(_key(call_id, arguments), GuardedCall(call_id, wait=False))
 
 
-def _key(call_id: str | None, arguments: str | None) -> tuple[str | None, str]:
+class _ServiceInvoker(_Invoker):
+    """Runs a tool early and holds its result, because only the service's response says whether the run must pause."""
+
+    def installed_in(self, tool: FunctionTool) -> FunctionTool:
+        self._tool = tool
+        self._results: dict[int, dict[_Key, Any]] = {}
+        # Not keyed by run, because resuming may replace the context.
+        self._woken: dict[_Key, Any] = {}
+        self._check_options()
+        return super().installed_in(tool)
+
+    async def needs_approval(self, context: RunContextWrapper[Any], arguments: dict[str, Any], call_id: str) -> bool:
+        return await self._run(context, _key(call_id, json.dumps(arguments)), self._results_of(context)) is not None
+
+    async def wake(self, context: Any, call_id: str | None, arguments: str | None) -> ApprovalRequired | None:
+        key = _key(call_id, arguments)
+        if key in self.calls and self.calls[key].approval_id:
+            return await self.prefetch(call_id, arguments)
+        return await self._run(context, key, self._woken)
+
+    async def __call__(self, context: ToolContext[Any], arguments: str) -> Any:
+        key = _key(context.tool_call_id, arguments)
+        for results in (self._results_of(context), self._woken):
+            if key in results:
+                return results.pop(key)
+        return await super().__call__(context, arguments)
+
+    async def _run(self, context: Any, key: _Key, results: dict[_Key, Any]) -> ApprovalRequired | None:
+        """Adds the call's result to `results`, or returns its pending approval."""
+        self._check_options()
+        if key in results:
+            return None
+
+        call_id, arguments = key
+        call = self._take(call_id, arguments)
+        context = ToolContext.from_agent_context(
+            context, call_id or call.id, tool_name=self._tool.name, tool_arguments=arguments
+        )
+        with Outcome(call) as outcome:
+            result = await self._invoke(context, arguments)
+
+        if call.pending:
+            _keep(self.calls, key, call)
+        else:
+            _keep(results, key, outcome.rejection or result)
+        return call.pending
+
+    def _results_of(self, context: RunContextWrapper[Any]) -> dict[_Key, Any]:
+        """Returns the results of one run. Its contexts share their `usage`, which is not hashable."""
+        run = id(context.usage)
+        if run not in self._results:
+            self._results[run] = {}
+            weakref.finalize(context.usage, self._results.pop, run)
+        return self._results[run]
+
+    def _check_options(self) -> None:
+        if self._tool.tool_input_guardrails or self._tool.timeout_seconds is not None:
+            raise ConfigurationError(
+                f"A service decides {self._tool.name}, so it runs before its input guardrails and timeout would apply. "
+                "Move them into the function."
+            )
+
+
+def _keep(entries: dict[_Key, Any], key: _Key, value: object) -> None:
+    entries[key] = value
+    if len(entries) > _CALLS_MAX:
+        del entries[next(iter(entries))]
+
+
+def _key(call_id: str | None, arguments: str | None) -> _Key:
     """Returns a call's cache key. It includes the arguments, because some models reuse the same id in every run."""
     try:
         return call_id, json.dumps(json.loads(arguments or "{}"))

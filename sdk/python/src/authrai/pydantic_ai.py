@@ -93,8 +93,8 @@ class GuardedToolset(WrapperToolset[Any]):
     ) -> Any:
         """Runs one tool call."""
         schema = tool.tool_def.parameters_json_schema if _is_raw(tool.args_validator) else {}
-        async with Invocation(self.guard, name, lambda: as_declared(schema, tool_args)).aadmitted():
-            return await super().call_tool(name, tool_args, ctx, tool)
+        await Invocation(self.guard, name, lambda: as_declared(schema, tool_args)).aadmit()
+        return await super().call_tool(name, tool_args, ctx, tool)
 
     def _authrai_declare(self) -> list[Declaration]:
         """Describes the tools for `tool_list`. Other toolsets know their tools only during a run."""

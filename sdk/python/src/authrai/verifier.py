@@ -4,22 +4,19 @@ from __future__ import annotations
 
 import asyncio
 import re
-import uuid
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, Literal
 
 from ._batches import Batches
-from ._bearer import bearer_token
-from ._decisions import decide, held_call
+from ._decisions import decide, held_call, no_held_call
 from ._runtime import PerProcess, arun, run
 from ._scope import NoScope, Scope, scopes_of
 from ._settings import required_variable
 from ._tenant import ORGANIZATION
 from ._transport import DEFAULT_TIMEOUT, Call, Transport, json_of
 from .caller import Caller, caller_of
-from .calls import AllowedCall, Attempt, Decision, HeldCall
-from .details import CALL_ID_HEADER, Details, json_arguments, tool_details
+from .calls import AllowedCall, Attempt, Decision, HeldCall, json_arguments
 from .errors import (
     UNKNOWN_RESOURCE,
     AuthRAIError,
@@ -39,16 +36,12 @@ Environment = Literal["live", "test"]
 
 VERIFICATION_TIMEOUT = 5.0
 _TOKEN = re.compile(r"[\w.~+/=-]{1,8192}", re.ASCII)
-_APPROVAL = re.compile(r"apr_[0-7][0-9a-hjkmnp-tv-z]{25}")
 _REASON = re.compile(r"[a-z_]+")
 _REMEDIES = {
     "missing": "Send a token in the `Authorization: Bearer` header.",
     "wrong_target": "Request a token whose resource is {service}.",
     "wrong_environment": "Use an agent in the environment that this service accepts.",
     "wrong_organization": "Use an agent in the organization that this service accepts.",
-    "wrong_details": f"Request a token for exactly this call, and send the call's id in {CALL_ID_HEADER}.",
-    "single_use": "This call does not consume tokens. Request one that is not single-use.",
-    "not_single_use": "Request a single-use token.",
 }
 
 
@@ -65,8 +58,8 @@ class Verifier:
         environment: Anyone trying out AuthRAI can issue `test` tokens, so accept them only in test setups.
         max_staleness: How many seconds (at most 3,600) a node may keep responding without a quorum. **Its
             verdicts may miss revocations from that period.**
-        timeout: The deadline in seconds for a verification, including retries. Consuming and deciding are writes,
-            and get at least 30 seconds.
+        timeout: The deadline in seconds for a verification, including retries. Deciding a call is a write,
+            and gets at least 30 seconds.
         ca_file: A PEM file with the CAs to trust. Defaults to AUTHRAI_CA_FILE.
         allow_http: Allows plain HTTP to hosts other than loopback.
 
@@ -139,7 +132,7 @@ class Verifier:
     def verify(self, token: Token | str | None, scope: Scope | NoScope) -> Caller:
         """Returns the caller if the token is currently valid and has all the given scopes.
 
-        Call rules and budgets do not apply; see `decide`. For single-use tokens, call `consume`.
+        Call rules and budgets do not apply; see `decide`.
 
         Raises:
             InvalidToken: The token is missing or not valid for this service. Respond with 401.
@@ -212,44 +205,17 @@ class Verifier:
         """Async version of `held_call`."""
         return await arun(self._held_call(token, approval_id))
 
-    def consume(self, token: Token | str | None, scope: Scope | NoScope, details: Details | None) -> Caller:
-        """Consumes a single-use token. Only one such call succeeds across the cluster. Raises like `verify`.
-
-        Build `details` from the action that you are about to perform, and act only after this returns. Pass `None` for
-        a token without details. A token that fails a check is not consumed.
-        """
-        item = self._item(token, scope)
-        return self._check_verdict(item, run(self._consume(item, details)))
-
-    async def aconsume(self, token: Token | str | None, scope: Scope | NoScope, details: Details | None) -> Caller:
-        """Async version of `consume`."""
-        item = self._item(token, scope)
-        return self._check_verdict(item, await arun(self._consume(item, details)))
-
-    def consume_call(
-        self, headers: Mapping[str, str], scope: Scope | NoScope, tool: str, arguments: Mapping[str, Any]
-    ) -> Caller:
-        """Like `consume`, for a request from a guarded tool. Reads the token and the call id from `headers`."""
-        with _call_in(headers, tool, arguments) as (token, details):
-            return self.consume(token, scope, details)
-
-    async def aconsume_call(
-        self, headers: Mapping[str, str], scope: Scope | NoScope, tool: str, arguments: Mapping[str, Any]
-    ) -> Caller:
-        """Async version of `consume_call`."""
-        with _call_in(headers, tool, arguments) as (token, details):
-            return await self.aconsume(token, scope, details)
-
-    def require(self, scope: Scope | NoScope, *, consume: str | None = None) -> Requirement:
+    def require(self, scope: Scope | NoScope, *, decide: str | None = None) -> Requirement:
         """Returns a FastAPI dependency that provides the `Caller`, or responds with 401, 403 or 503.
 
         Args:
-            consume: The name of a guarded tool. The route then consumes a single-use token whose arguments match
-                the request's path parameters, query parameters and JSON body fields.
+            decide: A tool's name. Each request is then decided as a call of that tool, whose arguments are the route's
+                validated path parameters, query parameters and JSON body fields. Unless the call is allowed, the route
+                does not run, and the response is the gateway's problem document.
         """
         from .fastapi import Requirement
 
-        return Requirement(self, scope, consume)
+        return Requirement(self, scope, decide)
 
     def __repr__(self) -> str:
         return (
@@ -298,12 +264,11 @@ class Verifier:
 
     async def _held_call(self, token: Token | str | None, approval_id: str) -> HeldCall:
         text = _well_formed(token)
-        if _APPROVAL.fullmatch(approval_id):
-            with _unavailable_unless(InvalidToken, NotFound):
-                held = await held_call(self._transport, text, approval_id)
-            if held.target_service == self.service:
-                return held
-        raise NotFound("This token's caller has no held call with this ID.", code="not_found", status=404)
+        with _unavailable_unless(InvalidToken, NotFound):
+            held = await held_call(self._transport, text, approval_id)
+        if held.target_service != self.service:
+            raise no_held_call()
+        return held
 
     async def _verify_batch(self, items: list[Any]) -> list[Any]:
         timeout = self._transport.timeout
@@ -323,11 +288,7 @@ class Verifier:
             raise _unreadable()
         return results
 
-    async def _consume(self, item: dict[str, Any], details: Details | None) -> dict[str, Any]:
-        body = {**item, "authorization_details": details, "attempt_id": str(uuid.uuid4())}
-        return await self._post("consume", body, self._write_timeout)
-
-    async def _post(self, route: str, body: dict[str, Any], timeout: float | None = None) -> dict[str, Any]:
+    async def _post(self, route: str, body: dict[str, Any], timeout: float) -> dict[str, Any]:
         request = Call("POST", f"/v1/tokens/{route}", json=body, timeout=timeout)
         try:
             with _unavailable_unless(InvalidRequest):
@@ -335,9 +296,7 @@ class Verifier:
         except ConfigurationError:
             raise
         except (InvalidRequest, ValueError) as error:
-            if body.get("authorization_details") is None:
-                raise Unavailable(f"The node rejected the verification request: {error}") from None
-            raise InvalidToken(f"No token can match this call's details: {error}", reason="wrong_details") from None
+            raise Unavailable(f"The node rejected the verification request: {error}") from None
 
 
 def _check(service: object, organization: object, environment: object, max_staleness: object) -> None:
@@ -374,24 +333,6 @@ def _unavailable_unless(*expected: type[AuthRAIError]) -> Iterator[None]:
         raise Unavailable(
             error.message, code=error.code, request_id=error.request_id, retry_after=error.retry_after
         ) from None
-
-
-@contextmanager
-def _call_in(headers: Mapping[str, str], tool: str, arguments: Mapping[str, Any]) -> Iterator[tuple[str, Details]]:
-    """Yields a request's token and details. On a mismatch, the error lists argument names and types, not values."""
-    found = {name.lower(): value for name, value in headers.items()}
-    try:
-        details = tool_details(tool, arguments, found.get(CALL_ID_HEADER.lower()) or None)
-    except InvalidRequest as error:
-        raise InvalidToken(f"No token can match this call's details: {error}", reason="wrong_details") from None
-
-    try:
-        yield bearer_token(found.get("authorization")), details
-    except InvalidToken as error:
-        if error.reason != "wrong_details":
-            raise
-        compared = ", ".join(f"{name}: {value.__class__.__name__}" for name, value in arguments.items())
-        raise InvalidToken(f"{error.message} The service sees {tool}({compared}).", reason=error.reason) from None
 
 
 def _invalid(reason: str, service: str = "") -> InvalidToken:

@@ -18,12 +18,11 @@ async function verdict(check) {
 }
 
 const commands = {
-  token({ scope, callers, wait, details }) {
-    const options = { resource: service, wait, details: details ?? undefined };
+  token({ scope, callers, wait }) {
+    const options = { resource: service, wait };
     return Promise.all(Array.from({ length: callers }, async () => (await agent.token(scope, options)).text));
   },
   verify: ({ tokens, scope }) => Promise.all(tokens.map((token) => verdict(verifier.verify(token, scope)))),
-  consume: ({ token, scope, details }) => verdict(verifier.consume(token, scope, details)),
   revoke: ({ token }) => agent.revoke(token),
   async create_agent({ name }) {
     const { id } = await api.agents.create({ name, owner: "tests" });
