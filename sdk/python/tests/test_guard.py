@@ -258,6 +258,23 @@ def test_a_denial_has_the_reviewers_reason_and_no_advice(asking: Any, authrai: D
     assert denied.value.message == 'A reviewer denied this request: "Schon zurückgezahlt"'
 
 
+@pytest.mark.usefixtures("agent")
+@pytest.mark.parametrize("decided_by", ["agent", "service"])
+def test_a_denied_call_without_an_id_does_not_ask_again(authrai: DevNode, relay: Relay, decided_by: Any) -> None:
+    asked = []
+
+    def deny(approval: ApprovalRequired) -> None:
+        asked.append(approval)
+        authrai.deny(approval.approval_id, "Never")
+
+    guard = relay.agent("guard.ask", on_approval=deny).guard("guard.ask", resource=VAULT, decided_by=decided_by)
+    guarded = guard(pay if decided_by == "agent" else sender(authrai.verifier(VAULT), "guard.ask", "pay"))
+    for _ in range(2):
+        with pytest.raises(Denied, match="Never"):
+            guarded(5)
+    assert len(asked) == 1
+
+
 def test_a_waiting_call_fails_if_its_budget_is_spent_meanwhile(authrai: DevNode, relay: Relay) -> None:
     def spend_and_approve(approval: ApprovalRequired) -> None:
         spend(1)

@@ -35,7 +35,7 @@ export interface GuardOptions extends Pick<TokenOptions, "ttl" | "intent"> {
 export interface GuardedCall<Context = unknown> extends WaitOptions {
   /**
    * A later call with the same id and arguments, in any process, picks up the decision on this one. Unless it is at
-   * most 128 visible ASCII characters, it is replaced by its hash. Defaults to a random id.
+   * most 128 visible ASCII characters, it is replaced by its hash. Without an id, equal calls share an approval.
    */
   id?: string | undefined;
   /** Anything else that the function needs, such as a framework's context. It is neither reviewed nor checked. */
@@ -99,11 +99,12 @@ export function guard(authority: Authority, wanted: Scope, options: GuardOptions
 
     async function prepare(args: unknown, id: string | undefined): Promise<Execution> {
       const reviewed = toolArguments(args);
-      const callId = await callIdOf(id || `call_${crypto.randomUUID()}`);
+      // A random id would make each retry a new call, to which a reviewer's denial does not apply.
+      const callId = id ? await callIdOf(id) : undefined;
       const permit = new Permit(authority, { tool, arguments: reviewed, callId, scope, access });
 
       // The key includes the arguments, because some models reuse the same id in every run.
-      const service = url && { url, key: await sha256(canonical([callId, tool, reviewed])) };
+      const service = url && { url, key: callId && (await sha256(canonical([callId, tool, reviewed]))) };
 
       const run = async (...more: unknown[]) => {
         checkUnchanged(tool, args, reviewed);

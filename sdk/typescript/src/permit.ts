@@ -34,7 +34,7 @@ export interface Authority {
 export interface Intended {
   tool: string;
   arguments: object;
-  callId: string;
+  callId: string | undefined;
   scope: readonly string[];
   access: Pick<TokenOptions, "ttl" | "intent"> & { resource: string };
 }

@@ -114,6 +114,13 @@ test("a waiting function runs once it is approved, or fails with the reviewer's 
   await Promise.all(calls);
 });
 
+test("a denied call without an id does not ask the reviewer again", async () => {
+  for (const [kind, mail] of (await bothKinds(await node.agent("pay.*"), "mail")).entries()) {
+    await assert.rejects(mail({ kind }, { onApproval: ({ approvalId }) => node.deny(approvalId) }), Denied);
+    await assert.rejects(mail({ kind }, { onApproval: () => assert.fail("It asked again.") }), Denied);
+  }
+});
+
 test("a wait ends at once if the budget outlasts the approval", async () => {
   const rules = [{ ...BUDGET, tools: ["mail", "print"], resources: [await node.resource(SERVICE, "pay.small")] }];
   await node.api.policies.create({ name: "postage", rules });

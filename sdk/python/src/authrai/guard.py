@@ -46,7 +46,7 @@ class GuardedCall:
         with GuardedCall("order-8", wait=False):
             refund(order=8, cents=500)
 
-    Any other guarded call gets a new id and waits for approval.
+    Any other guarded call has no id, and waits for approval.
 
     Args:
         id: A later call with the same id and arguments picks up the decision on this one. Unless it is at most 128
@@ -170,6 +170,8 @@ class Invocation:
         current = _current.get()
         self._call = current if current and current._action in (None, action) else GuardedCall()
         self._call._action = action
+        # A random id would make each retry a new call, to which a reviewer's denial does not apply.
+        self._id = self._call.id if self._call is current else None
         self._options: TokenOptions = guard._options | {"wait": self._call.wait}
 
     def admit(self) -> None:
@@ -223,7 +225,7 @@ class Invocation:
 
         call = self._call
         with call._authorizing() as prepared:
-            attempt = prepared or Attempt(self._tool, self._reviewed, self._guard._scope, call.id, call.approval_id)
+            attempt = prepared or Attempt(self._tool, self._reviewed, self._guard._scope, self._id, call.approval_id)
             try:
                 yield attempt
             finally:
@@ -238,7 +240,7 @@ class Invocation:
         self._check_unchanged()
         guard = self._guard
         # The key includes the arguments, because some models reuse the same id in every run.
-        key = digest_of(self._call.id, self._tool, self._reviewed)
+        key = self._id and digest_of(self._id, self._tool, self._reviewed)
         auth = CallAuth(guard._agent._auth(str(guard._service_url), guard._scope, self._options), key)
 
         try:
