@@ -1,6 +1,7 @@
 """Tools that someone else wrote: each framework can guard them, and blocks them if nobody did."""
 
 import asyncio
+import json
 from collections.abc import Callable
 from typing import Annotated, Any
 
@@ -122,6 +123,27 @@ def test_rules_see_the_arguments_that_a_ready_made_tool_receives(guard: Guard, k
 @pytest.mark.parametrize("kind", ["json schema", "openai raw", "pydantic raw"])
 def test_an_unvalidated_argument_must_be_in_the_schema(guard: Guard, kind: str) -> None:
     assert "has no argument 'currency'" in RUNS[kind][0](guard, {"cents": 5, "currency": "BTC"})
+
+
+def test_a_json_schema_tool_receives_the_defaults_that_rules_saw(guard: Guard) -> None:
+    def echo(**arguments: Any) -> str:
+        return json.dumps(arguments)
+
+    async def raw_echo(_: object, arguments: str) -> str:
+        return arguments
+
+    schema = {"type": "object", "properties": {"cents": {}, "token": {"default": "EUR"}, "note": {"default": None}}}
+    structured = guarded_tool(StructuredTool(name="refund", args_schema=schema, func=echo), guard)
+    raw = agents.FunctionTool("refund", "", schema, raw_echo, strict_json_schema=False)
+    toolset = pydantic_ai.FunctionToolset[Any]([pydantic_ai.Tool.from_schema(echo, "refund", None, schema)])
+
+    received = [
+        in_langchain(structured, {"cents": 5}),
+        in_langchain(structured, {"cents": 5}, True),
+        in_openai(openai_agents.guarded_tool(raw, guard), {"cents": 5}),
+        in_pydantic(GuardedToolset(toolset, guard), {"cents": 5}),
+    ]
+    assert [json.loads(text) for text in received] == [{"cents": 5, "token": "EUR"}] * 4
 
 
 def aliased(amount: Annotated[int, Field(alias="cents")] = 5) -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import copy
 import dataclasses
 from collections import deque
 from collections.abc import Iterator, Mapping
@@ -54,12 +55,16 @@ def as_declared(schema: Mapping[str, Any], arguments: Mapping[str, Any]) -> dict
     if is_closed and (unknown := arguments.keys() - properties.keys()):
         message = f"The tool's schema has no argument {min(unknown)!a:.100}. Remove it."
         raise InvalidRequest(message, code="invalid_arguments")
-    defaults = {
-        name: member["default"]
-        for name, member in properties.items()
-        if isinstance(member, dict) and "default" in member
+    return {**defaults_of(schema), **arguments}
+
+
+def defaults_of(schema: Mapping[str, Any]) -> dict[str, Any]:
+    """Returns a JSON schema's top-level defaults, except `null`, which a tool may treat differently if it is sent."""
+    return {
+        name: copy.deepcopy(member["default"])
+        for name, member in schema.get("properties", {}).items()
+        if isinstance(member, dict) and member.get("default") is not None
     }
-    return {**defaults, **arguments}
 
 
 def fields_of(value: Any) -> dict[str, FieldInfo]:

@@ -22,7 +22,7 @@ from langgraph.graph import END
 from langgraph.types import Command, Send, interrupt
 from pydantic import BaseModel
 
-from ._json_form import as_declared, is_data
+from ._json_form import as_declared, defaults_of, is_data
 from ._schemas import Argument, schema_of
 from .errors import ConfigurationError
 from .guard import MARK, Guard, GuardedCall, Invocation, Outcome, names_of, unguarded
@@ -99,6 +99,12 @@ def guarded_tool(tool: BaseTool, guard: Guard) -> BaseTool:
     if any(vars(subclass).keys() & {"invoke", "ainvoke", "run", "arun"} for subclass in subclasses):
         raise ConfigurationError(f"The tool {tool.name} overrides invoke or run. Call it from a guarded function.")
 
+    # LangChain does not apply the defaults in a JSON schema, and the tool's own could differ from what rules see.
+    json_schema = tool.args_schema if isinstance(tool.args_schema, dict) else {}
+    # A tool without a schema applies its signature's defaults, even `None`.
+    signature = tool.args if tool.args_schema is None else {}
+    own_defaults = {name: member["default"] for name, member in signature.items() if "default" in member}
+
     def invocation(method: Callable[..., Any], args: Sequence[Any], kwargs: Mapping[str, Any]) -> Invocation:
         config = _get_runnable_config_param(method) or _get_runnable_config_param(tool._run)
         named = tool._filter_injected_args({name: value for name, value in kwargs.items() if name != config})
@@ -107,16 +113,20 @@ def guarded_tool(tool: BaseTool, guard: Guard) -> BaseTool:
             name: kwargs[name] for name in FILTERED_ARGS if kwargs.get(name) is not None and is_data(kwargs[name])
         }
         positional = dict(zip([*tool.args, "input"], args, strict=False))
-        return Invocation(guard, tool.name, lambda: as_declared(_unapplied_schema(tool), positional | named))
+        return Invocation(
+            guard, tool.name, lambda: as_declared(_unapplied_schema(tool), own_defaults | positional | named)
+        )
 
     # LangChain calls these two after validation, and inspects their signatures.
     @functools.wraps(tool._run)
     def run(*args: Any, **kwargs: Any) -> Any:
+        kwargs = defaults_of(json_schema) | kwargs
         invocation(tool._run, args, kwargs).admit()
         return tool._run(*args, **kwargs)
 
     @functools.wraps(tool._arun)
     async def arun(*args: Any, **kwargs: Any) -> Any:
+        kwargs = defaults_of(json_schema) | kwargs
         await invocation(tool._arun, args, kwargs).aadmit()
         return await tool._arun(*args, **kwargs)
 

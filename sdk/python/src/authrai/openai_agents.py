@@ -117,7 +117,7 @@ def _of_function(function: Callable[..., Any], options: dict[str, Any]) -> Funct
 
 def _of_tool(tool: FunctionTool, guard: Guard) -> FunctionTool:
     function = getattr(tool, "__wrapped__", None)
-    # Only a tool made by `function_tool` converts its arguments. Any other receives them as sent.
+    # Only a tool made by `function_tool` converts its arguments. Any other receives them as they were decided.
     convert = function_schema(function, strict_json_schema=False).params_pydantic_model if function else dict
 
     def invocation(arguments: str) -> Invocation:
@@ -129,8 +129,8 @@ def _of_tool(tool: FunctionTool, guard: Guard) -> FunctionTool:
             call = invocation(arguments)
         except (ValueError, TypeError) as error:
             raise InvalidRequest(f"The arguments are not valid: {error}", code="invalid_arguments") from None
-        await call.aadmit()
-        return await tool.on_invoke_tool(context, arguments)
+        decided = await call.aadmit()
+        return await tool.on_invoke_tool(context, arguments if function else json.dumps(decided.arguments))
 
     guarded = copy.copy(tool)
     vars(guarded)[DECLARE] = lambda: [guard._declaration(tool.name, tool.description, _received_schema(tool))]

@@ -93,8 +93,9 @@ class GuardedToolset(WrapperToolset[Any]):
     ) -> Any:
         """Runs one tool call."""
         schema = tool.tool_def.parameters_json_schema if _is_raw(tool.args_validator) else {}
-        await Invocation(self.guard, name, lambda: as_declared(schema, tool_args)).aadmit()
-        return await super().call_tool(name, tool_args, ctx, tool)
+        arguments = as_declared(schema, tool_args)
+        await Invocation(self.guard, name, lambda: arguments).aadmit()
+        return await super().call_tool(name, arguments, ctx, tool)
 
     def _authrai_declare(self) -> list[Declaration]:
         """Describes the tools for `tool_list`. Other toolsets know their tools only during a run."""
