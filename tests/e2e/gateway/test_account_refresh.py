@@ -2,19 +2,14 @@
 
 import contextlib
 import json
-import os
-import re
-import shutil
-import subprocess
 import threading
-from dataclasses import replace
 from http.client import HTTPConnection
 
 import pytest
 
 from support.deployment.founders import eventually
 from support.gateway.accounts import Resource, assert_stored_nowhere, operate, outcome
-from support.harness import TIMEOUT_S, running_node, wait_until_ready
+from support.harness import TIMEOUT_S, restored_node, running_node
 from support.servers.oauth_upstreams import ScriptedUpstream
 
 DISCONNECTED = (403, "account_disconnected")
@@ -205,28 +200,6 @@ def test_accounts_stay_sealed_and_connected_through_a_key_file_rotation_and_a_re
         assert_stored_nowhere(node, [key, keyed.secret, *client_secrets, *upstream.tokens()], tmp_path)
 
 
-@contextlib.contextmanager
-def restored(old, folder):
-    """Restores `backup` at the stopped node's address, and lifts every suspension."""
-    (folder / "new").mkdir(mode=0o700)
-    shutil.copy(folder / "data/secrets.key", folder / "new")
-    address = old.url.removeprefix("http://")
-    settings = {"listen": address, "metrics.listen": address, "public_url": old.url, "data_dir": folder / "new"}
-    settings["oauth.private_hosts"] = "*"
-    (folder / "new.toml").write_text("".join(f'{name} = "{value}"\n' for name, value in settings.items()))
-    shown = operate(old, "authrai backup restore backup --config new.toml", folder)
-    node = replace(old, operator_key=re.search(r"rai_op_[\w-]+", shown)[0])
-
-    command = [os.environ["AUTHRAI_BIN"], "serve", "--config", folder / "new.toml"]
-    with (folder / "log").open("w") as log, subprocess.Popen(command, stderr=log) as process:
-        try:
-            wait_until_ready(node.url, process, folder / "log")
-            operate(node, "authrai backup lift --all", folder)
-            yield node
-        finally:
-            process.kill()
-
-
 def test_a_restored_grant_stays_revoked_and_never_refreshes_its_old_token(upstream, tmp_path):
     with running_node(tmp_path) as old:
         notes = Resource.create(old, upstream)
@@ -235,7 +208,8 @@ def test_a_restored_grant_stays_revoked_and_never_refreshes_its_old_token(upstre
         operate(old, "authrai backup create backup", tmp_path)
         assert force_refresh(notes, ada).ok
 
-    with restored(old, tmp_path) as node:
+    with restored_node(old, tmp_path) as node:
+        operate(node, "authrai backup lift --all", tmp_path)
         notes.replace_secret()
         assert outcome(notes.release(ada.token, rejected_generation=generation)) == DISCONNECTED
         assert not node.get("/v1/grants")["data"]

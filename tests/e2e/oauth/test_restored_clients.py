@@ -1,15 +1,12 @@
 """OAuth clients of a cluster that was restored from a backup, and so knows nothing of later events."""
 
-import os
 import re
-import shutil
-import subprocess
 
 import pytest
 import requests
 from test_grants import ASSERTION, World
 
-from support.harness import TIMEOUT_S, Node, run_shell, running_node, wait_until_ready
+from support.harness import TIMEOUT_S, restored_node, run_shell, running_node
 
 
 def scim(world, method, path, body=None):
@@ -17,7 +14,7 @@ def scim(world, method, path, body=None):
     return requests.request(method, world.scim["scim_url"] + path, headers=headers, json=body, timeout=TIMEOUT_S)
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def restored(tmp_path_factory):
     """A restored node whose agents are suspended, and an assertion that was used after the backup."""
     folder = tmp_path_factory.mktemp("restored")
@@ -39,23 +36,8 @@ def restored(tmp_path_factory):
             "client_assertion": world.sign(),
         }
         assert world.ask(used, None) == (200, None)
-    (folder / "new").mkdir(mode=0o700)
-    shutil.copy(folder / "data/secrets.key", folder / "new")
-    address = old.url.removeprefix("http://")
-    settings = f'listen = "{address}"\npublic_url = "{old.url}"\ndata_dir = "{folder}/new"\n'
-    root = f'[oauth]\nprivate_hosts = "*"\nroot_organization = "{organization}"\n'
-    (folder / "new.toml").write_text(settings + root + f'[metrics]\nlisten = "{address}"\n')
-    done = run_shell(old, "authrai backup restore backup --config new.toml", folder)
-    assert done.returncode == 0, done.stderr
-    world.node = Node(old.url, old.api_key, re.search(r"rai_op_[\w-]+", done.stdout).group())
-    with (folder / "log").open("w") as log:
-        process = subprocess.Popen([os.environ["AUTHRAI_BIN"], "serve", "--config", folder / "new.toml"], stderr=log)
-    try:
-        wait_until_ready(old.url, process, folder / "log")
+    with restored_node(old, folder, AUTHRAI_OAUTH__ROOT_ORGANIZATION=organization) as world.node:
         yield world, used
-    finally:
-        process.kill()
-        process.wait()
 
 
 def test_a_suspended_agent_can_use_no_endpoint(restored):
@@ -90,7 +72,6 @@ def test_a_suspended_provider_can_deactivate_users_but_not_activate_them(restore
 
 
 def test_a_workload_gets_no_token_until_its_issuer_and_its_identity_are_lifted(restored, tmp_path):
-    """Runs last, because it lifts suspensions."""
     world, _ = restored
 
     def operate(command):

@@ -4,6 +4,7 @@ import contextlib
 import os
 import random
 import re
+import shutil
 import socket
 import subprocess
 import time
@@ -149,27 +150,50 @@ def wait_until_ready(url, process, log):
 
 
 @contextlib.contextmanager
-def running_node(folder, *flags, may_crash=False, **env):
-    """Starts or restarts a node with its data in this folder, and additional flags and environment variables."""
+def launched(arguments, url, folder, may_crash=False, **env):
+    """Runs a node at `url`, and yields its output once it is ready. Asserts that it stops cleanly."""
     out, log = folder / "out", folder / "log"
-    url = f"http://127.0.0.1:{free_port()}"
-    command = [os.environ["AUTHRAI_BIN"], "dev", "--listen", url.removeprefix("http://")]
-    command += ["--data-dir", str(folder / "data"), *flags]
+    command = [os.environ["AUTHRAI_BIN"], *arguments, "--listen", url.removeprefix("http://")]
     env = {"XDG_CONFIG_HOME": str(folder / "config"), **env}
     # Only the first start prints the keys.
     with out.open("a") as stdout, log.open("w") as stderr:
         process = subprocess.Popen(command, stdout=stdout, stderr=stderr, env={**os.environ, **env})
     try:
         wait_until_ready(url, process, log)
-        shown = out.read_text()
-        api_key = re.search(r"rai_pk_live_\S+", shown).group()
-        operator_key = re.search(r"rai_op_\S+", shown).group()
-        # The demo prints its links later.
-        sign_in_url = next(iter(re.findall(r"\S+/sign-in/link#\S+", shown)), None)
-        yield Node(url, api_key, operator_key, sign_in_url, re.search(r"export .*", shown).group())
+        yield out.read_text()
         process.terminate()
         assert process.wait(timeout=TIMEOUT_S) == 0 or may_crash, log.read_text()
     finally:
         process.kill()
         process.wait()
     assert "panic" not in log.read_text(), log.read_text()
+
+
+@contextlib.contextmanager
+def running_node(folder, *flags, may_crash=False, **env):
+    """Starts or restarts a node with its data in this folder, and additional flags and environment variables."""
+    url = f"http://127.0.0.1:{free_port()}"
+    with launched(["dev", "--data-dir", folder / "data", *flags], url, folder, may_crash, **env) as shown:
+        api_key = re.search(r"rai_pk_live_\S+", shown).group()
+        operator_key = re.search(r"rai_op_\S+", shown).group()
+        # The demo prints its links later.
+        sign_in_url = next(iter(re.findall(r"\S+/sign-in/link#\S+", shown)), None)
+        yield Node(url, api_key, operator_key, sign_in_url, re.search(r"export .*", shown).group())
+
+
+@contextlib.contextmanager
+def restored_node(old, folder, **env):
+    """Restores the file `backup` in a stopped node's folder, and serves it at that node's address."""
+    (folder / "new").mkdir(mode=0o700)
+    shutil.copy(folder / "data/secrets.key", folder / "new")
+    env |= {
+        "AUTHRAI__PUBLIC_URL": old.url,
+        "AUTHRAI_METRICS__LISTEN": old.url.removeprefix("http://"),
+        "AUTHRAI_OAUTH__PRIVATE_HOSTS": "*",
+        "AUTHRAI_SERVER__DRAIN_MS": "0",
+    }
+    done = run_shell(old, "authrai backup restore backup --data-dir new", folder, **env)
+    assert done.returncode == 0, done.stderr
+
+    with launched(["serve", "--data-dir", folder / "new"], old.url, folder, **env):
+        yield Node(old.url, old.api_key, re.search(r"rai_op_[\w-]+", done.stdout).group())
