@@ -2,7 +2,6 @@
 
 import json
 import os
-import re
 import subprocess
 from pathlib import Path
 
@@ -12,7 +11,8 @@ from authlib.integrations.requests_client import OAuth2Session
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from support.harness import ROOT, SCRIPTS, assert_shows
-from support.terminal.programs import Reader
+from support.terminal.fences import steps
+from support.terminal.programs import Reader, blocks
 
 PAGE = (ROOT / "docs/oauth.md").read_text()
 
@@ -35,9 +35,8 @@ def test_the_commands_print_the_documented_output(node):
         "AGENT_ID": agent["id"],
         "AGENT_KEY": agent["secret_key"],
     }
-    blocks = re.findall(r"^```sh\n(.*?)^```\n```text\n(.*?)^```", PAGE, re.MULTILINE | re.DOTALL)
-    assert len(blocks) == 3
-    for script, expected in blocks:
+    assert len(steps(PAGE)) == 3
+    for _, script, expected in steps(PAGE):
         done = subprocess.run(["bash", "-c", script], env={**os.environ, **variables}, capture_output=True, text=True)
         assert done.stdout == expected, done.stderr
 
@@ -45,7 +44,7 @@ def test_the_commands_print_the_documented_output(node):
 def test_openid_client_discovers_requests_introspects_and_revokes(node, tmp_path):
     key, public_key = new_agent()
     agent = node.agent(public_key=public_key)
-    (example,) = re.findall(r"^```typescript\n(.*?)^```", PAGE, re.MULTILINE | re.DOTALL)
+    (example,) = blocks("typescript", "oauth.md")
     (tmp_path / "client.mjs").write_text(example)
     (tmp_path / "node_modules").symlink_to(Path(os.environ["NODE_PACKAGES"]) / "node_modules")
     variables = {"AGENT_JWK": json.dumps(key), "AGENT_ID": agent["id"], "AUTHRAI_ISSUER": issuer_of(node, agent)}

@@ -15,6 +15,7 @@ import requests
 from support.deployment.proxies import PAGE as PROXIES
 from support.deployment.proxies import caddy, nginx, traefik
 from support.harness import ROOT, TIMEOUT_S, assert_shows, free_port, run_shell
+from support.terminal.fences import fences
 from support.terminal.programs import LANGUAGES, Reader, blocks
 
 PAGE = (ROOT / "docs" / "verifying.md").read_text()
@@ -23,7 +24,7 @@ SERVICE = "https://reports.example.com"
 
 def block(language, page=PAGE):
     """Returns the first block in this language."""
-    return re.findall(rf"^```{language}\n(.*?)^```", page, re.MULTILINE | re.DOTALL)[0]
+    return next(fence.text for fence in fences(page) if fence.language == language)
 
 
 @pytest.fixture(scope="module")
