@@ -1,7 +1,7 @@
 //! Request smuggling: ambiguous requests that two parties could parse differently, sent over raw
 //! sockets.
 
-use std::time::Duration;
+use std::{net::SocketAddr, time::Duration};
 
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -22,7 +22,7 @@ async fn ambiguous_requests_for_metrics_are_rejected() {
     let node = TestNode::start_with(&[("metrics.listen", &own.to_string())]).await;
     let dev = TestNode::start().await;
     let get = "GET /metrics HTTP/1.1\r\nHost: a\r\n";
-    for address in [own.to_string(), dev.server().address().to_string()] {
+    for address in [own, dev.server().address()] {
         for (request, status) in [
             (format!("{get}\r\n"), "200"),
             (format!("{get}Host: a\r\n\r\n"), "400"),
@@ -37,7 +37,7 @@ async fn ambiguous_requests_for_metrics_are_rejected() {
             ("GET /other HTTP/1.1\r\nHost: a\r\n\r\n".to_owned(), "404"),
             ("POST /metrics HTTP/1.1\r\nHost: a\r\nContent-Length: 0\r\n\r\n".to_owned(), "405"),
         ] {
-            let response = response_at(&address, &request).await;
+            let response = responses(address, &request, 1).await;
             assert_eq!(statuses_in(&response), [status], "{request}\n\n{response}");
             let is_problem = response.contains("application/problem+json");
             assert_eq!(is_problem, status != "200", "{request}\n\n{response}");
@@ -52,12 +52,9 @@ fn statuses_in(response: &str) -> Vec<&str> {
     response.split("HTTP/1.1 ").skip(1).map(|response| &response[..3]).collect()
 }
 
-/// Sends a request and reads until the node closes the connection or goes briefly idle.
-async fn response(node: &TestNode, request: &str) -> String {
-    response_at(node.api.url.strip_prefix("http://").expect("a URL"), request).await
-}
-
-async fn response_at(address: &str, request: &str) -> String {
+/// Sends a request and reads until the node closes the connection, or goes briefly idle after
+/// `expected` responses.
+async fn responses(address: SocketAddr, request: &str, expected: usize) -> String {
     let mut stream = TcpStream::connect(address).await.expect("a connection");
     stream.write_all(request.as_bytes()).await.expect("sent");
     let mut read = Vec::new();
@@ -65,7 +62,9 @@ async fn response_at(address: &str, request: &str) -> String {
     let mut wait = TIMEOUT;
     while let Ok(Ok(bytes @ 1..)) = timeout(wait, stream.read(&mut buffer)).await {
         read.extend_from_slice(&buffer[..bytes]);
-        wait = Duration::from_millis(200);
+        if String::from_utf8_lossy(&read).matches("HTTP/1.1 ").count() >= expected {
+            wait = Duration::from_millis(200);
+        }
     }
     String::from_utf8(read).expect("text")
 }
@@ -73,6 +72,7 @@ async fn response_at(address: &str, request: &str) -> String {
 #[tokio::test]
 async fn ambiguous_http_1_requests_are_rejected() {
     let node = TestNode::start().await;
+    let address = node.server().address();
     let fine = "GET /healthz HTTP/1.1\r\nHost: a\r\n\r\n";
     let chunked = "POST /v1/tokens/verify HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\n\
                    Transfer-Encoding: chunked\r\n";
@@ -101,7 +101,7 @@ async fn ambiguous_http_1_requests_are_rejected() {
         (encoded("gzip"), &["415"]),
         (encoded("identity"), &["200"]),
     ] {
-        let answer = response(&node, &request).await;
+        let answer = responses(address, &request, statuses.len()).await;
         assert_eq!(statuses_in(&answer), statuses, "{request}\n\n{answer}");
     }
     // A request whose trailers could hide the next request is rejected, too, even if the trailers
@@ -116,10 +116,11 @@ async fn ambiguous_http_1_requests_are_rejected() {
     stream.write_all(format!("{first}{trailers}").as_bytes()).await.expect("sent");
     let mut later = String::new();
     stream.read_to_string(&mut later).await.expect("text, and an end");
-    for answer in [response(&node, &format!("{chunked}\r\n{first}{trailers}")).await, later] {
+    for answer in [responses(address, &format!("{chunked}\r\n{first}{trailers}"), 1).await, later] {
         assert_eq!(statuses_in(&answer), ["400"], "{answer}");
     }
-    let problem = response(&node, &format!("{chunked}Content-Length: 13\r\n\r\n{body}")).await;
+    let problem =
+        responses(address, &format!("{chunked}Content-Length: 13\r\n\r\n{body}"), 1).await;
     assert!(problem.contains("\"code\":\"bad_request\""), "{problem}");
     assert!(problem.to_lowercase().contains("connection: close"), "{problem}");
     node.stop().await;
