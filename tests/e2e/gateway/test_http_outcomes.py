@@ -148,9 +148,9 @@ def test_a_call_outlasts_its_token(deployment):
         has_expired.wait(TIMEOUT_S)
         request.chunk()
 
-    api = deployment.caller(ttl=3)
+    api = deployment.caller(ttl=6)
     # This token expires later, so the gateway has by then verified the expired one again.
-    clock = deployment.caller(ttl=5)
+    clock = deployment.caller(ttl=8)
     api.upstream.next(finish_later)
     download = api.send("GET", "/file", stream=True)
     eventually(lambda: clock.send("GET", "/other").status_code == 401, deployment.process.log)

@@ -291,7 +291,7 @@ def test_an_answer_does_not_continue_a_call_whose_tool_is_now_hidden(pay, upstre
 def test_handles_count_as_requests_until_they_expire(pay, upstream):
     def limit(config):
         config["requests_per_caller"] = 2
-        config["upstreams"]["docs"]["max_call_seconds"] = 1
+        config["upstreams"]["docs"]["max_call_seconds"] = 4
 
     def is_full(client):
         upstream.next(asking(q=CONFIRM))

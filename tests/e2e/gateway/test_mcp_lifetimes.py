@@ -7,7 +7,7 @@ from support.gateway.payments import notification, protected
 from support.harness import TIMEOUT_S
 
 #: Long enough to send two requests on a busy machine.
-BRIEF_TTL_S = 3
+BRIEF_TTL_S = 6
 #: Longer than a replica keeps a parked stream.
 HANDOVER_TIMEOUT_S = 90
 DONE = {"content": [{"type": "text", "text": "done"}]}

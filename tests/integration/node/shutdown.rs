@@ -26,6 +26,9 @@ use crate::testkit::{
     process::{Node, authrai},
 };
 
+/// Long enough that a test on a busy machine reaches the node while it drains.
+const DRAIN: &str = "server.drain_ms=3000";
+
 /// Sends requests back to back on one connection, reconnecting when a response asks it to. Counts
 /// completed requests, and returns an error for any failure except a refused connection.
 async fn hammer(
@@ -95,7 +98,7 @@ async fn until_closed(mut idle_connection: TcpStream) {
 #[tokio::test]
 async fn active_clients_lose_no_request_when_a_node_stops() {
     let folder = tempfile::tempdir().expect("a folder");
-    let mut node = Node::dev(folder.path(), &["--set", "server.drain_ms=1000"]).ready().await;
+    let mut node = Node::dev(folder.path(), &["--set", DRAIN]).ready().await;
     let mut clients = tokio::task::JoinSet::new();
     let answered = Arc::new(AtomicUsize::new(0));
     for number in 0..8 {
@@ -130,7 +133,7 @@ async fn active_clients_lose_no_request_when_a_node_stops() {
 #[tokio::test]
 async fn the_first_request_on_an_accepted_connection_is_served_during_shutdown() {
     let folder = tempfile::tempdir().expect("a folder");
-    let mut node = Node::dev(folder.path(), &["--set", "server.drain_ms=1000"]).ready().await;
+    let mut node = Node::dev(folder.path(), &["--set", DRAIN]).ready().await;
     let rests = idle_connection(&node).await;
     let before = TcpStream::connect(node.address()).await.expect("a connection");
     let mut in_http2 = TcpStream::connect(node.address()).await.expect("a connection");

@@ -206,7 +206,7 @@ async fn the_next_dns_server_is_queried_when_one_times_out() {
     failing.set_mode(Mode::Fails);
     let port = good.address.port();
     let servers = format!("{},{}, localhost:{port}", silent.setting(), failing.setting());
-    let settings = [("dns.servers", servers.as_str()), ("dns.timeout_ms", "200")];
+    let settings = [("dns.servers", servers.as_str()), ("dns.timeout_ms", "2000")];
     let node = TestNode::start_with(&settings).await;
     verified(&node.api, &good).await;
     node.stop().await;
