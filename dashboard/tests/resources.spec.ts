@@ -92,7 +92,7 @@ test("without policies:write, a resource's tools can be hidden but not redefined
   ]);
 });
 
-test("an edit that takes a tool out of a rule says so", async ({ page, api: root, visit }) => {
+test("an edit that takes a tool out of a rule is rejected", async ({ page, api: root, visit }) => {
   const { key, api } = await shop(root);
   const bank = await api.post("/resources", BANK);
   const rule = { effect: "deny", resources: [BANK.name], tools: ["*"], except_scopes: ["bank.read"] };
@@ -103,7 +103,7 @@ test("an edit that takes a tool out of a rule says so", async ({ page, api: root
   await page.getByRole("dialog").getByLabel("Required scope").first().click();
   await page.getByRole("option", { name: "bank.read" }).click();
   await button(page, "Save").click();
-  await expect(page.getByRole("dialog")).toContainText(/transfer.*takes it out of rule 1 \(deny\)/s);
+  await expect(page.getByRole("dialog")).toContainText(/takes the tool.*transfer.*out of rule 1 \(deny\)/s);
 });
 
 test("a resource shows its upstream, and an edit keeps it", async ({ page, api: root, visit }) => {

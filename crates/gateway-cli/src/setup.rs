@@ -130,6 +130,14 @@ impl<'a> Setup<'a> {
         writes.write(tools)?;
         writes.write(file)?;
         self.apply(&config, &plan, &files, writes).await?;
+        if let Err(failure) = self.write_id(&config, &entry.name).await {
+            output::note(&format!(
+                "warning: {name} is registered, but its `id` was not written: {}. Copy it from \
+                 `authrai resource get {name}` before you rename the upstream",
+                failure.message,
+                name = entry.name
+            ));
+        }
         if is_trial {
             output::note(&format!(
                 "note: on `authrai dev`, {} gets `allowed_people: everyone`. Review that before production",
@@ -137,6 +145,17 @@ impl<'a> Setup<'a> {
             ));
         }
         Ok(config)
+    }
+
+    /// Adds the new resource's ID to its upstream, so that renaming the upstream keeps its rules.
+    async fn write_id(&self, config: &Config, name: &str) -> Result<(), Failure> {
+        let resource = self.find_resource(config, name).await?;
+        let mut file = self.read()?;
+
+        file.new = resource
+            .and_then(|resource| config_text::with_key(&file.new, name, "id", &json!(resource.id)))
+            .ok_or_else(|| self.unsuitable("or the resource changed while the command ran"))?;
+        file.write()
     }
 
     /// Returns whether someone is trying an MCP server with `authrai dev`, all on this machine.

@@ -52,12 +52,8 @@ impl AgentLists {
     }
 
     pub fn matches(&self, agent: &Agent) -> bool {
-        any(self.owners.as_ref(), |glob| glob.matches(&agent.owner)) && self.matches_name(agent)
-    }
-
-    /// Returns whether the agent matches `agents`, ignoring `owners`.
-    pub fn matches_name(&self, agent: &Agent) -> bool {
-        any(self.agents.as_ref(), |pattern| pattern.matches(agent))
+        any(self.owners.as_ref(), |glob| glob.matches(&agent.owner))
+            && any(self.agents.as_ref(), |pattern| pattern.matches(agent))
     }
 }
 

@@ -53,7 +53,7 @@ pub struct CompiledRule {
     except_scopes: Vec<Glob>,
     resources: Option<Vec<ResourceId>>,
     scopes: Option<Vec<Glob>>,
-    agents: AgentLists,
+    pub agents: AgentLists,
     target_services: Option<Vec<TargetPattern>>,
     groups: Option<Vec<Glob>>,
     signed: Option<bool>,
@@ -94,7 +94,7 @@ impl Parts {
     }
 }
 
-pub fn target_patterns(patterns: &[String]) -> Vec<TargetPattern> {
+fn target_patterns(patterns: &[String]) -> Vec<TargetPattern> {
     patterns.iter().flat_map(|pattern| TargetPattern::forms(pattern)).collect()
 }
 
@@ -158,6 +158,14 @@ impl CompiledRule {
             && self.selects_tool(&tool.to_ascii_lowercase())
             && !self.except_tools.iter().any(|glob| glob.matches(tool))
             && !self.exempts_scope_of(listed)
+    }
+
+    /// Whether the rule selects calls of a listed tool, or tokens with its scope.
+    pub fn selects_listed(&self, tool: &Tool) -> bool {
+        self.selects_tool(&tool.name.to_ascii_lowercase())
+            && !self.except_tools.iter().any(|glob| glob.matches(&tool.name))
+            && !self.exempts_scope_of(Some(tool))
+            && any(self.scopes.as_ref(), |glob| glob.overlaps_scope(&tool.scope))
     }
 
     /// Whether the rule's `resources` and `target_services` select `resource`.

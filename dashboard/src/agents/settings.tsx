@@ -2,14 +2,12 @@
 
 import { Box } from "@mantine/core";
 import { useState } from "react";
-import type { Schema } from "../api/client";
-import { Warnings } from "../policies/warnings";
 import { ApiForm, changed, notify } from "../ui/form";
 import { Panel } from "../ui/page";
 import { type Agent, AgentFields, bodyOf, useAgentForm, valuesOf } from "./fields";
 
 export function AgentSettings({ agent }: { agent: Agent }) {
-  const [saved, setSaved] = useState<Schema<"UpdatedAgent">>(agent);
+  const [saved, setSaved] = useState(agent);
   const form = useAgentForm(agent);
   const before = bodyOf(valuesOf(saved));
   return (
@@ -31,7 +29,6 @@ export function AgentSettings({ agent }: { agent: Agent }) {
           }}
         >
           <AgentFields form={form} />
-          <Warnings warnings={saved.warnings} namesPolicy />
         </ApiForm>
       </Panel>
     </Box>

@@ -141,7 +141,7 @@ function Diff({ fields }: Pick<Change, "fields">) {
 type Props = { plan: Plan; locate: (path: string) => Place; reveal: Reveal; onOverwrite: (name: string) => void };
 
 export function PlanDetails({ plan, locate, reveal, onOverwrite }: Props) {
-  const { changes, warnings, conflicts, unlisted, uncompared, missing_permissions } = plan;
+  const { changes, coverage, warnings, conflicts, unlisted, uncompared, missing_permissions } = plan;
   const unchanged = uncompared ? `Up to date, but ${count(uncompared, "secret")} could not be compared` : "No changes";
   const lineOf = (path?: string | null) => path && <LineLink place={locate(path)} reveal={reveal} />;
   return (
@@ -194,6 +194,16 @@ export function PlanDetails({ plan, locate, reveal, onOverwrite }: Props) {
             <ChangeRow key={index} change={change} after={lineOf(change.path)}>
               <Diff fields={change.fields} />
             </ChangeRow>
+          )}
+        />
+      )}
+      {coverage.length > 0 && (
+        <Some
+          of={coverage}
+          row={(sentence, index) => (
+            <Row key={index} before={<Status status="coverage" />}>
+              <Message text={sentence} />
+            </Row>
           )}
         />
       )}

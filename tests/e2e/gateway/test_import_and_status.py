@@ -313,7 +313,7 @@ def test_a_server_can_be_renamed_and_removed_as_the_guide_says(gateway, records)
     resource = gateway.resource(gateway.add_command("old", [*server_command(records), "--token", SECRET]))
     (gateway.folder / "old.tools.yaml").rename(gateway.folder / "new.tools.yaml")
     with gateway.editing() as config:
-        config["upstreams"]["new"] = config["upstreams"].pop("old") | {"id": resource["id"]}
+        config["upstreams"]["new"] = config["upstreams"].pop("old")
 
     gateway.apply()
     assert gateway.resource(f"{gateway.url}/new/mcp")["id"] == resource["id"]

@@ -113,6 +113,8 @@ def test_a_gateway_whose_resource_is_not_registered_says_to_apply(gateway, upstr
     with gateway.running():
         for name in ("api", "tools"):
             gateway.cli("resource", "delete", name, "--yes")
+            with gateway.editing() as config:
+                del config["upstreams"][name]["id"]
         both.token = gateway.token(both.url, ["api.read"])
         both.mcp.token = gateway.token(both.mcp.url, ["tools.write"])
         rejected = both.get()

@@ -199,11 +199,9 @@ async fn renaming_a_resource_in_git_and_reverting_it_keeps_its_rules() {
     repository.run("apply -f .").await.expect(0, "name: Archive → files");
     repository.assert_rules_apply().await;
 
-    // Renaming the upstream changes the name and the URL at once, so only the ID can match.
+    // Renaming the upstream changes the name and the URL at once, so only the ID from `add` can match.
     repository.edit("gateway.yaml", "  files:", "  store:");
     repository.write("store.tools.yaml", OPERATIONS);
-    repository.run("apply -f gateway.yaml --yes").await.expect(65, &format!("add `id: {id}`"));
-    repository.edit("gateway.yaml", "  store:", &format!("  store:\n    id: {id}"));
     repository.run("apply -f gateway.yaml --yes").await.expect(0, "name: files → store");
     assert_eq!(repository.resource().await["id"], id);
     repository.assert_rules_apply().await;
@@ -334,6 +332,13 @@ async fn renaming_an_upstream_cannot_leave_behind_a_rule_from_outside_the_files(
     );
     repository.edit("policies.yaml", "[files]", "[store]");
     let apply = "apply -f gateway.yaml -f policies.yaml --yes";
-    repository.run(apply).await.expect(65, "not all of its rules");
+    let gateway = repository.read("gateway.yaml");
+    repository.edit("gateway.yaml", " id: ", " # id: ");
+    let plan = repository.run("plan -f gateway.yaml -f policies.yaml").await;
+    plan.expect(1, r#"Rule 2 (deny) of the policy "Files" loses the tool "query" of "files""#);
+
+    repository.write("gateway.yaml", &gateway);
+    repository.run(apply).await.expect(0, r#"The tool "ping" of "store" is restricted by no rule"#);
+    repository.call("query", SELECT).await.expect(77, "denied");
     repository.node.stop().await;
 }

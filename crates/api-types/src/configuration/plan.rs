@@ -11,6 +11,9 @@ use crate::{policy::change::PolicyChange, schema};
 pub struct ConfigurationPlan {
     /// The changes. Empty if the environment matches.
     pub changes: Vec<PlannedChange>,
+    /// Sentences that name each restricting rule that loses an agent or a tool, and the restricting
+    /// rules of each new agent and each tool that becomes callable.
+    pub coverage: Vec<String>,
     /// Up to 100 warnings about entries that are valid, but probably unintended.
     pub warnings: Vec<PlanWarning>,
     /// Up to 1,000 changes to objects that were last changed by hand. The plan cannot be applied

@@ -1,12 +1,12 @@
 //! DTOs for warnings about rules.
 
-use authrai_policy::{Finding, Subject};
+use authrai_policy::Finding;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::{agent::Agent, resource::Resource, schema};
+use crate::{resource::Resource, schema};
 
-/// A part of a rule that matches nothing known, or no longer matches an agent.
+/// A part of a rule that matches nothing known.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct PolicyWarning {
     /// The ID of the policy that contains the rule.
@@ -27,32 +27,15 @@ impl PolicyWarning {
     /// Describes a finding about the policy with this name. Returns `None` if it concerns no rule.
     pub fn new(finding: Finding, policy_name: Option<&str>) -> Option<Self> {
         let at = finding.rule?;
-        let field = match finding.subject {
-            Subject::Policy(_) => finding.field,
-            Subject::Resource(_) | Subject::Agent(_) => format!("rules[{}]", at.rule),
-        };
 
         Some(Self {
             policy_id: schema::PolicyId(at.policy.to_string()),
             policy_name: policy_name.map(str::to_owned),
             rule: at.rule,
-            field,
+            field: finding.field,
             message: finding.message,
         })
     }
-}
-
-/// An agent after an update.
-#[derive(Debug, Serialize, ToSchema)]
-pub struct UpdatedAgent {
-    /// The standard agent fields.
-    #[serde(flatten)]
-    pub agent: Agent,
-    /// Up to 20 rules that applied before the update and may no longer apply. Omitted if there are
-    /// none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    #[schema(required = false)]
-    pub warnings: Vec<PolicyWarning>,
 }
 
 /// A resource after an update.

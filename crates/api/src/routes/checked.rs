@@ -17,7 +17,7 @@ use authrai_core::{
     limits::WARNINGS_MAX,
 };
 use authrai_node::actors::{CommandError, Completed, RequestContext, Writer};
-use authrai_policy::{Level, Subject};
+use authrai_policy::Level;
 
 use crate::limits::CHECK_ATTEMPTS_MAX;
 
@@ -25,7 +25,7 @@ use crate::limits::CHECK_ATTEMPTS_MAX;
 /// The core either rejects it or replays the earlier response for its `Idempotency-Key`.
 const NO_EPOCH: u64 = u64::MAX;
 
-/// One write to a policy, a resource or an agent's name.
+/// One write to a policy, a resource or an agent's attributes.
 pub(super) struct CheckedWrite<'a, P> {
     pub(super) caller: &'a Caller<P>,
     pub(super) context: RequestContext,
@@ -68,8 +68,7 @@ impl<'a, P> CheckedWrite<'a, P> {
         Ok(completed)
     }
 
-    /// Like [`Self::propose`], but also returns the warnings. Some warnings come from comparing the
-    /// states before and after the write, so a later check could not find them.
+    /// Like [`Self::propose`], but also returns the warnings about the affected rules.
     pub(super) async fn propose_with_warnings<C>(
         self,
         command: C,
@@ -161,10 +160,7 @@ fn evaluate(before: &State, tenant: Tenant, permissions: Permissions, action: &A
         return Outcome::Rejected(Problem::invalid(errors));
     }
 
-    // Warnings about a policy come last, because the caller can also get them by reading that
-    // policy.
     findings.retain(|finding| finding.level == Level::Warning && reader.can_read_policies);
-    findings.sort_by_key(|finding| matches!(finding.subject, Subject::Policy(_)));
     let warnings = findings.into_iter().filter_map(|finding| {
         let policy = draft.state.policies.get(&finding.rule?.policy)?;
         PolicyWarning::new(finding, Some(&policy.name))

@@ -24,7 +24,7 @@ use super::{
 use crate::condition::{Outline, Selection};
 
 /// Cost of type-checking one term for one group of tools, including formatting an error message.
-pub const TERM_STEPS: usize = 40;
+const TERM_STEPS: usize = 40;
 
 /// A rule's condition or cost that reads arguments.
 pub struct Expression<'r, 'a> {

@@ -12,18 +12,17 @@ use authrai_core::{
 use super::{
     Checker, Finding, Level, Subject,
     budget::{Budget, OverBudget, VALUE_STEPS},
-    escapes::Escapes,
+    escapes,
     inventory::Inventory,
     issue::{Cause, Issue},
-    references, renames,
+    references,
     report::Report,
-    rescoping,
     resource_changes::{Impact, ResourceChange},
     task::{Duty, Task},
 };
 
 /// Checks everything that the change from `before` to `after` can affect. `agents` lists the agents
-/// that the change updates.
+/// that the change creates, updates or revokes.
 ///
 /// The findings are sorted with errors first. Preexisting errors are downgraded to warnings.
 pub fn check_change(
@@ -46,17 +45,6 @@ pub(super) fn check_within(
     let mut checker = Checker::with_steps(after, tenant, steps);
     let mut report = Report::default();
 
-    let mut escapes = Escapes {
-        before,
-        after,
-        tenant,
-        outlines: &mut checker.outlines,
-        budget: &mut checker.budget,
-        report: &mut report,
-    };
-    escapes.check_identifiers(&resources);
-    escapes.check_agents(agents);
-
     let affected = AffectedRules::find(before, after, tenant, &resources);
     let mut classifier =
         Classifier { earlier: Inventory::new(before, tenant), resources: &resources };
@@ -64,10 +52,9 @@ pub(super) fn check_within(
         classifier.classify(task, issues, checker)
     });
 
-    renames::check(before, &resources, &mut checker, &mut report);
+    escapes::check(before, &resources, agents, &mut checker, &mut report);
 
     checker.advise(&affected.in_changed_policies, &mut report);
-    rescoping::check(before, &resources, &mut checker, &mut report);
     report.finish()
 }
 

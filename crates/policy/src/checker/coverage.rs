@@ -83,11 +83,6 @@ pub fn is_catch_all(pattern: &str) -> bool {
     !pattern.is_empty() && pattern.bytes().all(|byte| byte == b'*')
 }
 
-/// Whether any of `patterns` matches `value`, case-sensitively. An omitted list matches nothing.
-pub fn has_match(patterns: &Option<Vec<String>>, value: &str) -> bool {
-    patterns.iter().flatten().any(|pattern| Glob::new(pattern).matches(value))
-}
-
 impl<'a> Coverage<'a> {
     pub fn of(
         rule: &Rule,

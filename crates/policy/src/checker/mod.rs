@@ -12,7 +12,6 @@ mod call_rule;
 mod catalog;
 mod change;
 mod contradictions;
-mod counterpart;
 mod coverage;
 mod escapes;
 mod finding;
@@ -24,14 +23,10 @@ mod literals;
 mod max_ttl;
 mod outlines;
 mod references;
-mod renames;
 mod report;
-mod rescoping;
 mod resource_changes;
 mod selector;
 mod shadow;
-mod shift;
-mod successors;
 mod task;
 #[cfg(test)]
 mod tests;
@@ -49,6 +44,7 @@ use self::{
 };
 pub use self::{
     change::check_change,
+    escapes::describe_coverage,
     finding::{Finding, Level, Subject},
     known::Known,
     task::Duty,

@@ -10,7 +10,6 @@ use authrai_core::{
 };
 
 use super::{
-    Finding, Level, Subject,
     budget::{Budget, OverBudget, VALUE_STEPS, pattern_steps},
     coverage::ToolPattern,
     outlines::mentions,
@@ -87,58 +86,11 @@ impl<'a> ResourceChange<'a> {
         self.new.or(self.old).map_or("", |resource| &resource.name)
     }
 
-    /// Returns the resource's latest normalized URL.
-    pub fn key(&self) -> &'a str {
-        self.new.or(self.old).map_or("", |resource| &resource.key)
-    }
-
-    /// Whether the rule applies to this resource. A rule without `resources` applies to all.
-    pub fn is_covered_by(&self, rule: &Rule) -> bool {
-        rule.resources.as_ref().is_none_or(|ids| ids.contains(&self.id))
-    }
-
-    /// Returns the tools that are added (hidden or not) or unhidden.
-    pub fn arrivals(&self) -> impl Iterator<Item = &'a Tool> {
-        self.tools.iter().filter_map(|tool| {
-            tool.new.filter(|new| tool.old.is_none_or(|old| old.hidden && !new.hidden))
-        })
-    }
-
-    /// Returns the tools that stop being callable.
-    pub fn withdrawals(&self) -> impl Iterator<Item = &'a Tool> {
-        self.tools
-            .iter()
-            .filter(|tool| tool.new.is_none_or(|new| new.hidden))
-            .filter_map(|tool| tool.old)
-            .filter(|old| !old.hidden)
-    }
-
-    /// Returns the path of a tool within the changed resource, such as `tools[2]`.
-    pub fn field_of(&self, name: &str) -> String {
-        let index = tools_of(self.new).position(|tool| tool.name == name);
-        format!("tools[{}]", index.unwrap_or_default())
-    }
-
     /// Whether the change cannot introduce an error in any rule.
     pub fn is_harmless(&self) -> bool {
         !self.has_new_name()
             && !self.changes_listing()
             && self.tools.iter().all(ToolChange::is_withheld)
-    }
-
-    /// Reports that the changed tools could not be checked. This is an error, unless the change
-    /// only hides tools.
-    pub fn over_budget(&self) -> Finding {
-        let message = "The changed tools could not be compared with every rule, because there is too much \
-                       to compare at once. Change fewer tools at a time.";
-        Finding {
-            level: if self.is_harmless() { Level::Warning } else { Level::Error },
-            subject: Subject::Resource(self.id),
-            rule: None,
-            field: "tools".to_owned(),
-            position: None,
-            message: message.to_owned(),
-        }
     }
 
     fn has_new_name(&self) -> bool {
@@ -203,10 +155,13 @@ fn strongest_impact<'c, 'a: 'c>(tools: impl Iterator<Item = &'c ToolChange<'a>>)
     impact
 }
 
-fn tools_of(resource: Option<&ProtectedResource>) -> impl Iterator<Item = &Tool> {
+pub fn tools_of(resource: Option<&ProtectedResource>) -> impl Iterator<Item = &Tool> {
     resource.into_iter().flat_map(|resource| resource.tools.iter().flatten())
 }
 
 fn is_alike(old: &Tool, new: &Tool) -> bool {
-    old.scope == new.scope && old.hidden == new.hidden && old.signature == new.signature
+    old.scope == new.scope
+        && old.hidden == new.hidden
+        && old.signature == new.signature
+        && old.units == new.units
 }

@@ -1,10 +1,6 @@
 //! One rule to check, and how its issues become findings.
 
-use authrai_core::{
-    State,
-    id::Tenant,
-    policy::{Effect, Policy, Rule, RuleRef, path_in_words, rule_number},
-};
+use authrai_core::policy::{Effect, Policy, Rule, RuleRef, path_in_words, rule_number};
 
 use super::{Finding, Level, Subject, issue::Issue};
 
@@ -42,17 +38,6 @@ impl<'p> Task<'p> {
             rule,
             duty,
         })
-    }
-
-    /// Returns a task for each relevant rule in the tenant's active policies.
-    pub fn active(state: &'p State, tenant: Tenant, is_relevant: fn(&Rule) -> bool) -> Vec<Self> {
-        state
-            .policies
-            .list(&tenant)
-            .filter(|policy| policy.is_active)
-            .flat_map(|policy| Self::all_of(policy, Duty::Stored))
-            .filter(|task| is_relevant(task.rule))
-            .collect()
     }
 
     /// Whether the rule's errors reject the configuration.

@@ -103,7 +103,9 @@ async fn files_match_a_resource_by_id_then_name_then_identifier() {
     }
 
     let replaced = shop.api.post("/v1/configuration/plan", &files("Payments", PAY)).await;
-    assert!(replaced.expect(200)["warnings"].to_string().contains("rules stop naming it"));
+    assert!(
+        replaced.expect(200)["coverage"].to_string().contains(r#"loses the resource \"Store\""#)
+    );
     shop.stop().await;
 }
 

@@ -179,22 +179,39 @@ async fn an_agent_cannot_be_renamed_out_of_a_restricting_rule() {
 }
 
 #[tokio::test]
-async fn a_plan_warns_if_an_agent_without_an_id_is_renamed_out_of_a_rule() {
+async fn an_agent_renamed_without_its_id_is_rejected_with_prune_and_shown_without() {
     let node = TestNode::start().await;
-    let id = node.api.agent("mailer").await;
-    let policies = [policy(&json!({"effect": "deny", "agents": ["mailer"]}))];
-
-    for (name, warns) in [("mailer", false), ("postman", true)] {
+    let api = &node.api;
+    let files = |name: &str, denied: &str, prune: bool| {
         let agents = [json!({"name": name, "owner": "sales"})];
-        let file = json!({"configuration": {"agents": agents, "policies": policies}});
-        let plan = node.api.post("/v1/configuration/plan", &file).await.expect(200);
-        assert_eq!(plan["warnings"].to_string().contains(&format!("id: {id}")), warns, "{plan}");
-    }
+        let policies = [policy(&json!({"effect": "deny", "agents": [denied]}))];
+        json!({"configuration": {"agents": agents, "policies": policies}, "prune": prune})
+    };
+    let plan = async |body: Value| api.post("/v1/configuration/plan", &body).await;
+    api.post("/v1/configuration/apply", &files("mailer", "mail*", false)).await.expect(200);
+
+    let pruned = plan(files("postman", "mail*", true)).await;
+    assert_rejected(&pruned, "agents[0].name", r#"leaves the agent "postman" outside"#);
+
+    let added = plan(files("postman", "mail*", false)).await.expect(200);
+    assert_eq!(added["coverage"], json!([r#"The agent "postman" is restricted by no rule."#]));
+
+    let followed = plan(files("postman", "post*", false)).await.expect(200);
+    let expected = [
+        r#"Rule 1 (deny) of the policy "Branches" loses the agent "mailer"."#,
+        r#"The agent "postman" is restricted by rule 1 (deny) of the policy "Branches"."#,
+    ];
+    assert_eq!(followed["coverage"], json!(expected));
+
+    let reader = node.key("live", &["agents:read"]).await;
+    let body = json!({"configuration": {"agents": [{"name": "mailer-2", "owner": "sales"}]}});
+    let hidden = reader.post("/v1/configuration/plan", &body).await.expect(200);
+    assert_eq!(hidden["coverage"], json!(["Listing the affected rules requires policies:read."]));
     node.stop().await;
 }
 
 #[tokio::test]
-async fn an_update_that_may_weaken_a_rule_returns_a_warning() {
+async fn one_update_cannot_hide_a_covered_tool_and_add_an_uncovered_one() {
     let node = TestNode::start().await;
     let resource = create(&node.api, "/v1/resources", &git()).await;
     create(&node.api, "/v1/policies", &stay_off_main("git_commit", "branch_name")).await;
@@ -202,9 +219,9 @@ async fn an_update_that_may_weaken_a_rule_returns_a_warning() {
     let mut old = commit_tool("branch_name");
     old["hidden"] = true.into();
     let tools = json!({"tools": [old, {"name": "record", "scope": "git.write"}]});
-    let updated = node.api.patch(&resource, &tools).await.expect(200);
+    assert_rejected(&node.api.patch(&resource, &tools).await, "tools[1]", "Branches");
 
-    assert_eq!(updated["warnings"][0]["policy_name"], "Branches", "{updated}");
-    assert!(text(&updated["warnings"][0], "message").contains("under a new name"), "{updated}");
+    node.api.patch(&resource, &json!({"tools": [old]})).await.expect(200);
+    node.api.patch(&resource, &tools).await.expect(200);
     node.stop().await;
 }

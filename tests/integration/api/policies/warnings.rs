@@ -133,7 +133,7 @@ async fn a_call_rule_does_not_silence_the_warning_about_max_ttl() {
 }
 
 #[tokio::test]
-async fn updating_an_agent_out_of_a_rule_warns() {
+async fn an_agent_can_be_updated_out_of_an_allow_rule_but_not_out_of_a_denial() {
     let node = TestNode::start().await;
     let api = &node.api;
     let agent = create(api, "/v1/agents", json!({"name": "mailer", "owner": "sales"})).await;
@@ -143,13 +143,13 @@ async fn updating_an_agent_out_of_a_rule_warns() {
     ]);
     let policy = create(api, "/v1/policies", json!({"name": "p", "rules": rules})).await;
     let update = async |body: Value| api.patch(&agent, &body).await.expect(200);
-    assert_eq!(update(json!({"name": "mailer-2"})).await.get("warnings"), None);
+    update(json!({"name": "mailer-2"})).await;
     assert_eq!(api.get(&policy).await.expect(200)["warnings"], json!([]));
-    assert_eq!(warned_fields(&update(json!({"name": "sender"})).await), ["rules[0]"]);
-    assert_eq!(warned_fields(&update(json!({"owner": "ops"})).await), ["rules[1]"]);
+    update(json!({"name": "sender"})).await;
+    api.patch(&agent, &json!({"owner": "ops"})).await.expect_problem(422, "validation_failed");
     assert_eq!(
         warned_fields(&api.get("/v1/policies").await.expect(200)["data"][0]),
-        ["rules[0].agents[0]", "rules[1].condition"]
+        ["rules[0].agents[0]"]
     );
     node.stop().await;
 }

@@ -2,23 +2,18 @@
 
 pub mod identities;
 
-use std::sync::Arc;
-
 use authrai_api_base::{
     auth::{Caller, perm},
     extract::{Id, Json, List, Page, Query, Reply, WriteResult},
     problem::{ApiResult, Problem},
     schema,
 };
-use authrai_api_types::{
-    agent::{
-        Agent, AgentRevoked, AgentWithSecret, CreateAgent, PatchAgent, TokensRevoked,
-        failures::AgentAuthFailures,
-        filter::{AgentFilter, AgentQuery},
-    },
-    policy::warning::{PolicyWarning, UpdatedAgent},
+use authrai_api_types::agent::{
+    Agent, AgentRevoked, AgentWithSecret, CreateAgent, PatchAgent, TokensRevoked,
+    failures::AgentAuthFailures,
+    filter::{AgentFilter, AgentQuery},
 };
-use authrai_core::{Permission, State, agent, collections::Span, id::AgentId};
+use authrai_core::{agent, collections::Span, id::AgentId};
 use axum::response::Response;
 
 use super::checked::CheckedWrite;
@@ -131,69 +126,44 @@ async fn get(caller: Caller<perm::AgentsRead>, Id(id): Id<AgentId>) -> ApiResult
 ///
 /// Updates the fields that the request contains and returns the agent. To pause the agent, set
 /// `status` to `paused`. A paused agent cannot get tokens, and its existing tokens are invalid
-/// until you set `status` to `active`. If a change to the owner or another field means that a
-/// rule no longer matches the agent, the response includes `warnings`. A new name that would escape
-/// a restricting rule fails with 422 `validation_failed`.
+/// until you set `status` to `active`. A change that would take the agent out of a restricting
+/// rule, such as a new name or owner, fails with 422 `validation_failed`.
 ///
 /// Fails with 409 `agent_revoked` if the agent is revoked. Setting `require_signature` to false, or
 /// changing the `jwks` of an agent that must sign, also requires the `api_keys:write` permission.
 #[utoipa::path(
     patch, path = "/v1/agents/{id}", tag = "Agents", operation_id = "updateAgent",
     params(("id" = schema::AgentId, Path, description = "The agent's ID.")),
-    responses((status = 200, description = "The updated agent.", body = UpdatedAgent)),
+    responses((status = 200, description = "The updated agent.", body = Agent)),
     security(("api_key" = ["agents:write"])),
 )]
 async fn update(
     caller: Caller<perm::AgentsWrite>,
     Id(id): Id<AgentId>,
     Json(body): Json<PatchAgent>,
-) -> WriteResult<UpdatedAgent> {
+) -> WriteResult<Agent> {
     caller.check_unread_responses()?;
-    let before = Box::new(caller.view().state.clone());
-    let old = before.agents.get(&id).cloned();
 
     let update = body.into_update(id);
-    let completed = if update.name.is_some() {
+    let completed = if sets_attributes(&update) {
         CheckedWrite::new(&caller).propose(update).await?
     } else {
         caller.app.requests.agents().change(caller.context(), update).await?
     };
 
-    let warnings = match old.filter(|old| old.policy_digest() != completed.value.policy_digest()) {
-        Some(old) => update_warnings(&caller, before, old).await,
-        None => Vec::new(),
-    };
     let state = &caller.view().state;
-    Ok(Reply::ok(completed.map(|agent| UpdatedAgent { agent: Agent::of(&agent, state), warnings })))
+    Ok(Reply::ok(completed.map(|agent| Agent::of(&agent, state))))
 }
 
-/// Returns warnings for an update. Best effort: the update has succeeded even if the node is too
-/// busy to compute them.
-async fn update_warnings(
-    caller: &Caller<perm::AgentsWrite>,
-    before: Box<State>,
-    old: Arc<agent::Agent>,
-) -> Vec<PolicyWarning> {
-    let view = caller.view();
-    let can_read = caller.permissions().contains(Permission::PoliciesRead);
-
-    caller
-        .scan(move || {
-            let findings =
-                authrai_policy::check_change(&before, &view.state, old.tenant, &[old.id]);
-            findings
-                .into_iter()
-                .filter(|finding| finding.subject == authrai_policy::Subject::Agent(old.id))
-                .filter_map(|finding| {
-                    let policy = view.state.policies.get(&finding.rule?.policy);
-                    let name =
-                        if can_read { policy.map(|policy| policy.name.as_str()) } else { None };
-                    PolicyWarning::new(finding, name)
-                })
-                .collect()
-        })
-        .await
-        .unwrap_or_default()
+/// Whether the update sets a field that rules can read. Others, such as a pause, skip the checker.
+fn sets_attributes(update: &agent::UpdateAgent) -> bool {
+    let without_attributes = agent::UpdateAgent {
+        require_signature: update.require_signature,
+        paused: update.paused,
+        client: update.client.clone(),
+        ..agent::UpdateAgent::nothing(update.id)
+    };
+    *update != without_attributes
 }
 
 /// Rotate an agent's secret key

@@ -4,13 +4,13 @@
 use std::collections::BTreeSet;
 
 use authrai_api_types::{
-    configuration::plan::PlanWarningLevel,
+    configuration::plan::{ConfiguredKind, PlanWarningLevel},
     policy::finding::{Reader, field_error},
 };
 use authrai_core::id::PolicyId;
 use authrai_policy::{Finding, Known, Level, Subject};
 
-use super::{leftovers, planner::Planner};
+use super::planner::Planner;
 
 /// Rejects the errors that the plan introduces, and adds all other findings about the objects that
 /// the configuration lists or affects. Call this after planning every section.
@@ -35,8 +35,8 @@ pub(super) fn check(planner: &mut Planner) {
         .filter(|id| planner.path_of(Subject::Policy(*id)).is_some())
         .collect();
 
-    for finding in authrai_policy::check_change(&before, &after, tenant, &planner.updated_agents())
-    {
+    let agents = planner.changed_agents();
+    for finding in authrai_policy::check_change(&before, &after, tenant, &agents) {
         if finding.level == Level::Error || !is_about(&finding, &unchanged) {
             add(planner, &reader, &finding, finding.level);
         }
@@ -47,7 +47,13 @@ pub(super) fn check(planner: &mut Planner) {
         add(planner, &reader, &finding, finding.level.max(Level::Warning));
     }
 
-    leftovers::check(planner, &before, &after);
+    if reader.can_read_policies {
+        planner.coverage = authrai_policy::describe_coverage(&before, &after, tenant, &agents);
+    } else if !agents.is_empty()
+        || planner.changes.iter().any(|change| change.kind == ConfiguredKind::Resource)
+    {
+        planner.coverage.push("Listing the affected rules requires policies:read.".to_owned());
+    }
 }
 
 /// Like [`check`], but for an offline plan. There is no earlier state to compare with, so every

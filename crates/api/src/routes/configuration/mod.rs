@@ -10,7 +10,6 @@ mod entries;
 mod export;
 mod findings;
 mod issuers;
-mod leftovers;
 pub mod matching;
 mod metered;
 pub mod offline;

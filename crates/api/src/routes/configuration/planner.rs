@@ -65,7 +65,7 @@ pub(super) struct Planner {
     pub(super) policy_changes: Vec<Value>,
     /// The path of each entry for an agent, a resource or a policy, by the object's ID.
     paths: BTreeMap<String, String>,
-    pub(super) has_resources_section: bool,
+    pub(super) coverage: Vec<String>,
     warnings: Vec<PlanWarning>,
     errors: Vec<FieldError>,
     unlisted: usize,
@@ -140,7 +140,7 @@ impl Planner {
             changes: Vec::new(),
             policy_changes: Vec::new(),
             paths: BTreeMap::new(),
-            has_resources_section: false,
+            coverage: Vec::new(),
             warnings: Vec::new(),
             errors: Vec::new(),
             unlisted: 0,
@@ -396,11 +396,11 @@ impl Planner {
         self.paths.get(&id).map(String::as_str)
     }
 
-    /// Returns the existing agents that the plan changes.
-    pub(super) fn updated_agents(&self) -> Vec<AgentId> {
+    /// Returns the agents that the plan creates, updates or revokes.
+    pub(super) fn changed_agents(&self) -> Vec<AgentId> {
         self.changes
             .iter()
-            .filter(|change| change.action == PlannedAction::Update)
+            .filter(|change| change.kind == ConfiguredKind::Agent)
             .filter_map(|change| change.id.as_ref()?.parse().ok())
             .collect()
     }
@@ -472,6 +472,7 @@ impl Planner {
         let plan = ConfigurationPlan {
             digest: schema::PlanDigest(digest(&self.changes, &self.draft.conflicts)),
             changes: self.changes,
+            coverage: self.coverage,
             warnings,
             conflicts: conflicts.open,
             unlisted: self.unlisted,

@@ -115,8 +115,6 @@ impl Matched {
 }
 
 pub(super) fn plan(planner: &mut Planner, Matched { entries, unlisted }: Matched) {
-    planner.has_resources_section = true;
-
     let before = planner.before.clone();
     for old in planner.pruned(unlisted).iter().filter_map(|id| before.resources.get(id)) {
         // An unregistered target has no list of scopes, so deleting a resource can grant access.

@@ -39,8 +39,8 @@ const REVOKES_KEYS: [&str; 4] =
     ["deleteApiKey", "updateApiKey", "rotateApiKey", "deleteOperatorKey"];
 
 /// Operations whose responses may include rule warnings.
-const WARNING_ABOUT_RULES: [&str; 5] =
-    ["createPolicy", "updatePolicy", "getPolicy", "updateAgent", "updateResource"];
+const WARNING_ABOUT_RULES: [&str; 4] =
+    ["createPolicy", "updatePolicy", "getPolicy", "updateResource"];
 
 /// The list sections of a configuration file. No create request has a field with one of these
 /// names, so they reveal a configuration file that was passed to `create` by mistake.

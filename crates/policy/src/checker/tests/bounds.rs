@@ -1,6 +1,7 @@
 //! The checker's work and its findings are bounded, and the bounds never hide an error.
 
 use authrai_core::{
+    agent::RevokeAgent,
     limits,
     policy::{DeletePolicy, UpdatePolicy},
     testing::samples::{pol, update_policy},
@@ -10,7 +11,7 @@ use super::*;
 use crate::checker::change::check_within;
 
 fn check_with_steps(tenant: &Tenant, action: Action, steps: usize) -> Vec<Finding> {
-    check_within(tenant.state(), tenant.with([action]).state(), ALICE_TENANT, &[], steps)
+    check_within(tenant.state(), tenant.with([action]).state(), ALICE_TENANT, &agents(), steps)
 }
 
 #[test]
@@ -40,6 +41,8 @@ fn an_exhausted_budget_never_blocks_an_emergency() {
         UpdatePolicy { is_active: Some(false), ..update_policy(1) }.into(),
         DeletePolicy(pol(1)).into(),
         set_tools(GIT, hidden),
+        RevokeAgent(agent(MAILER.into())).into(),
+        UpdateAgent { paused: Some(true), ..update_agent(MAILER.into()) }.into(),
     ] {
         assert_accepted(&check_with_steps(&tenant, change, 0));
     }
@@ -89,4 +92,33 @@ fn warnings_cannot_crowd_out_an_error() {
     assert_first(&findings, Level::Error, "refnud");
     assert_eq!(findings.len(), 1 + limits::WARNINGS_MAX + 1);
     assert_first(&findings[findings.len() - 1..], Level::Note, "There are more findings");
+}
+
+#[test]
+fn nothing_escapes_a_rule_wherever_the_budget_runs_out() {
+    let rules = [json!({"scopes": ["git.write"]}), json!({"condition": "agent.name == 'mailer'"})];
+    let tenant = Tenant::new().with_rules(&rules);
+
+    for change in [rename_mailer("sender"), set_tools(GIT, vec![Tool::new("push", "git.read")])] {
+        for steps in (0..100).map(|root| root * root) {
+            assert_first(
+                &check_with_steps(&tenant, change.clone(), steps),
+                Level::Error,
+                "This change",
+            );
+        }
+    }
+}
+
+#[test]
+fn a_partial_description_of_coverage_says_so() {
+    let tools: Vec<_> =
+        (0..limits::TOOLS_MAX).map(|index| Tool::new(format!("t{index}"), "s")).collect();
+    let before = Tenant::empty().with_rules(&vec![json!({"tools": ["*"]}); 10]);
+    let resources =
+        (1..=20).map(|number| resource(number, &format!("R{number}"), Some(tools.clone())));
+    let after = before.with(resources.map(Action::from));
+
+    let sentences = crate::describe_coverage(before.state(), after.state(), ALICE_TENANT, &[]);
+    assert!(sentences.last().is_some_and(|sentence| sentence.contains("incomplete")));
 }

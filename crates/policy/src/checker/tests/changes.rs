@@ -180,8 +180,8 @@ fn an_agent_cannot_be_renamed_out_of_a_restricting_rule() {
         (when("['x', 'mail'].exists(p, agent.name.startsWith(p))"), Some(Level::Error)),
         (when("!(agent.name in ['sender'])"), Some(Level::Error)),
         (when("request.ttl > (agent.name == 'mailer' ? 60 : 600)"), Some(Level::Error)),
-        (when("agent.name + '!' == request.intent"), Some(Level::Warning)),
-        (json!({"effect": "allow", "agents": ["mailer"]}), Some(Level::Warning)),
+        (when("agent.name + '!' == request.intent"), Some(Level::Error)),
+        (json!({"effect": "allow", "agents": ["mailer"]}), None),
         (when("agent.name != 'mailer' && request.ttl > 60"), None),
         (when("(agent.name == 'mailer' || agent.name == 'sender') && request.signed"), None),
         (json!({"agents": ["*er"]}), None),
@@ -209,19 +209,22 @@ fn a_rename_is_intended_if_the_same_change_edits_the_rules_selector() {
 
     let reworded = json!({"agents": ["mailer"], "message": "No."});
     let findings = rename_with(set_rules(&[other, reworded]));
-    assert_eq!(assert_first(&findings, Level::Error, "Renaming").rule.map(|at| at.rule), Some(1));
+    assert_eq!(
+        assert_first(&findings, Level::Error, "takes the agent").rule.map(|at| at.rule),
+        Some(1)
+    );
 
     // A rule that the change adds restricted nobody before.
     assert_accepted(&Tenant::new().check([rename_mailer("sender"), policy(1, &[old]).into()]));
 }
 
 #[test]
-fn another_attribute_that_leaves_a_rule_gets_a_warning() {
+fn no_other_attribute_takes_an_agent_out_of_a_rule() {
     let rules = [json!({"owners": ["sales"]}), json!({"condition": "agent.owner == 'sales'"})];
     let update = UpdateAgent { owner: Some("ops".into()), ..update_agent(MAILER.into()) };
 
     let findings = Tenant::new().with_rules(&rules).check([update.into()]);
-    assert_eq!(levels(&findings), [Level::Warning; 2]);
+    assert_eq!(levels(&findings), [Level::Error; 2]);
 }
 
 #[test]
@@ -230,9 +233,9 @@ fn a_tool_cannot_leave_a_rule_for_another_scope_unnoticed() {
     let by_list = json!({"effect": "require_approval", "scopes": ["git.write"]});
     let by_loop = json!({"condition": "request.scope.exists(s, s.endsWith('.write'))"});
     for (rule, scope, expected) in [
-        (&by_exception, "git.read", Some(Level::Warning)),
+        (&by_exception, "git.read", Some(Level::Error)),
         (&by_exception, "git.admin", None),
-        (&by_list, "git.read", Some(Level::Warning)),
+        (&by_list, "git.read", Some(Level::Error)),
         (&by_list, "git.admin", Some(Level::Error)),
         (&by_loop, "git.admin", Some(Level::Error)),
         (&json!({"condition": "'git.write' in request.scope"}), "git.admin", Some(Level::Error)),
@@ -244,17 +247,17 @@ fn a_tool_cannot_leave_a_rule_for_another_scope_unnoticed() {
         let findings = tenant.check([edit_push(|tool| tool.scope = scope.into())]);
 
         assert_eq!(levels(&findings), expected.as_slice(), "{rule}: {findings:#?}");
-        assert!(findings.iter().all(|finding| finding.field == "tools[1].scope"));
+        assert!(findings.iter().all(|finding| finding.field == "tools[1]"));
     }
 
     let tenant = Tenant::new().with_rules(&[by_list]);
     let own_rule = policy(2, &[json!({"scopes": ["*.admin"]})]);
     let findings =
         tenant.check([edit_push(|tool| tool.scope = "git.admin".into()), own_rule.into()]);
-    assert_eq!(levels(&without_offers(findings)), [Level::Note]);
+    assert_eq!(levels(&without_offers(findings)), [Level::Error]);
 
     let renamed = edit_push(|tool| *tool = Tool::new("push", "git.admin"));
-    assert_first(&tenant.check([renamed]), Level::Warning, "takes it out");
+    assert_first(&tenant.check([renamed]), Level::Error, "outside it");
 }
 
 #[test]

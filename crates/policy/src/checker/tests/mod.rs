@@ -3,6 +3,7 @@
 mod bounds;
 mod call_rules;
 mod changes;
+mod commits;
 mod correct;
 mod mistakes;
 mod renames;
@@ -27,6 +28,7 @@ use crate::RuleDraft;
 const GIT: u8 = 1;
 const STORE: u8 = 2;
 const MAILER: u8 = 9;
+const NEWCOMER: u8 = 10;
 
 fn tool(name: &str, scope: &str, schema: &Value) -> Tool {
     let signature = Signature::from_schema(schema).expect("an object");
@@ -125,7 +127,7 @@ fn draft(rule: &Value) -> RuleDraft {
         max_ttl: rule["max_ttl"].as_u64(),
         name: is_budget.then(|| "budget".into()),
         per: is_budget.then(|| "agent".into()),
-        limit: is_budget.then_some(100),
+        limit: is_budget.then(|| rule["limit"].as_u64().unwrap_or(100)),
         window_seconds: is_budget.then_some(60),
         approvers,
         ..RuleDraft::default()
@@ -154,6 +156,10 @@ fn resource(number: u8, name: &str, tools: Option<Vec<Tool>>) -> CreateResource 
 
 fn set_tools(number: u8, tools: Vec<Tool>) -> Action {
     UpdateResource { tools: Some(Some(tools)), ..update_resource(number.into()) }.into()
+}
+
+fn agents() -> [AgentId; 2] {
+    [MAILER, NEWCOMER].map(|number| agent(number.into()))
 }
 
 fn rename_mailer(name: &str) -> Action {
@@ -201,8 +207,7 @@ impl Tenant {
 
     /// Returns the findings about a change set.
     fn check(&self, actions: impl IntoIterator<Item = Action>) -> Vec<Finding> {
-        let agents: [AgentId; 1] = [agent(MAILER.into())];
-        check_change(self.state(), self.with(actions).state(), ALICE_TENANT, &agents)
+        check_change(self.state(), self.with(actions).state(), ALICE_TENANT, &agents())
     }
 
     /// Returns the findings about adding a rule.

@@ -31,6 +31,13 @@ fn replace_push(replacements: Vec<Tool>) -> Action {
     set_tools(GIT, tools)
 }
 
+/// Returns what a plan says about a valid change.
+fn coverage(tenant: &Tenant, actions: &[Action]) -> Vec<String> {
+    assert_accepted(&tenant.check(actions.to_vec()));
+    let after = tenant.with(actions.to_vec());
+    crate::describe_coverage(tenant.state(), after.state(), ALICE_TENANT, &agents())
+}
+
 #[test]
 fn a_tool_cannot_be_renamed_out_of_a_rule() {
     for rule in [
@@ -45,8 +52,8 @@ fn a_tool_cannot_be_renamed_out_of_a_rule() {
             vec![Tool::new("push", "git.write")],
         ] {
             let findings = mirrored(&rule).check([replace_push(replacements)]);
-            let finding = assert_first(&findings, Level::Error, r#""git_push" under a new name"#);
-            assert_eq!(finding.field, "tools[1].name");
+            let finding = assert_first(&findings, Level::Error, r#"takes the tool "git_push""#);
+            assert_eq!(finding.field, "tools[1]");
         }
     }
 }
@@ -64,40 +71,46 @@ fn a_tool_can_be_removed_or_added_or_renamed_together_with_its_rule() {
 }
 
 #[test]
-fn a_doubtful_rename_gets_a_warning() {
+fn the_new_tool_need_not_resemble_the_old_one() {
     let tenant = mirrored(&json!({"tools": ["git_push"]}));
     let unlike = replace_push(vec![Tool::new("upload", "git.write")]);
-    assert_first(&tenant.check([unlike]), Level::Warning, "under a new name");
+    assert_first(&tenant.check([unlike]), Level::Error, "outside it");
 
     let split = replace_push(vec![push_as("git_send"), push_as("upload")]);
     let findings = mirrored(&json!({"tools": ["git_*"]})).check([split]);
-    assert_first(&findings, Level::Warning, r#"Add "upload""#);
+    assert_first(&findings, Level::Error, r#"leaves the tool "upload""#);
 
     let rewritten = tool("upload", "git.write", &json!({"properties": {"hard": {}}}));
     let findings = mirrored(&on("*", FORCED)).check([replace_push(vec![rewritten])]);
-    assert_first(&findings, Level::Warning, "reads the new name");
-
-    let rules = Some(policy(1, &[json!({"tools": ["git_push", "refund"]})]).rules);
-    let other_edit = UpdatePolicy { rules, ..update_policy(1) };
-    let findings = tenant.check([replace_push(vec![push_as("upload")]), other_edit.into()]);
-    assert_first(&findings, Level::Warning, "under a new name");
+    assert_first(&findings, Level::Error, "reads the argument");
 
     let allowlist = mirrored(&json!({"tools": ["*"], "except_tools": ["*_log"]}));
     let findings = allowlist.check([replace_push(vec![push_as("push_log")])]);
-    assert_first(&findings, Level::Warning, "is exempt from");
+    assert_first(&findings, Level::Error, "outside it");
+}
+
+#[test]
+fn a_rename_over_several_writes_passes_but_each_plan_shows_its_part() {
+    let tenant = mirrored(&json!({"tools": ["git_push"]}));
+    let rule = r#"1 (deny) of the policy "Policy 1""#;
+    let loss = format!(r#"Rule {rule} loses the tool "git_push" of "Git"."#);
+    let arrival = r#"The tool "upload" of "Git" is restricted by no rule."#;
 
     // `gateway pin` hides both names, and someone later unhides the new one.
     let pin = replace_push(vec![hidden(push_as("git_push")), hidden(push_as("upload"))]);
-    assert_first(&tenant.check([pin]), Level::Warning, "under a new name");
+    assert_eq!(coverage(&tenant, std::slice::from_ref(&pin)), [loss.as_str()]);
 
-    let removed = hidden(Tool::new("git_push", "git.write"));
-    let unlike = replace_push(vec![removed.clone(), hidden(Tool::new("upload", "git.read"))]);
-    let findings = mirrored(&json!({"scopes": ["git.write"]})).check([unlike]);
-    assert_first(&findings, Level::Warning, "takes it out");
+    let pinned = tenant.with([pin]);
+    let rename = replace_push(vec![push_as("upload")]);
+    assert_eq!(coverage(&pinned, std::slice::from_ref(&rename)), [arrival]);
+    assert_eq!(
+        coverage(&pinned, &[set_tools(GIT, git_tools())]),
+        [format!(r#"The tool "git_push" of "Git" is restricted by rule {rule}."#)]
+    );
 
-    let pin = replace_push(vec![removed.clone(), hidden(push_as("upload"))]);
-    let unhide = replace_push(vec![removed, push_as("upload")]);
-    assert_first(&tenant.with([pin]).check([unhide]), Level::Warning, "under a new name");
+    let rules = Some(policy(1, &[json!({"tools": ["git_push", "refund"]})]).rules);
+    let other_edit = UpdatePolicy { rules, ..update_policy(1) };
+    assert_eq!(coverage(&tenant, &[rename, other_edit.into()]), [loss.as_str(), arrival]);
 }
 
 #[test]
@@ -113,31 +126,34 @@ fn an_argument_or_an_enum_value_cannot_be_renamed_out_of_a_rule() {
     ] {
         let tenant = mirrored(&rule);
         let findings = tenant.check([replace_push(vec![push_with(schema)])]);
-        assert_first(&findings, Level::Error, "loses what rule 1 (deny)");
+        assert_first(&findings, Level::Error, "out of rule 1 (deny)");
 
         let findings = tenant.check([replace_push(vec![hidden(push_with(schema))])]);
-        assert_first(&findings, Level::Warning, "before you unhide");
+        assert_accepted(&findings);
     }
 }
 
 #[test]
-fn one_tool_of_a_pattern_can_drop_an_argument_or_use_another_name_that_the_rule_reads() {
+fn one_tool_of_a_pattern_cannot_drop_an_argument_that_the_rule_reads() {
     let without = push_with(&json!({"properties": {"remote": {"type": "string"}}}));
-    assert_accepted(&mirrored(&on("git_*", FORCED)).check([replace_push(vec![without])]));
+    assert_first(
+        &mirrored(&on("git_*", FORCED)).check([replace_push(vec![without])]),
+        Level::Error,
+        "force",
+    );
 
     let either = on("git_*", "has(call.arguments.force) || has(call.arguments.count)");
     let counted = push_with(&json!({"properties": {"count": {"type": "integer"}}}));
-    assert_accepted(&mirrored(&either).check([replace_push(vec![counted])]));
+    assert_first(&mirrored(&either).check([replace_push(vec![counted])]), Level::Error, "force");
 }
 
 #[test]
-fn losing_a_default_that_a_rule_relies_on_gets_a_warning() {
+fn a_tool_cannot_lose_a_default_that_a_rule_relies_on() {
     let forced = push_with(&json!({"properties": {"force": {"default": true}}}));
     let tenant = mirrored(&on("git_push", FORCED)).with([replace_push(vec![forced])]);
 
     let optional = push_with(&json!({"properties": {"force": {}}}));
-    assert_first(&tenant.check([replace_push(vec![optional])]), Level::Warning, "has() is false");
-    assert_eq!(tenant.check([replace_push(vec![push_as("git_push")])]), []);
+    assert_first(&tenant.check([replace_push(vec![optional])]), Level::Error, "reads the argument");
 }
 
 #[test]
@@ -146,15 +162,27 @@ fn a_tool_cannot_move_to_a_resource_outside_its_rule() {
         [replace_push(vec![]), resource(4, "Remotes", Some(vec![push_as("git_push")])).into()];
 
     let scoped = mirrored(&json!({"tools": ["git_*"], "resources": [GIT]}));
-    assert_first(&scoped.check(split.clone()), Level::Error, r#"from "Git" to "Remotes""#);
-    let copy = policy(2, &[json!({"tools": ["git_push"], "resources": [4]})]);
-    assert_eq!(scoped.check(split.clone().into_iter().chain([copy.into()])), []);
+    assert_first(&scoped.check(split.clone()), Level::Error, r#"of "Remotes" outside"#);
+    let rules = Some(policy(1, &[json!({"tools": ["git_*"], "resources": [GIT, 4]})]).rules);
+    let edit = UpdatePolicy { rules, ..update_policy(1) };
+    assert_eq!(scoped.check(split.clone().into_iter().chain([edit.into()])), []);
 
     for rule in [
         json!({"scopes": ["git.write"], "resources": [GIT]}),
         json!({"condition": "request.target_service == 'https://r1.example'"}),
     ] {
-        assert_first(&mirrored(&rule).check(split.clone()), Level::Warning, r#"of "Remotes""#);
+        assert_first(&mirrored(&rule).check(split.clone()), Level::Error, r#"of "Remotes""#);
     }
     assert_eq!(mirrored(&json!({"tools": ["git_*"]})).check(split), []);
+}
+
+#[test]
+fn only_its_first_schema_can_give_a_tool_an_argument_that_a_rule_reads() {
+    let tenant = mirrored(&on("git_*", FORCED));
+    let declared =
+        tenant.with([replace_push(vec![push_with(&json!({"properties": {"remote": {}}}))])]);
+    assert_first(&declared.check([set_tools(GIT, git_tools())]), Level::Error, "force");
+
+    let undeclared = tenant.with([replace_push(vec![Tool::new("git_push", "git.write")])]);
+    assert_accepted(&undeclared.check([set_tools(GIT, git_tools())]));
 }

@@ -25,10 +25,6 @@ impl<'a> Typer<'_, 'a> {
         self.check_default(term, object, name, property);
 
         let is_optional = !property.is_required() && property.default().is_none();
-        if term.tested_member().is_some() && ty.may_have(name) {
-            self.typed.tested.insert(format!("{object}{}", Selection(name)), is_optional);
-        }
-
         let declared = match ty {
             Ty::Object(declared) => declared,
             Ty::Map => return Ty::String.into(),

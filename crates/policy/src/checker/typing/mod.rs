@@ -88,20 +88,8 @@ pub struct Typed<'a> {
     pub outcomes: Vec<(Site, Outcome<'a>)>,
     /// Whether calls to the tool can reach a term that reads an argument.
     pub reads_arguments: bool,
-    /// The arguments whose presence the expression tests. The value is `true` for optional ones.
-    pub tested: BTreeMap<String, bool>,
     /// Steps spent in addition to the fixed cost per term.
     pub extra_steps: usize,
-}
-
-impl Typed<'_> {
-    /// Returns the checks that the tool passes.
-    pub fn passed(&self) -> impl Iterator<Item = Site> {
-        self.outcomes
-            .iter()
-            .filter(|(_, outcome)| matches!(outcome, Outcome::Pass))
-            .map(|(site, _)| *site)
-    }
 }
 
 /// Type-checks `outline` against `tool`'s signature, assuming that the condition `given` holds.
@@ -117,12 +105,7 @@ pub fn check<'a>(
         outline,
         items: BTreeMap::new(),
         assumptions: given.iter().map(|condition| (&condition.root, true)).collect(),
-        typed: Typed {
-            outcomes: Vec::new(),
-            reads_arguments: false,
-            tested: BTreeMap::new(),
-            extra_steps: 0,
-        },
+        typed: Typed { outcomes: Vec::new(), reads_arguments: false, extra_steps: 0 },
     };
 
     if is_cost {

@@ -102,14 +102,6 @@ impl<'a> Ty<'a> {
         matches!(self, Self::Skipped | Self::Undeclared | Self::Dyn)
     }
 
-    /// Whether an argument of this type can have the member `name`.
-    pub fn may_have(&self, name: &str) -> bool {
-        match self {
-            Self::Object(object) => object.is_open() || object.get(name).is_some(),
-            _ => matches!(self, Self::Undeclared | Self::Dyn),
-        }
-    }
-
     /// Returns the common type of the two, or `None` if there is none. Two values are comparable if
     /// and only if they have a common type.
     pub fn join(&self, other: &Self) -> Option<Self> {

@@ -160,6 +160,10 @@ fn show(plan: &Plan, files: &Files, format: Format) -> Result<(), Failure> {
         } else {
             styled::show(&changes::lines(&plan.details.changes, styled::columns()))?;
         }
+        for sentence in &plan.details.coverage {
+            let line = styled::Look::Faint.of("coverage") + format!(": {sentence}");
+            styled::show(&line.wrapped(styled::columns()))?;
+        }
         findings::show(files, plan.warnings())?;
     } else {
         for warning in &plan.details.warnings {
