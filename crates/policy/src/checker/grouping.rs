@@ -10,7 +10,7 @@ use super::{
     inventory::{Inventory, ListedTool, ROOT},
     wording::fold_name,
 };
-use crate::condition::{Form, Matcher, Outline, Test};
+use crate::condition::{Matcher, Outline};
 
 #[derive(Clone, Copy)]
 pub struct Member<'a> {
@@ -77,8 +77,8 @@ pub fn group<'a>(
     budget: &mut Budget,
 ) -> Result<Vec<Group<'a>>, OverBudget> {
     let names = mentioned_names(outline);
-    let tests: Vec<&Test> = outline.tests_of("call.tool").collect();
-    let matchers = tests.iter().flat_map(|test| &test.matchers);
+    let tests: Vec<_> = outline.tests_of("call.tool").collect();
+    let matchers = tests.iter().flat_map(|test| test.matchers());
     let steps_per_tool = 1 + matchers.map(Matcher::steps).sum::<usize>();
 
     let mut partition = Partition::default();
@@ -136,9 +136,6 @@ pub fn group<'a>(
 
 /// Returns the folded names of all the members that an expression reads or tests.
 fn mentioned_names(outline: &Outline) -> BTreeSet<String> {
-    let names = outline.terms().filter_map(|term| match &term.form {
-        Form::Member(_, name) => Some(name.as_str()),
-        _ => term.tested_member().map(|(_, name)| name),
-    });
-    names.chain([ROOT]).map(fold_name).collect()
+    let members = outline.terms().filter_map(|term| term.member().or_else(|| term.tested_member()));
+    members.map(|(_, name)| name).chain([ROOT]).map(fold_name).collect()
 }

@@ -2,10 +2,8 @@
 
 use std::{collections::BTreeSet, ops::RangeInclusive};
 
-use cel::common::ast::operators as op;
-
 use super::{contradictions, issue::Issue};
-use crate::condition::{Form, Literal, Outline, Term};
+use crate::condition::{Form, Function, Literal, Outline, Term};
 
 /// A timestamp accessor and its range of values.
 struct Accessor {
@@ -36,22 +34,20 @@ pub fn check<'a>(field: &str, outline: &Outline) -> impl Iterator<Item = Issue<'
             .or_else(|| check_impossible_time(term))
             .or_else(|| check_empty_period(term))
             .or_else(|| contradictions::check(term))?;
-        Some(Issue::warning(field, message).at(term.position))
+        Some(Issue::warning(field, message).at(Some(term.position())))
     })
 }
 
 /// Warns if a glob such as `*.env` is used in a comparison that treats `*` literally.
 fn check_wildcard(term: &Term) -> Option<String> {
-    let Form::Apply(function, operands) = &term.form else { return None };
-    let comparisons = [op::EQUALS, op::NOT_EQUALS, op::IN, "contains", "startsWith", "endsWith"];
-    if !comparisons.contains(&function.as_str()) {
+    let Form::Apply(function) = term.form else { return None };
+    // Comparisons with variables are checked against the values that exist.
+    if !function.is_comparison() || term.test().is_some() {
         return None;
     }
 
-    let pattern = operands.iter().flat_map(items).find_map(|operand| match &operand.form {
-        Form::Literal(Literal::String(text)) if looks_like_pattern(text) => Some(text),
-        _ => None,
-    })?;
+    let mut strings = term.operands.iter().flat_map(Term::items).filter_map(Term::string);
+    let pattern = strings.find(|text| looks_like_pattern(text))?;
     Some(format!(
         "In {pattern:?}, * is not a wildcard. Use startsWith, endsWith or contains without it. To \
          look for a real *, use matches with [*]."
@@ -67,50 +63,41 @@ fn looks_like_pattern(text: &str) -> bool {
         && (text.contains("://") || !text.contains(':'))
 }
 
-/// Returns a list's items. Any other term is treated as a one-item list.
-fn items(term: &Term) -> &[Term] {
-    match &term.form {
-        Form::List(items) => items,
-        _ => std::slice::from_ref(term),
-    }
-}
-
 /// A comparison such as `now.getHours() < 8`.
-struct TimeTest<'a> {
+struct TimeTest {
     accessor: &'static Accessor,
     zone: Option<String>,
-    operator: &'a str,
+    operator: Function,
     integers: BTreeSet<i64>,
 }
 
-impl<'a> TimeTest<'a> {
-    fn of(term: &'a Term) -> Option<Self> {
-        let Form::Apply(operator, operands) = &term.form else { return None };
-        let [Term { form: Form::Apply(name, inputs), .. }, right] = operands.as_slice() else {
-            return None;
-        };
+impl TimeTest {
+    fn of(term: &Term) -> Option<Self> {
+        let operator = term.function()?;
+        let [left, right] = &*term.operands else { return None };
+        let Function::Accessor(name) = left.function()? else { return None };
         let accessor = ACCESSORS.iter().find(|accessor| accessor.name == name)?;
-        if !matches!(&inputs.first()?.form, Form::Variable(variable, _) if variable == "now") {
+        if !left.operands.first()?.is_variable("now") {
             return None;
         }
 
         let mut integers = BTreeSet::new();
-        for item in items(right) {
+        for item in right.items() {
             let Form::Literal(Literal::Int(integer)) = item.form else { return None };
             integers.insert(integer);
         }
 
-        let zone = inputs.get(1).map(Term::to_string);
+        let zone = left.operands.get(1).map(Term::to_string);
         Some(Self { accessor, zone, operator, integers })
     }
 
     fn compares(&self, value: i64, integer: i64) -> bool {
         match self.operator {
-            op::EQUALS | op::IN => value == integer,
-            op::LESS => value < integer,
-            op::LESS_EQUALS => value <= integer,
-            op::GREATER => value > integer,
-            op::GREATER_EQUALS => value >= integer,
+            Function::Equals | Function::In => value == integer,
+            Function::Less => value < integer,
+            Function::LessOrEqual => value <= integer,
+            Function::Greater => value > integer,
+            Function::GreaterOrEqual => value >= integer,
             _ => true,
         }
     }
@@ -140,8 +127,8 @@ fn check_impossible_time(term: &Term) -> Option<String> {
 
 /// Warns about an empty time range, such as `hours >= 18 && hours < 8`.
 fn check_empty_period(term: &Term) -> Option<String> {
-    let Form::And(operands) = &term.form else { return None };
-    let [left, right] = operands.as_slice() else { return None };
+    let Form::Apply(Function::And) = term.form else { return None };
+    let [left, right] = &*term.operands else { return None };
 
     let later = required_tests(right);
     let earlier = required_tests(left);
@@ -153,11 +140,11 @@ fn check_empty_period(term: &Term) -> Option<String> {
 }
 
 /// Returns the time comparisons that must all be true for `term` to be true.
-fn required_tests(term: &Term) -> Vec<TimeTest<'_>> {
+fn required_tests(term: &Term) -> Vec<TimeTest> {
     match &term.form {
         // An unrolled loop can have hundreds of operands, which are too many to compare in pairs.
-        Form::And(operands) if operands.len() == 2 => {
-            operands.iter().flat_map(required_tests).collect()
+        Form::Apply(Function::And) if term.operands.len() == 2 => {
+            term.operands.iter().flat_map(required_tests).collect()
         }
         _ => TimeTest::of(term).into_iter().collect(),
     }

@@ -13,7 +13,7 @@ const BYTE_STEPS: usize = 200;
 /// produce more terms than the source has bytes.
 const TERM_STEPS: usize = 40;
 /// Cost of compiling a regular expression.
-const REGEX_STEPS: usize = 20_000;
+const REGEX_STEPS: usize = 40_000;
 
 /// Returns a rule's condition and cost, each with its field.
 pub fn expressions(rule: &Rule) -> impl Iterator<Item = (&'static str, &str)> {

@@ -11,7 +11,7 @@ use super::{
     outlines::{Outlines, expressions},
     tools::ToolNames,
 };
-use crate::condition::Mode;
+use crate::condition::Test;
 
 /// Returns the rule's expressions that can refer to a resource, a tool or an argument. Parsing is
 /// slow, so the others are skipped.
@@ -93,9 +93,9 @@ fn check_targets<'a>(
 
     for (field, text) in relevant_expressions(rule) {
         let tests = outlines.get(text, budget)?.tests_of("request.target_service");
-        for matcher in tests.flat_map(|test| &test.matchers) {
-            if matches!(matcher.mode, Mode::Equals)
-                && let Some(resource) = named_resource(inventory, &matcher.text)
+        for matcher in tests.flat_map(Test::matchers) {
+            if matcher.is_equality()
+                && let Some(resource) = named_resource(inventory, matcher.text)
             {
                 issues.push(misnamed_target_issue(field.to_owned(), resource).at(matcher.position));
             }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use authrai_core::policy::{Approvers, Effect, Rule};
 
-use crate::condition::{Form, Matcher, Mode, Outline, Term};
+use crate::condition::{Form, Function, Matcher, Outline, Term};
 
 /// The kind of object or attribute that a selector refers to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -144,13 +144,8 @@ pub fn is_relevant(text: &str) -> bool {
 
 /// Returns the key of `agent.metadata` that `term` reads or tests.
 fn metadata_key(term: &Term) -> Option<&str> {
-    match &term.form {
-        Form::Member(object, key) | Form::Has(object, key) => {
-            matches!(&object.form, Form::Variable(name, _) if name == METADATA).then_some(key)
-        }
-        Form::Test(test) if test.variable == METADATA => Some(&test.matchers.first()?.text),
-        _ => None,
-    }
+    let (object, key) = term.member().or_else(|| term.tested_member())?;
+    object.is_variable(METADATA).then_some(key)
 }
 
 /// Returns the literals that an expression compares with variables.
@@ -166,7 +161,7 @@ pub fn in_expression(field: &str, outline: &Outline) -> Vec<Selector> {
                 kind: Kind::MetadataKey,
                 value: key.to_owned(),
                 is_pattern: false,
-                position: term.position,
+                position: Some(term.position()),
             });
         }
     }
@@ -175,24 +170,18 @@ pub fn in_expression(field: &str, outline: &Outline) -> Vec<Selector> {
         let Some(&(_, kind)) = VARIABLES.iter().find(|(name, _)| *name == test.variable) else {
             continue;
         };
-        for Matcher { text, mode, position } in &test.matchers {
-            let value = match mode {
+        for matcher @ Matcher { text, comparison, position } in test.matchers() {
+            let value = match comparison {
                 // Comparing with the empty string only tests whether a value is absent.
                 _ if text.is_empty() => continue,
-                Mode::Matches(_) => continue,
-                Mode::Equals => text.clone(),
-                Mode::StartsWith => format!("{text}*"),
-                Mode::EndsWith => format!("*{text}"),
-                Mode::Contains => format!("*{text}*"),
+                _ if matcher.is_equality() => text.to_owned(),
+                Form::Apply(Function::StartsWith | Function::HasOrigin) => format!("{text}*"),
+                Form::Apply(Function::EndsWith) => format!("*{text}"),
+                Form::Apply(Function::Contains) => format!("*{text}*"),
+                _ => continue,
             };
-            let is_pattern = !matches!(mode, Mode::Equals);
-            selectors.push(Selector {
-                field: field.to_owned(),
-                kind,
-                value,
-                is_pattern,
-                position: *position,
-            });
+            let is_pattern = !matcher.is_equality();
+            selectors.push(Selector { field: field.to_owned(), kind, value, is_pattern, position });
         }
     }
 

@@ -10,7 +10,7 @@ use super::{
     issue::Issue,
     wording::{format_resources, quoted_list},
 };
-use crate::condition::{Matcher, Mode, Outline};
+use crate::condition::{Matcher, Outline, Test};
 
 /// Checks the tool names in one rule.
 pub struct ToolNames<'r, 'a> {
@@ -226,7 +226,7 @@ impl ToolNames<'_, '_> {
 
     /// Checks the names that a condition or cost compares with `call.tool`.
     pub fn check_expression(&mut self, field: &str, outline: &Outline) -> Result<(), OverBudget> {
-        for matcher in outline.tests_of("call.tool").flat_map(|test| &test.matchers) {
+        for matcher in outline.tests_of("call.tool").flat_map(Test::matchers) {
             if let Some(issue) = self.check_matcher(field, matcher)? {
                 self.issues.push(issue.at(matcher.position));
             }
@@ -237,7 +237,7 @@ impl ToolNames<'_, '_> {
     fn check_matcher(
         &mut self,
         field: &str,
-        matcher: &Matcher,
+        matcher: Matcher<'_>,
     ) -> Result<Option<Issue<'static>>, OverBudget> {
         let coverage = self.coverage;
         let selected = coverage.picks().map(|(_, tool)| matcher.matches(&tool.name));
@@ -245,7 +245,7 @@ impl ToolNames<'_, '_> {
             return Ok(None);
         }
 
-        let text = &matcher.text;
+        let text = matcher.text;
         let listed = coverage.all_tools().map(|tool| matcher.matches(&tool.name));
         if self.budget.any(matcher.steps(), listed)? {
             let message = format!(
@@ -255,7 +255,7 @@ impl ToolNames<'_, '_> {
             return Ok(Some(Issue::warning(field, message)));
         }
 
-        let is_name = matches!(matcher.mode, Mode::Equals);
+        let is_name = matcher.is_equality();
         let mut issue = self.unmatched_tool_issue(field.to_owned(), text, is_name);
         if is_name && text.contains('*') {
             issue.message += " Here, * is not a wildcard; use startsWith or endsWith.";

@@ -10,9 +10,8 @@ use authrai_call::visible::Visible;
 use authrai_core::protected_resource::{Property, Signature, Type};
 
 use super::{
-    call::scan_cost,
     cause::Cause,
-    meter::Meter,
+    meter::{Meter, scan_cost},
     session::Session,
     spelling,
     value::{List, Members, Object, Value},

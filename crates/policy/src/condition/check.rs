@@ -1,30 +1,27 @@
-//! Checks a condition's syntax tree: names, operand types, depth, loops, size and cost.
+//! Builds a condition's tree, and checks its names, operand types, depth, loops, size and cost.
 //!
 //! A single pass computes each subexpression's [`Shape`] and worst-case cost in steps, based on the
 //! API's limits on agents and requests. Loops are bounded by their list's length, so the
 //! total cost is known before evaluation.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
-use authrai_core::limits;
-use cel::{
-    ExecutionError, Value,
-    common::ast::{
-        CallExpr, ComprehensionExpr, Expr, IdedExpr, ListExpr, LiteralValue, SelectExpr, operators,
-    },
-};
+use authrai_core::{Version, limits};
+use cel::common::ast::{CallExpr, Expr, IdedExpr, LiteralValue, SelectExpr, operators};
 
 use super::{
-    call::{self, Pattern, Patterns, Signature},
-    dynamic,
-    fields::{DELEGATION, DELEGATION_FIELDS, Stage, fields_of, names, record},
-    functions::{self, FUNCTIONS},
-    hints,
-    lower::{compared_with_null, string_literal},
+    dynamic, functions, hints,
+    meter::{Meter, scan_cost},
+    parse::{PartError, Syntax, error, too_deep},
+    pattern::{self, Pattern},
     re2,
-    rewrite::rewrite,
     shape::Shape,
-    wildcards,
+    signatures::Function,
+    tool,
+    tree::{Binding, Form, Literal, Macro, Term},
+    urls,
+    variables::{self, ARGUMENTS, Stage, fields_of},
+    wildcards::Guard,
 };
 
 const BACKSPACE_IN_PATTERN: &str = "`\\b` in an ordinary string is a backspace, not a word boundary. \
@@ -32,400 +29,461 @@ const BACKSPACE_IN_PATTERN: &str = "`\\b` in an ordinary string is a backspace, 
 const NULL_MISUSED: &str = "null is not supported here: only a call's argument can be compared with \
                             it, using `== null` or `!= null`. A missing field is \"\"";
 
-/// An error in a subexpression.
-#[derive(Debug)]
-pub struct PartError {
-    /// The subexpression's id.
-    pub at: u64,
-    /// What is wrong and how to fix it.
-    pub message: String,
-}
-
-/// Returns the error message for excessive nesting.
-pub fn too_deep() -> String {
-    format!("is nested too deeply; the limit is {} levels", limits::CONDITION_DEPTH_MAX)
-}
-
-/// A subexpression's shape and worst-case cost in steps.
+/// A subexpression, with its shape and worst-case cost in steps.
 struct Part {
+    term: Term,
     shape: Shape,
     steps: u64,
 }
 
 type CheckResult = Result<Part, PartError>;
 
-fn error<T>(at: u64, message: impl Into<String>) -> Result<T, PartError> {
-    Err(PartError { at, message: message.into() })
+/// A loop's variable.
+struct Item {
+    binding: Arc<Binding>,
+    shape: Shape,
+    guard: Option<Guard>,
 }
 
 /// Checks one syntax tree.
-struct Checker {
-    /// The enclosing loops' variables, innermost last.
-    variables: Vec<(String, Shape)>,
-    /// The enclosing loop's variable, if it iterates over scopes.
-    scope_item: Option<String>,
-    patterns: Patterns,
-    stage: Stage,
+struct Checker<'a> {
+    syntax: &'a Syntax<'a>,
+    /// The enclosing loops' variables, by name.
+    items: BTreeMap<String, Item>,
+    /// Compiled regular expressions, by source.
+    patterns: BTreeMap<String, Arc<Pattern>>,
+    stage: Option<Stage>,
     /// The maximum allowed cost of any subexpression.
     steps_max: u64,
+    depth: usize,
+    version: Version,
 }
 
 /// The result of checking a tree.
 pub struct Checked {
-    /// Its regular expressions.
-    pub patterns: Patterns,
+    pub root: Term,
     /// Its worst-case cost.
     pub steps: u64,
+    /// The oldest version that has all of its variables.
+    pub version: Version,
 }
 
-/// Checks a tree, rejecting subexpressions that cost more than `steps_max`.
-pub fn check(tree: &IdedExpr, stage: Stage, steps_max: u64) -> Result<Checked, PartError> {
+/// Checks a tree, rejecting subexpressions that cost more than `steps_max`. Without a `stage`, it
+/// may read any variable and have any type.
+pub fn check(
+    syntax: &Syntax<'_>,
+    stage: Option<Stage>,
+    steps_max: u64,
+) -> Result<Checked, PartError> {
     let mut checker = Checker {
-        variables: Vec::new(),
-        scope_item: None,
-        patterns: Patterns::new(),
+        syntax,
+        items: BTreeMap::new(),
+        patterns: BTreeMap::new(),
         stage,
         steps_max,
+        depth: 0,
+        version: Version::FIRST,
     };
-    let Part { shape, steps } = checker.part(tree, 1)?;
+    let at = syntax.root.id;
+    let Part { term, shape, steps } = checker.part(&syntax.root)?;
 
-    let (expected, rule) = match stage {
-        Stage::Token | Stage::Call => (Shape::Bool, "a condition must be a bool"),
-        Stage::Cost => (Shape::Int, "a cost must be an int"),
-    };
-    if !shape.same_type(&expected) {
-        return error(tree.id, format!("has type {shape}; {rule}"));
+    match stage {
+        Some(Stage::Token | Stage::Call) if !shape.same_type(&Shape::Bool) => {
+            return error(at, format!("has type {shape}; a condition must be a bool"));
+        }
+        Some(Stage::Cost) if !shape.same_type(&Shape::Int) => {
+            return error(at, format!("has type {shape}; a cost must be an int"));
+        }
+        _ => {}
     }
 
     // Each distinct regular expression is compiled once, however often it occurs.
     let regex_steps = limits::REGEX_STEPS.saturating_mul(checker.patterns.len() as u64);
-    let steps = steps.saturating_add(regex_steps).saturating_add(dynamic::read_cost(&shape));
-    if steps > steps_max {
-        return error(tree.id, too_expensive(steps));
-    }
+    let steps = sum([steps, regex_steps, dynamic::read_cost(&shape)]);
+    checker.check_steps(at, steps)?;
 
-    Ok(Checked { patterns: checker.patterns, steps })
+    tool::check(&term)?;
+    Ok(Checked { root: term, steps, version: checker.version })
 }
 
-impl Checker {
-    fn part(&mut self, part: &IdedExpr, depth: usize) -> CheckResult {
-        if depth > limits::CONDITION_DEPTH_MAX {
-            return error(part.id, too_deep());
+impl Checker<'_> {
+    fn part(&mut self, expr: &IdedExpr) -> CheckResult {
+        let at = expr.id;
+        if self.depth == limits::CONDITION_DEPTH_MAX {
+            return error(at, too_deep());
         }
 
-        let checked = match &part.expr {
-            Expr::Literal(literal) => Self::literal(part.id, literal),
-            Expr::Ident(name) => self.name(part.id, name),
-            Expr::Select(select) => self.select(part.id, select, depth),
-            Expr::List(list) => self.list(part.id, list, depth),
-            Expr::Call(call) => self.call(part, call, depth),
-            Expr::Comprehension(comprehension) => self.comprehension(part.id, comprehension, depth),
-            Expr::Map(_) => error(
-                part.id,
-                "map literals are not supported; compare members, or test size(x) == 0",
-            ),
-            Expr::Struct(_) => error(part.id, "message literals are not supported"),
-            Expr::Unspecified => error(part.id, "is not a CEL expression"),
+        self.depth += 1;
+        let part = match &expr.expr {
+            Expr::Literal(value) => Ok(self.constant(at, literal(at, value)?)),
+            Expr::Ident(name) => self.name(at, name),
+            Expr::Select(select) => self.select(at, select),
+            Expr::List(list) => self.list(at, &list.elements),
+            Expr::Call(call) => self.call(at, call),
+            Expr::Map(_) => {
+                error(at, "map literals are not supported; compare members, or test size(x) == 0")
+            }
+            Expr::Struct(_) => error(at, "message literals are not supported"),
+            Expr::Comprehension(_) | Expr::Unspecified => error(at, "is not a CEL expression"),
         }?;
+        self.depth -= 1;
 
-        if checked.steps > self.steps_max {
-            return error(part.id, too_expensive(checked.steps));
-        }
-
+        self.check_steps(at, part.steps)?;
         // Reading a field creates no new value, so the size limit does not apply.
-        let is_field = matches!(part.expr, Expr::Select(_));
-        if !is_field && checked.shape.bytes() > limits::CONDITION_TEXT_MAX_BYTES {
-            return error(
-                part.id,
-                format!(
-                    "can become larger than {} bytes; use smaller strings and lists",
-                    limits::CONDITION_TEXT_MAX_BYTES
-                ),
-            );
+        if !matches!(expr.expr, Expr::Select(_)) {
+            check_size(at, &part.shape)?;
         }
-
-        Ok(checked)
+        Ok(part)
     }
 
-    fn literal(at: u64, literal: &LiteralValue) -> CheckResult {
-        let shape = match literal {
-            LiteralValue::Boolean(_) => Shape::Bool,
-            LiteralValue::Int(_) => Shape::Int,
-            LiteralValue::Double(_) => Shape::Double,
-            LiteralValue::String(text) => Shape::Text(text.inner().len() as u64),
-            LiteralValue::UInt(_) => return error(at, "write the number without the `u`"),
-            LiteralValue::Bytes(_) => return error(at, "write the string without the `b`"),
-            LiteralValue::Null => {
-                return error(at, NULL_MISUSED);
+    fn check_steps(&self, at: u64, steps: u64) -> Result<(), PartError> {
+        if steps > self.steps_max { error(at, too_expensive(steps)) } else { Ok(()) }
+    }
+
+    /// Builds a part that costs `steps` in addition to its operands.
+    fn build(&self, at: u64, form: Form, operands: Vec<Part>, shape: Shape, steps: u64) -> Part {
+        let steps = sum(operands.iter().map(|operand| operand.steps).chain([steps]));
+        let operands: Box<[Term]> = operands.into_iter().map(|operand| operand.term).collect();
+
+        let is_plain = match form {
+            Form::Literal(_) | Form::Variable(_) | Form::Item(_) => true,
+            Form::List | Form::Apply(Function::Add) => {
+                operands.iter().all(|operand| operand.is_plain && operand.guard.is_none())
             }
+            _ => false,
         };
-        Ok(Part { shape, steps: 1 })
+        let (line, column) = match form {
+            // A path is located by its start, not by its last dot.
+            Form::Apply(Function::Index) | Form::Has | Form::IsNull => operands[0].position(),
+            _ => self.syntax.position_of(at).unwrap_or((1, 1)),
+        };
+
+        // These numbers are small, because a condition's length is limited.
+        let term = Term {
+            form,
+            operands,
+            id: at as u32,
+            line: line as u16,
+            column: column as u16,
+            guard: None,
+            is_plain,
+        };
+        Part { term, shape, steps }
     }
 
-    fn name(&self, at: u64, name: &str) -> CheckResult {
-        if let Some((_, shape)) = self.variables.iter().rev().find(|(variable, _)| variable == name)
-        {
-            return Ok(Part { shape: shape.clone(), steps: 1 });
-        }
-        if name == "now" {
-            return Ok(Part { shape: Shape::Timestamp, steps: 1 });
-        }
-
-        match fields_of(name) {
-            Some(fields) => error(
-                at,
-                format!("`{name}` is not a value; use one of its fields: {}", names(name, fields)),
-            ),
-            None => {
-                error(at, format!("unknown name `{name}`; {}", hints::for_name(name, self.stage)))
-            }
-        }
+    fn constant(&self, at: u64, literal: Literal) -> Part {
+        let shape = literal.shape();
+        self.build(at, Form::Literal(literal), Vec::new(), shape, 1)
     }
 
-    fn select(&mut self, at: u64, select: &SelectExpr, depth: usize) -> CheckResult {
-        let field = &select.field;
-        if let Some((name, fields)) = record(&select.operand.expr)
-            && !self.variables.iter().any(|(variable, _)| *variable == name)
-        {
-            if name == "request" && field == DELEGATION {
-                let names = names(DELEGATION, DELEGATION_FIELDS);
-                let message =
-                    format!("`{name}.{field}` is not a value; use one of its fields: {names}");
-                return error(at, message);
-            }
+    /// Resolves a loop's variable, or a full name such as `now` or `agent.owner`.
+    fn name(&mut self, at: u64, name: &str) -> CheckResult {
+        let (form, shape, guard) = if let Some(item) = self.items.get(name) {
+            (Form::Item(Arc::clone(&item.binding)), item.shape.clone(), item.guard)
+        } else if let Some(variable) = variables::named(name) {
+            self.version = self.version.max(variable.added_in);
+            (Form::Variable(variable), (variable.shape)(), Guard::of_variable(name))
+        } else {
+            return error(at, hints::for_name(name, self.stage));
+        };
 
-            let Some((_, shape)) = fields.iter().find(|(declared, _)| declared == field) else {
-                return error(
-                    at,
-                    format!("`{name}` has no field `{field}`; it has {}", names(&name, fields)),
-                );
-            };
-            self.stage.check_field(&name, field).map_err(|message| PartError { at, message })?;
-            return Ok(Part { shape: selection_shape(select, shape()), steps: 2 });
+        let mut part = self.build(at, form, Vec::new(), shape, 1);
+        part.term.guard = guard;
+        Ok(part)
+    }
+
+    fn select(&mut self, at: u64, select: &SelectExpr) -> CheckResult {
+        let field = select.field.as_str();
+        if let Some((record, start)) = record(&select.operand) {
+            return self.field(at, start, &record, field);
         }
 
-        let operand = self.part(&select.operand, depth + 1)?;
-        match operand.shape {
-            Shape::Map(_, _, value) => {
-                let shape = selection_shape(select, Shape::Text(value));
-                Ok(Part { shape, steps: operand.steps + 2 })
+        let container = self.part(&select.operand)?;
+        let shape = match container.shape {
+            Shape::Map(_, _, value) => Shape::Text(value),
+            Shape::Dynamic(_, bytes) => Shape::json(bytes),
+            other => return error(at, format!("a {other} has no field `{field}`")),
+        };
+
+        let is_plain = container.term.is_plain;
+        let key = self.constant(at, Literal::String(field.into()));
+        let mut part = self.build(at, Form::Apply(Function::Index), vec![container, key], shape, 1);
+        part.term.is_plain = is_plain;
+        Ok(part)
+    }
+
+    /// Resolves a field of `record`, whose name begins at the subexpression `start`.
+    fn field(&mut self, at: u64, start: u64, record: &str, field: &str) -> CheckResult {
+        let name = format!("{record}.{field}");
+        let mut part = self.name(start, &name).or_else(|unknown| error(at, unknown.message))?;
+        if let Some(stage) = self.stage {
+            stage.check_field(record, field).or_else(|message| error(at, message))?;
+        }
+
+        part.term.id = at as u32;
+        part.steps += 1;
+        Ok(part)
+    }
+
+    fn has(&mut self, at: u64, argument: &IdedExpr) -> CheckResult {
+        let Expr::Select(select) = &argument.expr else {
+            return error(argument.id, "invalid argument to has() macro");
+        };
+        let field = self.select(at, select)?;
+
+        Ok(match field.term.form {
+            Form::Variable(variable) if variable.is_optional => {
+                self.build(at, Form::IsSet, vec![field], Shape::Bool, 0)
             }
-            Shape::Dynamic(_, bytes) => {
+            Form::Variable(_) => {
+                Part { steps: field.steps, ..self.constant(at, Literal::Bool(true)) }
+            }
+            _ => {
                 // `has()` scans all member names for other spellings, so charge for that too.
-                let scan = if select.test { dynamic::read_cost(&operand.shape) } else { 0 };
-                let shape = selection_shape(select, Shape::json(bytes));
-                Ok(Part { shape, steps: operand.steps + 2 + scan })
+                let steps = field.steps.saturating_add(dynamic::read_cost(&field.shape));
+                Part { term: Term { form: Form::Has, ..field.term }, shape: Shape::Bool, steps }
             }
-            other => error(at, format!("a {other} has no field `{field}`")),
-        }
+        })
     }
 
-    fn list(&mut self, at: u64, list: &ListExpr, depth: usize) -> CheckResult {
-        if !list.optional_indices.is_empty() {
-            return error(at, "optional elements are not supported");
-        }
-        check_no_scopes(at, &list.elements)?;
-
+    fn list(&mut self, at: u64, elements: &[IdedExpr]) -> CheckResult {
+        let mut parts = Vec::new();
         let mut steps = 1;
         let mut item: Option<Shape> = None;
-        for element in &list.elements {
-            let checked = self.part(element, depth + 1)?;
-            steps += checked.steps + call::scan_cost(checked.shape.bytes());
+        for element in elements {
+            let part = self.part(element)?;
+            check_no_scopes(at, &part)?;
+            steps += scan_cost(part.shape.bytes());
 
-            let so_far = item.as_ref().unwrap_or(&checked.shape);
-            let Some(joined) = join_elements(so_far, &checked.shape) else {
-                let message = format!("a list of {so_far} cannot contain a {}", checked.shape);
+            let so_far = item.as_ref().unwrap_or(&part.shape);
+            let Some(joined) = join_elements(so_far, &part.shape) else {
+                let message = format!("a list of {so_far} cannot contain a {}", part.shape);
                 return error(element.id, message);
             };
             item = Some(joined);
+            parts.push(part);
         }
 
-        let shape = Shape::List(list.elements.len() as u64, item.map(Box::new));
-        Ok(Part { shape, steps })
+        let shape = Shape::List(elements.len() as u64, item.map(Box::new));
+        Ok(self.build(at, Form::List, parts, shape, steps))
     }
 
-    fn call(&mut self, part: &IdedExpr, call: &CallExpr, depth: usize) -> CheckResult {
-        if let Some(operand) = compared_with_null(call) {
-            return self.null_test(call, operand, depth);
-        }
-        if matches!(&*call.func_name, operators::INDEX | operators::ADD | operators::CONDITIONAL) {
-            check_no_scopes(part.id, &call.args)?;
-        }
-
-        let mut parts = Vec::with_capacity(call.args.len() + 1);
-        for operand in call.target.as_deref().into_iter().chain(&call.args) {
-            let checked = self.part(operand, depth + 1)?;
-            parts.push((checked.shape, checked.steps));
-        }
-
-        let guard_steps = wildcards::steps(call, &parts, self.scope_item.as_deref());
-        let steps = parts.iter().fold(guard_steps, |sum, (_, steps)| sum.saturating_add(*steps));
-        let operands: Vec<_> = parts.into_iter().map(|(shape, _)| shape).collect();
-        if call.func_name == operators::CONDITIONAL {
-            return check_conditional(part.id, &operands, steps);
-        }
-
-        let Some((shape, call_steps)) = signature(call, &operands) else {
-            return error(part.id, no_such_call(call, &operands));
-        };
-        let match_cost = self.literal_arguments(part, call, &operands)?;
-        Ok(Part { shape, steps: steps.saturating_add(call_steps).saturating_add(match_cost) })
-    }
-
-    fn null_test(&mut self, call: &CallExpr, operand: &IdedExpr, depth: usize) -> CheckResult {
-        let Part { shape, steps } = self.part(operand, depth + 1)?;
-        if shape.is_dynamic() {
-            return Ok(Part { shape: Shape::Bool, steps: steps + 1 });
-        }
-
-        let null = call.args.iter().find(|other| other.id != operand.id).unwrap_or(operand);
-        error(null.id, NULL_MISUSED)
-    }
-
-    /// Evaluates literal arguments (regular expressions, times, time zones) up front, so that
-    /// invalid ones are reported when the policy is written. Returns the match cost for a regular
-    /// expression, or 0 for any other call.
-    fn literal_arguments(
-        &mut self,
-        part: &IdedExpr,
-        call: &CallExpr,
-        operands: &[Shape],
-    ) -> Result<u64, PartError> {
+    fn call(&mut self, at: u64, call: &CallExpr) -> CheckResult {
         let name = call.func_name.as_str();
-        if name == call::MATCHES {
-            return self.compile_regex(part.id, call, operands);
-        }
+        match (name, call.target.as_deref(), call.args.as_slice()) {
+            (operators::HAS, None, [argument]) => self.has(at, argument),
+            (operators::EQUALS | operators::NOT_EQUALS, _, [operand, null] | [null, operand])
+                if matches!(null.expr, Expr::Literal(LiteralValue::Null)) =>
+            {
+                let operand = self.part(operand)?;
+                if !operand.shape.is_dynamic() {
+                    return error(null.id, NULL_MISUSED);
+                }
 
-        if call::is_accessor(name)
-            && let Some(zone) = call.args.first()
-        {
-            check_time_zone(call, zone)?;
-        } else if call.target.is_none()
-            && call::is_function(name)
-            && call.args.iter().all(|argument| matches!(argument.expr, Expr::Literal(_)))
-            && let Some(reason) = constant_call_error(part.clone())
-        {
-            return error(part.id, format!("this is not a valid {name}: {reason}"));
+                let is_null = self.build(at, Form::IsNull, vec![operand], Shape::Bool, 1);
+                if name == operators::EQUALS {
+                    return Ok(is_null);
+                }
+                Ok(self.build(at, Form::Apply(Function::Not), vec![is_null], Shape::Bool, 0))
+            }
+            (_, Some(range), [item, body @ ..]) => match (name, body) {
+                ("all", [_]) => self.each(at, Macro::All, range, item, body),
+                ("exists", [_]) => self.each(at, Macro::Exists, range, item, body),
+                ("exists_one" | "existsOne", [_]) => {
+                    self.each(at, Macro::ExistsOne, range, item, body)
+                }
+                ("map", [_]) => self.each(at, Macro::Map, range, item, body),
+                ("map", [_, _]) => self.each(at, Macro::Filter, range, item, body),
+                ("filter", [test]) => {
+                    self.each(at, Macro::Filter, range, item, &[test.clone(), item.clone()])
+                }
+                _ => self.apply(at, call),
+            },
+            _ => self.apply(at, call),
         }
-        Ok(0)
     }
 
-    /// Compiles and keeps the regular expression in a call to `matches`. Returns the match cost.
-    fn compile_regex(
-        &mut self,
-        at: u64,
-        call: &CallExpr,
-        operands: &[Shape],
-    ) -> Result<u64, PartError> {
-        let Some(text) = call.args.last().and_then(string_literal) else {
+    fn apply(&mut self, at: u64, call: &CallExpr) -> CheckResult {
+        let operands = call.target.as_deref().into_iter().chain(&call.args);
+        let mut parts: Vec<_> =
+            operands.map(|operand| self.part(operand)).collect::<Result<_, _>>()?;
+        let Some((_, function)) = Function::all().find(|(name, _)| *name == call.func_name) else {
+            return error(at, hints::for_function(&call.func_name));
+        };
+        if matches!(function, Function::Index | Function::Add | Function::Choice) {
+            parts.iter().try_for_each(|part| check_no_scopes(at, part))?;
+        }
+
+        let shapes: Vec<_> = parts.iter().map(|part| part.shape.clone()).collect();
+        let (shape, steps) = match dynamic::signature(function, &shapes) {
+            _ if function == Function::Choice => check_choice(at, &shapes)?,
+            Some(signature) if function.allows_style(call.target.is_some()) => signature,
+            _ => return error(at, hints::for_operands(function, &shapes)),
+        };
+        let mut steps = steps.saturating_add(guard_steps(function, &parts));
+        check_literals(at, function, &parts)?;
+
+        let form = match (function, parts.as_slice()) {
+            (Function::Matches, [text, source]) => {
+                let (pattern, class_cost) = self.compile_regex(at, &source.term)?;
+                steps = sum([steps, class_cost, pattern.nominal_cost(text.shape.text_bytes())]);
+                Form::Matches(pattern)
+            }
+            (Function::In, [_, container]) if container.term.is_variable(ARGUMENTS) => {
+                parts.reverse();
+                Form::Has
+            }
+            _ => Form::Apply(function),
+        };
+
+        let mut part = self.build(at, form, parts, shape, steps);
+        urls::normalize(&mut part.term);
+        Ok(part)
+    }
+
+    /// Compiles the regular expression in a call to `matches`. Also returns the cost of its classes.
+    fn compile_regex(&mut self, at: u64, source: &Term) -> Result<(Arc<Pattern>, u64), PartError> {
+        let Some(text) = source.string() else {
             return error(at, "the regular expression must be a string literal");
         };
         if text.contains('\u{8}') {
             return error(at, BACKSPACE_IN_PATTERN);
         }
 
-        let pattern = re2::translate(text).map_err(|message| PartError { at, message })?;
-        let class_cost = call::class_cost(&pattern);
-        if class_cost > self.steps_max {
-            return error(at, too_expensive(class_cost));
-        }
+        let translated = re2::translate(text).or_else(|message| error(at, message))?;
+        let class_cost = pattern::class_cost(&translated);
+        self.check_steps(at, class_cost)?;
 
-        let compiled = Pattern::new(&pattern).map_err(|message| PartError { at, message })?;
-        let bytes = operands.first().map_or(0, Shape::text_bytes);
-        let steps = compiled.nominal_cost(bytes).saturating_add(class_cost);
-
-        self.patterns.insert(text.to_owned(), Arc::new(compiled));
-        Ok(steps)
+        let compiled = Pattern::new(&translated).or_else(|message| error(at, message))?;
+        let shared = self.patterns.entry(text.to_owned()).or_insert_with(|| Arc::new(compiled));
+        Ok((Arc::clone(shared), class_cost))
     }
 
-    fn check_loop_variable(&self, at: u64, expr: &ComprehensionExpr) -> Result<(), PartError> {
+    fn check_loop_variable(&self, at: u64, name: &str) -> Result<(), PartError> {
         // The checks in `wildcards` cannot track a scope through nested loops. Call rules may nest
         // loops, because they cannot read scopes.
-        if self.stage == Stage::Token && !self.variables.is_empty() {
+        if self.stage == Some(Stage::Token) && !self.items.is_empty() {
             return error(
                 at,
                 "in a token rule, a loop cannot contain another loop; use `in` or `||`",
             );
         }
-        if self.variables.iter().any(|(name, _)| *name == expr.iter_var) {
-            return error(
-                at,
-                format!("an outer loop already uses `{}`; choose another name", expr.iter_var),
-            );
+        if self.items.contains_key(name) {
+            return error(at, format!("an outer loop already uses `{name}`; choose another name"));
         }
-        if fields_of(&expr.iter_var).is_some() || expr.iter_var == "now" || expr.iter_var2.is_some()
-        {
-            return error(at, format!("`{}` cannot be used as a loop variable", expr.iter_var));
+        if fields_of(name).is_some() || variables::named(name).is_some() {
+            return error(at, format!("`{name}` cannot be used as a loop variable"));
         }
         Ok(())
     }
 
-    fn comprehension(&mut self, at: u64, expr: &ComprehensionExpr, depth: usize) -> CheckResult {
-        self.check_loop_variable(at, expr)?;
-
-        let range = self.part(&expr.iter_range, depth + 1)?;
-        let Some((count, item)) = range.shape.elements() else {
-            return error(
-                expr.iter_range.id,
-                format!("can only loop over a list or a map, not a {}", range.shape),
-            );
+    /// Checks the loop `range.kind(item, body…)`.
+    fn each(
+        &mut self,
+        at: u64,
+        kind: Macro,
+        range: &IdedExpr,
+        item: &IdedExpr,
+        body: &[IdedExpr],
+    ) -> CheckResult {
+        let Expr::Ident(name) = &item.expr else {
+            return error(item.id, "argument must be a simple name");
         };
+        self.check_loop_variable(at, name)?;
 
-        let start = self.part(&expr.accu_init, depth + 1)?;
-        self.scope_item = wildcards::is_scope_list(&expr.iter_range).then(|| expr.iter_var.clone());
-        self.variables.push((expr.accu_var.clone(), start.shape));
-        self.variables.push((expr.iter_var.clone(), item));
-        let body = self.loop_body(expr, count, depth);
-        self.variables.truncate(self.variables.len().saturating_sub(2));
-        self.scope_item = None;
-        let body = body?;
-
-        let guard_steps = if wildcards::counts_scopes(expr) { count } else { 0 };
-        let steps = range
-            .steps
-            .saturating_add(start.steps)
-            .saturating_add(body.steps)
-            .saturating_add(guard_steps);
-
-        // A list built from JSON can have items of very different sizes, so treat it as JSON too.
-        let shape = match body.shape {
-            list @ Shape::List(..) if range.shape.is_dynamic() => {
-                Shape::Dynamic(count, list.text_bytes())
-            }
-            other => other,
+        let range = self.part(range)?;
+        let Some((count, shape)) = range.shape.elements() else {
+            let message = format!("can only loop over a list or a map, not a {}", range.shape);
+            return error(range.term.id.into(), message);
         };
-        Ok(Part { shape, steps })
-    }
-
-    /// Checks the body and result of a loop with at most `count` iterations. The loop variables
-    /// must already be in scope.
-    fn loop_body(&mut self, expr: &ComprehensionExpr, count: u64, depth: usize) -> CheckResult {
-        let condition = self.part(&expr.loop_cond, depth)?;
-        // The parser generated this node, so it does not count as a nesting level.
-        let step = self.part(&expr.loop_step, depth)?;
-        let accumulated = match step.shape {
-            Shape::List(_, item) => Shape::List(count, item),
-            other => other,
+        let list = match (&range.term.form, &range.shape) {
+            (Form::Variable(variable), Shape::List(..)) => Some(variable.name),
+            _ => None,
         };
+        let source = range.term.source().map(|source| source.extended("[]"));
+        let binding =
+            Arc::new(Binding { name: name.clone(), depth: self.items.len(), list, source });
 
-        let index = self.variables.len().saturating_sub(2);
-        if let Some((_, accumulator)) = self.variables.get_mut(index) {
-            *accumulator = accumulated;
-        }
-        let result = self.part(&expr.result, depth)?;
+        let is_over_scopes = range.term.guard == Some(Guard::Scopes);
+        let guard = is_over_scopes.then_some(Guard::Scope);
+        self.items.insert(name.clone(), Item { binding: Arc::clone(&binding), shape, guard });
+        let mut parts: Vec<_> =
+            body.iter().map(|expr| self.part(expr)).collect::<Result<_, _>>()?;
+        self.items.remove(name);
 
-        let per_iteration = condition.steps.saturating_add(step.steps).saturating_add(1);
-        let steps = count
-            .saturating_mul(per_iteration)
-            .saturating_add(result.steps)
-            .saturating_add(call::scan_cost(result.shape.bytes()));
-        Ok(Part { shape: result.shape, steps })
+        let (shape, steps) = check_loop(at, kind, &range, count, &parts)?;
+        let guard = (is_over_scopes && shape != Shape::Bool).then_some(Guard::Scopes);
+        parts.insert(0, range);
+        let Part { term, shape, .. } = self.build(at, Form::Loop(kind, binding), parts, shape, 0);
+        Ok(Part { term: Term { guard, ..term }, shape, steps })
     }
 }
 
-/// Returns the shape of `select`, which is a bool for a `has()` test and `field` otherwise.
-fn selection_shape(select: &SelectExpr, field: Shape) -> Shape {
-    if select.test { Shape::Bool } else { field }
+/// Returns the shape and the total cost of a loop with at most `count` iterations.
+fn check_loop(
+    at: u64,
+    kind: Macro,
+    range: &Part,
+    count: u64,
+    body: &[Part],
+) -> Result<(Shape, u64), PartError> {
+    // The overhead is that of the macro's expansion in the CEL language definition.
+    let (fixed, mut per_item) = match kind {
+        Macro::Map => (2, 4),
+        Macro::All => (2, 5),
+        Macro::Exists | Macro::Filter => (2, 6),
+        // Counting scopes also checks each one for a wildcard.
+        Macro::ExistsOne => (4, 7 + u64::from(range.term.guard == Some(Guard::Scopes))),
+    };
+
+    let (test, collected) = kind.body(body);
+    if let Some(Part { shape, steps, .. }) = test {
+        if !shape.same_type(&Shape::Bool) {
+            return error(at, format!("the loop's test has type {shape}; it must be a bool"));
+        }
+        per_item = sum([per_item, *steps, dynamic::read_cost(shape)]);
+    }
+
+    let mut shape = Shape::Bool;
+    if let Some(item) = collected {
+        check_no_scopes(at, item)?;
+        let appended = Shape::List(1, Some(Box::new(item.shape.clone())));
+        per_item =
+            sum([per_item, item.steps, scan_cost(item.shape.bytes()), scan_cost(appended.bytes())]);
+        shape = Shape::List(count, Some(Box::new(item.shape.clone())));
+        check_size(at, &shape)?;
+    }
+    let steps = sum([range.steps, fixed, count.saturating_mul(per_item), scan_cost(shape.bytes())]);
+
+    // A list built from JSON can have items of very different sizes, so treat it as JSON too.
+    if collected.is_some() && range.shape.is_dynamic() {
+        shape = Shape::Dynamic(count, shape.text_bytes());
+    }
+    Ok((shape, steps))
+}
+
+fn literal(at: u64, value: &LiteralValue) -> Result<Literal, PartError> {
+    match value {
+        LiteralValue::Boolean(truth) => Ok(Literal::Bool(*truth.inner())),
+        LiteralValue::Int(number) => Ok(Literal::Int(*number.inner())),
+        LiteralValue::Double(number) => Ok(Literal::Double(*number.inner())),
+        LiteralValue::String(text) => Ok(Literal::String(text.inner().into())),
+        LiteralValue::UInt(_) => error(at, "write the number without the `u`"),
+        LiteralValue::Bytes(_) => error(at, "write the string without the `b`"),
+        LiteralValue::Null => error(at, NULL_MISUSED),
+    }
+}
+
+/// If `expr` is a record rather than a value, returns its name and the ID of its first word.
+fn record(expr: &IdedExpr) -> Option<(String, u64)> {
+    let (name, start) = match &expr.expr {
+        Expr::Ident(name) => (name.clone(), expr.id),
+        Expr::Select(select) if let Expr::Ident(outer) = &select.operand.expr => {
+            (format!("{outer}.{}", select.field), select.operand.id)
+        }
+        _ => return None,
+    };
+    fields_of(&name).map(|_| (name, start))
 }
 
 /// Like [`Shape::join`], but a list may mix integers and doubles, since they compare numerically.
@@ -436,49 +494,60 @@ fn join_elements(left: &Shape, right: &Shape) -> Option<Shape> {
     }
 }
 
-/// Returns the result and cost of `call`, or `None` if it does not accept these operands.
-fn signature(call: &CallExpr, operands: &[Shape]) -> Option<Signature> {
-    // Bypass `dynamic::signature` when indexing JSON. It assumes that all items are the same size,
-    // but the indexed item could be as large as the whole value.
-    if call.func_name == operators::INDEX && operands.first().is_some_and(Shape::is_dynamic) {
-        return static_signature(call, operands);
-    }
-    dynamic::signature(operands, |operands| static_signature(call, operands))
+/// Returns the cost of the operands' guards. In a comparison, a guard reads the other operand again,
+/// and compares each of its strings with each scope.
+fn guard_steps(function: Function, operands: &[Part]) -> u64 {
+    let pairs = operands.iter().zip(operands.iter().rev());
+    sum(pairs.map(|(operand, other)| {
+        let items = operand.shape.items();
+        if !operand.term.guard.is_some_and(|guard| guard.applies_to(function)) {
+            0
+        } else if function.is_comparison() {
+            items.saturating_mul(other.shape.items()).saturating_add(other.steps)
+        } else {
+            items.saturating_add(1)
+        }
+    }))
 }
 
-fn static_signature(call: &CallExpr, operands: &[Shape]) -> Option<Signature> {
-    let name = call.func_name.as_str();
-    match operands {
-        [target, arguments @ ..] if call.target.is_some() => call::member(name, target, arguments),
-        _ => call::operator(name, operands).or_else(|| call::function(name, operands)),
+/// Evaluates time zones and conversions of literals up front, so that invalid ones are reported when
+/// the policy is written.
+fn check_literals(at: u64, function: Function, operands: &[Part]) -> Result<(), PartError> {
+    if let (Function::Accessor(_), [_, zone]) = (function, operands)
+        && !zone.term.string().is_some_and(functions::is_time_zone)
+    {
+        let message = "use a literal time zone, such as \"Europe/Berlin\" or \"+02:00\"";
+        return error(zone.term.id.into(), message);
     }
-}
 
-/// Requires the argument of a time accessor to be a valid, literal time zone.
-fn check_time_zone(accessor: &CallExpr, zone: &IdedExpr) -> Result<(), PartError> {
-    let is_valid = string_literal(zone).is_some_and(functions::is_time_zone)
-        && Value::resolve(&at_the_epoch(accessor), &FUNCTIONS).is_ok();
-    if !is_valid {
-        return error(zone.id, "use a literal time zone, such as \"Europe/Berlin\" or \"+02:00\"");
+    if function.is_conversion()
+        && let [operand] = operands
+        && let Form::Literal(literal) = &operand.term.form
+        && functions::call(function, &[&literal.value()], &mut Meter::new(u64::MAX)).is_err()
+    {
+        let name = function.symbol();
+        let expected = functions::expected(function);
+        return error(at, format!("this is not a valid {name}: expected {expected}"));
     }
     Ok(())
 }
 
 /// Rejects indexing `request.scope` or building another value from it, because the checks in
-/// [`wildcards`] cannot track scopes through those operations.
-fn check_no_scopes(at: u64, operands: &[IdedExpr]) -> Result<(), PartError> {
+/// [`super::wildcards`] cannot track scopes through those operations.
+fn check_no_scopes(at: u64, operand: &Part) -> Result<(), PartError> {
     let message = "the requester chooses the order of the scopes and may use wildcards, so they can \
                    only be compared, counted or looped over; use `'x' in request.scope`";
-    if operands.iter().any(wildcards::is_scope_list) { error(at, message) } else { Ok(()) }
+    if operand.term.guard == Some(Guard::Scopes) { error(at, message) } else { Ok(()) }
 }
 
-/// Evaluates a constant call and returns its error, if any.
-fn constant_call_error(mut call: IdedExpr) -> Option<String> {
-    rewrite(&mut call);
-    Some(match Value::resolve(&call, &FUNCTIONS).err()? {
-        ExecutionError::FunctionError { message, .. } => message,
-        other => other.to_string(),
-    })
+fn check_size(at: u64, shape: &Shape) -> Result<(), PartError> {
+    let limit = limits::CONDITION_TEXT_MAX_BYTES;
+    if shape.bytes() > limit {
+        let message =
+            format!("can become larger than {limit} bytes; use smaller strings and lists");
+        return error(at, message);
+    }
+    Ok(())
 }
 
 fn too_expensive(steps: u64) -> String {
@@ -489,7 +558,7 @@ fn too_expensive(steps: u64) -> String {
     )
 }
 
-fn check_conditional(at: u64, operands: &[Shape], steps: u64) -> CheckResult {
+fn check_choice(at: u64, operands: &[Shape]) -> Result<(Shape, u64), PartError> {
     let [test @ (Shape::Bool | Shape::Dynamic(..)), yes, no] = operands else {
         return error(at, "the value before the `?` must be a bool");
     };
@@ -498,37 +567,9 @@ fn check_conditional(at: u64, operands: &[Shape], steps: u64) -> CheckResult {
         return error(at, message);
     };
 
-    Ok(Part { shape, steps: steps.saturating_add(1 + dynamic::read_cost(test)) })
+    Ok((shape, 1 + dynamic::read_cost(test)))
 }
 
-/// Returns the same call with the Unix epoch as its target.
-fn at_the_epoch(call: &CallExpr) -> IdedExpr {
-    let zero = IdedExpr { id: 0, expr: Expr::Literal(LiteralValue::Int(0.into())) };
-    let epoch = CallExpr { func_name: "timestamp".to_owned(), target: None, args: vec![zero] };
-    let target = Some(Box::new(IdedExpr { id: 0, expr: Expr::Call(epoch) }));
-    IdedExpr { id: 0, expr: Expr::Call(CallExpr { target, ..call.clone() }) }
-}
-
-fn no_such_call(call: &CallExpr, operands: &[Shape]) -> String {
-    let shapes: Vec<String> = operands.iter().map(ToString::to_string).collect();
-    let name = call.func_name.trim_matches(['_', '@']).replace("_?_:_", "?:");
-    if name.starts_with(|c: char| c.is_ascii_alphabetic()) && name != "in" {
-        if call::is_function(&name) {
-            return format!("`{name}` does not accept {}", shapes.join(" and "));
-        }
-        if let Some(hint) = hints::for_function(&name) {
-            return format!("unknown function `{name}`; {hint}");
-        }
-        return format!(
-            "unknown function `{name}`; available: {}, the get… time accessors, {}",
-            call::FUNCTIONS.join(", "),
-            call::MACROS.join(", ")
-        );
-    }
-
-    let lists_values =
-        matches!(operands, [Shape::Bool, Shape::Text(_) | Shape::Int]) && name == "||";
-    let hint =
-        if lists_values { "; to compare with several values, write x in [a, b]" } else { "" };
-    format!("`{name}` cannot be applied to {}{hint}", shapes.join(" and "))
+fn sum(steps: impl IntoIterator<Item = u64>) -> u64 {
+    steps.into_iter().fold(0, u64::saturating_add)
 }

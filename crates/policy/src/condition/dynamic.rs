@@ -4,23 +4,25 @@
 //! expensive such type. An argument of an unsupported type causes a runtime error.
 
 use super::{
-    call::{Signature, scan_cost},
+    meter::scan_cost,
     shape::Shape,
+    signatures::{Function, Signature},
 };
 
-/// Returns a call's signature, by trying `static_signature` on each type its operands may have.
-pub fn signature(
-    operands: &[Shape],
-    static_signature: impl Fn(&[Shape]) -> Option<Signature>,
-) -> Option<Signature> {
+/// Returns a call's signature, by trying each type that its operands may have.
+pub fn signature(function: Function, operands: &[Shape]) -> Option<Signature> {
+    // `possible_shapes` assumes that all items are the same size, but an indexed item could be as
+    // large as the whole value.
+    let indexes_json =
+        function == Function::Index && operands.first().is_some_and(Shape::is_dynamic);
     // No function has more than two operands.
-    if !operands.iter().any(Shape::is_dynamic) || operands.len() > 2 {
-        return static_signature(operands);
+    if indexes_json || !operands.iter().any(Shape::is_dynamic) || operands.len() > 2 {
+        return function.signature(operands);
     }
 
     let (shape, steps) = combinations(operands)
         .iter()
-        .filter_map(|operands| static_signature(operands))
+        .filter_map(|operands| function.signature(operands))
         .reduce(join_signatures)?;
 
     // A single item could make up almost all of a concatenated list, so treat the list as JSON too.

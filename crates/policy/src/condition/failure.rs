@@ -10,18 +10,19 @@ use authrai_core::{
 
 use super::{
     cause::Cause,
-    program::{Node, Source},
+    signatures::Function,
+    tree::{Source, Term},
 };
 
 /// Longer paths are truncated, so that a message with two paths still has room for the cause.
 const PATH_SHOWN_MAX_BYTES: usize = 120;
 
-/// A cause and the node where it occurred. The message is formatted lazily, since a loop can
+/// A cause and the term where it occurred. The message is formatted lazily, since a loop can
 /// produce and discard thousands of errors.
 #[derive(Debug, Clone, Copy)]
-pub struct NodeError<'a> {
+pub struct TermError<'a> {
     pub cause: Cause,
-    node: &'a Node,
+    term: &'a Term,
 }
 
 /// Why an expression could not be evaluated. See [`EvaluationError`] for the fields.
@@ -33,12 +34,12 @@ pub struct Failure {
 }
 
 impl Cause {
-    pub(super) const fn at(self, node: &Node) -> NodeError<'_> {
-        NodeError { cause: self, node }
+    pub(super) const fn at(self, term: &Term) -> TermError<'_> {
+        TermError { cause: self, term }
     }
 }
 
-impl NodeError<'_> {
+impl TermError<'_> {
     /// Chooses whether to report this error or an `earlier` one. The earlier error wins unless this
     /// one is `NotRecorded`, since the unrecorded value might have made that error irrelevant.
     pub fn after(self, earlier: Option<Self>) -> Self {
@@ -49,23 +50,20 @@ impl NodeError<'_> {
     }
 }
 
-impl From<NodeError<'_>> for Failure {
-    fn from(NodeError { cause, node }: NodeError<'_>) -> Self {
-        // These causes are about the node's own value, and the others about its operands.
+impl From<TermError<'_>> for Failure {
+    fn from(TermError { cause, term }: TermError<'_>) -> Self {
+        // These causes are about the term's own value, and the others about its operands.
         let is_about_result = matches!(cause, Cause::Expected { .. } | Cause::CostOutOfRange);
         let sources = if is_about_result {
-            node.source().into_iter().collect()
+            term.source().into_iter().collect()
         } else {
-            node.operand_sources()
+            term.operand_sources()
         };
 
         let names: Vec<String> = sources.iter().take(2).map(name_of).collect();
         let subject =
             if names.is_empty() { "the expression".to_owned() } else { names.join(" or ") };
-        let function = match node {
-            Node::Unary(function, _) | Node::Binary(function, _) => function.symbol(),
-            _ => "",
-        };
+        let function = term.function().map_or("", Function::symbol);
 
         Self {
             kind: cause.kind(),

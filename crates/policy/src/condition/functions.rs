@@ -1,95 +1,97 @@
-//! Conversions and time functions, which the `cel` crate evaluates.
+//! Conversions and time functions.
 //!
-//! We replace some of them, because the crate deviates from the language definition
-//! (`doc/langdef.md` in cel-spec). The crate does not allow overriding its functions, so the
-//! replacements have internal names that cannot be written in a condition. `rewrite` substitutes
-//! those names into the syntax tree.
+//! The `cel` crate evaluates them, except where it deviates from the language definition
+//! (`doc/langdef.md` in cel-spec).
 
 use std::sync::{Arc, LazyLock};
 
 use cel::{
     Context, Env, ExecutionError, Value,
-    common::ast::{CallExpr, Expr, IdedExpr, operators},
-    extractors::This,
+    common::ast::{CallExpr, Expr, IdedExpr},
 };
 use chrono::{DateTime, TimeDelta, Timelike};
 
-use super::{
-    call::{CLOCK_ACCESSORS, DATE_ACCESSORS},
-    cause::Cause,
-    meter::Meter,
-    value::Value as Operand,
-};
+use super::{cause::Cause, meter::Meter, signatures::Function, value::Value as Operand};
 
-/// A context with the `cel` crate's functions and our replacements. It has no variables.
-pub static FUNCTIONS: LazyLock<Context<'static, 'static>> = LazyLock::new(|| {
-    let environment = Env::default().with_optional_support(false).with_stdlib();
-    let mut context = Context::with_env(Arc::new(environment));
-    for (_, name, function) in REPLACEMENTS {
-        // Fails only if the crate declares the name, which it does not.
-        let _ = context.add_function(name, move |This(operand): This<Value>| function(operand));
-    }
-    context
+/// A context with the `cel` crate's functions. It has no variables.
+static LIBRARY: LazyLock<Context<'static, 'static>> = LazyLock::new(|| {
+    Context::with_env(Arc::new(Env::default().with_optional_support(false).with_stdlib()))
 });
 
-/// `+` on timestamps and durations.
-pub const ADD: LibraryFunction = LibraryFunction { name: operators::ADD, is_method: false };
-/// `-` on timestamps and durations.
-pub const SUBTRACT: LibraryFunction =
-    LibraryFunction { name: operators::SUBSTRACT, is_method: false };
-
-/// The fixed cost of calling into the crate. Each byte of a string operand adds one step.
+/// The fixed cost of a call. Each byte of a string operand adds one step.
 const CALL_STEPS: u64 = 16;
 
-/// A function in [`FUNCTIONS`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct LibraryFunction {
-    name: &'static str,
-    is_method: bool,
+/// Duration units, in nanoseconds.
+const UNITS: [(&str, i128); 6] = [
+    ("h", 3_600_000_000_000),
+    ("m", 60_000_000_000),
+    ("s", 1_000_000_000),
+    ("ms", 1_000_000),
+    ("us", 1_000),
+    ("ns", 1),
+];
+
+/// Significant fractional digits. Further ones are far below a nanosecond in every unit.
+const FRACTION_DIGITS_MAX: usize = 18;
+
+/// The years 1 to 9999, in Unix seconds.
+const TIMESTAMP_SECONDS: std::ops::RangeInclusive<i64> = -62_135_596_800..=253_402_300_799;
+
+/// Calls `function` with one or two operands.
+pub fn call<'a>(
+    function: Function,
+    operands: &[&Operand<'_>],
+    meter: &mut Meter,
+) -> Result<Operand<'a>, Cause> {
+    meter.charge(CALL_STEPS)?;
+    let values: Vec<_> =
+        operands.iter().map(|operand| to_cel_value(operand, meter)).collect::<Result<_, _>>()?;
+
+    let result = match (function, values.as_slice()) {
+        (Function::Duration, [value]) => duration(value).map(Operand::Duration),
+        (Function::Timestamp, [value]) => timestamp(value),
+        (Function::Double, [value]) => double(value).map(Operand::Double),
+        // The crate returns a duration's total milliseconds, rather than that component.
+        (Function::Accessor("getMilliseconds"), [Value::Duration(duration)]) => {
+            Some(Operand::Int(duration.num_milliseconds() % 1000))
+        }
+        // The crate's errors may contain argument values, so keep only the kind of error.
+        _ => match call_library(function, values) {
+            Ok(value) => Some(from_cel_value(value)?),
+            Err(ExecutionError::NoSuchOverload(_)) if let [operand, ..] = operands => {
+                return Err(Cause::Operand(operand.type_name()));
+            }
+            Err(_) => None,
+        },
+    };
+    result.ok_or(Cause::NoResult)
 }
 
-impl LibraryFunction {
-    /// Returns the conversion or time accessor that `call` names.
-    pub fn of(call: &CallExpr) -> Option<Self> {
-        let replacements = REPLACEMENTS.map(|(_, internal, _)| internal);
-        let names = [&["int", "string"][..], &replacements, &DATE_ACCESSORS, &CLOCK_ACCESSORS];
-
-        let name = names.into_iter().flatten().find(|name| **name == call.func_name)?;
-        Some(Self { name, is_method: call.target.is_some() })
-    }
-
-    /// Returns the name that a condition's author wrote.
-    pub fn symbol(self) -> &'static str {
-        self.name.trim_start_matches('@')
-    }
-
-    /// Calls the function with one or two operands.
-    pub fn call<'a>(
-        self,
-        operands: &[&Operand<'_>],
-        meter: &mut Meter,
-    ) -> Result<Operand<'a>, Cause> {
-        meter.charge(CALL_STEPS)?;
-
-        let mut context = FUNCTIONS.new_inner_scope();
-        let mut args = Vec::with_capacity(operands.len());
-        for (name, operand) in ["first", "second"].into_iter().zip(operands) {
-            context.add_variable_from_value(name, to_cel_value(operand, meter)?);
-            args.push(IdedExpr { id: 0, expr: Expr::Ident(name.to_owned()) });
+/// Describes the values that a conversion accepts.
+pub const fn expected(conversion: Function) -> &'static str {
+    match conversion {
+        Function::Duration => {
+            "numbers with the units h, m, s, ms, us or ns, such as '1h30m', of at most 292 years"
         }
-
-        let target = self.is_method.then(|| Box::new(args.remove(0)));
-        let call = Expr::Call(CallExpr { func_name: self.name.to_owned(), target, args });
-
-        // The crate's errors may contain argument values, so keep only the kind of error.
-        match Value::resolve(&IdedExpr { id: 0, expr: call }, &context) {
-            Ok(value) => from_cel_value(value),
-            Err(ExecutionError::NoSuchOverload(_)) if let [operand, ..] = operands => {
-                Err(Cause::Operand(operand.type_name()))
-            }
-            Err(_) => Err(Cause::NoResult),
+        Function::Timestamp => {
+            "an RFC 3339 timestamp in the years 1 to 9999, such as '2026-07-01T14:00:00Z'"
         }
+        Function::Int => "a whole number in its range",
+        _ => "a number in its range",
     }
+}
+
+fn call_library(function: Function, operands: Vec<Value>) -> Result<Value, ExecutionError> {
+    let mut context = LIBRARY.new_inner_scope();
+    let mut args = Vec::with_capacity(operands.len());
+    for (name, operand) in ["first", "second"].into_iter().zip(operands) {
+        context.add_variable_from_value(name, operand);
+        args.push(IdedExpr { id: 0, expr: Expr::Ident(name.to_owned()) });
+    }
+
+    let target = matches!(function, Function::Accessor(_)).then(|| Box::new(args.remove(0)));
+    let call = Expr::Call(CallExpr { func_name: function.name().to_owned(), target, args });
+    Value::resolve(&IdedExpr { id: 0, expr: call }, &context)
 }
 
 fn to_cel_value(operand: &Operand<'_>, meter: &mut Meter) -> Result<Value, Cause> {
@@ -121,51 +123,13 @@ fn from_cel_value<'a>(value: Value) -> Result<Operand<'a>, Cause> {
     }
 }
 
-type Evaluated = Result<Value, ExecutionError>;
-
-/// A unary function: (name in conditions, internal name, implementation).
-type Replacement = (&'static str, &'static str, fn(Value) -> Evaluated);
-
-const REPLACEMENTS: [Replacement; 4] = [
-    ("duration", "@duration", duration),
-    ("timestamp", "@timestamp", timestamp),
-    ("double", "@double", double),
-    ("getMilliseconds", "@getMilliseconds", milliseconds),
-];
-
-/// Duration units, in nanoseconds.
-const UNITS: [(&str, i128); 6] = [
-    ("h", 3_600_000_000_000),
-    ("m", 60_000_000_000),
-    ("s", 1_000_000_000),
-    ("ms", 1_000_000),
-    ("us", 1_000),
-    ("ns", 1),
-];
-
-/// Significant fractional digits. Further ones are far below a nanosecond in every unit.
-const FRACTION_DIGITS_MAX: usize = 18;
-
-/// The years 1 to 9999, in Unix seconds.
-const TIMESTAMP_SECONDS: std::ops::RangeInclusive<i64> = -62_135_596_800..=253_402_300_799;
-
-/// Returns the internal name that replaces the unary function `name`.
-pub fn replacement(name: &str) -> Option<&'static str> {
-    REPLACEMENTS.iter().find(|(replaced, ..)| *replaced == name).map(|(_, internal, _)| *internal)
-}
-
 /// Implements `duration()`. Unlike the `cel` crate's version, it rejects trailing garbage.
-fn duration(operand: Value) -> Evaluated {
-    let text = match operand {
-        Value::String(text) => text,
-        Value::Duration(_) => return Ok(operand),
-        _ => return Err(failure("duration", "expected a string")),
-    };
-
-    let expected = "expected numbers with the units h, m, s, ms, us or ns, such as '1h30m', of \
-                    at most 292 years";
-    let nanoseconds = nanoseconds(&text).ok_or_else(|| failure("duration", expected))?;
-    Ok(Value::Duration(TimeDelta::nanoseconds(nanoseconds)))
+fn duration(operand: &Value) -> Option<TimeDelta> {
+    match operand {
+        Value::String(text) => nanoseconds(text).map(TimeDelta::nanoseconds),
+        Value::Duration(duration) => Some(*duration),
+        _ => None,
+    }
 }
 
 fn nanoseconds(text: &str) -> Option<i64> {
@@ -207,68 +171,46 @@ fn multiply_decimal(number: &str, unit: i128) -> Option<i128> {
 
 /// Implements `timestamp()`, converting to UTC. The `cel` crate's version keeps the string's
 /// offset, which would make accessors such as `getHours` return local time.
-fn timestamp(operand: Value) -> Evaluated {
+fn timestamp<'a>(operand: &Value) -> Option<Operand<'a>> {
     let time = match operand {
-        Value::Int(seconds) => DateTime::from_timestamp(seconds, 0),
+        Value::Int(seconds) => DateTime::from_timestamp(*seconds, 0)?,
         // Exclude two forms that chrono would accept: a space for `T`, and a Unicode minus sign.
         Value::String(text) if text.is_ascii() && !text.contains(' ') => {
-            DateTime::parse_from_rfc3339(&text).ok().map(|time| time.to_utc())
+            DateTime::parse_from_rfc3339(text).ok()?.to_utc()
         }
-        Value::Timestamp(time) => Some(time.to_utc()),
-        _ => None,
+        Value::Timestamp(time) => time.to_utc(),
+        _ => return None,
     };
 
     // CEL timestamps have no leap seconds.
-    if let Some(time) = time
-        && TIMESTAMP_SECONDS.contains(&time.timestamp())
-        && time.nanosecond() < 1_000_000_000
-    {
-        return Ok(Value::Timestamp(time.into()));
-    }
-
-    let expected =
-        "expected an RFC 3339 timestamp in the years 1 to 9999, such as '2026-07-01T14:00:00Z'";
-    Err(failure("timestamp", expected))
+    let is_valid =
+        TIMESTAMP_SECONDS.contains(&time.timestamp()) && time.nanosecond() < 1_000_000_000;
+    is_valid.then(|| Operand::Timestamp(time.into()))
 }
 
 /// Implements `double()`. Fails on overflow, whereas the `cel` crate's version returns infinity.
-fn double(operand: Value) -> Evaluated {
+fn double(operand: &Value) -> Option<f64> {
     match operand {
-        Value::Int(whole) => Ok(Value::Float(whole as f64)),
+        Value::Int(whole) => Some(*whole as f64),
         Value::String(text) => {
             let has_digits = text.contains(|c: char| c.is_ascii_digit());
-            match text.parse::<f64>() {
-                Ok(number) if number.is_finite() || !has_digits => Ok(Value::Float(number)),
-                _ => Err(failure("double", "expected a number in its range")),
-            }
+            text.parse::<f64>().ok().filter(|number| number.is_finite() || !has_digits)
         }
-        Value::Float(_) => Ok(operand),
-        _ => Err(failure("double", "expected a number or a string")),
+        Value::Float(number) => Some(*number),
+        _ => None,
     }
 }
 
-/// Implements `getMilliseconds()`. Returns only the millisecond component, whereas the `cel`
-/// crate's version returns a duration's total milliseconds.
-#[expect(clippy::needless_pass_by_value, reason = "the table of functions has one signature")]
-fn milliseconds(operand: Value) -> Evaluated {
-    match operand {
-        Value::Duration(duration) => Ok(Value::Int(duration.num_milliseconds() % 1000)),
-        Value::Timestamp(time) => Ok(Value::Int(time.timestamp_subsec_millis().into())),
-        _ => Err(failure("getMilliseconds", "expected a timestamp or a duration")),
-    }
-}
-
-fn failure(function: &str, expected: &str) -> ExecutionError {
-    ExecutionError::function_error(function, expected)
-}
-
-/// Whether `text` is a name, or an offset with two-digit hours and minutes. This is stricter than
-/// the `cel` crate, which accepts an empty name and any number of digits.
+/// Whether `text` is a known zone, or an offset with two-digit hours and minutes. This is stricter
+/// than the `cel` crate, which accepts an empty name and any number of digits.
 pub fn is_time_zone(text: &str) -> bool {
-    match text.strip_prefix(['+', '-']).unwrap_or(text).split_once(':') {
+    let is_well_formed = match text.strip_prefix(['+', '-']).unwrap_or(text).split_once(':') {
         Some((hours, minutes)) => is_two_digits(hours) && is_two_digits(minutes),
         None => !text.is_empty(),
-    }
+    };
+
+    let operands = vec![Value::Timestamp(DateTime::UNIX_EPOCH.into()), Value::from(text)];
+    is_well_formed && call_library(Function::Accessor("getHours"), operands).is_ok()
 }
 
 fn is_two_digits(text: &str) -> bool {

@@ -1,6 +1,12 @@
-//! Suggests CEL equivalents for Python, JavaScript and SQL syntax.
+//! Explains syntax errors, unknown names and mismatched operands.
 
-use super::fields::Stage;
+use authrai_text::spelling::nearest;
+
+use super::{
+    shape::Shape,
+    signatures::{FUNCTIONS, Function, MACROS},
+    variables::{Stage, fields_of},
+};
 
 /// Returns the likely fix for a condition that does not parse. `error` is the parser's message,
 /// which is all that the `cel` crate reports about the cause.
@@ -46,32 +52,59 @@ fn is_grouped_number(word: &str) -> bool {
         && rest.split([',', '_']).all(|group| group.len() == 3 && group.parse::<u16>().is_ok())
 }
 
-/// Returns the fix for a name that is not a variable.
-pub fn for_name(name: &str, stage: Stage) -> String {
+/// Returns the error for a full name that is not a variable.
+pub fn for_name(name: &str, stage: Option<Stage>) -> String {
     const VARIABLES: &str = "use `agent`, `person`, `request`, `call` or `now`";
+    const KEYWORDS: [&str; 3] = ["true", "false", "null"];
 
-    match name {
-        "True" | "False" | "TRUE" | "FALSE" => format!("write `{}`", name.to_lowercase()),
-        "None" | "NULL" | "nil" | "undefined" => "write `null`".to_owned(),
-        "args" | "arguments" | "params" | "input" => "write `call.arguments`".to_owned(),
-        "tool" => "write `call.tool`".to_owned(),
-        _ if stage == Stage::Token => format!("{VARIABLES}, or write '{name}' for a string"),
-        _ => format!(
+    if let Some(fields) = fields_of(name) {
+        return format!("`{name}` is not a value; use one of its fields: {}", fields.join(", "));
+    }
+    if let Some((record, field)) = name.rsplit_once('.')
+        && let Some(fields) = fields_of(record)
+    {
+        return format!("`{record}` has no field `{field}`; it has {}", fields.join(", "));
+    }
+
+    let lowercase = name.to_lowercase();
+    let fix = if KEYWORDS.contains(&lowercase.as_str()) {
+        format!("write `{lowercase}`")
+    } else if stage == Some(Stage::Token) {
+        format!("{VARIABLES}, or write '{name}' for a string")
+    } else {
+        format!(
             "write call.arguments.{name} for an argument or '{name}' for a string, or {VARIABLES}"
+        )
+    };
+    format!("unknown name `{name}`; {fix}")
+}
+
+/// Returns the error for an unknown function.
+pub fn for_function(name: &str) -> String {
+    let known = Function::all().map(|(name, _)| name).chain(MACROS);
+    match nearest(name, known.filter(|known| known.starts_with(char::is_alphabetic))) {
+        Some(known) if known != name => {
+            format!("unknown function `{name}`; did you mean `{known}`?")
+        }
+        _ => format!(
+            "unknown function `{name}`; available: {}, the get… time accessors, {}",
+            FUNCTIONS.map(|(name, _)| name).join(", "),
+            MACROS.join(", ")
         ),
     }
 }
 
-/// Returns the equivalent of another language's function.
-pub fn for_function(name: &str) -> Option<&'static str> {
-    match name.replace('_', "").to_lowercase().as_str() {
-        "lower" | "upper" | "tolower" | "toupper" | "tolowercase" | "touppercase"
-        | "lowerascii" | "upperascii" => Some("to ignore case, use text.matches('(?i)…')"),
-        "includes" | "indexof" => Some("use `contains` for a string, or `in` for a list"),
-        "len" | "length" => Some("use `size`"),
-        "startswith" => Some("write `startsWith`"),
-        "endswith" => Some("write `endsWith`"),
-        "match" | "test" => Some("use `matches`"),
-        _ => None,
+/// Returns the error for operands that `function` does not accept.
+pub fn for_operands(function: Function, operands: &[Shape]) -> String {
+    let name = function.symbol();
+    let shapes: Vec<String> = operands.iter().map(ToString::to_string).collect();
+    if function.name().starts_with(char::is_alphabetic) {
+        return format!("`{name}` does not accept {}", shapes.join(" and "));
     }
+
+    let lists_values =
+        matches!(operands, [Shape::Bool, Shape::Text(_) | Shape::Int]) && name == "||";
+    let hint =
+        if lists_values { "; to compare with several values, write x in [a, b]" } else { "" };
+    format!("`{name}` cannot be applied to {}{hint}", shapes.join(" and "))
 }

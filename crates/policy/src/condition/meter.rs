@@ -5,7 +5,15 @@
 
 use authrai_core::limits;
 
-use super::{call::scan_cost, cause::Cause};
+use super::cause::Cause;
+
+/// Bytes an operation reads per step.
+const BYTES_PER_STEP: u64 = 64;
+
+/// Returns the cost of reading or copying `bytes` bytes, in steps.
+pub fn scan_cost(bytes: u64) -> u64 {
+    1 + bytes / BYTES_PER_STEP
+}
 
 /// The steps that are left for one request.
 #[derive(Debug)]

@@ -1,9 +1,9 @@
 //! Conditions: CEL expressions over the agent, the person, the request, the call and the time.
 //!
-//! An expression is accepted only if it parses, uses known names and valid operand types, returns a
-//! bool, and costs at most [`limits::CONDITION_STEPS_MAX`] steps for every possible agent and
-//! request, and for arguments of a nominal size. The `cel` crate parses it, and [`check`] proves
-//! these properties.
+//! The `cel` crate parses an expression, and [`check`] turns it into the one [`tree`] that both the
+//! interpreter and the policy checker use. An expression is accepted only if it uses known names and
+//! valid operand types, and returns a bool. It may cost at most [`limits::CONDITION_STEPS_MAX`] steps
+//! for every possible agent and request, and for arguments of a nominal size.
 //!
 //! We use our own [`interpreter`], because the one in `cel` copies its inputs, cannot be
 //! interrupted, and leaks values into its errors. Ours borrows the arguments, charges a [`meter`]
@@ -12,29 +12,27 @@
 //! deviations from the CEL language definition.
 
 mod arguments;
-mod call;
 mod cause;
 mod check;
 mod dynamic;
 mod failure;
-mod fields;
 mod functions;
 mod hints;
 mod interpreter;
-mod lower;
 mod meter;
 mod operators;
 mod outline;
-mod outliner;
 mod parse;
-mod program;
+mod pattern;
 mod re2;
-mod rewrite;
 mod rounding;
 mod session;
 mod shape;
+mod signatures;
 mod spelling;
 mod tool;
+mod tree;
+mod urls;
 mod value;
 mod variables;
 mod wildcards;
@@ -45,20 +43,23 @@ use authrai_core::{Version, limits};
 
 pub use self::{
     arguments::parse_large,
+    dynamic::signature,
     failure::Failure,
-    fields::Stage,
-    outline::{Form, Literal, Loop, Matcher, Mode, Outline, Selection, Term, Test, VariableType},
-    outliner::outline,
+    outline::{Matcher, Outline, Test, outline},
     parse::{ConditionError, on_parser_stack},
     session::Session,
+    shape::Shape,
+    signatures::Function,
+    tree::{Binding, Form, Literal, Macro, Selection, Term},
+    variables::{ARGUMENTS, Stage},
 };
-use self::{failure::NodeError, interpreter::Interpreter, program::Node};
+use self::{failure::TermError, interpreter::Interpreter};
 use crate::PolicyInput;
 
 /// A compiled expression.
 #[derive(Debug)]
 pub struct Condition {
-    root: Node,
+    root: Term,
     /// The worst-case evaluation cost for arguments of the nominal size, in steps.
     pub steps: u64,
     /// The oldest version that can compile the expression.
@@ -91,22 +92,13 @@ impl Condition {
             });
         }
 
-        let (mut expression, source) = parse::parse(text)?;
-        let check::Checked { patterns, steps } = check::check(&expression, stage, steps_max)
-            .map_err(|error| parse::locate(text, &source, error))?;
-        tool::check(&mut expression).map_err(|error| parse::locate(text, &source, error))?;
-
+        let syntax = parse::parse(text)?;
+        let check::Checked { mut root, steps, version } =
+            check::check(&syntax, Some(stage), steps_max).map_err(|error| syntax.locate(error))?;
         if stage == Stage::Cost {
-            rounding::away_from_zero(&mut expression);
+            rounding::away_from_zero(&mut root);
         }
-        rewrite::rewrite(&mut expression);
-        wildcards::guard(&mut expression, None);
 
-        let (root, version) =
-            lower::lower(&expression, &patterns).ok_or_else(|| ConditionError {
-                position: None,
-                message: "uses a form of CEL that is not supported; simplify it".to_owned(),
-            })?;
         Ok(Self { root, steps, version, may_read_arguments: text.contains("arguments") })
     }
 
@@ -130,7 +122,7 @@ impl Condition {
 }
 
 /// Turns a panic in the `cel` crate's functions into a failure.
-fn contain_panic<'a, T>(evaluate: impl FnOnce() -> Result<T, NodeError<'a>>) -> Result<T, Failure> {
+fn contain_panic<'a, T>(evaluate: impl FnOnce() -> Result<T, TermError<'a>>) -> Result<T, Failure> {
     let outcome = catch_unwind(AssertUnwindSafe(evaluate)).map_err(|_| Failure::internal())?;
     outcome.map_err(Failure::from)
 }

@@ -7,14 +7,13 @@
 
 use std::cmp::Ordering;
 
-use cel::common::ast::{CallExpr, operators as op};
-
 use super::{
     cause::Cause,
-    functions::{self, LibraryFunction},
+    functions,
     meter::Meter,
     rounding,
     session::Session,
+    signatures::Function,
     value::{List, Object, Value},
 };
 
@@ -23,84 +22,6 @@ use super::{
 pub const BUILT_ITEM_STEPS: u64 = 3;
 /// How many bytes of a new string can be built in one step.
 const BUILT_BYTES_PER_STEP: usize = 16;
-
-/// An operator or function that evaluates all of its operands.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Function {
-    Equals,
-    NotEquals,
-    Less,
-    LessOrEqual,
-    Greater,
-    GreaterOrEqual,
-    In,
-    Add,
-    Subtract,
-    Multiply,
-    Divide,
-    DivideAwayFromZero,
-    Remainder,
-    Negate,
-    RoundAwayFromZero,
-    Size,
-    Contains,
-    StartsWith,
-    EndsWith,
-    /// A conversion or a time accessor.
-    Library(LibraryFunction),
-}
-
-impl Function {
-    /// Returns the function that `call` names.
-    pub fn of(call: &CallExpr) -> Option<Self> {
-        Some(match call.func_name.as_str() {
-            op::EQUALS => Self::Equals,
-            op::NOT_EQUALS => Self::NotEquals,
-            op::LESS => Self::Less,
-            op::LESS_EQUALS => Self::LessOrEqual,
-            op::GREATER => Self::Greater,
-            op::GREATER_EQUALS => Self::GreaterOrEqual,
-            op::IN => Self::In,
-            op::ADD => Self::Add,
-            op::SUBSTRACT => Self::Subtract,
-            op::MULTIPLY => Self::Multiply,
-            op::DIVIDE => Self::Divide,
-            op::MODULO => Self::Remainder,
-            op::NEGATE => Self::Negate,
-            rounding::DIVIDE => Self::DivideAwayFromZero,
-            rounding::ROUND => Self::RoundAwayFromZero,
-            "size" => Self::Size,
-            "contains" => Self::Contains,
-            "startsWith" => Self::StartsWith,
-            "endsWith" => Self::EndsWith,
-            _ => Self::Library(LibraryFunction::of(call)?),
-        })
-    }
-
-    /// Returns the name that a condition's author wrote.
-    pub fn symbol(self) -> &'static str {
-        match self {
-            Self::Equals => "==",
-            Self::NotEquals => "!=",
-            Self::Less => "<",
-            Self::LessOrEqual => "<=",
-            Self::Greater => ">",
-            Self::GreaterOrEqual => ">=",
-            Self::In => "in",
-            Self::Add => "+",
-            Self::Subtract | Self::Negate => "-",
-            Self::Multiply => "*",
-            Self::Divide | Self::DivideAwayFromZero => "/",
-            Self::Remainder => "%",
-            Self::RoundAwayFromZero => "int",
-            Self::Size => "size",
-            Self::Contains => "contains",
-            Self::StartsWith => "startsWith",
-            Self::EndsWith => "endsWith",
-            Self::Library(function) => function.symbol(),
-        }
-    }
-}
 
 /// Applies a function of one operand.
 pub fn unary<'a>(
@@ -112,10 +33,10 @@ pub fn unary<'a>(
     match (function, operand) {
         (Function::Negate, Value::Int(integer)) => checked(integer.checked_neg()),
         (Function::Negate, Value::Double(fraction)) => Ok(Value::Double(-fraction)),
-        (Function::RoundAwayFromZero, Value::Double(fraction)) => {
-            Ok(Value::Double(rounding::round_away_from_zero(*fraction)))
+        (Function::IntAwayFromZero, Value::Double(fraction)) => {
+            let rounded = Value::Double(rounding::round_away_from_zero(*fraction));
+            functions::call(function, &[&rounded], meter)
         }
-        (Function::RoundAwayFromZero, other) => Ok(other.clone()),
         (Function::Size, Value::Text(text)) => {
             meter.charge_scan(text.len())?;
             size(text.chars().count())
@@ -123,8 +44,8 @@ pub fn unary<'a>(
         (Function::Size, Value::List(list)) => size(list.len()),
         (Function::Size, Value::Object(object)) => size(object.size(meter)?),
         (Function::Size, Value::Metadata(entries)) => size(entries.len()),
-        (Function::Library(function), _) => function.call(&[operand], meter),
-        _ => Err(Cause::Operand(operand.type_name())),
+        (Function::Negate | Function::Size, _) => Err(Cause::Operand(operand.type_name())),
+        _ => functions::call(function, &[operand], meter),
     }
 }
 
@@ -144,19 +65,12 @@ pub fn binary<'a>(
         (Function::LessOrEqual, ..) => order(left, right, meter)?.is_le(),
         (Function::Greater, ..) => order(left, right, meter)?.is_gt(),
         (Function::GreaterOrEqual, ..) => order(left, right, meter)?.is_ge(),
-        (Function::Contains, Value::Text(text), Value::Text(part)) => {
-            meter.charge_scan(text.len() + part.len())?;
-            text.contains(&**part)
+        (_, Value::Text(text), Value::Text(part)) if function.is_search() => {
+            let searched = if function == Function::Contains { text.len() } else { 0 };
+            meter.charge_scan(searched + part.len())?;
+            function.finds(text, part)
         }
-        (Function::StartsWith, Value::Text(text), Value::Text(part)) => {
-            meter.charge_scan(part.len())?;
-            text.starts_with(&**part)
-        }
-        (Function::EndsWith, Value::Text(text), Value::Text(part)) => {
-            meter.charge_scan(part.len())?;
-            text.ends_with(&**part)
-        }
-        (Function::Library(function), ..) => return function.call(&[left, right], meter),
+        (Function::Accessor(_), ..) => return functions::call(function, &[left, right], meter),
         _ => return arithmetic(function, left, right, meter),
     };
     Ok(Value::Bool(truth))
@@ -185,12 +99,11 @@ fn arithmetic<'a>(
         (Function::Divide | Function::DivideAwayFromZero, Double(a), Double(b)) => {
             Ok(Double(a / b))
         }
-        (Function::Add, Timestamp(_) | Duration(_), Timestamp(_) | Duration(_)) => {
-            functions::ADD.call(&[left, right], meter)
-        }
-        (Function::Subtract, Timestamp(_) | Duration(_), Timestamp(_) | Duration(_)) => {
-            functions::SUBTRACT.call(&[left, right], meter)
-        }
+        (
+            Function::Add | Function::Subtract,
+            Timestamp(_) | Duration(_),
+            Timestamp(_) | Duration(_),
+        ) => functions::call(function, &[left, right], meter),
         (Function::Add, Value::Text(a), Value::Text(b)) => {
             meter.charge(1 + ((a.len() + b.len()) / BUILT_BYTES_PER_STEP) as u64)?;
             Ok(Value::from([&**a, &**b].concat()))

@@ -1,14 +1,15 @@
-//! A condition as the checker sees it: what it reads, and what it does with each value.
-//!
-//! Unlike the parser's tree, an outline gives equivalent spellings the same form, and does not
-//! expand macros.
+//! The questions that the policy checker asks about a condition's tree.
 
-use std::fmt;
+use std::{fmt, sync::Arc};
 
-use cel::common::ast::operators::{IN, INDEX};
-use regex_automata::meta::Regex;
+use super::{
+    check, parse,
+    signatures::Function,
+    tree::{Binding, Form, Literal, Macro, Selection, Term},
+    variables::ARGUMENTS,
+};
 
-/// A parsed condition or cost.
+/// The tree of a condition or cost, with its loops over literals unrolled.
 #[derive(Debug)]
 pub struct Outline {
     pub root: Term,
@@ -16,121 +17,40 @@ pub struct Outline {
     pub size: usize,
 }
 
-/// A subexpression.
-#[derive(Debug)]
-pub struct Term {
-    /// Unique within the outline.
-    pub id: usize,
-    /// The 1-based line and column, in characters.
-    pub position: Option<(usize, usize)>,
-    pub form: Form,
+/// Outlines a condition or cost that [`crate::check()`] has accepted. Must run
+/// [`on_parser_stack`](super::on_parser_stack).
+pub fn outline(text: &str) -> Option<Outline> {
+    let mut root = check::check(&parse::parse(text).ok()?, None, u64::MAX).ok()?.root;
+    let mut count = 0;
+    unroll(&mut root, &mut count);
+    Some(Outline { root, size: count as usize })
 }
 
-#[derive(Debug)]
-pub enum Form {
-    Literal(Literal),
-    /// `call.arguments`.
-    Arguments,
-    /// Any other variable, such as `agent.name`. Also stands for an item of a list variable.
-    Variable(String, VariableType),
-    /// An enclosing loop's variable.
-    Item(String),
-    /// `object.name` or `object['name']`.
-    Member(Box<Term>, String),
-    /// `has(object.name)`, `object.name != null` or `'name' in call.arguments`.
-    Has(Box<Term>, String),
-    List(Vec<Term>),
-    Not(Box<Term>),
-    And(Vec<Term>),
-    Or(Vec<Term>),
-    /// `test ? yes : no`.
-    Choice(Box<[Term; 3]>),
-    Test(Test),
-    Loop(Box<Loop>),
-    /// Any other operator or function, by the parser's name. A method's target comes first.
-    Apply(String, Vec<Term>),
-}
-
-#[derive(Debug)]
-pub enum Literal {
-    Null,
-    Bool(bool),
-    Int(i64),
-    Double(f64),
-    String(String),
-}
-
-#[derive(Debug, Clone, Copy)]
-pub enum VariableType {
-    Bool,
-    Int,
-    String,
-    Timestamp,
-    Strings,
-    /// A map from strings to strings.
-    Map,
-    Unknown,
-}
-
-/// A comparison of a variable with literal strings. It is true if any of the strings matches.
-#[derive(Debug)]
-pub struct Test {
-    pub variable: String,
-    pub matchers: Vec<Matcher>,
-}
-
-#[derive(Debug)]
-pub struct Matcher {
-    pub text: String,
-    pub mode: Mode,
-    pub position: Option<(usize, usize)>,
-}
-
-#[derive(Debug, Clone)]
-pub enum Mode {
-    Equals,
-    StartsWith,
-    EndsWith,
-    Contains,
-    Matches(Regex),
-}
-
-/// A macro that visits each item of `range`.
-#[derive(Debug)]
-pub struct Loop {
-    pub range: Term,
-    pub variable: String,
-    /// The predicate. Only `map` can lack one.
-    pub filter: Option<Term>,
-    /// The value that `map` or `filter` collects per item. `None` for macros that return a bool.
-    pub collects: Option<Term>,
-}
-
-impl Matcher {
-    pub fn matches(&self, value: &str) -> bool {
-        match &self.mode {
-            Mode::Equals => value == self.text,
-            Mode::StartsWith => value.starts_with(&self.text),
-            Mode::EndsWith => value.ends_with(&self.text),
-            Mode::Contains => value.contains(&self.text),
-            Mode::Matches(regex) => regex.is_match(value),
-        }
+/// Numbers the terms, and repeats the test of a loop over literals for each of them. So
+/// `['a', 'b'].exists(n, agent.name == n)` is checked like the comparisons that it stands for.
+fn unroll(term: &mut Term, count: &mut u32) {
+    if let Form::Loop(kind @ (Macro::All | Macro::Exists), binding) = &term.form
+        && let [range, test] = &*term.operands
+        && range.items().iter().all(|item| matches!(item.form, Form::Literal(_)))
+    {
+        term.operands = range.items().iter().map(|item| substitute(test, binding, item)).collect();
+        term.form = Form::Apply(if *kind == Macro::All { Function::And } else { Function::Or });
     }
 
-    /// Returns the cost of matching a name, in the checker's steps.
-    pub fn steps(&self) -> usize {
-        match self.mode {
-            Mode::Equals | Mode::StartsWith | Mode::EndsWith => 1,
-            Mode::Contains => 4,
-            Mode::Matches(ref regex) => 30 + regex.memory_usage() / 64,
-        }
+    for operand in &mut term.operands {
+        unroll(operand, count);
     }
+    *count += 1;
+    term.id = *count;
 }
 
-impl Test {
-    pub fn holds_for(&self, value: &str) -> bool {
-        self.matchers.iter().any(|matcher| matcher.matches(value))
+fn substitute(term: &Term, binding: &Arc<Binding>, item: &Term) -> Term {
+    if term.is_item(binding) {
+        return item.clone();
     }
+
+    let operands = term.operands.iter().map(|operand| substitute(operand, binding, item));
+    Term { form: term.form.clone(), operands: operands.collect(), ..*term }
 }
 
 impl Outline {
@@ -139,91 +59,153 @@ impl Outline {
         let mut pending = vec![&self.root];
         std::iter::from_fn(move || {
             let term = pending.pop()?;
-            pending.extend(term.operands().into_iter().rev());
+            pending.extend(term.operands.iter().rev());
             Some(term)
         })
     }
 
-    pub fn tests(&self) -> impl Iterator<Item = &Test> {
-        self.terms().filter_map(|term| match &term.form {
-            Form::Test(test) => Some(test),
-            _ => None,
-        })
+    pub fn tests(&self) -> impl Iterator<Item = Test<'_>> {
+        self.terms().filter_map(Term::test)
     }
 
     /// Returns the tests of one variable, such as `call.tool`.
-    pub fn tests_of<'a>(&'a self, variable: &'a str) -> impl Iterator<Item = &'a Test> {
+    pub fn tests_of<'a>(&'a self, variable: &'a str) -> impl Iterator<Item = Test<'a>> {
         self.tests().filter(move |test| test.variable == variable)
     }
 
     pub fn reads_arguments(&self) -> bool {
-        self.terms().any(|term| matches!(term.form, Form::Arguments))
+        self.terms().any(|term| term.is_variable(ARGUMENTS))
+    }
+}
+
+/// A comparison of a variable, or an item of one, with literal strings.
+#[derive(Clone, Copy)]
+pub struct Test<'a> {
+    pub variable: &'static str,
+    /// Whether the operator is `!=`, so that the term is true if the test does not hold.
+    pub is_negated: bool,
+    comparison: &'a Form,
+    literals: &'a [Term],
+}
+
+impl<'a> Test<'a> {
+    pub fn matchers(self) -> impl Iterator<Item = Matcher<'a>> {
+        self.literals.iter().filter_map(move |literal| {
+            let position = Some(literal.position());
+            Some(Matcher { text: literal.string()?, comparison: self.comparison, position })
+        })
+    }
+
+    /// Whether any of the strings matches `value`.
+    pub fn holds_for(&self, value: &str) -> bool {
+        self.matchers().any(|matcher| matcher.matches(value))
+    }
+}
+
+/// One of a test's strings.
+#[derive(Clone, Copy)]
+pub struct Matcher<'a> {
+    pub text: &'a str,
+    pub comparison: &'a Form,
+    pub position: Option<(usize, usize)>,
+}
+
+impl Matcher<'_> {
+    pub const fn is_equality(self) -> bool {
+        matches!(self.comparison, Form::Apply(function) if function.is_equality())
+    }
+
+    pub fn matches(self, value: &str) -> bool {
+        match self.comparison {
+            Form::Apply(function) => function.finds(value, self.text),
+            Form::Matches(pattern) => pattern.regex.is_match(value),
+            _ => false,
+        }
+    }
+
+    /// Returns the cost of matching a name, in the checker's steps.
+    pub fn steps(self) -> usize {
+        match self.comparison {
+            Form::Apply(Function::Contains) => 4,
+            Form::Matches(pattern) => 30 + pattern.regex.memory_usage() / 64,
+            _ => 1,
+        }
     }
 }
 
 impl Term {
-    pub fn operands(&self) -> Vec<&Self> {
+    /// Returns a list's items. Any other term is treated as a one-item list.
+    pub fn items(&self) -> &[Self] {
+        if matches!(self.form, Form::List) { &self.operands } else { std::slice::from_ref(self) }
+    }
+
+    /// Returns the variable that the term is, or is an item of, unless that is `call.arguments`.
+    pub fn variable(&self) -> Option<&'static str> {
         match &self.form {
-            Form::Literal(_)
-            | Form::Arguments
-            | Form::Variable(..)
-            | Form::Item(_)
-            | Form::Test(_) => Vec::new(),
-            Form::Member(operand, _) | Form::Has(operand, _) | Form::Not(operand) => vec![operand],
-            Form::List(terms) | Form::And(terms) | Form::Or(terms) | Form::Apply(_, terms) => {
-                terms.iter().collect()
-            }
-            Form::Choice(terms) => terms.iter().collect(),
-            Form::Loop(each) => {
-                [&each.range].into_iter().chain(&each.filter).chain(&each.collects).collect()
-            }
+            Form::Variable(variable) if variable.name != ARGUMENTS => Some(variable.name),
+            Form::Item(binding) => binding.list,
+            _ => None,
+        }
+    }
+
+    pub fn test(&self) -> Option<Test<'_>> {
+        let function = self.function().filter(|function| function.is_comparison())?;
+        let [left, right] = &*self.operands else { return None };
+        let (variable, literals) = match (left.variable(), right.variable()) {
+            (Some(variable), _) => (variable, right.items()),
+            (_, Some(variable)) if function.is_equality() => (variable, left.items()),
+            _ => return None,
+        };
+
+        let is_negated = function == Function::NotEquals;
+        let test = Test { variable, is_negated, comparison: &self.form, literals };
+        literals.iter().all(|literal| literal.string().is_some()).then_some(test)
+    }
+
+    /// Returns the object and member name if the term is `object.name` or `object['name']`.
+    pub fn member(&self) -> Option<(&Self, &str)> {
+        match (&self.form, &*self.operands) {
+            (Form::Apply(Function::Index), [object, key]) => Some((object, key.string()?)),
+            _ => None,
         }
     }
 
     /// Returns the object and member name if the term may be a presence test. `'name' in x` is
-    /// one only if `x` turns out to be an object.
+    /// one only if `x` turns out to be an object. `x.name == null` is a negated one.
     pub fn tested_member(&self) -> Option<(&Self, &str)> {
-        match &self.form {
-            Form::Has(object, name) => Some((object, name)),
-            Form::Apply(function, operands) if function == IN => match operands.as_slice() {
-                [Self { form: Form::Literal(Literal::String(name)), .. }, object] => {
-                    Some((object, name))
-                }
-                _ => None,
-            },
+        match (&self.form, &*self.operands) {
+            (Form::Has, [object, key]) | (Form::Apply(Function::In), [key, object]) => {
+                Some((object, key.string()?))
+            }
+            (Form::IsNull, [operand]) => operand.member(),
             _ => None,
         }
     }
 
     /// Whether the term just reads a value, like `a.b[0]`. Messages can show such a term as code.
     pub fn is_path(&self) -> bool {
-        match &self.form {
-            Form::Arguments | Form::Variable(..) | Form::Item(_) => true,
-            Form::Member(object, _) => object.is_path(),
-            Form::Apply(function, operands) => {
-                function == INDEX && operands.first().is_some_and(Self::is_path)
-            }
-            _ => false,
+        match (&self.form, &*self.operands) {
+            (Form::Apply(Function::Index), [container, _]) => container.is_path(),
+            (form, _) => matches!(form, Form::Variable(_) | Form::Item(_)),
         }
     }
 
     /// Whether both terms read the same value.
     pub fn is_same_path(&self, other: &Self) -> bool {
-        match (&self.form, &other.form) {
-            (Form::Arguments, Form::Arguments) => true,
-            (Form::Item(name), Form::Item(other_name)) => name == other_name,
-            (Form::Literal(Literal::Int(index)), Form::Literal(Literal::Int(other_index))) => {
-                index == other_index
-            }
-            (Form::Member(object, name), Form::Member(other_object, other_name)) => {
-                name == other_name && object.is_same_path(other_object)
-            }
-            (Form::Apply(function, operands), Form::Apply(other_function, other_operands)) => {
-                let mut pairs = operands.iter().zip(other_operands);
-                function == other_function && pairs.all(|(left, right)| left.is_same_path(right))
-            }
+        let is_same_form = match (&self.form, &other.form) {
+            (Form::Literal(left), Form::Literal(right)) => left == right,
+            (Form::Variable(left), Form::Variable(right)) => left.name == right.name,
+            (Form::Item(left), Form::Item(right)) => left.name == right.name,
+            (Form::Apply(left), Form::Apply(right)) => left == right,
             _ => false,
-        }
+        };
+        is_same_form
+            && self.operands.len() == other.operands.len()
+            && self
+                .operands
+                .iter()
+                .zip(&other.operands)
+                .all(|(left, right)| left.is_same_path(right))
     }
 }
 
@@ -231,37 +213,19 @@ impl Term {
 impl fmt::Display for Term {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.form {
-            Form::Literal(Literal::Null) => f.write_str("null"),
             Form::Literal(Literal::Bool(truth)) => write!(f, "{truth}"),
             Form::Literal(Literal::Int(number)) => write!(f, "{number}"),
             Form::Literal(Literal::Double(number)) => write!(f, "{number:?}"),
             Form::Literal(Literal::String(text)) => write!(f, "{text:?}"),
-            Form::Arguments => f.write_str("call.arguments"),
-            Form::Variable(name, _) | Form::Item(name) => f.write_str(name),
-            Form::Member(object, name) => write!(f, "{object}{}", Selection(name)),
-            Form::Apply(function, operands) if function == INDEX => match operands.as_slice() {
-                [list, index] => write!(f, "{list}[{index}]"),
-                _ => f.write_str("the item"),
-            },
+            Form::Variable(variable) => f.write_str(variable.name),
+            Form::Item(binding) => f.write_str(&binding.name),
+            _ if let Some((object, name)) = self.member() => {
+                write!(f, "{object}{}", Selection(name))
+            }
+            Form::Apply(Function::Index) if let [list, index] = &*self.operands => {
+                write!(f, "{list}[{index}]")
+            }
             _ => f.write_str("the computed value"),
         }
-    }
-}
-
-/// Shows how a condition selects a member: `.name`, or `["any name"]`.
-pub struct Selection<'a>(pub &'a str);
-
-impl Selection<'_> {
-    pub fn is_identifier(&self) -> bool {
-        let Self(name) = self;
-        name.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
-            && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
-    }
-}
-
-impl fmt::Display for Selection<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self(name) = self;
-        if self.is_identifier() { write!(f, ".{name}") } else { write!(f, "[{name:?}]") }
     }
 }

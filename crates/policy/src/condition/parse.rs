@@ -11,9 +11,9 @@ use std::{
 };
 
 use authrai_core::limits;
-use cel::{IdedExpr, common::ast::SourceInfo, parser::Parser};
+use cel::{Env, IdedExpr, common::ast::SourceInfo};
 
-use super::{check, hints};
+use super::hints;
 
 /// The parser's nesting limit. It is slightly above the limit for conditions, so that excessive
 /// nesting is normally reported by the checker rather than the parser.
@@ -59,25 +59,56 @@ pub fn on_parser_stack<T: Send>(work: impl FnOnce() -> T + Send) -> Option<T> {
     })
 }
 
-/// Parses a condition into a syntax tree with source positions.
-pub fn parse(text: &str) -> Result<(IdedExpr, SourceInfo), ConditionError> {
-    let parser = Parser::new().max_recursion_depth(PARSER_DEPTH_MAX);
-    parser.parse_with_source_info(text).map_err(|errors| syntax_error(text, &errors))
+/// An error in a subexpression.
+#[derive(Debug)]
+pub struct PartError {
+    /// The subexpression's id.
+    pub at: u64,
+    /// What is wrong and how to fix it.
+    pub message: String,
 }
 
-/// Maps an error's subexpression to a source position.
-pub fn locate(text: &str, source: &SourceInfo, error: check::PartError) -> ConditionError {
-    ConditionError { position: position_of(text, source, error.at), message: error.message }
+pub fn error<T>(at: u64, message: impl Into<String>) -> Result<T, PartError> {
+    Err(PartError { at, message: message.into() })
 }
 
-/// Returns the 1-based line and column, in characters, of the subexpression `id`.
-pub fn position_of(text: &str, source: &SourceInfo, id: u64) -> Option<(usize, usize)> {
-    let (start_byte, _) = source.offset_for(id)?;
-    let before = text.get(..start_byte as usize).unwrap_or_default();
+/// Returns the error message for excessive nesting.
+pub fn too_deep() -> String {
+    format!("is nested too deeply; the limit is {} levels", limits::CONDITION_DEPTH_MAX)
+}
 
-    let line = before.matches('\n').count() + 1;
-    let column = before.chars().rev().take_while(|c| *c != '\n').count() + 1;
-    Some((line, column))
+/// The parser's output.
+pub struct Syntax<'a> {
+    pub root: IdedExpr,
+    text: &'a str,
+    source: SourceInfo,
+}
+
+/// Parses a condition. Macros such as `has` and `all` are not expanded, and appear as calls.
+pub fn parse(text: &str) -> Result<Syntax<'_>, ConditionError> {
+    let parser = Env::default().with_optional_support(false).parser();
+    let (root, source) = parser
+        .max_recursion_depth(PARSER_DEPTH_MAX)
+        .parse_with_source_info(text)
+        .map_err(|errors| syntax_error(text, &errors))?;
+    Ok(Syntax { root, text, source })
+}
+
+impl Syntax<'_> {
+    /// Maps an error's subexpression to a source position.
+    pub fn locate(&self, error: PartError) -> ConditionError {
+        ConditionError { position: self.position_of(error.at), message: error.message }
+    }
+
+    /// Returns the 1-based line and column, in characters, of the subexpression `id`.
+    pub fn position_of(&self, id: u64) -> Option<(usize, usize)> {
+        let (start_byte, _) = self.source.offset_for(id)?;
+        let before = self.text.get(..start_byte as usize).unwrap_or_default();
+
+        let line = before.matches('\n').count() + 1;
+        let column = before.chars().rev().take_while(|c| *c != '\n').count() + 1;
+        Some((line, column))
+    }
 }
 
 /// Converts the parser's first error.
@@ -87,7 +118,7 @@ fn syntax_error(text: &str, errors: &cel::ParseErrors) -> ConditionError {
     };
 
     let message = if first.msg.contains("Recursion limit") {
-        check::too_deep()
+        too_deep()
     } else if let Some(fix) = hints::for_syntax(text, &first.msg) {
         fix.to_owned()
     } else {

@@ -4,9 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
-    call::{CLOCK_ACCESSORS, DATE_ACCESSORS, FUNCTIONS, MACROS},
-    fields::{DELEGATION_FIELDS, RECORDS, Stage},
+    signatures::{CLOCK_ACCESSORS, DATE_ACCESSORS, FUNCTIONS, MACROS},
     tests::{compile_for, evaluate_for},
+    variables::{Stage, VARIABLES},
 };
 
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/rules.md");
@@ -25,18 +25,18 @@ fn rows(heading: &str) -> Vec<Vec<String>> {
 
 #[test]
 fn the_reference_has_every_variable_with_its_type() {
-    let records = RECORDS.into_iter().chain([("request.delegation", DELEGATION_FIELDS)]);
-    let fields = records.flat_map(|(record, fields)| {
-        fields.iter().map(move |(name, shape)| (format!("{record}.{name}"), shape().to_string()))
-    });
-    let known: BTreeMap<_, _> = fields.chain([("now".into(), "timestamp".into())]).collect();
+    let known: BTreeMap<_, _> = VARIABLES
+        .iter()
+        .map(|variable| (variable.name.to_owned(), (variable.shape)().to_string()))
+        .collect();
     let documented = rows("Variables").into_iter().map(|row| (row[0].clone(), row[1].clone()));
     assert_eq!(documented.collect::<BTreeMap<_, _>>(), known);
 }
 
 #[test]
 fn the_reference_has_every_function() {
-    let known = [&FUNCTIONS[..], &DATE_ACCESSORS, &CLOCK_ACCESSORS, &MACROS].concat();
+    let known =
+        [&FUNCTIONS.map(|(name, _)| name)[..], &DATE_ACCESSORS, &CLOCK_ACCESSORS, &MACROS].concat();
     let rows = rows("Functions");
     // A row begins with a call, such as `size(x)` or `text.contains(part)`.
     let names = rows.iter().filter_map(|row| row[0].split('(').next()?.rsplit('.').next());

@@ -3,37 +3,30 @@
 //! CEL's `/` and `int` round toward zero. With a cost of `cents / 100`, an agent could then split any
 //! amount into calls of 99 cents, each of which is free.
 
-use cel::common::ast::{CallExpr, Expr, IdedExpr, operators};
+use super::{
+    signatures::Function,
+    tree::{Form, Term},
+};
 
-use super::rewrite::{children, wrap};
-
-pub const DIVIDE: &str = "@divideAwayFromZero";
-pub const ROUND: &str = "@roundAwayFromZero";
-
-/// Replaces every operation in `node` whose rounding would lower the cost.
-pub fn away_from_zero(node: &mut IdedExpr) {
-    replace(node, true);
+/// Replaces every operation in `term` whose rounding would lower the cost.
+pub fn away_from_zero(term: &mut Term) {
+    replace(term, true);
 }
 
-/// Rewrites `node` recursively. `raises_cost` says whether a larger value means a higher cost. It
+/// Rewrites `term` recursively. `raises_cost` says whether a larger value means a higher cost. It
 /// flips inside a subtrahend or divisor, where rounding toward zero is already the safe direction.
-fn replace(node: &mut IdedExpr, raises_cost: bool) {
-    let inverts_right = matches!(&node.expr, Expr::Call(call)
-        if [operators::SUBSTRACT, operators::DIVIDE].contains(&call.func_name.as_str()));
-    for (index, child) in children(node).into_iter().enumerate() {
+fn replace(term: &mut Term, raises_cost: bool) {
+    let inverts_right = matches!(term.function(), Some(Function::Subtract | Function::Divide));
+    for (index, operand) in term.operands.iter_mut().enumerate() {
         let is_inverted = inverts_right && index == 1;
-        replace(child, raises_cost != is_inverted);
+        replace(operand, raises_cost != is_inverted);
     }
 
-    if !raises_cost {
-        return;
-    }
-    let Expr::Call(CallExpr { func_name, args, .. }) = &mut node.expr else { return };
-    match (func_name.as_str(), args.as_mut_slice()) {
-        (operators::DIVIDE, _) => DIVIDE.clone_into(func_name),
-        ("int", [operand]) => wrap(operand, ROUND),
-        _ => {}
-    }
+    term.form = match term.function() {
+        Some(Function::Divide) if raises_cost => Form::Apply(Function::DivideAwayFromZero),
+        Some(Function::Int) if raises_cost => Form::Apply(Function::IntAwayFromZero),
+        _ => return,
+    };
 }
 
 /// Divides and rounds away from zero. Returns `None` on overflow or a division by zero.

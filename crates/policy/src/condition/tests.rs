@@ -300,11 +300,10 @@ fn a_habit_from_another_language_is_rejected_with_what_to_write() {
         ("call.arguments.a.matches('*.env')", "endsWith"),
         ("call.arguments.a.contains('fixes", "no closing quote"),
         ("cents > 100", "call.arguments.cents"),
-        ("args.cents > 100", "write `call.arguments`"),
+        ("args.cents > 100", "write call.arguments."),
         ("call.arguments.branch == main", "'main'"),
         ("call.arguments.a == True", "`true`"),
-        ("call.arguments.a.toLowerCase() == 'x'", "(?i)"),
-        ("call.arguments.a.includes('x')", "`contains`"),
+        ("call.arguments.a.includes('x')", "available: size, contains"),
         ("call.arguments.a.startswith('x')", "`startsWith`"),
         ("call.arguments.a.exists(x, x.b.exists(x, x))", "choose another name"),
     ] {
@@ -368,12 +367,12 @@ fn the_cost_of_a_regular_expression_grows_with_its_automaton() {
 #[test]
 fn the_cost_of_a_regular_expression_covers_its_memory_and_its_classes() {
     let many_states = "(a)02468:<>@BDFHJLNPRTVXZbdfhjlnprtvxza{950}";
-    let bytes = call::regex(many_states).expect("compiles").memory_usage();
+    let bytes = pattern::regex(many_states).expect("compiles").memory_usage();
     assert!(bytes < 3 * limits::CONDITION_REGEX_MAX_BYTES, "{bytes} bytes");
     let steps = compile(&format!("''.matches('{many_states}')")).expect("accepted").steps;
     assert!(steps > 950, "{steps}");
     for small in ["x", "[acegikmoqsuwyACEGIKMOQSUWY02468]x", "(abc|def|ghi|jkl)+", "^[^a]{25}$"] {
-        let regex = call::regex(small).expect("compiles");
+        let regex = pattern::regex(small).expect("compiles");
         let bytes = regex.memory_usage() + regex.create_cache().memory_usage();
         let steps = compile(&format!("''.matches('{small}')")).expect("accepted").steps;
         println!("{small}: {bytes} bytes, {steps} steps");
@@ -391,7 +390,7 @@ fn the_cost_of_a_regular_expression_covers_its_memory_and_its_classes() {
         // In verbose mode, white space can precede a flag.
         (r"(?x)( ?i)[\S]", 1),
     ] {
-        assert_eq!(call::class_cost(pattern), classes * limits::FOLDED_CLASS_STEPS, "{pattern}");
+        assert_eq!(pattern::class_cost(pattern), classes * limits::FOLDED_CLASS_STEPS, "{pattern}");
     }
     let wide = format!("agent.owner.matches(r'(?i)[{}]')", r"\p{Any}".repeat(100));
     assert!(compile(&wide).expect_err("expensive").message.contains("steps"));

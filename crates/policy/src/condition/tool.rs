@@ -4,48 +4,40 @@
 //! [`super::wildcards`] detects this in a direct comparison, but cannot track the name once it is
 //! part of another value, as in `'x' + call.tool`.
 
-use cel::common::ast::{CallExpr, Expr, IdedExpr, LiteralValue, operators};
-
 use super::{
-    call::MATCHES,
-    check::PartError,
-    rewrite::{children, is_field},
-    wildcards::is_plain,
+    parse::{PartError, error},
+    signatures::Function,
+    tree::{Form, Term},
 };
 
+const TOOL: &str = "call.tool";
 const MISUSED: &str = "some servers ignore the case of a tool's name, so compare it directly: use \
                        `call.tool == 'x'`, `call.tool in ['x']`, `call.tool.startsWith('x')` or \
                        `call.tool.matches('(?i)x')`";
 
-/// Rejects every use of `call.tool` in `node` whose result could silently depend on case.
-pub fn check(node: &mut IdedExpr) -> Result<(), PartError> {
-    if is_tool(node) {
-        return Err(PartError { at: node.id, message: MISUSED.to_owned() });
+/// Rejects every use of `call.tool` in `term` whose result could silently depend on case.
+pub fn check(term: &Term) -> Result<(), PartError> {
+    if term.is_variable(TOOL) {
+        return error(term.id.into(), MISUSED);
     }
 
-    let is_safe = matches!(&node.expr, Expr::Call(call) if accepts_tool(call));
-    for child in children(node) {
-        if is_safe && is_tool(child) {
-            continue;
-        }
-        check(child)?;
-    }
-    Ok(())
+    let is_safe = accepts_tool(term);
+    term.operands
+        .iter()
+        .filter(|operand| !(is_safe && operand.is_variable(TOOL)))
+        .try_for_each(check)
 }
 
-fn accepts_tool(call: &CallExpr) -> bool {
-    let operands: Vec<&IdedExpr> = call.target.as_deref().into_iter().chain(&call.args).collect();
-    let &[left, right] = operands.as_slice() else { return false };
+fn accepts_tool(term: &Term) -> bool {
+    let [left, right] = &*term.operands else { return false };
 
-    match (call.func_name.as_str(), &right.expr) {
-        (operators::IN, Expr::Select(select)) if is_field(select, "agent", "metadata") => false,
-        (operators::EQUALS | operators::NOT_EQUALS | operators::IN, _) => {
-            is_plain(left) && is_plain(right)
-        }
-        ("startsWith" | "endsWith" | "contains", _) => is_plain(right) && !is_tool(right),
-        (MATCHES, Expr::Literal(LiteralValue::String(text))) => ignores_case(text.inner()),
-        // Indexing with the wrong case finds no key, and so fails closed.
-        (operators::INDEX, _) => true,
+    match term.form {
+        Form::Apply(Function::In) if right.is_variable("agent.metadata") => false,
+        Form::Apply(function) if function.is_equality() => left.is_plain && right.is_plain,
+        Form::Apply(function) if function.is_search() => right.is_plain && !right.is_variable(TOOL),
+        Form::Matches(_) => right.string().is_some_and(ignores_case),
+        // Looking up a key in the wrong case is an error, and so fails closed.
+        Form::Apply(Function::Index) | Form::Has => true,
         _ => false,
     }
 }
@@ -56,8 +48,4 @@ fn ignores_case(pattern: &str) -> bool {
         && !pattern
             .split("(?")
             .any(|group| group.trim_start_matches(char::is_alphabetic).starts_with('-'))
-}
-
-fn is_tool(node: &IdedExpr) -> bool {
-    matches!(&node.expr, Expr::Select(select) if !select.test && is_field(select, "call", "tool"))
 }

@@ -3,8 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use authrai_core::protected_resource::{DeclaredDefault, Property, Tool, Type, Unit};
-use authrai_token::target::normalized;
-use cel::common::ast::operators::{EQUALS, IN, INDEX, NOT_EQUALS};
 
 use super::members::Member;
 use crate::{
@@ -12,8 +10,7 @@ use crate::{
         budget::{Budget, OverBudget, VALUE_STEPS},
         outlines::Outlines,
     },
-    condition::{Form, Literal, Matcher, Mode, Term, Test, VariableType},
-    target_pattern::TargetPattern,
+    condition::{Form, Function, Literal, Matcher, Term, Test},
 };
 
 /// What an expression means for one member.
@@ -32,7 +29,7 @@ pub struct Reading<'a> {
 #[derive(PartialEq, Eq)]
 enum Piece {
     /// The ID of a term that depends on the request.
-    Term(usize),
+    Term(u32),
     /// An operand that the member determines. If it changes, the result may change either way.
     Value(String),
     /// The name of an object's member, which is read or tested.
@@ -108,36 +105,28 @@ impl<'a> Reader<'_, 'a> {
     /// Returns the term's truth if the member determines it. Otherwise, records what remains of it.
     fn evaluate(&mut self, term: &Term) -> Result<Option<bool>, OverBudget> {
         let start = self.reading.rest.len();
-        let truth = match &term.form {
-            Form::Test(test) => self.test(test)?,
-            Form::Not(operand) => self.evaluate(operand)?.map(|truth| !truth),
-            Form::And(operands) => self.junction(operands, false)?,
-            Form::Or(operands) => self.junction(operands, true)?,
-            Form::Choice(terms) => {
-                let [test, yes, no] = &**terms;
-                match self.evaluate(test)? {
-                    Some(truth) => self.evaluate(if truth { yes } else { no })?,
-                    None => self.record(&[yes, no]).map(|()| None)?,
-                }
+        let truth = match (&term.form, &*term.operands) {
+            _ if let Some(test) = term.test() => {
+                self.test(test)?.map(|holds| holds != test.is_negated)
             }
+            (Form::Literal(Literal::Bool(truth)), _) => Some(*truth),
+            (Form::Apply(Function::Not), [operand]) => self.evaluate(operand)?.map(|truth| !truth),
+            (Form::Apply(Function::And), operands) => self.junction(operands, false)?,
+            (Form::Apply(Function::Or), operands) => self.junction(operands, true)?,
+            (Form::Apply(Function::Choice), [test, yes, no]) => match self.evaluate(test)? {
+                Some(truth) => self.evaluate(if truth { yes } else { no })?,
+                None => self.record(&term.operands[1..]).map(|()| None)?,
+            },
             // A tool has one scope, so `all` and `exists` equal their predicate.
-            Form::Loop(each)
-                if is_variable(&each.range, "request.scope")
-                    && each.collects.is_none()
-                    && let Some(predicate) = &each.filter =>
+            (Form::Loop(kind, _), [range, body @ ..])
+                if range.is_variable("request.scope")
+                    && let (Some(predicate), None) = kind.body(body) =>
             {
                 self.evaluate(predicate)?
             }
             // Replacing a scope does not change how many a request has.
-            Form::Apply(function, operands)
-                if function == "size"
-                    && let [Term { form: Form::Variable(_, VariableType::Strings), .. }] =
-                        operands[..] =>
-            {
-                None
-            }
-            // A string variable has this type in `has(agent.framework)`.
-            Form::Variable(name, VariableType::Bool) => {
+            (Form::Apply(Function::Size), [list]) if list.is_variable("request.scope") => None,
+            (Form::IsSet, [operand]) if let Some(name) = operand.variable() => {
                 self.member.value(name).map(|value| !value.is_empty())
             }
             _ => self.compute(term)?,
@@ -164,17 +153,13 @@ impl<'a> Reader<'_, 'a> {
         Ok(result)
     }
 
-    fn test(&mut self, test: &Test) -> Result<Option<bool>, OverBudget> {
-        let mut matchers = test.matchers.iter();
-        self.spend(VALUE_STEPS * matchers.clone().map(Matcher::steps).sum::<usize>())?;
+    fn test(&mut self, test: Test<'_>) -> Result<Option<bool>, OverBudget> {
+        self.spend(VALUE_STEPS * test.matchers().map(Matcher::steps).sum::<usize>())?;
 
-        let value = self.member.value(&test.variable);
-        Ok(match (self.member, test.variable.as_str()) {
+        let value = self.member.value(test.variable);
+        Ok(match (self.member, test.variable) {
             (Member::Agent(agent), "agent.metadata") => {
-                Some(matchers.any(|matcher| agent.metadata.contains_key(&matcher.text)))
-            }
-            (_, "request.target_service") => {
-                value.map(|target| matchers.any(|matcher| matches_target(matcher, &target)))
+                Some(test.matchers().any(|matcher| agent.metadata.contains_key(matcher.text)))
             }
             _ => value.map(|value| test.holds_for(&value)),
         })
@@ -183,19 +168,24 @@ impl<'a> Reader<'_, 'a> {
     /// Evaluates a term that is neither a logical operator nor a [`Test`].
     fn compute(&mut self, term: &Term) -> Result<Option<bool>, OverBudget> {
         let value = match &term.form {
-            Form::Has(object, key) if let Some(metadata) = self.metadata(object) => {
+            Form::Has
+                if let Some((object, key)) = term.tested_member()
+                    && let Some(metadata) = self.metadata(object) =>
+            {
                 return Ok(Some(metadata.contains_key(key)));
             }
-            Form::Member(object, key) if let Some(metadata) = self.metadata(object) => {
+            _ if let Some((object, key)) = term.member()
+                && let Some(metadata) = self.metadata(object) =>
+            {
                 metadata.get(key).cloned()
             }
             Form::Variable(..) if let Some(metadata) = self.metadata(term) => {
                 Some(format!("{metadata:?}"))
             }
-            Form::Variable(name, _) => self.member.value(name),
+            _ if let Some(name) = term.variable() => self.member.value(name),
             _ => {
                 self.reading.rest.extend(selected_name(term));
-                self.record(&term.operands())?;
+                self.record(&term.operands)?;
                 return Ok(self.compare_metadata(term));
             }
         };
@@ -205,7 +195,7 @@ impl<'a> Reader<'_, 'a> {
         Ok(None)
     }
 
-    fn record(&mut self, operands: &[&Term]) -> Result<(), OverBudget> {
+    fn record(&mut self, operands: &[Term]) -> Result<(), OverBudget> {
         for operand in operands {
             if let Some(truth) = self.evaluate(operand)? {
                 self.reading.rest.push(Piece::Value(truth.to_string()));
@@ -217,30 +207,29 @@ impl<'a> Reader<'_, 'a> {
     /// Returns the agent's metadata, if that is what `term` stands for.
     fn metadata(&self, term: &Term) -> Option<&'a BTreeMap<String, String>> {
         let Member::Agent(agent) = self.member else { return None };
-        is_variable(term, "agent.metadata").then_some(&agent.metadata)
+        term.is_variable("agent.metadata").then_some(&agent.metadata)
     }
 
     /// Evaluates a comparison such as `agent.metadata.tier == '1'`.
     fn compare_metadata(&self, term: &Term) -> Option<bool> {
-        let Form::Apply(function, operands) = &term.form else { return None };
-        let [left, right] = operands.as_slice() else { return None };
+        let [left, right] = &*term.operands else { return None };
         let left = self.string(left)?;
 
-        match (function.as_str(), &right.form) {
-            (EQUALS, _) => Some(left == self.string(right)?),
-            (NOT_EQUALS, _) => Some(left != self.string(right)?),
-            (IN, Form::List(items)) => items
+        match (term.function()?, &right.form) {
+            (Function::Equals, _) => Some(left == self.string(right)?),
+            (Function::NotEquals, _) => Some(left != self.string(right)?),
+            (Function::In, Form::List) => right
+                .operands
                 .iter()
                 .try_fold(false, |found, item| Some(self.string(item)? == left || found)),
             _ => None,
         }
     }
 
-    fn string<'t>(&'t self, term: &'t Term) -> Option<&'t String> {
-        match &term.form {
-            Form::Literal(Literal::String(text)) => Some(text),
-            Form::Member(object, key) => self.metadata(object)?.get(key),
-            _ => None,
+    fn string<'t>(&'t self, term: &'t Term) -> Option<&'t str> {
+        match term.member() {
+            Some((object, key)) => self.metadata(object)?.get(key).map(String::as_str),
+            None => term.string(),
         }
     }
 
@@ -288,30 +277,12 @@ impl<'a> Reader<'_, 'a> {
     }
 }
 
-fn is_variable(term: &Term, variable: &str) -> bool {
-    matches!(&term.form, Form::Variable(name, _) if name == variable)
-}
-
 fn selected_name(term: &Term) -> Option<Piece> {
-    match &term.form {
-        Form::Member(_, name) => Some(Piece::Name(name.clone())),
-        Form::Apply(function, operands) if function == INDEX => {
-            (!matches!(operands.last()?.form, Form::Literal(_))).then_some(Piece::AnyName)
-        }
-        _ => term.tested_member().map(|(_, name)| Piece::Name(name.to_owned())),
+    if let Some((_, name)) = term.member().or_else(|| term.tested_member()) {
+        return Some(Piece::Name(name.to_owned()));
     }
-}
 
-/// Matches a normalized target. The matcher's URL is normalized first, as it is during evaluation.
-fn matches_target(matcher: &Matcher, target: &str) -> bool {
-    match matcher.mode {
-        Mode::Equals => normalized(&matcher.text) == target,
-        Mode::StartsWith if !matcher.text.contains('*') => {
-            let forms = TargetPattern::forms(&format!("{}*", matcher.text));
-            forms.iter().any(|form| form.overlaps(target))
-        }
-        Mode::StartsWith | Mode::EndsWith | Mode::Contains | Mode::Matches(_) => {
-            matcher.matches(target)
-        }
-    }
+    let [_, key] = &*term.operands else { return None };
+    let is_computed = term.function()? == Function::Index && !matches!(key.form, Form::Literal(_));
+    is_computed.then_some(Piece::AnyName)
 }

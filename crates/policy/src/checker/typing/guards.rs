@@ -4,24 +4,25 @@
 //! only matters if all the others are true, regardless of order. Likewise, an operand of `||` only
 //! matters if all the others are false.
 
-use crate::condition::{Form, Term};
+use crate::condition::{Form, Function, Term};
 
 /// A term and its assumed truth value.
 pub type Assumption<'t> = (&'t Term, bool);
 
 /// Returns the term's value if it depends only on the tool's name.
 pub fn truth(term: &Term, tool: &str) -> Option<bool> {
-    match &term.form {
-        Form::Test(test) if test.variable == "call.tool" => Some(test.holds_for(tool)),
-        Form::Not(operand) => truth(operand, tool).map(|truth| !truth),
-        Form::And(operands) => junction_truth(operands, false, tool),
-        Form::Or(operands) => junction_truth(operands, true, tool),
-        Form::Choice(terms) => {
-            let [test, yes, no] = &**terms;
+    match (term.function()?, &*term.operands) {
+        (Function::Not, [operand]) => truth(operand, tool).map(|truth| !truth),
+        (Function::And, operands) => junction_truth(operands, false, tool),
+        (Function::Or, operands) => junction_truth(operands, true, tool),
+        (Function::Choice, [test, yes, no]) => {
             let branch = if truth(test, tool)? { yes } else { no };
             truth(branch, tool)
         }
-        _ => None,
+        _ => {
+            let test = term.test().filter(|test| test.variable == "call.tool")?;
+            Some(test.holds_for(tool) != test.is_negated)
+        }
     }
 }
 
@@ -42,17 +43,21 @@ fn junction_truth(operands: &[Term], decisive: bool, tool: &str) -> Option<bool>
 pub fn proves_presence(assumption: Assumption<'_>, object: &Term, name: &str, tool: &str) -> bool {
     let (term, value) = assumption;
     if let Some((tested, tested_name)) = term.tested_member() {
-        return value && tested_name == name && tested.is_same_path(object);
+        let is_present = value != matches!(term.form, Form::IsNull);
+        return is_present && tested_name == name && tested.is_same_path(object);
     }
 
     let proves = |operand| proves_presence((operand, value), object, name, tool);
-    match (&term.form, value) {
-        (Form::Not(operand), _) => proves_presence((operand, !value), object, name, tool),
-        (Form::And(operands), true) | (Form::Or(operands), false) => operands.iter().any(proves),
+    let mut operands = term.operands.iter();
+    match (term.function(), value) {
+        (Some(Function::Not), _) => {
+            operands.any(|operand| proves_presence((operand, !value), object, name, tool))
+        }
+        (Some(Function::And), true) | (Some(Function::Or), false) => operands.any(proves),
         // We cannot tell which operand produced this value, so each one must prove presence. Skip
         // the operands that cannot have this value for this tool.
-        (Form::And(operands), false) | (Form::Or(operands), true) => {
-            operands.iter().filter(|operand| truth(operand, tool) != Some(!value)).all(proves)
+        (Some(Function::And), false) | (Some(Function::Or), true) => {
+            operands.filter(|operand| truth(operand, tool) != Some(!value)).all(proves)
         }
         _ => false,
     }

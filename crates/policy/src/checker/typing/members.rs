@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{
     checker::wording::fold_name,
-    condition::{Form, Selection, Term},
+    condition::{ARGUMENTS, Selection, Term},
 };
 
 impl<'a> Typer<'_, 'a> {
@@ -85,10 +85,7 @@ impl<'a> Typer<'_, 'a> {
     /// Whether the expression reads the member anywhere, rather than only testing for it.
     fn is_read(&mut self, object: &Term, name: &str) -> bool {
         self.typed.extra_steps += 4 * self.outline.size;
-        self.outline.terms().any(|term| {
-            let Form::Member(parent, member) = &term.form else { return false };
-            member == name && parent.is_same_path(object)
-        })
+        reads(&self.outline.root, object, name)
     }
 
     /// Whether `term` can be evaluated if the call omits the member.
@@ -101,11 +98,10 @@ impl<'a> Typer<'_, 'a> {
     }
 
     fn report_optional(&mut self, term: &Term, object: &Term, name: &str) {
-        let test = match object.form {
-            Form::Arguments if !Selection(name).is_identifier() => {
-                format!("({name:?} in {object})")
-            }
-            _ => format!("has({term})"),
+        let test = if object.is_variable(ARGUMENTS) && !Selection(name).is_identifier() {
+            format!("({name:?} in {object})")
+        } else {
+            format!("has({term})")
         };
         let (consequence, advice) = if self.is_cost {
             ("are denied", format!("Give them a cost, as in {test} ? … : 1."))
@@ -142,7 +138,7 @@ impl<'a> Typer<'_, 'a> {
                 && count_edge_separators(other) == count_edge_separators(name)
         });
 
-        let is_top_level = matches!(object.form, Form::Arguments);
+        let is_top_level = object.is_variable(ARGUMENTS);
         let mut problem = if is_top_level {
             format!("there is no argument {name:?}")
         } else {
@@ -165,6 +161,14 @@ impl<'a> Typer<'_, 'a> {
         self.report(term, Check::Operands, kind, problem, fix);
         ty
     }
+}
+
+fn reads(term: &Term, object: &Term, name: &str) -> bool {
+    if let Some((tested, _)) = term.tested_member() {
+        return reads(tested, object, name);
+    }
+    term.member().is_some_and(|(parent, member)| member == name && parent.is_same_path(object))
+        || term.operands.iter().any(|operand| reads(operand, object, name))
 }
 
 /// Counts a name's leading and trailing `_` and `-`. Unlike inner ones, these are significant.

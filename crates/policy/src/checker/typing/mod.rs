@@ -1,8 +1,8 @@
 //! Type-checks a condition or cost against one tool's signature.
 //!
 //! The expression has already passed the static check, which allows arguments of any type. So every
-//! mismatch found here involves an argument. This module mirrors the interpreter, and reports each
-//! operation that would fail on a valid call.
+//! mismatch found here involves an argument. This module walks the same tree with the declared
+//! types, and reports each operation that would fail on a valid call.
 
 mod guards;
 mod members;
@@ -17,12 +17,12 @@ use self::{
     guards::Assumption,
     value::{Ty, Value},
 };
-use crate::condition::{Form, Loop, Outline, Term};
+use crate::condition::{ARGUMENTS, Binding, Form, Function, Macro, Outline, Term};
 
 /// Identifies a check by its kind and the term that it applies to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Site {
-    term: usize,
+    term: u32,
     check: Check,
 }
 
@@ -120,48 +120,58 @@ struct Typer<'t, 'a> {
     tool: &'a Tool,
     is_cost: bool,
     outline: &'t Outline,
-    /// The values of the enclosing loops' variables.
-    items: BTreeMap<&'t str, Value<'a>>,
+    /// The values of the enclosing loops' variables, by depth.
+    items: BTreeMap<usize, Value<'a>>,
     assumptions: Vec<Assumption<'t>>,
     typed: Typed<'a>,
 }
 
 impl<'t, 'a> Typer<'t, 'a> {
     fn value(&mut self, term: &'t Term) -> Value<'a> {
-        let ty = match &term.form {
-            Form::Literal(literal) => literal.into(),
-            Form::Arguments => {
+        let ty = match (&term.form, &*term.operands) {
+            (Form::Literal(literal), _) => literal.shape().into(),
+            (Form::Variable(variable), _) if variable.name == ARGUMENTS => {
                 self.typed.reads_arguments = true;
                 match &self.tool.signature {
                     Some(signature) => return signature.arguments().into(),
                     None => Ty::Undeclared,
                 }
             }
-            Form::Variable(_, ty) => (*ty).into(),
-            Form::Item(name) => match self.items.get(name.as_str()) {
-                Some(item) => return item.clone(),
-                None => Ty::Skipped,
-            },
-            Form::Member(object, name) => {
+            (Form::Variable(variable), _) => (variable.shape)().into(),
+            (Form::Item(binding), _) if let Some(item) = self.items.get(&binding.depth) => {
+                return item.clone();
+            }
+            _ if let Some((object, name)) = term.member() => {
                 let parent = self.value(object);
                 return self.member(term, object, parent, name);
             }
-            Form::Has(object, name) => {
+            (Form::Has | Form::IsNull, _) if let Some((object, name)) = term.tested_member() => {
                 let parent = self.value(object);
                 self.member(term, object, parent, name);
                 Ty::Bool
             }
-            Form::List(items) => self.check_list(items),
-            Form::Not(operand) => {
+            (Form::Has, [object, key]) => return self.apply(term, Function::In, &[key, object]),
+            (Form::IsNull | Form::IsSet, [operand]) => {
+                self.value(operand);
+                Ty::Bool
+            }
+            (Form::List, items) => self.check_list(items),
+            (Form::Loop(kind, binding), [range, body @ ..]) => {
+                self.check_loop(*kind, binding, range, body)
+            }
+            (Form::Apply(Function::Not), [operand]) => {
                 self.check_condition(operand);
                 Ty::Bool
             }
-            Form::And(operands) => self.check_junction(operands, false),
-            Form::Or(operands) => self.check_junction(operands, true),
-            Form::Choice(terms) => return self.check_choice(term, terms),
-            Form::Test(_) => Ty::Bool,
-            Form::Loop(each) => self.check_loop(each),
-            Form::Apply(function, operands) => return self.apply(term, function, operands),
+            (Form::Apply(Function::And), operands) => self.check_junction(operands, false),
+            (Form::Apply(Function::Or), operands) => self.check_junction(operands, true),
+            (Form::Apply(Function::Choice), [test, yes, no]) => {
+                return self.check_choice(term, [test, yes, no]);
+            }
+            (_, operands) if let Some(function) = term.function() => {
+                return self.apply(term, function, &operands.iter().collect::<Vec<_>>());
+            }
+            _ => Ty::Skipped,
         };
         ty.into()
     }
@@ -185,7 +195,7 @@ impl<'t, 'a> Typer<'t, 'a> {
         problem: String,
         fix: Fix<'a>,
     ) {
-        let error = TypeError { kind, position: term.position, problem, fix };
+        let error = TypeError { kind, position: Some(term.position()), problem, fix };
         self.typed.outcomes.push((Site { term: term.id, check }, Outcome::Error(error)));
     }
 
@@ -259,7 +269,7 @@ impl<'t, 'a> Typer<'t, 'a> {
         value
     }
 
-    fn check_choice(&mut self, term: &Term, [test, yes, no]: &'t [Term; 3]) -> Value<'a> {
+    fn check_choice(&mut self, term: &Term, [test, yes, no]: [&'t Term; 3]) -> Value<'a> {
         self.check_condition(test);
         if let Some(truth) = guards::truth(test, &self.tool.name) {
             return self.value(if truth { yes } else { no });
@@ -283,8 +293,13 @@ impl<'t, 'a> Typer<'t, 'a> {
         Ty::list_of(joined.unwrap_or(Ty::Dyn))
     }
 
-    fn check_loop(&mut self, each: &'t Loop) -> Ty<'a> {
-        let range = &each.range;
+    fn check_loop(
+        &mut self,
+        kind: Macro,
+        binding: &Binding,
+        range: &'t Term,
+        body: &'t [Term],
+    ) -> Ty<'a> {
         let ty = self.value(range).ty;
         let item = match &ty {
             Ty::List(item) => (**item).clone(),
@@ -303,22 +318,22 @@ impl<'t, 'a> Typer<'t, 'a> {
 
         // When looping over `list.filter(x, has(x.name))`, every item is known to pass the filter.
         let outer = self.assumptions.len();
-        if let Form::Loop(inner) = &range.form
-            && inner.variable == each.variable
-            && let Some(filter) = &inner.filter
-            && let Some(Term { form: Form::Item(kept), .. }) = &inner.collects
-            && *kept == inner.variable
+        if let (Form::Loop(Macro::Filter, inner), [_, filter, kept]) =
+            (&range.form, &*range.operands)
+            && inner.name == binding.name
+            && kept.is_item(inner)
         {
             self.assumptions.push((filter, true));
         }
 
-        self.items.insert(&each.variable, item);
-        if let Some(filter) = &each.filter {
+        self.items.insert(binding.depth, item);
+        let (filter, collected) = kind.body(body);
+        if let Some(filter) = filter {
             self.check_condition(filter);
             self.assumptions.push((filter, true));
         }
 
-        let collected = each.collects.as_ref().map(|term| self.value(term));
+        let collected = collected.map(|term| self.value(term));
         self.assumptions.truncate(outer);
         collected.map_or(Ty::Bool, Ty::list_of)
     }

@@ -1,13 +1,12 @@
-//! The operand types that operators and functions accept at run time.
+//! Applies operators and functions to declared types, and explains each mismatch.
 
 use authrai_core::protected_resource::{DeclaredDefault, Property};
-use cel::common::ast::operators as op;
 
 use super::{
     Check, Fix, TypeErrorKind, Typer,
     value::{Ty, Value},
 };
-use crate::condition::{Form, Literal, Term};
+use crate::condition::{Form, Function, Literal, Term, signature};
 
 /// A typed operand.
 struct Operand<'t, 'a> {
@@ -24,24 +23,37 @@ struct Mismatch {
 type Typing<'a> = Result<Ty<'a>, Mismatch>;
 
 impl<'t, 'a> Typer<'t, 'a> {
-    pub(super) fn apply(&mut self, term: &Term, function: &str, terms: &'t [Term]) -> Value<'a> {
-        if let (op::IN, [item, Term { form: Form::List(candidates), .. }]) = (function, terms) {
+    pub(super) fn apply(
+        &mut self,
+        term: &Term,
+        function: Function,
+        terms: &[&'t Term],
+    ) -> Value<'a> {
+        if let (Function::In, [item, Term { form: Form::List, operands: candidates, .. }]) =
+            (function, terms)
+        {
             self.check_candidates(item, candidates);
             return Ty::Bool.into();
         }
 
         let operands: Vec<_> = terms.iter().map(|term| self.operand(term)).collect();
         let typing = match (function, operands.as_slice()) {
-            (op::EQUALS | op::NOT_EQUALS, [left, right]) => {
+            (Function::Equals | Function::NotEquals, [left, right]) => {
                 self.check_enum(&left.value, left.term, right.term);
                 self.check_enum(&right.value, right.term, left.term);
                 check_equality(left, right)
             }
-            (op::LESS | op::LESS_EQUALS | op::GREATER | op::GREATER_EQUALS, [left, right]) => {
+            (
+                Function::Less
+                | Function::LessOrEqual
+                | Function::Greater
+                | Function::GreaterOrEqual,
+                [left, right],
+            ) => {
                 self.check_fraction(left, right);
                 check_ordering(left, right)
             }
-            (op::IN, [item, list]) => {
+            (Function::In, [item, list]) => {
                 if matches!(list.ty(), Ty::Object(_))
                     && let Some((object, name)) = term.tested_member()
                 {
@@ -53,7 +65,7 @@ impl<'t, 'a> Typer<'t, 'a> {
                 }
                 check_membership(item, list)
             }
-            (op::INDEX, [list, index]) => {
+            (Function::Index, [list, index]) => {
                 if let Ty::List(item) = list.ty()
                     && matches!(index.ty(), Ty::Int | Ty::Dyn)
                 {
@@ -62,15 +74,12 @@ impl<'t, 'a> Typer<'t, 'a> {
                 }
                 check_indexing(list, index)
             }
-            (op::ADD | op::SUBSTRACT | op::MULTIPLY | op::DIVIDE | op::MODULO, [left, right]) => {
-                check_arithmetic(function, left, right)
-            }
-            ("contains" | "startsWith" | "endsWith" | "matches", [text, part]) => {
-                check_string_search(function, text, part)
-            }
+            (_, [text, part]) if function.is_search() => check_string_search(function, text, part),
+            // The static check has ruled out arguments, which are never timestamps.
+            (Function::Accessor(_), _) => Ok(Ty::Int),
             (_, [operand]) => check_unary(function, operand),
-            // The only functions left are the time accessors that take a time zone.
-            _ => Ok(Ty::Int),
+            (_, [left, right]) => check_arithmetic(function, left, right),
+            _ => Ok(Ty::Skipped),
         };
 
         let operands: Vec<_> = operands.iter().collect();
@@ -126,14 +135,14 @@ impl<'t, 'a> Typer<'t, 'a> {
 
     /// If `other` is a literal, checks that it is one of the values that `subject` can have.
     fn check_enum(&mut self, value: &Value<'a>, subject: &Term, other: &Term) {
-        if let (Ty::List(item), Form::List(literals)) = (&value.ty, &other.form) {
-            for literal in literals {
+        if let (Ty::List(item), Form::List) = (&value.ty, &other.form) {
+            for literal in &other.operands {
                 self.check_enum(item, subject, literal);
             }
         }
 
         let Form::Literal(literal) = &other.form else { return };
-        if matches!(literal, Literal::Null) || value.ty.join(&literal.into()).is_none() {
+        if value.ty.join(&literal.shape().into()).is_none() {
             return;
         }
         let Some(allowed) = value.declaration.and_then(Property::allowed) else {
@@ -149,10 +158,7 @@ impl<'t, 'a> Typer<'t, 'a> {
             return;
         }
 
-        let given = match literal {
-            Literal::String(text) => text.clone(),
-            _ => other.to_string(),
-        };
+        let given = other.string().map_or_else(|| other.to_string(), str::to_owned);
         let problem = format!("{other} is not among the values of {subject}");
         self.report(
             other,
@@ -166,12 +172,11 @@ impl<'t, 'a> Typer<'t, 'a> {
 
 fn is_literal(json: &str, literal: &Literal) -> bool {
     match literal {
-        Literal::Null => json == "null",
         Literal::Bool(truth) => json.parse() == Ok(*truth),
         Literal::Int(number) => json.parse() == Ok(*number as f64),
         Literal::Double(number) => json.parse() == Ok(*number),
         Literal::String(text) => {
-            serde_json::from_str::<String>(json).is_ok_and(|value| value == *text)
+            serde_json::from_str::<String>(json).is_ok_and(|value| value == **text)
         }
     }
 }
@@ -307,20 +312,18 @@ fn check_indexing<'a>(container: &Operand<'_, 'a>, index: &Operand<'_, 'a>) -> T
 }
 
 fn check_arithmetic<'a>(
-    function: &str,
+    function: Function,
     left: &Operand<'_, 'a>,
     right: &Operand<'_, 'a>,
 ) -> Typing<'a> {
-    let is_sum = function == op::ADD;
-    let is_additive = is_sum || function == op::SUBSTRACT;
-    let symbol = function.trim_matches('_');
+    let symbol = function.symbol();
 
     // The caller chooses whether a `number` is an int or a double, and CEL cannot mix the two.
     if let Some(number) =
         [left, right].into_iter().find(|operand| matches!(operand.ty(), Ty::Number))
     {
         let code = number.code();
-        let advice = if function == op::MODULO {
+        let advice = if function == Function::Remainder {
             format!("Convert it with int({code}).")
         } else {
             format!(
@@ -339,19 +342,12 @@ fn check_arithmetic<'a>(
         (Ty::Skipped, _) | (_, Ty::Skipped) => Some(Ty::Skipped),
         (Ty::Undeclared, _) | (_, Ty::Undeclared) => Some(Ty::Undeclared),
         (Ty::Dyn, _) | (_, Ty::Dyn) => Some(Ty::Dyn),
-        (Ty::Int, Ty::Int) => Some(Ty::Int),
-        (Ty::Double, Ty::Double) if function != op::MODULO => Some(Ty::Double),
-        (Ty::String, Ty::String) if is_sum => Some(Ty::String),
-        (Ty::List(first), Ty::List(second)) if is_sum => {
+        (Ty::List(first), Ty::List(second)) if function == Function::Add => {
             Some(Ty::list_of(first.ty.join(&second.ty).unwrap_or(Ty::Dyn)))
         }
-        (Ty::Timestamp, Ty::Duration) | (Ty::Duration, Ty::Timestamp) if is_additive => {
-            Some(Ty::Timestamp)
+        (left, right) => {
+            signature(function, &[left.shape(), right.shape()]).map(|(shape, _)| shape.into())
         }
-        (Ty::Timestamp, Ty::Timestamp) | (Ty::Duration, Ty::Duration) if is_additive => {
-            Some(Ty::Duration)
-        }
-        _ => None,
     };
     result.ok_or_else(|| arithmetic_mismatch(symbol, left, right))
 }
@@ -379,7 +375,7 @@ fn arithmetic_mismatch(symbol: &str, left: &Operand<'_, '_>, right: &Operand<'_,
 }
 
 fn check_string_search<'a>(
-    function: &str,
+    function: Function,
     text: &Operand<'_, 'a>,
     part: &Operand<'_, 'a>,
 ) -> Typing<'a> {
@@ -387,6 +383,7 @@ fn check_string_search<'a>(
         return Ok(Ty::Bool);
     };
 
+    let function = function.symbol();
     let code = operand.code();
     let advice = match operand.ty() {
         Ty::List(_) if function == "contains" => {
@@ -400,41 +397,30 @@ fn check_string_search<'a>(
     Err(Mismatch { problem, advice })
 }
 
-fn check_unary<'a>(function: &str, operand: &Operand<'_, 'a>) -> Typing<'a> {
+fn check_unary<'a>(function: Function, operand: &Operand<'_, 'a>) -> Typing<'a> {
     let ty = operand.ty();
-    let is_string = matches!(ty, Ty::String);
-    let is_container = matches!(ty, Ty::List(_) | Ty::Object(_) | Ty::Map);
-    let (result, fits, needed) = match function {
-        op::NEGATE => (ty.clone(), ty.is_number(), "a number"),
-        "size" => (Ty::Int, is_string || is_container, "a string, a list or an object"),
-        "int" => {
-            let fits = is_string || ty.is_number() || matches!(ty, Ty::Timestamp);
-            (Ty::Int, fits, "a number or a string")
-        }
-        "double" => (Ty::Double, is_string || ty.is_number(), "a number or a string"),
-        "string" => (Ty::String, !is_container, "a single value"),
-        "timestamp" => {
-            let fits = matches!(ty, Ty::String | Ty::Int | Ty::Timestamp);
-            (Ty::Timestamp, fits, "a string or an integer")
-        }
-        "duration" => (Ty::Duration, is_string || matches!(ty, Ty::Duration), "a string"),
-        // The accessors, such as `getHours`.
-        _ => (Ty::Int, matches!(ty, Ty::Timestamp | Ty::Duration), "a timestamp"),
-    };
-    if fits || ty.is_unknown() {
-        return Ok(result);
+    if let Some((shape, _)) = signature(function, &[ty.shape()]) {
+        return Ok(if function == Function::Negate { ty.clone() } else { shape.into() });
     }
 
+    let needed = match function {
+        Function::Negate => "a number",
+        Function::Size => "a string, a list or an object",
+        Function::Int | Function::Double => "a number or a string",
+        Function::String => "a single value",
+        Function::Timestamp => "a string or an integer",
+        _ => "a string",
+    };
     let code = operand.code();
     let advice = match (function, ty) {
-        ("size", _) => format!("Compare {code} itself."),
-        ("timestamp", Ty::Number) => format!("Write timestamp(int({code}))."),
+        (Function::Size, _) => format!("Compare {code} itself."),
+        (Function::Timestamp, Ty::Number) => format!("Write timestamp(int({code}))."),
         (_, Ty::Bool) => format!("Choose a value, as in {code} ? 1 : 0."),
         (_, Ty::List(_)) => format!("Use size({code}), or one of its items."),
         (_, Ty::Object(_)) => "Use one of its members.".to_owned(),
         _ => format!("Convert it to {needed} first."),
     };
-    let name = function.trim_matches('_');
+    let name = function.symbol();
     let problem = format!("{} is {ty}, but {name} needs {needed}", operand.term);
     Err(Mismatch { problem, advice })
 }

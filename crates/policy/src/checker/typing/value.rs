@@ -4,7 +4,7 @@ use std::fmt;
 
 use authrai_core::protected_resource::{ObjectType, Property, Type};
 
-use crate::condition::{Literal, VariableType};
+use crate::condition::Shape;
 
 #[derive(Clone)]
 pub struct Value<'a> {
@@ -21,7 +21,6 @@ pub enum Ty<'a> {
     Undeclared,
     /// Declared to be of any type.
     Dyn,
-    Null,
     Bool,
     Int,
     Double,
@@ -62,33 +61,38 @@ impl<'a> From<Type<'a>> for Ty<'a> {
     }
 }
 
-impl From<&Literal> for Ty<'_> {
-    fn from(literal: &Literal) -> Self {
-        match literal {
-            Literal::Null => Self::Null,
-            Literal::Bool(_) => Self::Bool,
-            Literal::Int(_) => Self::Int,
-            Literal::Double(_) => Self::Double,
-            Literal::String(_) => Self::String,
-        }
-    }
-}
-
-impl From<VariableType> for Ty<'_> {
-    fn from(ty: VariableType) -> Self {
-        match ty {
-            VariableType::Bool => Self::Bool,
-            VariableType::Int => Self::Int,
-            VariableType::String => Self::String,
-            VariableType::Timestamp => Self::Timestamp,
-            VariableType::Strings => Self::list_of(Self::String),
-            VariableType::Map => Self::Map,
-            VariableType::Unknown => Self::Dyn,
+impl From<Shape> for Ty<'_> {
+    fn from(shape: Shape) -> Self {
+        match shape {
+            Shape::Bool => Self::Bool,
+            Shape::Int => Self::Int,
+            Shape::Double => Self::Double,
+            Shape::Timestamp => Self::Timestamp,
+            Shape::Duration => Self::Duration,
+            Shape::Text(_) => Self::String,
+            Shape::List(_, item) => Self::list_of(item.map_or(Self::Dyn, |item| (*item).into())),
+            Shape::Map(..) => Self::Map,
+            Shape::Dynamic(..) => Self::Dyn,
         }
     }
 }
 
 impl<'a> Ty<'a> {
+    /// Returns a shape that the same functions accept. Its size is irrelevant.
+    pub const fn shape(&self) -> Shape {
+        match self {
+            Self::Skipped | Self::Undeclared | Self::Dyn => Shape::json(0),
+            Self::Bool => Shape::Bool,
+            Self::Int => Shape::Int,
+            Self::Double | Self::Number => Shape::Double,
+            Self::Timestamp => Shape::Timestamp,
+            Self::Duration => Shape::Duration,
+            Self::String => Shape::Text(0),
+            Self::List(_) => Shape::List(0, None),
+            Self::Object(_) | Self::Map => Shape::metadata(),
+        }
+    }
+
     pub fn list_of(item: impl Into<Value<'a>>) -> Self {
         Self::List(Box::new(item.into()))
     }
@@ -108,7 +112,6 @@ impl<'a> Ty<'a> {
         Some(match (self, other) {
             (Self::Skipped, _) | (_, Self::Skipped) => Self::Skipped,
             (Self::Undeclared, _) | (_, Self::Undeclared) => Self::Undeclared,
-            (Self::Null, ty) | (ty, Self::Null) => ty.clone(),
             (Self::List(left), Self::List(right)) => Self::list_of(left.ty.join(&right.ty)?),
             (Self::Dyn, _) | (_, Self::Dyn) => Self::Dyn,
             (Self::Object(_) | Self::Map, Self::Object(_)) | (Self::Object(_), Self::Map) => {
@@ -123,7 +126,6 @@ impl<'a> Ty<'a> {
     const fn noun(&self) -> &'static str {
         match self {
             Self::Skipped | Self::Undeclared | Self::Dyn => "value",
-            Self::Null => "null",
             Self::Bool => "bool",
             Self::Int => "integer",
             Self::Double => "double",
@@ -142,7 +144,6 @@ impl<'a> Ty<'a> {
 impl fmt::Display for Ty<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Null => f.write_str("null"),
             Self::Int | Self::Object(_) => write!(f, "an {}", self.noun()),
             Self::List(item) if !item.ty.is_unknown() => write!(f, "a list of {}s", item.ty.noun()),
             _ => write!(f, "a {}", self.noun()),
