@@ -64,6 +64,8 @@ fn a_name_that_no_resource_declares_is_an_error_with_the_nearest_valid_name() {
     assert_caught(&Tenant::new(), Level::Error, &table);
 }
 
+const BOTH_MACROS: &str = "`all` if every one must pass, or with `exists`";
+
 /// Conditions on `refund` that fail for valid calls.
 pub(super) const ILL_TYPED: [(&str, &str); 23] = [
     ("call.arguments.cents > '100'", "without quotes"),
@@ -73,9 +75,9 @@ pub(super) const ILL_TYPED: [(&str, &str); 23] = [
     ("call.arguments.order == agent.name", "string(call.arguments.order)"),
     ("call.arguments.order.startsWith('9')", "string(call.arguments.order)"),
     ("call.arguments.order.matches('^9')", "string(call.arguments.order)"),
-    ("call.arguments.tags.contains('late')", r#""late" in call.arguments.tags"#),
-    ("call.arguments.tags == 'late'", r#""late" in call.arguments.tags"#),
-    ("call.arguments.tags.endsWith('e')", "call.arguments.tags.exists(x, x.endsWith("),
+    ("call.arguments.tags.contains('late')", BOTH_MACROS),
+    ("call.arguments.tags == 'late'", BOTH_MACROS),
+    ("call.arguments.tags.endsWith('e')", BOTH_MACROS),
     ("call.arguments.tags.length > 1", "size(call.arguments.tags)"),
     ("call.arguments.tags > 1", "size(call.arguments.tags)"),
     ("'x' in call.arguments.reference", r#"call.arguments.reference.contains("x")"#),
@@ -96,8 +98,8 @@ fn a_use_of_the_wrong_type_is_an_error_with_the_expression_to_write() {
     let mut table = vec![
         (on("git_push", "call.arguments.force == 'true'"), "true or false, without quotes"),
         (on("git_push", "size(call.arguments.force) > 0"), "call.arguments.force itself"),
-        (on("git_commit", "call.arguments.files.path == 'a'"), "exists(x, x.path"),
-        (on("git_commit", "'a' in call.arguments.files"), "a member of each item"),
+        (on("git_commit", "call.arguments.files.path == 'a'"), BOTH_MACROS),
+        (on("git_commit", "'a' in call.arguments.files"), BOTH_MACROS),
         (on("git_commit", "call.arguments.files.exists(f, f.startsWith('.'))"), "its members"),
         (on("*", "has(call.arguments.cents) && call.arguments.cents > '5'"), "without quotes"),
         (costing("call.arguments.reference"), "int(call.arguments.reference)"),
@@ -108,6 +110,15 @@ fn a_use_of_the_wrong_type_is_an_error_with_the_expression_to_write() {
     ];
     table.extend(ILL_TYPED.map(|(condition, fix)| (on("refund", condition), fix)));
     assert_caught(&Tenant::new(), Level::Error, &table);
+}
+
+#[test]
+fn the_hint_for_a_list_has_no_code_that_a_negation_would_make_unsafe() {
+    for condition in ["!call.arguments.tags.endsWith('e')", "call.arguments.tags != 'late'"] {
+        let findings = Tenant::new().check_rule(&on("refund", condition));
+        let message = &assert_first(&findings, Level::Error, BOTH_MACROS).message;
+        assert!(!message.contains(".exists(") && !message.contains(" in call."), "{message}");
+    }
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use authrai_core::protected_resource::{DeclaredDefault, ObjectType, Property};
 
 use super::{
-    Check, Fix, TypeErrorKind, Typer, guards,
+    Check, Fix, LIST_ADVICE, TypeErrorKind, Typer, guards,
     value::{Ty, Value},
 };
 use crate::{
@@ -34,7 +34,7 @@ impl<'a> Typer<'_, 'a> {
             }
             _ => {
                 let problem = format!("{object} is {ty}, so it has no member {name:?}");
-                let advice = member_advice(object, &ty, name);
+                let advice = member_advice(object, &ty);
                 return self.reject(term, Check::Operands, problem, advice).into();
             }
         };
@@ -179,14 +179,10 @@ fn count_edge_separators(name: &str) -> [usize; 2] {
     [leading, trailing]
 }
 
-fn member_advice(object: &Term, ty: &Ty<'_>, name: &str) -> String {
+fn member_advice(object: &Term, ty: &Ty<'_>) -> String {
     match ty {
-        Ty::String | Ty::List(_) if ["length", "len", "size", "count"].contains(&name) => {
-            format!("Use size({object}).")
-        }
-        Ty::List(_) => {
-            format!("Loop over it, as in {object}.exists(x, x{} == …).", Selection(name))
-        }
+        Ty::List(_) => format!("{LIST_ADVICE} To count them, use size({object})."),
+        Ty::String => format!("Use {object} itself, or size({object})."),
         _ => format!("Use {object} itself."),
     }
 }

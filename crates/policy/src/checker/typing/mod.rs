@@ -19,6 +19,11 @@ use self::{
 };
 use crate::condition::{ARGUMENTS, Binding, Form, Function, Macro, Outline, Term};
 
+/// The advice for a list that is used as a single value. It shows no code, because the right macro
+/// depends on the intent: a negated `exists` admits a forbidden item next to a permitted one.
+const LIST_ADVICE: &str =
+    "Test its items with `all` if every one must pass, or with `exists` if one is enough.";
+
 /// Identifies a check by its kind and the term that it applies to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Site {

@@ -3,7 +3,7 @@
 use authrai_core::protected_resource::{DeclaredDefault, Property};
 
 use super::{
-    Check, Fix, TypeErrorKind, Typer,
+    Check, Fix, LIST_ADVICE, TypeErrorKind, Typer,
     value::{Ty, Value},
 };
 use crate::condition::{Form, Function, Literal, Term, signature};
@@ -247,7 +247,7 @@ fn comparison_mismatch(left: &Operand<'_, '_>, right: &Operand<'_, '_>) -> Misma
         }
         (ty, Ty::String) if ty.is_number() => format!("Convert it with string({code})."),
         (Ty::List(_), Ty::List(_)) => "Use a list of the same type.".to_owned(),
-        (Ty::List(_), _) => format!("To look for an item, write {} in {code}.", other.code()),
+        (Ty::List(_), _) => LIST_ADVICE.to_owned(),
         (_, Ty::List(_)) => format!("To compare it with several values, write {code} in […]."),
         (Ty::Object(_), _) => "Compare one of its members.".to_owned(),
         (ty, _) => format!("Compare it with {ty}."),
@@ -284,7 +284,7 @@ fn check_membership<'a>(item: &Operand<'_, 'a>, list: &Operand<'_, 'a>) -> Typin
     Err(Mismatch {
         problem: format!("{} is {}, so {} cannot be in it", list.term, list.ty(), item.ty()),
         advice: match expected {
-            Ty::Object(_) => format!("Test a member of each item, as in {code}.exists(x, …)."),
+            Ty::Object(_) => LIST_ADVICE.to_owned(),
             _ => format!("Look for {expected} instead of {}.", item.term),
         },
     })
@@ -386,10 +386,7 @@ fn check_string_search<'a>(
     let function = function.symbol();
     let code = operand.code();
     let advice = match operand.ty() {
-        Ty::List(_) if function == "contains" => {
-            format!("To look for an item, write {} in {code}.", part.code())
-        }
-        Ty::List(_) => format!("Test its items, as in {code}.exists(x, x.{function}(…))."),
+        Ty::List(_) => LIST_ADVICE.to_owned(),
         Ty::Object(_) => "Test one of its members.".to_owned(),
         _ => format!("Compare it with ==, or convert it with string({code})."),
     };
