@@ -10,14 +10,12 @@ use authrai_core::{
     Millis, State, limits,
     policy::{Calendar, Period, Periods, PolicyResult},
 };
+use authrai_text::spelling::nearest;
 use chrono::{DateTime, Datelike, Days, Months, NaiveDate, NaiveTime, TimeZone, Weekday};
 use chrono_tz::{GapInfo, TZ_VARIANTS, Tz};
 
 /// The time zone used when a budget does not specify one.
 pub const DEFAULT_TIME_ZONE: &str = "UTC";
-
-/// The minimum similarity for suggesting a time zone.
-const SIMILARITY_MIN: f64 = 0.7;
 
 /// Returns the periods that may contain the commit time of a request evaluated at `at`, or `None`
 /// if this release does not know the time zone.
@@ -76,25 +74,15 @@ pub(crate) fn check_time_zone(name: &str) -> Result<(), String> {
     }
 }
 
-/// Returns the zone whose name or city is most like `name`.
+/// Returns the zone whose city is most like the one in `name`.
 fn nearest_zone(name: &str) -> Option<&'static str> {
-    let name = name.trim().to_ascii_lowercase().replace(' ', "_");
+    let name = name.trim().replace(' ', "_");
+    let zones = TZ_VARIANTS.iter().map(|zone| zone.name());
+    let nearest_city = nearest(city(&name), zones.clone().map(city))?;
 
-    let mut nearest = None;
-    let mut highest = SIMILARITY_MIN;
-    for zone in TZ_VARIANTS.map(Tz::name) {
-        let lowercase = zone.to_ascii_lowercase();
-        let city_similarity = strsim::normalized_damerau_levenshtein(city(&name), city(&lowercase));
-        // The full name breaks ties between zones with the same city.
-        let similarity =
-            city_similarity + strsim::normalized_levenshtein(&name, &lowercase) / 100.0;
-        if similarity > highest {
-            highest = similarity;
-            nearest = Some(zone);
-        }
-    }
-
-    nearest
+    // The full name breaks ties between zones with the same city.
+    let mut zones = zones.filter(|zone| city(zone) == nearest_city);
+    nearest(&name, zones.clone()).or_else(|| zones.next())
 }
 
 fn city(zone: &str) -> &str {

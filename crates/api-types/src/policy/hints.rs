@@ -34,7 +34,6 @@ fn in_rule(field: &str, value: &Value) -> Option<&'static str> {
             "Write seconds without a unit, such as 3600 for an hour"
         }
         ("period", Value::Number(_)) => "For a number of seconds, use window_seconds",
-        ("tz" | "zone", _) => "Use time_zone",
         ("limit", Value::String(_)) => "Write a bare number in the unit of the cost, such as cents",
         ("cost", Value::Number(_)) => "It is an expression, so put it in quotes",
         ("approvers", Value::Null) => "If groups or count follow, indent them below approvers",
@@ -43,14 +42,12 @@ fn in_rule(field: &str, value: &Value) -> Option<&'static str> {
         }
         ("tools", Value::Array(tools)) if tools.is_empty() => r#"For all tools, write ["*"]"#,
         ("priority" | "is_active" | "description", _) => "Move it to the policy",
-        ("when" | "if" | "where", _) => "Use condition",
         _ => return None,
     })
 }
 
 fn in_policy(field: &str, _value: &Value) -> Option<&'static str> {
     match field {
-        "enabled" | "disabled" => Some("Use is_active"),
         "effect" | "condition" | "tools" | "resources" | "scopes" | "approvers" | "message" => {
             Some("Indent it into one of the rules")
         }

@@ -4,13 +4,13 @@
 use std::fmt::Display;
 
 use authrai_core::{limits, protected_resource::ProtectedResource};
+pub use authrai_text::spelling::fold_name;
+use authrai_text::spelling::nearest;
 
 use super::budget::Budget;
 
 /// Maximum items listed in a message.
 const LISTED_MAX: usize = 10;
-/// The minimum similarity for a suggestion, where 1 means identical.
-const SIMILARITY_MIN: f64 = 0.8;
 
 /// Joins the first few of `count` items, as in `a, b and 7 more`.
 pub fn list(count: usize, items: impl IntoIterator<Item = impl Display>) -> String {
@@ -39,11 +39,6 @@ pub fn format_resources(resources: &[&ProtectedResource]) -> String {
     format!("the resource{plural} {}", quoted_list(resources.len(), names))
 }
 
-/// Folds a name for comparison: lowercases it, and removes `_` and `-`.
-pub fn fold_name(name: &str) -> String {
-    name.chars().filter(|c| !matches!(c, '_' | '-')).flat_map(char::to_lowercase).collect()
-}
-
 /// Suggests corrections for misspelled names.
 pub struct Speller {
     /// Suggestions have their own budget, so that they cannot exhaust the budget for checks.
@@ -55,27 +50,16 @@ impl Speller {
         Self { budget: Budget::new(limits::CHECK_ADVICE_STEPS_MAX) }
     }
 
-    /// Returns the known name that is most similar to `name`, if any is similar enough.
+    /// Returns the known name that `name` is most likely a typo of.
     pub fn nearest<'a>(
         &mut self,
         name: &str,
         candidates: impl IntoIterator<Item = &'a str>,
     ) -> Option<&'a str> {
-        let folded_name = fold_name(name).replace('*', "");
-        let mut best = None;
-        let mut best_score = SIMILARITY_MIN;
-
-        for candidate in candidates {
-            if self.budget.spend(30 + name.len() * candidate.len() / 8).is_err() {
-                break;
-            }
-            let score = similarity(&folded_name, &fold_name(candidate));
-            if score > best_score {
-                best = Some(candidate);
-                best_score = score;
-            }
-        }
-        best
+        let affordable = candidates
+            .into_iter()
+            .take_while(|candidate| self.can_search(30 + name.len() * candidate.len() / 4));
+        nearest(&name.replace('*', ""), affordable)
     }
 
     /// Returns ` Did you mean "name"?`, or an empty string.
@@ -96,19 +80,15 @@ impl Speller {
         candidates: impl IntoIterator<Item = &'a str>,
     ) -> Option<&'a str> {
         let nearest = self.nearest(name, candidates)?;
-        (strsim::osa_distance(&fold_name(name), &fold_name(nearest)) <= 1).then_some(nearest)
+        // Very short names, such as `get` and `set`, are one edit apart by chance.
+        let allowed = usize::from(nearest.len() > 3);
+        (strsim::osa_distance(&fold_name(name), &fold_name(nearest)) <= allowed).then_some(nearest)
     }
 
     /// Charges `steps` for a search. Returns `false` if too few steps are left.
     pub fn can_search(&mut self, steps: usize) -> bool {
         self.budget.spend(steps).is_ok()
     }
-}
-
-fn similarity(name: &str, candidate: &str) -> f64 {
-    let score = strsim::jaro_winkler(name, candidate);
-    // Jaro-Winkler misses a dropped prefix, as in `commit` for `git_commit`.
-    if is_part(name, candidate) { score.max(SIMILARITY_MIN + score / 10.0 + 0.01) } else { score }
 }
 
 /// Whether one name contains the other. Very short names are ignored, since they match by chance.

@@ -54,10 +54,10 @@ async fn a_misspelled_name_or_an_empty_key_is_rejected_by_every_way_to_write_a_p
     for (broken, field, fix) in [
         (policy(&json!({"effect": "allow", "scopes": null})), "rules[0].scopes", "has no value"),
         (policy(&no_groups), "rules[0].approvers.groups", "has no value"),
-        (policy(&json!({"effect": "deny", "when": "true"})), "rules[0].when", "Use condition"),
+        (policy(&json!({"effect": "deny", "when": "true"})), "rules[0].when", "is not a field"),
         (any_resource, "rules[0].tools[0]", r#"Did you mean "git_commit"?"#),
         (stay_off_main("git_comit", "branch_name"), "rules[0].tools[0]", r#"mean "git_commit"?"#),
-        (stay_off_main("git_commit", "branch"), "rules[0].condition", r#"mean "branch_name"?"#),
+        (stay_off_main("git_commit", "branch"), "rules[0].condition", r#""branch_name""#),
         (stay_off_main("git_*", "branch"), "rules[0].condition", "line 1, column 1"),
     ] {
         let file = json!({"configuration": {"policies": [broken]}});
@@ -91,7 +91,7 @@ async fn a_resource_cannot_be_changed_under_a_rule_but_its_tool_can_be_hidden() 
     changed["hidden"] = json!(true);
     api.patch(&resource, &json!({"tools": [changed]})).await.expect(200);
     let unhidden = json!({"tools": [commit_tool("branch")]});
-    assert_rejected(&api.patch(&resource, &unhidden).await, "tools", r#"Did you mean "branch"?"#);
+    assert_rejected(&api.patch(&resource, &unhidden).await, "tools", r#"such as "branch""#);
 
     api.patch(&rule, &stay_off_main("git_commit", "branch")).await.expect(200);
     api.patch(&resource, &unhidden).await.expect(200);
@@ -132,7 +132,11 @@ async fn a_policy_that_broke_while_it_was_inactive_cannot_be_activated() {
     api.patch(&resource, &json!({"tools": [commit_tool("branch")]})).await.expect(200);
     let shown = api.get(&rule).await.expect(200);
     assert!(text(&shown["warnings"][0], "message").contains("cannot be activated"), "{shown}");
-    assert_rejected(&api.patch(&rule, &activate).await, "rules[0].condition", r#"mean "branch"?"#);
+    assert_rejected(
+        &api.patch(&rule, &activate).await,
+        "rules[0].condition",
+        r#"such as "branch""#,
+    );
 
     api.delete(&resource).await.expect(200);
     assert_rejected(&api.patch(&rule, &activate).await, "rules[0].resources[0]", "does not exist");

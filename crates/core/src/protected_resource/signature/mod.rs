@@ -13,7 +13,6 @@ mod node;
 mod reader;
 mod reduce;
 mod shape;
-mod spelling;
 #[cfg(test)]
 mod tests;
 mod types;

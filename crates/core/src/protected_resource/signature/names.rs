@@ -3,6 +3,7 @@
 use std::fmt;
 
 use authrai_call::shown_name;
+use authrai_text::spelling;
 use serde_json::{Map, Value};
 
 use super::{ObjectType, Signature, Type};
@@ -75,4 +76,11 @@ fn check_items(ty: Type<'_>, items: &[Value]) -> Result<(), UnlistedName> {
         check(ty, item).map_err(|unlisted| unlisted.prefix_with_parent(&format!("[{index}]")))?;
     }
     Ok(())
+}
+
+impl<'a> ObjectType<'a> {
+    /// Returns the listed name that `name` is most likely a typo of.
+    pub fn nearest(self, name: &str) -> Option<&'a str> {
+        spelling::nearest(name, self.properties().map(|(listed, _)| listed))
+    }
 }

@@ -37,7 +37,7 @@ fn a_name_that_no_resource_declares_is_an_error_with_the_nearest_valid_name() {
         (on("*", "call.tool == 'git_psuh'"), r#"Did you mean "git_push"?"#),
         (on("*", "call.tool in ['git_push', 'Refund']"), r#"Did you mean "refund"?"#),
         (on("*", "call.tool == 'git_*'"), "* is not a wildcard"),
-        (on("git_commit", "call.arguments.branch == 'main'"), r#"Did you mean "branch_name"?"#),
+        (on("git_commit", "call.arguments.branch == 'main'"), r#""branch_name", "files""#),
         (on("git_commit", "call.arguments.branchName == 'main'"), r#"Did you mean "branch_name"?"#),
         (on("git_commit", "call.arguments.Message == ''"), r#"Did you mean "message"?"#),
         (on("git_commit", "call.arguments['mesage'] == ''"), r#"Did you mean "message"?"#),
@@ -251,8 +251,7 @@ fn only_an_allow_that_comes_first_and_covers_everything_shadows_a_rule() {
 
 #[test]
 fn one_mistake_is_one_finding_at_its_line_and_column() {
-    let condition =
-        "call.arguments.amend ||\n  call.arguments.branch == 'main' && call.arguments.branch != ''";
+    let condition = "call.arguments.amend ||\n  call.arguments.branch_nam == 'a' && call.arguments.branch_nam != ''";
     let findings = Tenant::new().check_rule(&on("git_commit", condition));
 
     let [finding] = findings.as_slice() else { panic!("{findings:#?}") };
@@ -260,7 +259,7 @@ fn one_mistake_is_one_finding_at_its_line_and_column() {
     assert_eq!(finding.position, Some((2, 3)));
     assert_eq!(
         finding.message,
-        r#"In the tool "git_commit" of "Git", there is no argument "branch". Did you mean "branch_name"?"#
+        r#"In the tool "git_commit" of "Git", there is no argument "branch_nam". Did you mean "branch_name"?"#
     );
 }
 
