@@ -141,7 +141,7 @@ fn command(contents: &Contents, cluster: ClusterId, operator_key: &Secret) -> Co
     };
 
     Command {
-        actor: Actor::Setup(()),
+        actor: Actor::Setup,
         request_id: format!("restore-{:032x}", mint::ulid()),
         action: restore.into(),
         idempotency: None,

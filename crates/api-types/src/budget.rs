@@ -206,7 +206,7 @@ impl Budget {
             Some(Counted::Agent(id)) => ("agent", Some(id.to_string())),
             Some(Counted::Person(id)) => ("person", Some(id.to_string())),
             Some(Counted::Owner(owner)) => ("owner", Some(owner.clone())),
-            Some(Counted::Organization(())) | None => (throttle.per.as_str(), None),
+            Some(Counted::Organization) | None => (throttle.per.as_str(), None),
         };
         let resources = rule.resources.iter().flatten();
         let calendar = throttle.schedule.calendar();

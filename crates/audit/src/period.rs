@@ -24,9 +24,5 @@ pub fn parse(text: &str) -> Option<Seconds> {
 
 /// Parses `forever` or a period.
 pub fn parse_retention(text: &str) -> Option<Retention> {
-    if text == "forever" {
-        Some(Retention::Forever(()))
-    } else {
-        parse(text).map(Retention::Seconds)
-    }
+    if text == "forever" { Some(Retention::Forever) } else { parse(text).map(Retention::Seconds) }
 }

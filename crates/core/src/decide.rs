@@ -93,7 +93,7 @@ fn run(state: &State, at: Millis, caller: Caller<'_>, command: &Command) -> Deci
         && !decision.events.is_empty()
         && epoch != state.policies.epoch(caller.tenant()?)
     {
-        return Err(Rejection::Stale(()));
+        return Err(Rejection::Stale);
     }
 
     // Cancel the approvals that depended on revoked access. Only `Visible::Everywhere` commands

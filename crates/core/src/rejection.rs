@@ -15,28 +15,28 @@ use crate::codec::{stored_enum, stored_tags};
 stored_enum! {
     #[derive(Debug, Clone, Copy, PartialEq, Eq)]
     pub enum ResourceKind {
-        1 => Organization(()),
-        2 => ApiKey(()),
-        3 => OperatorKey(()),
-        4 => Agent(()),
-        5 => Token(()),
-        6 => SigningKey(()),
-        7 => Policy(()),
-        8 => Approval(()),
+        1 => Organization,
+        2 => ApiKey,
+        3 => OperatorKey,
+        4 => Agent,
+        5 => Token,
+        6 => SigningKey,
+        7 => Policy,
+        8 => Approval,
         /// A webhook endpoint.
-        9 => Webhook(()),
+        9 => Webhook,
         /// A delivery to a webhook endpoint.
-        12 => Delivery(()),
-        10 => Domain(()),
-        13 => ProtectedResource(()),
-        14 => TrustedIssuer(()),
+        12 => Delivery,
+        10 => Domain,
+        13 => ProtectedResource,
+        14 => TrustedIssuer,
         /// An agent identity.
-        15 => Identity(()),
-        16 => IdentityProvider(()),
-        17 => Person(()),
-        18 => Session(()),
-        19 => Grant(()),
-        20 => ScimUser(()),
+        15 => Identity,
+        16 => IdentityProvider,
+        17 => Person,
+        18 => Session,
+        19 => Grant,
+        20 => ScimUser,
     }
 }
 
@@ -107,7 +107,7 @@ stored_enum! {
     #[derive(Debug, Clone, PartialEq, Eq)]
     pub enum Rejection {
         /// The caller's key is unknown, disabled, expired or deleted.
-        1 => CallerUnknown(()),
+        1 => CallerUnknown,
         /// No resource of this kind with that id is visible to the caller.
         2 => NotFound(ResourceKind),
         /// The caller's key is valid but lacks permission.
@@ -117,7 +117,7 @@ stored_enum! {
         /// The id belongs to a different resource.
         5 => IdTaken(ResourceKind),
         /// The signing key is retired, revoked or unknown.
-        6 => SigningKeyInactive(()),
+        6 => SigningKeyInactive,
         /// The token's `iat` is too far from cluster time. Carries the cluster time.
         7 => IssuedAtSkewed(Seconds),
         /// The token's lifetime exceeds this maximum.
@@ -129,72 +129,72 @@ stored_enum! {
         /// An invalid field, as (name, reason). The API catches most of these earlier.
         11 => Invalid((String, String)),
         /// The agent's key was replaced during the request.
-        12 => AgentKeyReplaced(()),
+        12 => AgentKeyReplaced,
         /// The agent must sign its token requests, and this one is not signed.
-        13 => SignatureRequired(()),
+        13 => SignatureRequired,
         /// The policies or agent changed since the evaluation. The node must re-evaluate.
-        14 => Stale(()),
+        14 => Stale,
         /// The signature is too old or in the future. Carries the cluster time.
         15 => SignatureOutsideWindow(Seconds),
         /// The nonce was already used.
-        16 => NonceUsed(()),
+        16 => NonceUsed,
         /// The approval has this status.
         18 => ApprovalWrongStatus(ApprovalStatus),
         /// The approval belongs to another request.
-        19 => ApprovalMismatch(()),
+        19 => ApprovalMismatch,
         /// A reviewer denied the request, for this reason.
         22 => ApprovalDenied(Option<String>),
         /// The `attempt_id` was used for another caller or call within the last minute.
-        23 => AttemptReused(()),
+        23 => AttemptReused,
         /// Evaluating all active policies would take more steps than this maximum.
         20 => PoliciesTooExpensive(u64),
         /// The policy was changed or deleted since the caller read it.
         21 => PolicyChanged(PolicyId),
         /// The tenant's configuration changed after the changes were planned.
-        24 => ConfigurationChanged(()),
+        24 => ConfigurationChanged,
         /// The token expired before its command was applied. The node signs a new one.
-        25 => ExpiredInFlight(()),
+        25 => ExpiredInFlight,
         /// The webhook endpoint is disabled.
-        30 => WebhookDisabled(()),
+        30 => WebhookDisabled,
         /// The endpoint's secret was rotated during the request.
-        31 => WebhookSecretChanged(()),
+        31 => WebhookSecretChanged,
         /// The delivery's event was pruned. The chain now begins at this sequence number.
         32 => EventPruned(u64),
         /// The organization already has this domain.
         35 => DomainListed(DomainId),
         /// Another organization has verified this domain.
-        36 => DomainHeld(()),
+        36 => DomainHeld,
         /// A later lookup superseded this one. The node must look the record up again.
-        37 => DomainCheckStale(()),
+        37 => DomainCheckStale,
         /// A plan limit was reached.
         40 => PlanLimitReached(PlanLimitReached),
         /// Current usage exceeds the requested plan's limits.
         41 => PlanTooSmall(PlanTooSmall),
         /// An operator has suspended the caller's organization.
-        230 => OrganizationSuspended(()),
+        230 => OrganizationSuspended,
         /// An operator has deleted the organization.
-        231 => OrganizationDeleted(()),
+        231 => OrganizationDeleted,
         /// Only an operator can assign the named plan.
         240 => PlanNotSelfService(String),
         /// The `Idempotency-Key` belongs to a different request.
-        42 => IdempotencyKeyReused(()),
+        42 => IdempotencyKeyReused,
         /// A restore suspended the caller's API key.
-        50 => CallerSuspended(()),
+        50 => CallerSuspended,
         /// A restore suspended the agent.
-        51 => AgentSuspended(()),
+        51 => AgentSuspended,
         /// The environment already has such a resource.
         60 => Exists(ResourceKind),
         /// A call's target is not a registered resource, so no rule could name it.
-        64 => UnknownResource(()),
+        64 => UnknownResource,
         /// The trusted issuer's token was already used or has expired, or the trust configuration
         /// changed.
-        61 => ProofRejected(()),
+        61 => ProofRejected,
         62 => PersonRejected(PersonRejection),
         63 => GrantRejected(GrantRejection),
         65 => UpstreamRejected(UpstreamRejection),
         203 => CapacityExceeded(CapacityExceeded),
         /// At least half of the voters are almost out of disk space.
-        204 => DisksFull(()),
+        204 => DisksFull,
     }
 }
 

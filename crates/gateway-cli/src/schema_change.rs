@@ -91,7 +91,7 @@ impl SchemaChange {
             }
 
             match keyword {
-                "default" if property.default() != Some(&DeclaredDefault::Unknown(())) => {}
+                "default" if property.default() != Some(&DeclaredDefault::Unknown) => {}
                 "default" | "patternProperties" => self.flag_open_part(path),
                 "enum" | "const" if property.allowed().is_none() => self.flag_open_part(path),
                 _ => self.bounds.push(line(&format!(

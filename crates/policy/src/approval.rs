@@ -39,7 +39,7 @@ impl<'a> Candidates<'a> {
         }
 
         if self.rules.is_empty() {
-            self.yields_to_denials = has_failed || terms.approvers == Approvers::Subject(());
+            self.yields_to_denials = has_failed || terms.approvers == Approvers::Subject;
         }
         if !has_failed && rule.names_all(self.input, self.wide) {
             self.certain = Some(rule);

@@ -85,7 +85,7 @@ impl<'a> BudgetMatcher<'a> {
             Counted::Agent(id) => self.agents.iter().any(|agent| agent.id == *id),
             Counted::Owner(owner) => self.agents.iter().any(|agent| agent.owner == *owner),
             Counted::Person(id) => self.people.contains(id),
-            Counted::Organization(()) => true,
+            Counted::Organization => true,
         }
     }
 
@@ -96,7 +96,7 @@ impl<'a> BudgetMatcher<'a> {
             Per::Agent => agent.map(|agent| Counted::Agent(agent.id)),
             Per::Owner => agent.map(|agent| Counted::Owner(agent.owner.clone())),
             Per::Person => person.map(|person| Counted::Person(person.id)),
-            Per::Organization => Some(Counted::Organization(())),
+            Per::Organization => Some(Counted::Organization),
         }
     }
 }

@@ -34,7 +34,7 @@ pub fn restrict<'a>(
                 throttles.push(Charge::new(rule.at, agent, cost));
             }
             // `Allow` cannot occur, because validation rejects it in call rules.
-            (Effect::Deny(()) | Effect::Throttle(_) | Effect::Allow(_), _) => {
+            (Effect::Deny | Effect::Throttle(_) | Effect::Allow(_), _) => {
                 return deny_call(rule.at);
             }
         }

@@ -421,7 +421,7 @@ fn check_effect(draft: &RuleDraft, errors: &mut FieldErrors) -> Option<Effect> {
     let earlier_errors = errors.all.len();
     let effect = match draft.effect.as_str() {
         "allow" => Some(Effect::Allow(Allow { max_ttl_s: draft.max_ttl })),
-        "deny" => Some(Effect::Deny(())),
+        "deny" => Some(Effect::Deny),
         "throttle" => check_throttle(draft, errors).map(Effect::Throttle),
         "require_approval" => Some(Effect::RequireApproval(RequireApproval {
             approval_ttl_s: draft.approval_ttl.unwrap_or(limits::APPROVAL_TTL_DEFAULT_S),

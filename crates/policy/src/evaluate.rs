@@ -243,9 +243,8 @@ impl PolicySet {
                     let candidates = approval.get_or_insert_with(|| Candidates::new(input));
                     candidates.add(rule, terms, failure.is_some());
                 }
-                Effect::Deny(())
-                    if approval.as_ref().is_some_and(Candidates::overrules_denials) => {}
-                Effect::Deny(()) => {
+                Effect::Deny if approval.as_ref().is_some_and(Candidates::overrules_denials) => {}
+                Effect::Deny => {
                     decision = PolicyDecision::Deny(Some(rule.at));
                     break;
                 }

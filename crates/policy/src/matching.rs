@@ -38,7 +38,7 @@ impl Match<'_> {
 
     /// Whether this is a `deny` rule that matched without an evaluation error.
     pub fn truly_denies(&self) -> bool {
-        matches!(self.rule.effect, Effect::Deny(())) && self.failure.is_none()
+        matches!(self.rule.effect, Effect::Deny) && self.failure.is_none()
     }
 }
 

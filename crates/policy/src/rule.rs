@@ -205,9 +205,7 @@ impl CompiledRule {
                     && self.covers(input)
                     && (!input.origin.changes_target || self.names_target(input))
             }
-            Effect::Deny(()) | Effect::Throttle(_) | Effect::RequireApproval(_) => {
-                self.overlaps(input)
-            }
+            Effect::Deny | Effect::Throttle(_) | Effect::RequireApproval(_) => self.overlaps(input),
         }
     }
 

@@ -142,7 +142,7 @@ async fn a_rotation_interrupted_after_activation_completes_automatically() {
     until_true("the first keys", async || app.keys.can_sign()).await;
     let key = app.key_file.generate(2).expect("a key");
     let log_key = app.log_signer.new_key(&app.views.without_lease().state, &key);
-    let context = RequestContext::new(Actor::Setup(()), OrgId::SYSTEM, "interrupted".into());
+    let context = RequestContext::new(Actor::Setup, OrgId::SYSTEM, "interrupted".into());
     app.requests
         .propose(context, ActivateKeyVersion { version: 2, log_key })
         .await

@@ -58,7 +58,7 @@ fn presented_hash(headers: &HeaderMap) -> Option<Hash> {
 fn tenant_of(state: &State, secret_hash: &Hash) -> ApiResult<Tenant> {
     match state.resource_of_gateway(secret_hash) {
         Ok(resource) => Ok(resource.tenant),
-        Err(Rejection::CallerUnknown(())) => Err(wrong_secret()),
+        Err(Rejection::CallerUnknown) => Err(wrong_secret()),
         Err(rejection) => Err(CommandError::Rejected(rejection).into()),
     }
 }

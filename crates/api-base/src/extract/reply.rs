@@ -32,7 +32,7 @@ pub trait PathId: FromStr<Err = ParseIdError> + Send {
 
 macro_rules! path_ids {
     ($($id:ident => $kind:ident),+ $(,)?) => {
-        $( impl PathId for $id { const KIND: ResourceKind = ResourceKind::$kind(()); } )+
+        $( impl PathId for $id { const KIND: ResourceKind = ResourceKind::$kind; } )+
     };
 }
 

@@ -128,7 +128,7 @@ pub fn call_message(state: &State, rule: Option<RuleRef>) -> String {
         ),
         (Effect::RequireApproval(_), _) => NO_SUBJECT.to_owned(),
         (_, Some(message)) => message.clone(),
-        (Effect::Allow(_) | Effect::Deny(()), None) => "A policy denies this call.".to_owned(),
+        (Effect::Allow(_) | Effect::Deny, None) => "A policy denies this call.".to_owned(),
     }
 }
 

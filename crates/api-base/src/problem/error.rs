@@ -108,7 +108,7 @@ pub fn shutting_down() -> Problem {
 impl From<Rejection> for Problem {
     fn from(rejection: Rejection) -> Self {
         match rejection {
-            Rejection::CallerUnknown(()) => Code::INVALID_API_KEY.problem(
+            Rejection::CallerUnknown => Code::INVALID_API_KEY.problem(
                 "The key or session became invalid during the request: it expired, or was \
                  deleted, disabled or rotated. Use a valid key, or sign in again.",
             ),
@@ -119,7 +119,7 @@ impl From<Rejection> for Problem {
                 "The ID generated for the new {} already exists. Retry the request.",
                 noun(kind)
             )),
-            Rejection::SigningKeyInactive(()) => Code::NOT_READY.problem(
+            Rejection::SigningKeyInactive => Code::NOT_READY.problem(
                 "This node's signing key was just replaced. No token was issued. Retry the \
                  request.",
             ),
@@ -128,7 +128,7 @@ impl From<Rejection> for Problem {
                  seconds, or this node's clock is wrong. No token was issued. Retry, and check \
                  the node's clock if the error persists.",
             ),
-            Rejection::ExpiredInFlight(()) => Code::OVERLOADED.problem(
+            Rejection::ExpiredInFlight => Code::OVERLOADED.problem(
                 "The token repeatedly expired before the cluster could commit it. No token was \
                  issued. Retry, or request a longer ttl.",
             ),
@@ -140,7 +140,7 @@ impl From<Rejection> for Problem {
                     .problem(format!("You have reached the limit of {limit} {what}. {remedy}"))
                     .retry_after(retry_after_s)
             }
-            Rejection::CannotDeleteLast(ResourceKind::OperatorKey(())) => Code::LAST_ONE.problem(
+            Rejection::CannotDeleteLast(ResourceKind::OperatorKey) => Code::LAST_ONE.problem(
                 "This is the last operator key with the admin role, and without one all access \
                  would be lost. Create another one first.",
             ),
@@ -150,13 +150,13 @@ impl From<Rejection> for Problem {
                 noun(kind)
             )),
             Rejection::Invalid((field, message)) => Problem::invalid_field(field, message),
-            Rejection::AgentKeyReplaced(()) => Code::AGENT_KEY_REPLACED
+            Rejection::AgentKeyReplaced => Code::AGENT_KEY_REPLACED
                 .unchanged("The agent's key was replaced during the request.", "Use the new key."),
-            Rejection::SignatureRequired(()) => Code::SIGNATURE_REQUIRED.problem(
+            Rejection::SignatureRequired => Code::SIGNATURE_REQUIRED.problem(
                 "This agent must sign its token requests with its secret key (RFC 9421), but this \
                  request is not signed.",
             ),
-            Rejection::Stale(()) => Code::NOT_READY.problem(
+            Rejection::Stale => Code::NOT_READY.problem(
                 "The policies or the agent kept changing while the request was being evaluated. \
                  No token was issued. Retry the request.",
             ),
@@ -165,7 +165,7 @@ impl From<Rejection> for Problem {
                  for 60 seconds after its `created` time. Check your clock and sign the request \
                  again.",
             ),
-            Rejection::NonceUsed(()) => Code::NONCE_USED.problem(
+            Rejection::NonceUsed => Code::NONCE_USED.problem(
                 "This nonce was already used, and each nonce is valid only once. Sign the request \
                  again with a new nonce.",
             ),
@@ -173,11 +173,11 @@ impl From<Rejection> for Problem {
             Rejection::ApprovalDenied(reason) => {
                 Code::APPROVAL_DENIED.problem(reviewer_message(reason.as_deref()))
             }
-            Rejection::AttemptReused(()) => Code::ATTEMPT_ID_REUSED.problem(
+            Rejection::AttemptReused => Code::ATTEMPT_ID_REUSED.problem(
                 "Another call or caller used this attempt_id within the last minute. Generate a \
                  new one for each execution of a tool.",
             ),
-            Rejection::ApprovalMismatch(()) => Problem::invalid_field(
+            Rejection::ApprovalMismatch => Problem::invalid_field(
                 "approval_id",
                 "is an approval for a different request; send the request exactly as it was \
                  approved",
@@ -193,10 +193,10 @@ impl From<Rejection> for Problem {
                 &format!("The policy {id} was changed or deleted since you read it."),
                 "Fetch the policies again, and retry if the request still applies.",
             ),
-            Rejection::ConfigurationChanged(()) => Code::CONFIGURATION_CHANGED.problem(
+            Rejection::ConfigurationChanged => Code::CONFIGURATION_CHANGED.problem(
                 "The environment changed after these changes were planned. Plan and apply again.",
             ),
-            Rejection::WebhookDisabled(()) => Code::WEBHOOK_DISABLED.problem(
+            Rejection::WebhookDisabled => Code::WEBHOOK_DISABLED.problem(
                 "The webhook is disabled, so nothing is sent to it. Enable it first: PATCH it with \
                  {\"enabled\": true}.",
             ),
@@ -207,7 +207,7 @@ impl From<Rejection> for Problem {
                      cluster has one."
                 ))
                 .with(Extension::FirstSeq(first_seq)),
-            Rejection::WebhookSecretChanged(()) => Code::CONFLICT.problem(
+            Rejection::WebhookSecretChanged => Code::CONFLICT.problem(
                 "A concurrent request replaced the webhook's secret or URL. Retry if you still \
                  need to.",
             ),
@@ -215,17 +215,17 @@ impl From<Rejection> for Problem {
                 "Your organization already has this domain, as {id}. Verify that one, or delete \
                  it first."
             )),
-            Rejection::DomainHeld(()) => Code::DOMAIN_TAKEN.problem(
+            Rejection::DomainHeld => Code::DOMAIN_TAKEN.problem(
                 "The record is correct, but another organization has verified this domain, and a \
                  domain can belong to only one. The other organization must delete the domain or \
                  remove its DNS record, which this cluster detects within a day. Then verify \
                  again.",
             ),
-            Rejection::DomainCheckStale(()) => Code::CONFLICT.problem(
+            Rejection::DomainCheckStale => Code::CONFLICT.problem(
                 "Other requests checked the domain concurrently, so this result was not recorded. \
                  Retry the request.",
             ),
-            Rejection::UnknownResource(()) => Code::UNKNOWN_RESOURCE.problem(
+            Rejection::UnknownResource => Code::UNKNOWN_RESOURCE.problem(
                 "A call needs a registered resource, and this is not one. Register it, or \
                  use the identifier of a registered resource.",
             ),
@@ -233,34 +233,34 @@ impl From<Rejection> for Problem {
                 &format!("This environment already has a {} with the same identifier.", noun(kind)),
                 "Update that one, or delete it first.",
             ),
-            Rejection::ProofRejected(()) => Code::ASSERTION_REJECTED.problem(
+            Rejection::ProofRejected => Code::ASSERTION_REJECTED.problem(
                 "The trusted issuer's token was already used or has expired, or the issuer or the \
                  agent's identity changed during the request. Get a new token from the issuer.",
             ),
             Rejection::PersonRejected(why) => person_rejected(why),
             Rejection::GrantRejected(why) => grant_rejected(why),
             Rejection::UpstreamRejected(why) => upstream_rejected(why),
-            Rejection::CallerSuspended(()) => api_key_suspended(),
-            Rejection::OrganizationSuspended(()) => organization_suspended(),
-            Rejection::OrganizationDeleted(()) => Code::ORGANIZATION_DELETED.problem(
+            Rejection::CallerSuspended => api_key_suspended(),
+            Rejection::OrganizationSuspended => organization_suspended(),
+            Rejection::OrganizationDeleted => Code::ORGANIZATION_DELETED.problem(
                 "The organization was permanently deleted. Only its audit log remains. Create a \
                  new organization.",
             ),
-            Rejection::AgentSuspended(()) => Code::AGENT_SUSPENDED.problem(
+            Rejection::AgentSuspended => Code::AGENT_SUSPENDED.problem(
                 "The agent is suspended because the cluster was restored from a backup, which may \
                  predate a revocation of the agent. It cannot get tokens until a cluster \
                  operator lifts the suspension (authrai backup lift --agent ID).",
             ),
             Rejection::PlanLimitReached(reached) => plan_limit_reached(reached),
             Rejection::CapacityExceeded(exceeded) => capacity::exceeded(exceeded),
-            Rejection::DisksFull(()) => capacity::disks_full(),
+            Rejection::DisksFull => capacity::disks_full(),
             Rejection::PlanTooSmall(too_small) => plan_too_small(&too_small),
             Rejection::PlanNotSelfService(plan) => Code::PLAN_NOT_SELF_SERVICE.unchanged(
                 &format!("Only an operator can assign the plan {plan}."),
                 "Contact the cluster operator, or choose a plan that GET /v1/billing/plans \
                  lists as self_service.",
             ),
-            Rejection::IdempotencyKeyReused(()) => Code::IDEMPOTENCY_KEY_REUSED.unchanged(
+            Rejection::IdempotencyKeyReused => Code::IDEMPOTENCY_KEY_REUSED.unchanged(
                 "This Idempotency-Key was already used on this route with a different body.",
                 "Use a new key for each new request.",
             ),
@@ -459,25 +459,25 @@ pub fn policy_throttled(by: &Throttled) -> Problem {
 
 const fn noun(kind: ResourceKind) -> &'static str {
     match kind {
-        ResourceKind::Organization(()) => "organization",
-        ResourceKind::ApiKey(()) => "API key",
-        ResourceKind::OperatorKey(()) => "operator key",
-        ResourceKind::Agent(()) => "agent",
-        ResourceKind::Token(()) => "active token",
-        ResourceKind::SigningKey(()) => "signing key",
-        ResourceKind::Policy(()) => "policy",
-        ResourceKind::Approval(()) => "approval",
-        ResourceKind::Webhook(()) => "webhook",
-        ResourceKind::Delivery(()) => "delivery",
-        ResourceKind::Domain(()) => "domain",
-        ResourceKind::ProtectedResource(()) => "resource",
-        ResourceKind::TrustedIssuer(()) => "trusted issuer",
-        ResourceKind::Identity(()) => "identity",
-        ResourceKind::IdentityProvider(()) => "identity provider",
-        ResourceKind::Person(()) => "person",
-        ResourceKind::Session(()) => "session",
-        ResourceKind::Grant(()) => "grant",
-        ResourceKind::ScimUser(()) => "SCIM user",
+        ResourceKind::Organization => "organization",
+        ResourceKind::ApiKey => "API key",
+        ResourceKind::OperatorKey => "operator key",
+        ResourceKind::Agent => "agent",
+        ResourceKind::Token => "active token",
+        ResourceKind::SigningKey => "signing key",
+        ResourceKind::Policy => "policy",
+        ResourceKind::Approval => "approval",
+        ResourceKind::Webhook => "webhook",
+        ResourceKind::Delivery => "delivery",
+        ResourceKind::Domain => "domain",
+        ResourceKind::ProtectedResource => "resource",
+        ResourceKind::TrustedIssuer => "trusted issuer",
+        ResourceKind::Identity => "identity",
+        ResourceKind::IdentityProvider => "identity provider",
+        ResourceKind::Person => "person",
+        ResourceKind::Session => "session",
+        ResourceKind::Grant => "grant",
+        ResourceKind::ScimUser => "SCIM user",
     }
 }
 

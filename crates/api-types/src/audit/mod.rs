@@ -421,7 +421,7 @@ mod tests {
         };
         let chain_of = Tenant { org: organization.id, environment: Environment::Live };
         let event = Event::new(chain_of, OrganizationEvent::Created(organization.into()));
-        let actor = Actor::Setup(());
+        let actor = Actor::Setup;
         let mut head = Head::START;
         let linked = chain::link(&mut head, 1, (&actor, None), "req-1", &event).unwrap();
         let entry = authrai_audit::Entry::read(1, Head::START.hash, &linked.bytes).unwrap();

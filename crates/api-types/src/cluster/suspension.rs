@@ -202,7 +202,7 @@ impl FromFields for Lift {
         let anchor = fields.optional("trust_anchor_id", rules::parsed(an_anchor));
 
         match (all, api_key, agent, anchor) {
-            (Some(true), None, None, None) => return Some(Self(Suspension::All(()))),
+            (Some(true), None, None, None) => return Some(Self(Suspension::All)),
             (None, Some(id), None, None) => return Some(Self(Suspension::ApiKey(id))),
             (None, None, Some(id), None) => return Some(Self(Suspension::Agent(id))),
             (None, None, None, Some(id)) => return Some(Self(Suspension::Anchor(id))),

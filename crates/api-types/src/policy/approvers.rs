@@ -61,7 +61,7 @@ pub(super) fn approvers(value: Value) -> Checked<Approvers> {
 impl From<Approvers> for policy::Approvers {
     fn from(Approvers { subject, groups, count, allow_local }: Approvers) -> Self {
         if subject.is_some() {
-            return Self::Subject(());
+            return Self::Subject;
         }
 
         Self::Reviewers(Reviewers {
@@ -75,7 +75,7 @@ impl From<Approvers> for policy::Approvers {
 impl From<&policy::Approvers> for Approvers {
     fn from(approvers: &policy::Approvers) -> Self {
         match approvers {
-            policy::Approvers::Subject(()) => Self { subject: Some(true), ..Self::default() },
+            policy::Approvers::Subject => Self { subject: Some(true), ..Self::default() },
             policy::Approvers::Reviewers(Reviewers { groups, count, allow_local }) => Self {
                 subject: None,
                 groups: groups.as_ref().map(|names| names.iter().cloned().collect()),

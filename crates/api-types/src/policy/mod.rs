@@ -212,7 +212,7 @@ impl Rule {
             .map(|ids| ids.iter().map(|id| reference(state, tenant, *id)).collect());
         let (max_ttl, throttle, approval) = match &rule.effect {
             Effect::Allow(allow) => (allow.max_ttl_s, None, None),
-            Effect::Deny(()) => (None, None, None),
+            Effect::Deny => (None, None, None),
             Effect::Throttle(throttle) => (None, Some(throttle), None),
             Effect::RequireApproval(approval) => (None, None, Some(approval)),
         };

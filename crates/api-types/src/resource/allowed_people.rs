@@ -33,8 +33,8 @@ impl AllowedPeople {
     /// Converts the stored value. Returns `None` if the resource is closed to people.
     pub fn of(stored: &protected_resource::AllowedPeople) -> Option<Self> {
         match stored {
-            protected_resource::AllowedPeople::Nobody(()) => None,
-            protected_resource::AllowedPeople::Everyone(()) => {
+            protected_resource::AllowedPeople::Nobody => None,
+            protected_resource::AllowedPeople::Everyone => {
                 Some(Self::Everyone(schema::Everyone("everyone")))
             }
             protected_resource::AllowedPeople::Groups(groups) => {
@@ -46,8 +46,8 @@ impl AllowedPeople {
     /// Converts a request's value. `None` closes the resource to people.
     pub fn stored(value: Option<Self>) -> protected_resource::AllowedPeople {
         match value {
-            None => protected_resource::AllowedPeople::Nobody(()),
-            Some(Self::Everyone(_)) => protected_resource::AllowedPeople::Everyone(()),
+            None => protected_resource::AllowedPeople::Nobody,
+            Some(Self::Everyone(_)) => protected_resource::AllowedPeople::Everyone,
             Some(Self::Groups(allowed)) => {
                 protected_resource::AllowedPeople::Groups(allowed.groups)
             }

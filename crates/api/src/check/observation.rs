@@ -134,7 +134,7 @@ impl Observation {
                 other,
                 Rejection::Forbidden(_)
                     | Rejection::AgentNotActive(_)
-                    | Rejection::SignatureRequired(())
+                    | Rejection::SignatureRequired
             ),
         };
 
@@ -172,7 +172,7 @@ fn triggered_rules(
             // A token rule can be overridden by one with higher priority, but every matching call
             // rule applies.
             (Outcome::Denied, _) => {
-                matched.effect == Effect::Deny(()) && is_call_rule(state, matched.at)
+                matched.effect == Effect::Deny && is_call_rule(state, matched.at)
             }
             (Outcome::Allowed | Outcome::Pending | Outcome::Throttled, _) => false,
         };

@@ -66,7 +66,7 @@ impl People {
             client: GrantClient {
                 id: agent.to_string(),
                 name: "test".into(),
-                proof: ClientProof::Agent(()),
+                proof: ClientProof::Agent,
                 redirect_uri: Sandbox::URL.into(),
             },
             resource,
@@ -82,7 +82,7 @@ impl People {
 
         Ok(GrantUse {
             grant,
-            presented: Presented::Code(()),
+            presented: Presented::Code,
             presented_hash: code_hash,
             refresh_hash: code_hash,
             key_version: sandbox.state().key_versions.active,

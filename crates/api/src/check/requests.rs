@@ -215,7 +215,7 @@ impl Requests {
             TestSource::ApiKey => GrantType::None,
             TestSource::Agent => GrantType::ClientCredentials,
         };
-        Ok((grant, Basis::Own(())))
+        Ok((grant, Basis::Own))
     }
 
     /// Returns a fresh signature if the request is `signed`, which defaults to whether the agent

@@ -138,7 +138,7 @@ async fn admit(
 
     let mut admitted = Box::pin(propose()).await;
     // A concurrent request created the person.
-    if matches!(admitted, Err(CommandError::Rejected(Rejection::Stale(())))) {
+    if matches!(admitted, Err(CommandError::Rejected(Rejection::Stale))) {
         catch_up(app, waiter).await?;
         admitted = Box::pin(propose()).await;
     }

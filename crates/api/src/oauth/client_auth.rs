@@ -376,7 +376,7 @@ impl Request<'_> {
 /// Returns the error for an agent that is paused, or suspended after a restore.
 pub(super) fn inactive(app: &App, agent: &Agent) -> Option<Problem> {
     if app.views.without_lease().state.agents.suspended.contains(&agent.id) {
-        return Some(CommandError::Rejected(Rejection::AgentSuspended(())).into());
+        return Some(CommandError::Rejected(Rejection::AgentSuspended).into());
     }
     let is_paused = agent.status == AgentStatus::Paused;
     is_paused.then(|| Code::AGENT_PAUSED.problem("The agent is paused and cannot get tokens."))
@@ -407,7 +407,7 @@ pub(super) fn use_once(
 /// flood the log.
 fn check_unused(state: &State, agent: &Agent, assertion: &Assertion<'_>) -> Result<(), Problem> {
     if state.nonces.is_used(agent.id, assertion.nonce) {
-        return Err(CommandError::Rejected(Rejection::NonceUsed(())).into());
+        return Err(CommandError::Rejected(Rejection::NonceUsed).into());
     }
 
     if let Some(restore) = &state.restored

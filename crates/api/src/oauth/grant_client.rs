@@ -69,10 +69,8 @@ impl Request<'_> {
 
         let is_own_agent = grant.client.id.parse::<AgentId>().is_ok();
         let needs_credential = match grant.client.proof {
-            ClientProof::Agent(()) => true,
-            ClientProof::None(()) => {
-                is_own_agent && (self.has_proof() || !agent.client.public_client)
-            }
+            ClientProof::Agent => true,
+            ClientProof::None => is_own_agent && (self.has_proof() || !agent.client.public_client),
             ClientProof::Keys(_) | ClientProof::KeysAt(_) => false,
         };
         if needs_credential {
@@ -113,7 +111,7 @@ impl Request<'_> {
         }
 
         let proof = self.current_proof(grant, agent);
-        if proof == ClientProof::None(()) {
+        if proof == ClientProof::None {
             self.check_public_client(id)?;
             return Ok(None);
         }
@@ -173,7 +171,7 @@ impl Request<'_> {
     fn current_proof(&self, grant: &Grant, agent: &Agent) -> ClientProof {
         let is_pinned =
             agent.client.metadata_url.is_some() && !agent.client.redirect_uris.is_empty();
-        let is_public = grant.client.proof == ClientProof::None(()) && agent.client.public_client;
+        let is_public = grant.client.proof == ClientProof::None && agent.client.public_client;
 
         if is_pinned && (!is_public || self.has_proof()) {
             ClientProof::Keys(agent.client.keys.clone())
@@ -184,7 +182,7 @@ impl Request<'_> {
 
     async fn keys_of(&self, proof: ClientProof, key_id: Option<&str>) -> ApiResult<Vec<NamedKey>> {
         match proof {
-            ClientProof::None(()) | ClientProof::Agent(()) => Ok(Vec::new()),
+            ClientProof::None | ClientProof::Agent => Ok(Vec::new()),
             ClientProof::Keys(keys) => Ok(keys),
             ClientProof::KeysAt(url) => {
                 let fetched = self.app.trusted_keys.at(self.server.tenant.org, &url, key_id).await;

@@ -90,11 +90,11 @@ async fn respond(
 
     let TokenRequest { agent, approval, .. } = token;
     let kind = token.source.grant;
-    let is_delegated = token.source.basis != Basis::Own(());
+    let is_delegated = token.source.basis != Basis::Own;
     let delegated = is_delegated.then(|| Box::new(token.clone()));
     let consent = match &token.source.basis {
         Basis::Grant(used) => Some((context.clone(), *used)),
-        Basis::Own(()) | Basis::Exchange(_) | Basis::Assertion(_) => None,
+        Basis::Own | Basis::Exchange(_) | Basis::Assertion(_) => None,
     };
 
     let result = app.requests.agents().request_token(context, token.into()).await;
@@ -104,7 +104,7 @@ async fn respond(
         return Err(Box::pin(consented::reject_grant(request, context, used, rejection)).await);
     }
     let completed = result.map_err(|error| match error {
-        CommandError::Rejected(Rejection::ProofRejected(())) if kind == GrantType::JwtBearer => {
+        CommandError::Rejected(Rejection::ProofRejected) if kind == GrantType::JwtBearer => {
             as_grant(error.into())
         }
         CommandError::Rejected(Rejection::ApprovalWrongStatus(ApprovalStatus::Pending)) => {

@@ -101,7 +101,7 @@ impl<'a, P> CheckedWrite<'a, P> {
 
             let context = RequestContext { checked_in, ..context.clone() };
             match app.requests.propose(context, command.clone()).await {
-                Err(CommandError::Rejected(Rejection::Stale(()))) => {}
+                Err(CommandError::Rejected(Rejection::Stale)) => {}
                 result => return Ok((result?, warnings)),
             }
         }

@@ -133,7 +133,7 @@ async fn store(
             Err(CommandError::Rejected(Rejection::Exists(_))) => {
                 return Err(conflict(provider, &command));
             }
-            Err(CommandError::Rejected(Rejection::Stale(()))) => {}
+            Err(CommandError::Rejected(Rejection::Stale)) => {}
             result => return result.map_err(explain),
         }
     }
@@ -179,8 +179,8 @@ fn conflict(provider: &Provider, command: &PutScimUser) -> Problem {
 fn explain(error: CommandError) -> Problem {
     match error {
         CommandError::Rejected(Rejection::NotFound(_)) => no_such_user(),
-        CommandError::Rejected(Rejection::CallerUnknown(())) => wrong_secret(),
-        CommandError::Rejected(Rejection::CallerSuspended(())) => Code::FORBIDDEN.problem(
+        CommandError::Rejected(Rejection::CallerUnknown) => wrong_secret(),
+        CommandError::Rejected(Rejection::CallerSuspended) => Code::FORBIDDEN.problem(
             "The cluster was restored from a backup, so this provider can only read, deactivate \
              and delete users. An operator must lift the suspension; see \
              docs/runbooks/restore.md.",

@@ -73,8 +73,8 @@ fn a_node_supplies_a_field_only_once_its_version_is_active() {
 stored_enum! {
     #[derive(Debug, PartialEq)]
     enum Tagged {
-        1 => Old(()),
-        5 (since 2) => New(()),
+        1 => Old,
+        5 (since 2) => New,
     }
 }
 
@@ -110,7 +110,7 @@ fn an_item_cannot_claim_an_older_version_than_its_contents() {
         assert!(matches!(NEW.decode::<T>(&bytes), Err(CodecError::Malformed(_))));
     }
 
-    check(&Tagged::Old(()), Tagged::New(()));
+    check(&Tagged::Old, Tagged::New);
     check(&Tag::Old, Tag::New);
     check(&Flat::Old, Flat::New(4));
     check(&Version(1), Version(2));

@@ -18,7 +18,7 @@ use crate::{
     text,
 };
 
-const KIND: ResourceKind = ResourceKind::Agent(());
+const KIND: ResourceKind = ResourceKind::Agent;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CreateAgent {
@@ -125,7 +125,7 @@ pub(crate) fn check_new(state: &State, at: Millis, agent: &Agent) -> Result<(), 
 /// If it is suspended, paused or revoked.
 pub fn check_active(state: &State, agent: &Agent) -> Result<(), Rejection> {
     if state.agents.suspended.contains(&agent.id) {
-        return Err(Rejection::AgentSuspended(()));
+        return Err(Rejection::AgentSuspended);
     }
     match agent.status {
         AgentStatus::Active => Ok(()),

@@ -6,7 +6,7 @@ use proptest::{collection::vec, prelude::*, sample::select};
 
 use crate::{agent::*, api_key::*, id::*, limits, reply::*, testing::world::*, *};
 
-const KIND: ResourceKind = ResourceKind::Agent(());
+const KIND: ResourceKind = ResourceKind::Agent;
 
 fn update(change: impl FnOnce(&mut UpdateAgent)) -> Action {
     let mut update = update_agent(1);

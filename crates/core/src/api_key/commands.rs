@@ -18,7 +18,7 @@ use crate::{
     text,
 };
 
-const KIND: ResourceKind = ResourceKind::ApiKey(());
+const KIND: ResourceKind = ResourceKind::ApiKey;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CreateApiKey {
@@ -44,7 +44,7 @@ impl Decide for CreateApiKey {
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
         if !caller.sees(self.org) {
-            return Err(Rejection::NotFound(ResourceKind::Organization(())));
+            return Err(Rejection::NotFound(ResourceKind::Organization));
         }
         state.organizations.open(self.org)?;
         text::name("name", &self.name)?;

@@ -5,7 +5,7 @@ mod orphans;
 
 use crate::{api_key::*, id::*, limits, reply::*, rfc3339, testing::world::*, *};
 
-const KIND: ResourceKind = ResourceKind::ApiKey(());
+const KIND: ResourceKind = ResourceKind::ApiKey;
 
 #[test]
 fn an_api_key_authenticates_while_it_exists_is_enabled_and_has_not_expired() {
@@ -70,7 +70,7 @@ fn invalid_api_key_commands_are_rejected() {
     let create = Action::CreateApiKey;
     let taken = Rejection::IdTaken(KIND);
     let unknown = Rejection::NotFound(KIND);
-    let no_org = Rejection::NotFound(ResourceKind::Organization(()));
+    let no_org = Rejection::NotFound(ResourceKind::Organization);
     let cannot_grant =
         Rejection::forbidden("an API key cannot grant permissions that it does not hold");
     world.assert_rejected(vec![

@@ -118,5 +118,5 @@ pub(super) fn find<'a>(
 
     // Only a caller with the permission learns whether the approval exists.
     caller.check_has(Permission::ApprovalsWrite)?;
-    Err(Rejection::NotFound(ResourceKind::Approval(())))
+    Err(Rejection::NotFound(ResourceKind::Approval))
 }

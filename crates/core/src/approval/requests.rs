@@ -17,7 +17,7 @@ use crate::{
     token::Provenance,
 };
 
-const KIND: ResourceKind = ResourceKind::Approval(());
+const KIND: ResourceKind = ResourceKind::Approval;
 
 /// Creates the pending approval `new`. If an identical approval is already pending, adds the
 /// requesters to that one instead.
@@ -116,7 +116,7 @@ pub(crate) fn collect(
 ) -> Result<Arc<Approval>, Rejection> {
     let approval = state.approvals.find(requested.tenant, id).ok_or(Rejection::NotFound(KIND))?;
     if !approval.has_request_of(requested) {
-        return Err(Rejection::ApprovalMismatch(()));
+        return Err(Rejection::ApprovalMismatch);
     }
 
     if !approval.status_at(at).is_open() {

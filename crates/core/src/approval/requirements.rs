@@ -33,9 +33,9 @@ impl Terms {
         let mut digests = RuleDigests { is_truncated: rules.is_truncated(), ..Default::default() };
 
         for &place in rules.as_slice() {
-            let (rule, digest) = state.policies.rule(tenant, place).ok_or(Rejection::Stale(()))?;
+            let (rule, digest) = state.policies.rule(tenant, place).ok_or(Rejection::Stale)?;
             let Effect::RequireApproval(effect) = &rule.effect else {
-                return Err(Rejection::Stale(()));
+                return Err(Rejection::Stale);
             };
 
             ttl_s = ttl_s.min(effect.approval_ttl_s);

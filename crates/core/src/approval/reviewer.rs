@@ -51,7 +51,7 @@ impl<'a> Reviewer<'a> {
         let Ok(caller) = self.caller else { return false };
 
         match approvers {
-            Approvers::Subject(()) => caller.party().is_some_and(|by| approval.is_on_behalf_of(by)),
+            Approvers::Subject => caller.party().is_some_and(|by| approval.is_on_behalf_of(by)),
             Approvers::Reviewers(rule) => {
                 let person =
                     caller.session().and_then(|session| self.state.people.get(&session.person));

@@ -51,7 +51,7 @@ impl Approval {
         let indexes = review.counts_for.iter();
         indexes.filter_map(|index| match &self.requirements.get(usize::from(*index))?.approvers {
             Approvers::Reviewers(rule) => Some(rule),
-            Approvers::Subject(()) => None,
+            Approvers::Subject => None,
         })
     }
 }
@@ -138,8 +138,8 @@ fn check_approver(
 ) -> Result<(), String> {
     let rule = match approvers {
         Approvers::Reviewers(rule) => rule,
-        Approvers::Subject(()) if approval.is_on_behalf_of(by) => return Ok(()),
-        Approvers::Subject(()) => {
+        Approvers::Subject if approval.is_on_behalf_of(by) => return Ok(()),
+        Approvers::Subject => {
             return Err("only the person the agent is acting for can confirm this request".into());
         }
     };
@@ -215,7 +215,7 @@ impl State {
             Approvers::Reviewers(rule) => {
                 self.eligibility(rule, Some(person), has_permission).is_ok()
             }
-            Approvers::Subject(()) => false,
+            Approvers::Subject => false,
         })
     }
 

@@ -196,7 +196,7 @@ fn a_reviewer_is_in_a_group_of_the_rule_and_is_not_the_subject() {
 
 #[test]
 fn only_the_subject_confirms_and_without_one_the_rule_denies() {
-    let mut world = world(Approvers::Subject(()));
+    let mut world = world(Approvers::Subject);
     assert_eq!(
         world.events(ALICE, ask(&world, 9, world.service_token(2, 1)).into()),
         ["token.denied"]
@@ -208,7 +208,7 @@ fn only_the_subject_confirms_and_without_one_the_rule_denies() {
     assert_eq!([1, 2, 5].map(|n| is_allowed(&world, &deny(n))), [true, true, false]);
     assert_eq!(world.accepts(&approve(1)), ["approval.approved"]);
     assert_eq!(world.rejection(&by_holder(collect(&world, world.asserted_token(2, 1)))), None);
-    let elsewhere = Some(Rejection::ApprovalMismatch(()));
+    let elsewhere = Some(Rejection::ApprovalMismatch);
     assert_eq!(world.rejection(&by_holder(collect(&world, world.asserted_token(2, 5)))), elsewhere);
     world.events(ALICE, person::RevokePersonTokens(usr(1)).into());
     assert_eq!(world.rejection(&by_holder(collect(&world, world.asserted_token(2, 1)))), elsewhere);
@@ -232,14 +232,12 @@ fn one_denial_overrides_earlier_reviews() {
 
 #[test]
 fn the_approval_of_an_exchange_survives_a_refresh_of_its_grant() {
-    let mut world = world(Approvers::Subject(()));
+    let mut world = world(Approvers::Subject);
     world.accepts(&by_person(1, new_consent(1)));
     world.accepts(&by_person(1, new_consent(2)));
-    for (n, grant, presented) in [
-        (2, 1, Presented::Code(())),
-        (3, 1, Presented::RefreshToken(1)),
-        (4, 2, Presented::Code(())),
-    ] {
+    for (n, grant, presented) in
+        [(2, 1, Presented::Code), (3, 1, Presented::RefreshToken(1)), (4, 2, Presented::Code)]
+    {
         world.accepts(&by_holder(world.grant_token(n, grant, presented)));
     }
     let exchange = |world: &World, parent| {
@@ -250,14 +248,14 @@ fn the_approval_of_an_exchange_survives_a_refresh_of_its_grant() {
     world.events(ALICE, ask(&world, 1, exchange(&world, 2)).into());
     world.accepts(&approve(1));
     let of_other_grant = by_holder(collect(&world, exchange(&world, 4)));
-    assert_eq!(world.rejection(&of_other_grant), Some(Rejection::ApprovalMismatch(())));
+    assert_eq!(world.rejection(&of_other_grant), Some(Rejection::ApprovalMismatch));
     world.accepts(&by_holder(collect(&world, exchange(&world, 3))));
     assert!(world.is_valid(9));
 }
 
 #[test]
 fn no_exchange_yields_an_on_approval_scope_or_opens_an_approval_for_it() {
-    let mut world = world(Approvers::Subject(()));
+    let mut world = world(Approvers::Subject);
     world.events(ALICE, new_client(4).into());
     world.accepts(&by_person(1, new_consent(1)));
     let parent = world.grant_token(2, 1, Presented::Code);

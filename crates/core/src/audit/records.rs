@@ -55,9 +55,10 @@ impl ChainState {
 
 stored_enum! {
     /// How long the nodes keep an event.
-    #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+    #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
     pub enum Retention {
-        1 => Forever(()),
+        #[default]
+        1 => Forever,
         2 => Seconds(Seconds),
     }
 }
@@ -66,7 +67,7 @@ impl Retention {
     /// Returns the retention period, or `None` for forever.
     pub const fn seconds(self) -> Option<Seconds> {
         match self {
-            Self::Forever(()) => None,
+            Self::Forever => None,
             Self::Seconds(seconds) => Some(seconds),
         }
     }
@@ -87,12 +88,6 @@ impl fmt::Display for Retention {
             .find(|(_, seconds)| period.is_multiple_of(*seconds))
             .unwrap_or(('s', 1));
         write!(f, "{}{unit}", period / seconds)
-    }
-}
-
-impl Default for Retention {
-    fn default() -> Self {
-        Self::Forever(())
     }
 }
 

@@ -105,7 +105,7 @@ impl Decide for SetRetention {
 
     fn decide(&self, state: &State, _at: Millis, _caller: Caller<'_>) -> Decided<()> {
         if !state.organizations.contains(&self.org) {
-            return Err(Rejection::NotFound(ResourceKind::Organization(())));
+            return Err(Rejection::NotFound(ResourceKind::Organization));
         }
         if state.audit.retention_of.get(&self.org) == self.retention.as_ref() {
             return Ok(Decision::unchanged(()));
@@ -145,7 +145,7 @@ impl Decide for BeginUpload {
                 Ok(Decision::one(self.chain, AuditEvent::UploadBegun(self.chain, self.last), ()))
             }
             Some(last) if is_next && last == self.last => Ok(Decision::unchanged(())),
-            None | Some(_) => Err(Rejection::Stale(())),
+            None | Some(_) => Err(Rejection::Stale),
         }
     }
 }
@@ -167,7 +167,7 @@ impl Decide for FinishUpload {
             return Ok(Decision::unchanged(()));
         }
         if self.first.checked_sub(1) != Some(chain.archived) || chain.uploading != Some(self.last) {
-            return Err(Rejection::Stale(()));
+            return Err(Rejection::Stale);
         }
 
         Ok(Decision::one(self.chain, AuditEvent::UploadFinished(self.chain, self.last), ()))
@@ -197,7 +197,7 @@ impl Decide for PruneAudit {
         let is_old = state.retention(self.chain.org).seconds().is_some_and(|kept| age_s >= kept);
         let is_free = self.through.seq <= state.prunable_seq(self.chain);
         if !(is_old && is_free && self.through.is_well_formed()) {
-            return Err(Rejection::Stale(()));
+            return Err(Rejection::Stale);
         }
 
         let is_archived = state.audit.archive_url.is_some();

@@ -149,7 +149,7 @@ fn history_tags(fact: &Fact, data: &RawValue, actor: &Actor) -> impl Iterator<It
         Actor::ApiKey(_) => !matches!(fact, Fact::Token(TokenEvent::Issued(..))),
         Actor::Agent(id) => subject.agent != Some(id),
         Actor::Operator(_) | Actor::Person(_) | Actor::Provider(_) => true,
-        Actor::Node(_) | Actor::Setup(()) => false,
+        Actor::Node(_) | Actor::Setup => false,
     };
 
     let mut ids = Vec::new();
@@ -325,7 +325,7 @@ mod tests {
         for length in [limits::EVENT_TAG_MAX_BYTES - 2, limits::EVENT_TAG_MAX_BYTES - 1] {
             let data = BTreeMap::from(MEMBERS.map(|name| (name, format!("{name:length$}"))));
             let (json, request) = (to_raw_value(&data).expect("JSON"), "x".repeat(length));
-            let tags = of("token.revoked", &fact, &json, &Actor::Setup(()), &request);
+            let tags = of("token.revoked", &fact, &json, &Actor::Setup, &request);
             assert!(tags.iter().all(|tag| tag.len() <= limits::EVENT_TAG_MAX_BYTES));
             assert!(data.values().all(|id| tags.contains(&id_tag(id))));
             assert!(tags.contains(&request_tag(&request)));

@@ -13,7 +13,7 @@ use crate::{
 };
 
 const CHAIN: Tenant = ALICE_TENANT;
-const STALE: Rejection = Rejection::Stale(());
+const STALE: Rejection = Rejection::Stale;
 
 /// Returns a state with a retention of ten seconds, whose chain has at least five events.
 fn world(has_archive: bool) -> World {
@@ -56,7 +56,7 @@ fn every_change_that_can_delete_events_needs_confirmation() {
     };
     let own = |retention| Action::from(SetRetention { org: org(1), retention, confirmed: false });
     assert_eq!(world.events(OPERATOR, cluster(None, 11)), ["audit.settings_changed"]);
-    world.events(OPERATOR, own(Some(Retention::Forever(()))));
+    world.events(OPERATOR, own(Some(Retention::Forever)));
     for (actor, action) in [
         (OPERATOR, cluster(None, 10)),
         (SETUP, cluster(None, 10)),
@@ -110,7 +110,7 @@ fn only_events_older_than_the_current_retention_are_pruned() {
     let aged = |ms: u64| Action::from(PruneAudit { newest_at: T0 - ms, ..prune(CHAIN, 2) });
     world.rejects("too young", NODE, aged(9_999), STALE);
     let own = |retention| Action::from(SetRetention { org: org(1), retention, confirmed: true });
-    for longer in [Retention::Seconds(11), Retention::Forever(())] {
+    for longer in [Retention::Seconds(11), Retention::Forever] {
         assert_eq!(world.events(OPERATOR, own(Some(longer))), ["audit.retention_changed"]);
         world.rejects("the organization retains it", NODE, aged(10_000), STALE);
     }
@@ -188,7 +188,7 @@ fn stored_encodings_are_stable() {
         ),
         (audit_settings(true).into(), "01e701010a73333a2f2f617564697401020a01"),
         (
-            SetRetention { org: org(1), retention: Some(Retention::Forever(())), confirmed: true }
+            SetRetention { org: org(1), retention: Some(Retention::Forever), confirmed: true }
                 .into(),
             "01e800000000000000000000000000000001010101",
         ),

@@ -34,7 +34,7 @@ stored_enum! {
         /// A node acting on its own.
         3 => Node(u64),
         /// Initial cluster setup, before any keys exist.
-        4 => Setup(()),
+        4 => Setup,
         /// An authenticated agent, or the client of one of its grants.
         5 => Agent(AgentId),
         /// A person who is signed in or signing in.
@@ -64,7 +64,7 @@ impl Actor {
             Self::ApiKey(_) => api_key,
             Self::Operator(_) => operator_key,
             Self::Node(_) => node,
-            Self::Setup(()) => setup,
+            Self::Setup => setup,
             Self::Agent(_) => agent,
             Self::Person(_) => person,
             Self::Provider(_) => provider,
@@ -78,7 +78,7 @@ impl Actor {
             Self::ApiKey(id) => id.to_string(),
             Self::Operator(id) => id.to_string(),
             Self::Node(id) => id.to_string(),
-            Self::Setup(()) => "setup".to_owned(),
+            Self::Setup => "setup".to_owned(),
             Self::Agent(id) => id.to_string(),
             Self::Person(id) => id.to_string(),
             Self::Provider(id) => id.to_string(),
@@ -153,7 +153,7 @@ impl<'a> Caller<'a> {
 
     /// Returns the id of the person signing in.
     pub(crate) fn signing_in(self) -> Result<PersonId, Rejection> {
-        if let Self::SigningIn(id) = self { Ok(id) } else { Err(Rejection::CallerUnknown(())) }
+        if let Self::SigningIn(id) = self { Ok(id) } else { Err(Rejection::CallerUnknown) }
     }
 
     /// Returns the provider that calls SCIM.
@@ -161,7 +161,7 @@ impl<'a> Caller<'a> {
         if let Self::Provider(provider) = self {
             Ok(provider)
         } else {
-            Err(Rejection::CallerUnknown(()))
+            Err(Rejection::CallerUnknown)
         }
     }
 
@@ -310,7 +310,7 @@ pub(crate) fn admit<'a>(
     credential: Option<&Credential>,
     callers: Callers,
 ) -> Result<Caller<'a>, Rejection> {
-    let unknown = Rejection::CallerUnknown(());
+    let unknown = Rejection::CallerUnknown;
     let (kind, caller, name) = match (actor, credential) {
         (Actor::ApiKey(id), _) => {
             return permit(admit_api_key(state, at, id)?, callers, "an API key");
@@ -342,7 +342,7 @@ pub(crate) fn admit<'a>(
             }
         },
         (Actor::Node(id), _) => (Allowed::Node, Caller::Node(id), "a node"),
-        (Actor::Setup(()), _) => (Allowed::Setup, Caller::Setup, "setup"),
+        (Actor::Setup, _) => (Allowed::Setup, Caller::Setup, "setup"),
     };
 
     if callers.contains(&kind) { Ok(caller) } else { Err(reject_caller(name)) }
@@ -356,8 +356,8 @@ fn reject_caller(caller: &str) -> Rejection {
 pub(crate) fn check_organization(state: &State, org: OrgId) -> Result<(), Rejection> {
     match state.organizations.status(org) {
         OrganizationStatus::Active => Ok(()),
-        OrganizationStatus::Suspended => Err(Rejection::OrganizationSuspended(())),
-        OrganizationStatus::Deleted => Err(Rejection::CallerUnknown(())),
+        OrganizationStatus::Suspended => Err(Rejection::OrganizationSuspended),
+        OrganizationStatus::Deleted => Err(Rejection::CallerUnknown),
     }
 }
 
@@ -366,11 +366,11 @@ fn admit_api_key(state: &State, at: Millis, id: ApiKeyId) -> Result<Caller<'_>, 
         .api_keys
         .get(&id)
         .filter(|key| state.key_works(key, at))
-        .ok_or(Rejection::CallerUnknown(()))?;
+        .ok_or(Rejection::CallerUnknown)?;
 
     check_organization(state, key.tenant.org)?;
     if state.api_keys.is_suspended(id) {
-        return Err(Rejection::CallerSuspended(()));
+        return Err(Rejection::CallerSuspended);
     }
     Ok(Caller::ApiKey(key, Response::ShownOnce))
 }
@@ -382,8 +382,8 @@ fn admit_person(
     session: SessionId,
     environment: Environment,
 ) -> Result<Caller<'_>, Rejection> {
-    let session = state.sessions.find(id, session).ok_or(Rejection::CallerUnknown(()))?;
-    let person = state.person_of(session, at).ok_or(Rejection::CallerUnknown(()))?;
+    let session = state.sessions.find(id, session).ok_or(Rejection::CallerUnknown)?;
+    let person = state.person_of(session, at).ok_or(Rejection::CallerUnknown)?;
     check_organization(state, person.org)?;
 
     let permissions = state.permissions_of(person, environment);
@@ -397,14 +397,14 @@ fn admit_provider<'a>(
     id: ProviderId,
     credential: Option<&Credential>,
 ) -> Result<Caller<'a>, Rejection> {
-    let provider = state.identity_providers.get(&id).ok_or(Rejection::CallerUnknown(()))?;
-    let secret_hash = provider.scim_secret_hash.ok_or(Rejection::CallerUnknown(()))?;
+    let provider = state.identity_providers.get(&id).ok_or(Rejection::CallerUnknown)?;
+    let secret_hash = provider.scim_secret_hash.ok_or(Rejection::CallerUnknown)?;
     if credential != Some(&Credential::ScimSecret(secret_hash)) {
-        return Err(Rejection::CallerUnknown(()));
+        return Err(Rejection::CallerUnknown);
     }
 
     if state.organizations.status(provider.org) == OrganizationStatus::Deleted {
-        return Err(Rejection::CallerUnknown(()));
+        return Err(Rejection::CallerUnknown);
     }
     Ok(Caller::Provider(provider))
 }

@@ -21,7 +21,7 @@ impl Credential {
         match self {
             Self::ApiKeySecret(hash) => match caller.api_key() {
                 Some(key) if key.has_secret(hash, at) || has_rotated(rotation, key) => Ok(()),
-                Some(_) | None => Err(Rejection::CallerUnknown(())),
+                Some(_) | None => Err(Rejection::CallerUnknown),
             },
             Self::AgentSecret(epoch) => {
                 let agent = calling_agent(state, caller)?;
@@ -29,7 +29,7 @@ impl Credential {
                 check_need_not_sign(agent)
             }
             // Already checked when the person or provider was admitted.
-            Self::Session(_) => caller.session().map(drop).ok_or(Rejection::CallerUnknown(())),
+            Self::Session(_) => caller.session().map(drop).ok_or(Rejection::CallerUnknown),
             Self::ScimSecret(_) => caller.provider().map(drop),
             Self::AgentSignature(epoch) => check_epoch(calling_agent(state, caller)?, *epoch),
             Self::Workload(proof) => {
@@ -63,7 +63,7 @@ impl Credential {
 
 fn calling_agent<'a>(state: &'a State, caller: Caller<'_>) -> Result<&'a Agent, Rejection> {
     let agent = caller.agent().and_then(|id| state.agents.get(&id));
-    agent.map(AsRef::as_ref).ok_or(Rejection::CallerUnknown(()))
+    agent.map(AsRef::as_ref).ok_or(Rejection::CallerUnknown)
 }
 
 /// Whether `rotation` produced `key`'s current secret. A node retries a command if the reply is
@@ -74,9 +74,9 @@ fn has_rotated(rotation: Option<&RotateApiKey>, key: &ApiKey) -> bool {
 }
 
 fn check_epoch(agent: &Agent, epoch: u32) -> Result<(), Rejection> {
-    if agent.key_epoch == epoch { Ok(()) } else { Err(Rejection::AgentKeyReplaced(())) }
+    if agent.key_epoch == epoch { Ok(()) } else { Err(Rejection::AgentKeyReplaced) }
 }
 
 fn check_need_not_sign(agent: &Agent) -> Result<(), Rejection> {
-    if agent.require_signature { Err(Rejection::SignatureRequired(())) } else { Ok(()) }
+    if agent.require_signature { Err(Rejection::SignatureRequired) } else { Ok(()) }
 }

@@ -119,7 +119,7 @@ impl Decide for ChangePlan {
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
         if !caller.sees(self.org) {
-            return Err(Rejection::NotFound(ResourceKind::Organization(())));
+            return Err(Rejection::NotFound(ResourceKind::Organization));
         }
 
         let mut org = Arc::clone(state.organizations.open(self.org)?);

@@ -105,12 +105,7 @@ fn the_event_of_a_new_plan_is_an_upgrade_or_a_downgrade() {
     }
     let of_bob = Action::ChangePlan(ChangePlan { org: org(2), plan: "tiny".into() });
     world.assert_rejected(vec![
-        (
-            "another organization",
-            ALICE,
-            of_bob,
-            Rejection::NotFound(ResourceKind::Organization(())),
-        ),
+        ("another organization", ALICE, of_bob, Rejection::NotFound(ResourceKind::Organization)),
         (
             "without the permission",
             CLERK,

@@ -49,7 +49,7 @@ impl Decide for DecideCall {
             Some(earlier) if earlier.request == digest => {
                 return Ok(Decision::unchanged(TokenReply::Admitted(earlier.admission)));
             }
-            Some(_) => return Err(Rejection::AttemptReused(())),
+            Some(_) => return Err(Rejection::AttemptReused),
             None => {}
         }
         if let Some(reply) = state.denials.reply_to(&id.0) {

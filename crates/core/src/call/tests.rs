@@ -69,7 +69,7 @@ impl Node {
         world.accepts(&by_holder(world.service_token(OTHER_AGENT, 4)));
         for (person, grant, token) in [(1, 1, DANA), (5, 2, SAM)] {
             world.accepts(&by_person(person, new_consent(grant)));
-            world.accepts(&by_holder(world.grant_token(token, grant, Presented::Code(()))));
+            world.accepts(&by_holder(world.grant_token(token, grant, Presented::Code)));
         }
         if !rules.is_empty() {
             world.events(ALICE, new_policy(1, rules).into());
@@ -141,7 +141,7 @@ impl Node {
                         *decision = PolicyDecision::RequireApproval(rule.into());
                     }
                 },
-                Effect::Deny(()) => *decision = PolicyDecision::Deny(Some(rule)),
+                Effect::Deny => *decision = PolicyDecision::Deny(Some(rule)),
                 Effect::Allow(_) => {}
             }
         }
@@ -344,7 +344,7 @@ fn no_call_is_admitted_or_retried_once_its_token_has_expired() {
     assert_eq!(kind(node.run(&admitted)), ALLOWED);
     node.world.state.clock += 1;
     for call in [admitted, in_flight] {
-        assert_eq!(node.run(&call), Err(Rejection::CallerUnknown(())));
+        assert_eq!(node.run(&call), Err(Rejection::CallerUnknown));
     }
 }
 
@@ -362,7 +362,7 @@ fn a_call_needs_its_agents_own_token_for_its_target() {
         ("a call to any target", 1, ANY, ANY_TARGET),
     ] {
         let call = new_call(1, of, bearer).with(|it| it.target_service = target.into());
-        assert_eq!(node.run(&by_caller(call)), Err(Rejection::CallerUnknown(())), "{case}");
+        assert_eq!(node.run(&by_caller(call)), Err(Rejection::CallerUnknown), "{case}");
     }
     let call = Action::from(node.world.call(1, OWN));
     assert_eq!(kind(node.run(&command(Actor::Agent(agent(4)), call.clone()))), "Forbidden");
@@ -399,7 +399,7 @@ fn a_rejected_call_is_recorded_only_with_a_valid_token_of_its_agent() {
         node.run(&command(Actor::Agent(agent(1)), action.into()))
     };
     let elsewhere = CallRequest { target_service: "other".into(), ..request.clone() };
-    assert_eq!(record(elsewhere), Err(Rejection::CallerUnknown(())));
+    assert_eq!(record(elsewhere), Err(Rejection::CallerUnknown));
     assert!(record(request).is_ok());
 }
 
@@ -410,7 +410,7 @@ fn a_call_is_evaluated_again_if_a_policy_or_an_agent_in_its_chain_changed() {
         let mut node = Node::new(vec![budget("b", 100, Per::Owner)]);
         let in_flight = by_caller(node.propose(DELEGATED, 5, |_| {}));
         node.world.events(ALICE, change.clone());
-        assert_eq!(node.run(&in_flight), Err(Rejection::Stale(())), "{change:?}");
+        assert_eq!(node.run(&in_flight), Err(Rejection::Stale), "{change:?}");
         assert_eq!(node.call(DELEGATED, 5), ALLOWED);
     }
 }

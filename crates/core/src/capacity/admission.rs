@@ -43,7 +43,7 @@ impl Write {
     /// Checks that there is room for an audit event.
     pub(crate) fn check_event(self, state: &State, at: Millis) -> Result<(), Rejection> {
         if state.capacity.are_disks_full() {
-            return Err(Rejection::DisksFull(()));
+            return Err(Rejection::DisksFull);
         }
         self.check(CapacityKind::DiskPerDay, state, at)?;
         self.check(CapacityKind::EventQuota, state, at)

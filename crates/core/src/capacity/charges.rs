@@ -51,7 +51,7 @@ impl Actor {
             Self::ApiKey(_)
             | Self::Operator(_)
             | Self::Node(_)
-            | Self::Setup(())
+            | Self::Setup
             | Self::Provider(_) => None,
         }
     }

@@ -332,7 +332,7 @@ fn a_full_cluster_rejects_tokens_and_calls_but_nothing_urgent() {
             assert!(matches!(
                 world.rejection(&request),
                 Some(
-                    Rejection::DisksFull(())
+                    Rejection::DisksFull
                         | Rejection::CapacityExceeded(CapacityExceeded {
                             owner: ShareOwner::Cluster,
                             ..
@@ -345,7 +345,7 @@ fn a_full_cluster_rejects_tokens_and_calls_but_nothing_urgent() {
         for urgent in [
             RevokeToken(TokenRef::Id(tok(9))).into(),
             rotate_key(4, 77, 0),
-            new_policy(9, vec![rule(Effect::Deny(()))]).into(),
+            new_policy(9, vec![rule(Effect::Deny)]).into(),
             RevokeAgent(agent(1)).into(),
         ] {
             assert!(!world.events(ALICE, urgent).is_empty());

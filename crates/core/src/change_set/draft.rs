@@ -171,7 +171,7 @@ impl Decide for ApplyChanges {
 
         let tenant = caller.tenant()?;
         if self.precondition != Precondition::of(state, tenant, &self.changes) {
-            return Err(Rejection::ConfigurationChanged(()));
+            return Err(Rejection::ConfigurationChanged);
         }
 
         let mut draft = Draft::for_apply(state, at);
@@ -183,7 +183,7 @@ impl Decide for ApplyChanges {
             // no-ops also bounds the work, because every accepted change counts toward the byte
             // limit.
             if events.is_empty() {
-                return Err(Rejection::ConfigurationChanged(()));
+                return Err(Rejection::ConfigurationChanged);
             }
 
             bytes += audit_bytes(&events);
@@ -198,7 +198,7 @@ impl Decide for ApplyChanges {
         let overwrite: BTreeSet<_> = self.overwrite.iter().collect();
         let mut marks = draft.conflicts.iter().flat_map(|conflict| &conflict.marks);
         if marks.any(|mark| !overwrite.contains(mark)) {
-            return Err(Rejection::ConfigurationChanged(()));
+            return Err(Rejection::ConfigurationChanged);
         }
 
         for mark in &self.clear {

@@ -39,7 +39,7 @@ impl Decide for Contain {
         check_count(self.steps.len(), limits::SUSPENSIONS_MAX)?;
         let org = self.org;
         if !caller.sees(org) {
-            return Err(Rejection::NotFound(ResourceKind::Organization(())));
+            return Err(Rejection::NotFound(ResourceKind::Organization));
         }
         state.organizations.open(org)?;
 

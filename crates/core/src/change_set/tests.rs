@@ -106,12 +106,12 @@ fn a_change_sees_the_earlier_ones_and_its_rejection_rejects_them_all() {
 
     let delete = || Change::DeleteWebhook(DeleteWebhook(wh(1)));
     let renamed = |n| Change::UpdateAgent(rename(n, "new"));
-    let no_agent = || Rejection::NotFound(ResourceKind::Agent(()));
+    let no_agent = || Rejection::NotFound(ResourceKind::Agent);
     for (case, last, rejection) in [
-        ("just deleted", delete(), Rejection::NotFound(ResourceKind::Webhook(()))),
+        ("just deleted", delete(), Rejection::NotFound(ResourceKind::Webhook)),
         ("another environment", renamed(2), no_agent()),
         ("another organization", renamed(3), no_agent()),
-        ("a no-op", Change::UpdateAgent(update_agent(1)), Rejection::ConfigurationChanged(())),
+        ("a no-op", Change::UpdateAgent(update_agent(1)), Rejection::ConfigurationChanged),
     ] {
         world.rejects(case, ALICE, planned(&world, vec![create(), delete(), last]), rejection);
     }
@@ -171,7 +171,7 @@ fn a_plan_is_outdated_by_exactly_the_additions_that_it_could_duplicate() {
         for action in &meanwhile {
             world.events(actor, action.clone());
         }
-        let expected = is_outdated.then_some(Rejection::ConfigurationChanged(()));
+        let expected = is_outdated.then_some(Rejection::ConfigurationChanged);
         assert_eq!(world.rejection(&command(ALICE, plan.clone())), expected, "{meanwhile:?}");
     }
 }
@@ -366,7 +366,7 @@ fn an_operator_cuts_off_and_quarantines_a_party_in_one_entry() {
         let leak = Leak { party, since: 0 };
 
         let rejection = world.rejection(&command(BOB, Contain::begin(org(1), leak).into()));
-        assert_eq!(rejection, Some(Rejection::NotFound(ResourceKind::Organization(()))));
+        assert_eq!(rejection, Some(Rejection::NotFound(ResourceKind::Organization)));
         world.events(OPERATOR, Contain::begin(org(2), leak).into());
         assert!(!is_in_effect(&world, Suspension::CutOff(party)), "in another organization");
 

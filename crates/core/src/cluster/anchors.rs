@@ -27,42 +27,42 @@ impl State {
         let (description, kind) = match anchor {
             TrustAnchor::Issuer(id) => (
                 self.trusted_issuers.get(&id).map(|issuer| (issuer.tenant, issuer.issuer.clone())),
-                ResourceKind::TrustedIssuer(()),
+                ResourceKind::TrustedIssuer,
             ),
             TrustAnchor::Identity(id) => (
                 self.identities.get(&id).map(|identity| {
                     (identity.tenant, format!("{} at {}", identity.agent, identity.issuer))
                 }),
-                ResourceKind::Identity(()),
+                ResourceKind::Identity,
             ),
             TrustAnchor::Resource(id) => (
                 self.resources
                     .get(&id)
                     .map(|resource| (resource.tenant, resource.identifier.to_string())),
-                ResourceKind::ProtectedResource(()),
+                ResourceKind::ProtectedResource,
             ),
             TrustAnchor::Domain(id) => (
                 self.domains.get(&id).map(|domain| (domain.chain(), domain.name.to_string())),
-                ResourceKind::Domain(()),
+                ResourceKind::Domain,
             ),
             TrustAnchor::Provider(id) => (
                 self.identity_providers
                     .get(&id)
                     .map(|provider| (Tenant::live(provider.org), provider.issuer.clone())),
-                ResourceKind::IdentityProvider(()),
+                ResourceKind::IdentityProvider,
             ),
             TrustAnchor::Person(id) => (
                 self.people
                     .get(&id)
                     .map(|person| (person.chain(), person.name.clone().unwrap_or_default())),
-                ResourceKind::Person(()),
+                ResourceKind::Person,
             ),
             // The URL's path and query may contain a secret.
             TrustAnchor::Webhook(id) => (
                 self.webhooks
                     .get(&id)
                     .map(|webhook| (webhook.tenant, host_of(&webhook.url).to_owned())),
-                ResourceKind::Webhook(()),
+                ResourceKind::Webhook,
             ),
         };
 

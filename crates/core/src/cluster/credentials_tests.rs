@@ -108,7 +108,7 @@ fn works(world: &World, kind: CredentialKind) -> Option<bool> {
 #[test]
 fn no_credential_works_after_a_restore_and_only_the_suspended_ones_return() {
     let (before, after, mut lifted) = (complete(), restored(), restored());
-    lift(&mut lifted, Suspension::All(()));
+    lift(&mut lifted, Suspension::All);
     for (kind, name, effect) in CredentialKind::TABLE {
         let Some(worked) = works(&before, *kind) else { continue };
         let found = (worked, works(&after, *kind), works(&lifted, *kind));
@@ -159,6 +159,6 @@ fn what_a_tenant_revokes_again_is_not_reinstated_with_the_rest() {
     world.events(ALICE, DeleteIdentityProvider(idp(1)).into());
     world.events(ALICE, ErasePerson(usr(2)).into());
     assert!(world.state.suspended_anchors.iter().eq([&TrustAnchor::Issuer(tis(1))]));
-    lift(&mut world, Suspension::All(()));
+    lift(&mut world, Suspension::All);
     assert_eq!(works(&world, CredentialKind::Webhook), Some(false));
 }

@@ -23,7 +23,7 @@ stored_enum! {
         /// An operator removes this node.
         221 => NodeRemovalOrdered(u64),
         /// An operator activates the newest version.
-        222 => VersionActivationOrdered(()),
+        222 => VersionActivationOrdered,
         /// An operator confirms that this node's clock is correct.
         223 => ClockConfirmed(u64),
         /// An operator requests a backup from this node.
@@ -41,7 +41,7 @@ impl ClusterOperation {
             Self::BackupOrdered(_) => &[Allowed::Operator, Allowed::BackupOperator],
             Self::LeaderChangeOrdered(_)
             | Self::NodeRemovalOrdered(_)
-            | Self::VersionActivationOrdered(())
+            | Self::VersionActivationOrdered
             | Self::ClockConfirmed(_) => &[Allowed::Operator],
         }
     }
@@ -71,7 +71,7 @@ impl Decide for RecordClusterOperation {
             ClusterOperation::NodeRemovalOrdered(node) => {
                 ClusterEvent::NodeRemovalOrdered(id, node)
             }
-            ClusterOperation::VersionActivationOrdered(()) => {
+            ClusterOperation::VersionActivationOrdered => {
                 ClusterEvent::VersionActivationOrdered(id)
             }
             ClusterOperation::ClockConfirmed(node) => ClusterEvent::ClockConfirmed(id, node),

@@ -82,7 +82,7 @@ stored_enum! {
     /// The suspensions to lift.
     #[derive(Debug, Clone, Copy, PartialEq, Eq)]
     pub enum Suspension {
-        1 => All(()),
+        1 => All,
         /// The suspension of one API key.
         2 => ApiKey(ApiKeyId),
         /// The suspension of one agent.
@@ -105,7 +105,7 @@ impl Decide for LiftSuspension {
 
         // The event, and how many API keys, agents and anchors it reinstates.
         let (chain, fact, lifted): (_, Fact, _) = match self.0 {
-            Suspension::All(()) => {
+            Suspension::All => {
                 let event = ClusterEvent::SuspensionsLifted(api_keys, agents, anchors);
                 (Tenant::SYSTEM, event.into(), [api_keys, agents, anchors])
             }
@@ -116,14 +116,14 @@ impl Decide for LiftSuspension {
             }
             Suspension::ApiKey(id) => {
                 let key =
-                    state.api_keys.get(&id).ok_or(Rejection::NotFound(ResourceKind::ApiKey(())))?;
+                    state.api_keys.get(&id).ok_or(Rejection::NotFound(ResourceKind::ApiKey))?;
                 let count = u64::from(state.api_keys.suspended.contains(&id));
                 let event = ApiKeyEvent::SuspensionLifted(Arc::clone(key));
                 (Tenant::live(key.tenant.org), event.into(), [count, 0, 0])
             }
             Suspension::Agent(id) => {
                 let agent =
-                    state.agents.get(&id).ok_or(Rejection::NotFound(ResourceKind::Agent(())))?;
+                    state.agents.get(&id).ok_or(Rejection::NotFound(ResourceKind::Agent))?;
                 let count = u64::from(state.agents.suspended.contains(&id));
                 let event = AgentEvent::SuspensionLifted(Arc::clone(agent));
                 (agent.tenant, event.into(), [0, count, 0])

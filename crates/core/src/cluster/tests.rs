@@ -84,12 +84,12 @@ fn a_new_operator_key_replaces_those_of_the_backup() {
         assert!(world.state.operator_keys.by_secret(&old).is_none());
         // A late command cannot restore the secret.
         let late = CreateOperatorKey { secret_hash: old, ..new_operator(3) };
-        let taken = Rejection::IdTaken(ResourceKind::OperatorKey(()));
+        let taken = Rejection::IdTaken(ResourceKind::OperatorKey);
         world.rejects("retired", OPERATOR, Action::CreateOperatorKey(late), taken);
     }
     assert!(world.state.operator_keys.by_secret(&hash(151)).is_some());
     let reused = Restore { operator_key: new_operator(1), ..new_restore(2) };
-    let taken = Rejection::IdTaken(ResourceKind::OperatorKey(()));
+    let taken = Rejection::IdTaken(ResourceKind::OperatorKey);
     World::new().rejects("the secret of an old key", SETUP, Action::Restore(reused), taken);
 }
 
@@ -97,7 +97,7 @@ fn a_new_operator_key_replaces_those_of_the_backup() {
 fn an_api_key_can_do_nothing_until_its_suspension_is_lifted() {
     let mut world = restored();
     let create = || Action::CreateAgent(new_agent(9));
-    let suspended = Rejection::CallerSuspended(());
+    let suspended = Rejection::CallerSuspended;
     world.assert_rejected(vec![
         ("Alice", ALICE, create(), suspended.clone()),
         ("Bob", BOB, create(), suspended.clone()),
@@ -138,7 +138,7 @@ fn a_key_is_suspended_while_one_of_its_ancestors_is() {
     let child = Actor::ApiKey(key(9));
     world.events(OPERATOR, lift(Suspension::ApiKey(key(9))));
     let create = || Action::CreateAgent(new_agent(9));
-    world.rejects("the creator is suspended", child, create(), Rejection::CallerSuspended(()));
+    world.rejects("the creator is suspended", child, create(), Rejection::CallerSuspended);
     world.events(OPERATOR, lift(Suspension::ApiKey(key(1))));
     assert_eq!(world.events(child, create()), ["agent.created"]);
 }
@@ -153,7 +153,7 @@ fn an_agent_gets_no_token_until_its_suspension_is_lifted() {
         let new = IssueToken { signing_key: sig(2), ..new_token(9, 1, now_s, 300) };
         Action::IssueToken(hashed(new))
     };
-    let suspended = Rejection::AgentSuspended(());
+    let suspended = Rejection::AgentSuspended;
     world.rejects("suspended", ALICE, token(), suspended.clone());
     // Permission to update the agent is not enough to lift the suspension.
     for paused in [true, false] {
@@ -174,22 +174,22 @@ fn an_agent_gets_no_token_until_its_suspension_is_lifted() {
 fn only_an_operator_can_lift_a_suspension() {
     let mut world = restored();
     let forbidden = |why: &str| Rejection::Forbidden(why.into());
-    let all = || lift(Suspension::All(()));
+    let all = || lift(Suspension::All);
     world.assert_rejected(vec![
         ("a node", NODE, all(), forbidden("a node cannot do this")),
         ("setup", SETUP, all(), forbidden("setup cannot do this")),
-        ("an API key", ALICE, all(), Rejection::CallerSuspended(())),
+        ("an API key", ALICE, all(), Rejection::CallerSuspended),
         (
             "unknown key",
             OPERATOR,
             lift(Suspension::ApiKey(key(99))),
-            Rejection::NotFound(ResourceKind::ApiKey(())),
+            Rejection::NotFound(ResourceKind::ApiKey),
         ),
         (
             "unknown agent",
             OPERATOR,
             lift(Suspension::Agent(agent(99))),
-            Rejection::NotFound(ResourceKind::Agent(())),
+            Rejection::NotFound(ResourceKind::Agent),
         ),
         (
             "a restoration by an operator",
@@ -217,7 +217,7 @@ fn webhooks_domains_and_signatures_from_the_backup_are_not_trusted() {
     // The nonce could have been used after the backup, so a signature must postdate the restore by
     // more than the allowed clock skew.
     world.events(NODE, Action::RegisterSigningKey(new_signing_key(2)));
-    world.events(OPERATOR, lift(Suspension::All(())));
+    world.events(OPERATOR, lift(Suspension::All));
     let at = LATER + 10_000;
     let mut world = world.at(at);
     let skew = limits::ISSUED_AT_SKEW_MAX_S;
@@ -257,7 +257,7 @@ fn restore_expires_open_approvals_and_drops_idempotency_records() {
     world.run(&once(10)).expect("accepted");
     world.events(SETUP, Action::Restore(new_restore(1)));
     assert_eq!(world.state.replies, IdempotencyRecords::default());
-    world.events(OPERATOR, lift(Suspension::All(())));
+    world.events(OPERATOR, lift(Suspension::All));
     world.run(&once(11)).expect("a new command");
     assert!(world.state.agents.contains(&agent(11)));
 }
@@ -269,7 +269,7 @@ fn restoration_encodings_are_stable() {
             Action::Restore(new_restore(1)),
             "0196010101010101010101010101010101010909090909090909090909090909090907fd00bffa1d9f0100000808080808080808080808080808080808080808080808080808080808080808000000000000000000000000000000010a4f70657261746f7220319797979797979797979797979797979797979797979797979797979797979797046f30303101",
         ),
-        (lift(Suspension::All(())), "019701"),
+        (lift(Suspension::All), "019701"),
         (lift(Suspension::ApiKey(key(1))), "01970200000000000000000000000000000001"),
         (lift(Suspension::Agent(agent(1))), "01970300000000000000000000000000000001"),
         (
@@ -308,5 +308,5 @@ fn restoration_encodings_are_stable() {
         ),
         (Outcome::SuspensionsLifted(lifted), "0133010203040506"),
     ]);
-    check(&[(Rejection::CallerSuspended(()), "0132"), (Rejection::AgentSuspended(()), "0133")]);
+    check(&[(Rejection::CallerSuspended, "0132"), (Rejection::AgentSuspended, "0133")]);
 }

@@ -14,7 +14,7 @@ use crate::{
     text::invalid,
 };
 
-const KIND: ResourceKind = ResourceKind::Domain(());
+const KIND: ResourceKind = ResourceKind::Domain;
 
 /// Adds a domain to the caller's organization.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -127,7 +127,7 @@ impl Decide for RecordDomainCheck {
             return Ok(Decision::unchanged(Arc::clone(old)));
         }
         if self.challenge != old.challenge || self.epoch != old.epoch {
-            return Err(Rejection::DomainCheckStale(()));
+            return Err(Rejection::DomainCheckStale);
         }
         if !self.seen.is_bounded() {
             return Err(invalid("seen", "has too many records, or records that are too long"));
@@ -136,7 +136,7 @@ impl Decide for RecordDomainCheck {
         let is_proved = self.seen.has_record(&old.txt_value());
         let holder = state.domains.holders.get(&old.name);
         if is_proved && holder.is_some_and(|holder| *holder != old.id) {
-            return Err(Rejection::DomainHeld(()));
+            return Err(Rejection::DomainHeld);
         }
 
         let mut new = DnsDomain {

@@ -33,9 +33,9 @@ stored_enum! {
         /// [`limits::DOMAIN_SEEN_MAX_CHARS`] characters.
         1 => Texts(Vec<String>),
         /// The name exists and has no TXT record.
-        2 => NoTexts(()),
+        2 => NoTexts,
         /// The name does not exist.
-        3 => NoName(()),
+        3 => NoName,
     }
 }
 
@@ -44,15 +44,15 @@ impl TxtLookup {
     pub fn lines(&self) -> Vec<String> {
         match self {
             Self::Texts(texts) => texts.clone(),
-            Self::NoTexts(()) => vec!["NOERROR: the name exists and has no TXT record".to_owned()],
-            Self::NoName(()) => vec!["NXDOMAIN: the name does not exist".to_owned()],
+            Self::NoTexts => vec!["NOERROR: the name exists and has no TXT record".to_owned()],
+            Self::NoName => vec!["NXDOMAIN: the name does not exist".to_owned()],
         }
     }
 
     fn texts(&self) -> &[String] {
         match self {
             Self::Texts(texts) => texts,
-            Self::NoTexts(()) | Self::NoName(()) => &[],
+            Self::NoTexts | Self::NoName => &[],
         }
     }
 

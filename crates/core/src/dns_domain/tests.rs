@@ -36,7 +36,7 @@ fn found(world: &World, n: u128, id: u8) -> Action {
 
 /// Returns the report of a lookup that does not find the name of domain `n`.
 fn missing(world: &World, n: u128, id: u8) -> Action {
-    Action::RecordDomainCheck(lookup(world, n, id, TxtLookup::NoName(())))
+    Action::RecordDomainCheck(lookup(world, n, id, TxtLookup::NoName))
 }
 
 /// Returns the state in which both Alice and Bob claim `a.example`, as domains 1 and 2.
@@ -98,9 +98,9 @@ fn only_the_exact_text_proves_control_of_a_domain() {
 #[test]
 fn superseded_lookup_is_rejected() {
     let mut world = with_domains();
-    let slow = lookup(&world, 1, 1, TxtLookup::NoName(()));
+    let slow = lookup(&world, 1, 1, TxtLookup::NoName);
     world.events(ALICE, found(&world, 1, 2));
-    let stale = Err(Rejection::DomainCheckStale(()));
+    let stale = Err(Rejection::DomainCheckStale);
     assert_eq!(world.run_as(ALICE, Action::RecordDomainCheck(slow.clone())), stale);
     assert_eq!(verified(&world, 1), ["a.example"]);
 
@@ -124,14 +124,14 @@ fn retried_command_is_a_no_op_with_the_same_reply() {
     let (outcome, events) = world.run_as(ALICE, create).expect("accepted");
     assert_eq!((outcome, events), (first.0, vec![]));
     let other = new_domain(1, "b.example");
-    assert_eq!(world.run_as(ALICE, other), Err(Rejection::IdTaken(ResourceKind::Domain(()))));
+    assert_eq!(world.run_as(ALICE, other), Err(Rejection::IdTaken(ResourceKind::Domain)));
 }
 
 #[test]
 fn only_one_organization_can_hold_a_verified_name() {
     let mut world = with_domains();
     world.events(ALICE, found(&world, 1, 1));
-    let held = Err(Rejection::DomainHeld(()));
+    let held = Err(Rejection::DomainHeld);
     assert_eq!(world.run_as(BOB, found(&world, 2, 1)), held);
     assert_eq!((verified(&world, 1), verified(&world, 2)), (vec!["a.example".into()], vec![]));
     world.events(BOB, missing(&world, 2, 1));
@@ -203,8 +203,8 @@ fn invalid_domain_commands_are_rejected() {
         let report = Action::RecordDomainCheck(lookup(&world, 1, 1, seen));
         assert_eq!(invalid_field(world.state.decide(T0, &command(NODE, report))), "seen");
     }
-    let unknown = Rejection::NotFound(ResourceKind::Domain(()));
-    let lookup_of_bob = Action::RecordDomainCheck(lookup(&world, 2, 1, TxtLookup::NoName(())));
+    let unknown = Rejection::NotFound(ResourceKind::Domain);
+    let lookup_of_bob = Action::RecordDomainCheck(lookup(&world, 2, 1, TxtLookup::NoName));
     world.assert_rejected(vec![
         ("the same name twice", ALICE, create("a.example"), Rejection::DomainListed(dom(1))),
         ("deleting a domain of Bob", ALICE, DeleteDomain(dom(2)).into(), unknown.clone()),
@@ -248,7 +248,7 @@ fn domain_encodings_are_stable() {
         domain: dom(2),
         challenge: [3; 32],
         epoch: 4,
-        seen: TxtLookup::NoTexts(()),
+        seen: TxtLookup::NoTexts,
     };
     check(&[
         (
@@ -266,15 +266,15 @@ fn domain_encodings_are_stable() {
         "0123000000000000000000000000000000010000000000000000000000000000000103612e620202020202020202020202020202020202020202020202020202020202020202020101010163010303030303030303030303030303030301040506010700",
     )]);
     check(&[
-        (Rejection::NotFound(ResourceKind::Domain(())), "01020a"),
+        (Rejection::NotFound(ResourceKind::Domain), "01020a"),
         (Rejection::DomainListed(dom(1)), "012300000000000000000000000000000001"),
-        (Rejection::DomainHeld(()), "0124"),
-        (Rejection::DomainCheckStale(()), "0125"),
+        (Rejection::DomainHeld, "0124"),
+        (Rejection::DomainCheckStale, "0125"),
     ]);
     check(&[
         (TxtLookup::Texts(vec!["a".into()]), "0101010161"),
-        (TxtLookup::NoTexts(()), "0102"),
-        (TxtLookup::NoName(()), "0103"),
+        (TxtLookup::NoTexts, "0102"),
+        (TxtLookup::NoName, "0103"),
     ]);
     check(&[
         (DomainStatus::Pending, "0101"),

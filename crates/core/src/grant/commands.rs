@@ -18,7 +18,7 @@ use crate::{
     upstream::{Account, NewAccount},
 };
 
-const KIND: ResourceKind = ResourceKind::Grant(());
+const KIND: ResourceKind = ResourceKind::Grant;
 
 /// A host agent, created on first consent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -84,7 +84,7 @@ impl Decide for Consent {
         let resource = state
             .resources
             .find(tenant, self.resource)
-            .ok_or(Rejection::NotFound(ResourceKind::ProtectedResource(())))?;
+            .ok_or(Rejection::NotFound(ResourceKind::ProtectedResource))?;
         self.check(state, caller, resource)?;
         let (agent, created) = self.find_or_create_agent(state, at, caller)?;
         agent::check_active(state, &agent)?;
@@ -172,7 +172,7 @@ impl Consent {
         )?;
 
         match &self.client.proof {
-            ClientProof::None(()) | ClientProof::Agent(()) => Ok(()),
+            ClientProof::None | ClientProof::Agent => Ok(()),
             ClientProof::Keys(keys) => jwk::check(keys, limits::TRUSTED_KEYS_MAX),
             ClientProof::KeysAt(url) => text::filled("jwks_uri", url, limits::ISSUER_MAX_CHARS),
         }

@@ -21,9 +21,9 @@ stored_enum! {
     #[derive(Debug, Clone, PartialEq, Eq)]
     pub enum ClientProof {
         /// A public client, which does not authenticate.
-        1 => None(()),
+        1 => None,
         /// With a credential of the grant's agent.
-        2 => Agent(()),
+        2 => Agent,
         /// With an assertion signed by one of these keys.
         3 => Keys(Vec<NamedKey>),
         /// With an assertion signed by a key from this URL.
@@ -55,7 +55,7 @@ stored_enum! {
     /// An authorization code or refresh token whose MAC the node has verified.
     #[derive(Debug, Clone, Copy, PartialEq, Eq)]
     pub enum Presented {
-        1 => Code(()),
+        1 => Code,
         /// The refresh token of this generation.
         2 => RefreshToken(u64),
     }
@@ -162,7 +162,7 @@ impl Grant {
     /// valid MAC is not enough, because anyone who has the key file could forge one.
     pub fn has_issued(&self, used: &GrantUse) -> bool {
         match used.presented {
-            Presented::Code(()) => !self.is_pending() && used.presented_hash == self.code_hash,
+            Presented::Code => !self.is_pending() && used.presented_hash == self.code_hash,
             Presented::RefreshToken(generation) => {
                 let [previous_key, current_key] = self.key_versions;
                 let oldest_key = match self.generation.checked_sub(generation) {
@@ -206,14 +206,14 @@ impl Grant {
         let is_young =
             at < self.generation_since.saturating_add(limits::REFRESH_GENERATION_S * 1000);
         let advances = match used.presented {
-            Presented::Code(()) if self.generation == 0 => true,
+            Presented::Code if self.generation == 0 => true,
             Presented::RefreshToken(generation) if generation == self.generation => !is_young,
             Presented::RefreshToken(generation)
                 if generation + 1 == self.generation && is_young =>
             {
                 false
             }
-            Presented::Code(()) | Presented::RefreshToken(_) => return Err(GrantRejection::Reused),
+            Presented::Code | Presented::RefreshToken(_) => return Err(GrantRejection::Reused),
         };
 
         // Leave the versions unchanged when redeeming the code: the node chose the first refresh

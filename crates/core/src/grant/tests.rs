@@ -12,10 +12,10 @@ use crate::{
 };
 
 const AGENT: Actor = Actor::Agent(AgentId::from_ulid(1));
-const CODE: Presented = Presented::Code(());
+const CODE: Presented = Presented::Code;
 const HALF_HOUR: Millis = 30 * 60_000;
 const HOST: Option<&str> = Some("https://host.example/client");
-const UNKNOWN: Option<Rejection> = Some(Rejection::NotFound(ResourceKind::Grant(())));
+const UNKNOWN: Option<Rejection> = Some(Rejection::NotFound(ResourceKind::Grant));
 
 /// Returns a world in which person 1 has given grant 1, whose code is unused.
 fn consented() -> World {
@@ -142,7 +142,7 @@ fn token_stays_within_its_grant_and_rejection_preserves_the_code() {
     let ended = Some(Rejection::GrantRejected(GrantRejection::Ended));
     assert_eq!(world.rejection(&by_holder(token().with(|it| it.agent = agent(4)))), ended);
     let anonymous = token().with(|it| it.source.client_auth = ClientAuth::None);
-    assert_eq!(world.rejection(&by_holder(anonymous)), Some(Rejection::CallerUnknown(())));
+    assert_eq!(world.rejection(&by_holder(anonymous)), Some(Rejection::CallerUnknown));
     let good = token();
     assert_eq!(world.rejection(&by_holder(good.clone())), None);
     world.events(ALICE, DeleteResource(res(1)).into());
@@ -155,7 +155,7 @@ fn policies_must_have_seen_the_current_groups_of_the_person() {
     world.events(ALICE, new_policy(1, vec![rule(Effect::Allow(Allow { max_ttl_s: None }))]).into());
     let token = by_holder(world.grant_token(2, 1, CODE));
     world.accepts(&world.sign_in(1, 2, &["member", "finance"]));
-    assert_eq!(world.rejection(&token), Some(Rejection::Stale(())));
+    assert_eq!(world.rejection(&token), Some(Rejection::Stale));
     assert_eq!(present(&mut world, 2, CODE), Ok(1));
 }
 

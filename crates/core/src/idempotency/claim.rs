@@ -30,7 +30,7 @@ pub(crate) fn decide_once(
         let replayed = if record.request == claim.request && record.org == tenant.org {
             Ok(Decision::unchanged(Outcome::Replayed(record.reply.clone())))
         } else {
-            Err(Rejection::IdempotencyKeyReused(()))
+            Err(Rejection::IdempotencyKeyReused)
         };
         // A replay has no effect, except that a signed request must still consume its nonce. Decide
         // the command only to get that event.
@@ -49,7 +49,7 @@ pub(crate) fn decide_once(
         None if command.action.is_urgent() && !has_room(state, at, tenant) => {
             ReplyCharge::Reserve(caller.party())
         }
-        None => ReplyCharge::Objects(()),
+        None => ReplyCharge::Objects,
     };
     let mut encoded = codec::encode(outcome);
     encoded.shrink_to_fit();

@@ -44,7 +44,7 @@ stored_enum! {
         /// This writer's share, like the token in the reply.
         1 => Writer(Writer),
         /// The organization's objects.
-        2 => Objects(()),
+        2 => Objects,
         /// The organization's reserve, because this caller's urgent command found no other room.
         /// All operators count as one caller.
         3 => Reserve(Option<Party>),
@@ -129,7 +129,7 @@ impl IdempotencyRecords {
                 self.bytes.add(org, record.quota_bytes());
                 self.request_memory.add(org, writer, record.memory_bytes());
             }
-            ReplyCharge::Objects(()) => {
+            ReplyCharge::Objects => {
                 self.bytes.add(org, record.quota_bytes());
                 self.object_memory.add(org, record.memory_bytes());
             }
@@ -151,7 +151,7 @@ impl IdempotencyRecords {
                 self.bytes.subtract(old.org, old.quota_bytes());
                 self.request_memory.subtract(old.org, writer, old.memory_bytes());
             }
-            ReplyCharge::Objects(()) => {
+            ReplyCharge::Objects => {
                 self.bytes.subtract(old.org, old.quota_bytes());
                 self.object_memory.subtract(old.org, old.memory_bytes());
             }

@@ -56,7 +56,7 @@ fn every_retry_gets_the_original_reply() {
 fn different_request_with_the_same_idempotency_key_is_rejected() {
     let mut world = World::new();
     world.run(&once(ALICE, Action::CreateAgent(new_agent(10)), claim(1, 2))).expect("accepted");
-    let reused = Err(Rejection::IdempotencyKeyReused(()));
+    let reused = Err(Rejection::IdempotencyKeyReused);
     for (case, actor, claim) in
         [("another body", ALICE, claim(1, 3)), ("another organization", BOB, claim(1, 2))]
     {
@@ -73,7 +73,7 @@ fn caller_without_a_working_key_gets_no_stored_reply() {
     world.run(&once(ALICE, Action::CreateAgent(new_agent(10)), claim(1, 2))).expect("accepted");
     world.events(OPERATOR, update_key(1, None, Some(false)));
     let repeated = once(ALICE, Action::CreateAgent(new_agent(10)), claim(1, 2));
-    assert_eq!(world.run(&repeated), Err(Rejection::CallerUnknown(())));
+    assert_eq!(world.run(&repeated), Err(Rejection::CallerUnknown));
 }
 
 #[test]
@@ -106,19 +106,19 @@ fn rejected_signed_request_consumes_its_nonce() {
     full.state.tokens.memory.of_org.add(org(2), 1 << 20);
     let no_room = full.rejection(&command(ALICE, new_token(9, 1, S0, 300).into())).expect("full");
     for (case, mut world, claim, rejection) in [
-        ("another body", world.clone(), claim(1, 3), Rejection::IdempotencyKeyReused(())),
+        ("another body", world.clone(), claim(1, 3), Rejection::IdempotencyKeyReused),
         ("no room", full, claim(4, 2), no_room),
     ] {
         let new = signed_issue(2, claim);
         assert_eq!(world.run(&new), Ok((Outcome::Rejected(rejection), vec!["-"])), "{case}");
         let captured = Command { idempotency: None, ..new };
-        assert_eq!(world.run(&captured), Err(Rejection::NonceUsed(())), "{case}");
+        assert_eq!(world.run(&captured), Err(Rejection::NonceUsed), "{case}");
     }
     // The same request gets the stored reply, whether re-signed or retried verbatim.
     let (outcome, events) = world.run(&signed_issue(3, claim(1, 2))).expect("replayed");
     assert!(matches!(outcome, Outcome::Replayed(_)) && events == ["-"], "{outcome:?} {events:?}");
     let captured = Command { idempotency: None, ..signed_issue(3, claim(1, 2)) };
-    assert_eq!(world.run(&captured), Err(Rejection::NonceUsed(())));
+    assert_eq!(world.run(&captured), Err(Rejection::NonceUsed));
     replayed(world.run(&signed_issue(3, claim(1, 2))));
 }
 

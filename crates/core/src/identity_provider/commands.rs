@@ -21,7 +21,7 @@ use crate::{
     trust::{ClaimValue, check_claims},
 };
 
-const KIND: ResourceKind = ResourceKind::IdentityProvider(());
+const KIND: ResourceKind = ResourceKind::IdentityProvider;
 
 /// Changes to a provider's settings. `None` leaves a field unchanged; `Some(None)` clears it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -7,14 +7,14 @@ use crate::{
     *,
 };
 
-const KIND: ResourceKind = ResourceKind::IdentityProvider(());
+const KIND: ResourceKind = ResourceKind::IdentityProvider;
 
 /// Returns a world in which person 1 has a session, a grant with token 2, and token 3 from an
 /// ID-JAG.
 fn world() -> World {
     let mut world = World::with_people();
     world.accepts(&by_person(1, new_consent(1)));
-    world.accepts(&by_holder(world.grant_token(2, 1, Presented::Code(()))));
+    world.accepts(&by_holder(world.grant_token(2, 1, Presented::Code)));
     world.accepts(&by_holder(world.asserted_token(3, 1)));
     world
 }
@@ -80,7 +80,7 @@ fn token_checked_against_an_older_revision_is_rejected() {
     world.events(ALICE, update_provider(1, |it| it.keys = Some(vec![named_key(1)])));
     let changed = Some(Rejection::PersonRejected(PersonRejection::ProviderChanged));
     assert_eq!([world.rejection(&sign_in), world.rejection(&admit)], [changed.clone(), changed]);
-    assert_eq!(world.rejection(&token), Some(Rejection::ProofRejected(())));
+    assert_eq!(world.rejection(&token), Some(Rejection::ProofRejected));
 }
 
 #[test]

@@ -23,7 +23,7 @@ stored_enum! {
     /// A record that can contain encrypted secrets.
     #[derive(Debug, Clone, Copy, PartialEq, Eq)]
     pub enum SecretLocation {
-        1 => LogKeys(()),
+        1 => LogKeys,
         2 => Webhook(WebhookId),
         3 => Provider(ProviderId),
         /// An idempotency record.
@@ -104,7 +104,7 @@ impl State {
         let replies =
             self.replies.iter().filter(|record| !matches!(record.charge, ReplyCharge::Writer(_)));
 
-        std::iter::once(SecretLocation::LogKeys(()))
+        std::iter::once(SecretLocation::LogKeys)
             .chain(self.webhooks.values().map(|webhook| SecretLocation::Webhook(webhook.id)))
             .chain(
                 self.identity_providers
@@ -127,7 +127,7 @@ impl State {
 
     fn record_at(&self, location: SecretLocation) -> Option<Outcome> {
         Some(match location {
-            SecretLocation::LogKeys(()) => Arc::clone(&self.log_keys).into(),
+            SecretLocation::LogKeys => Arc::clone(&self.log_keys).into(),
             SecretLocation::Webhook(id) => Arc::clone(self.webhooks.get(&id)?).into(),
             SecretLocation::Provider(id) => Arc::clone(self.identity_providers.get(&id)?).into(),
             SecretLocation::Resource(id) => Arc::clone(self.resources.get(&id)?).into(),

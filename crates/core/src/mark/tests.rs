@@ -49,7 +49,7 @@ fn an_apply_cannot_overwrite_a_change_that_came_after_its_plan() {
         assert_eq!(world.rejection(&command(ALICE, planned.clone())), None);
 
         world.events(ALICE, pause());
-        world.rejects("paused", ALICE, planned, Rejection::ConfigurationChanged(()));
+        world.rejects("paused", ALICE, planned, Rejection::ConfigurationChanged);
     }
 }
 
@@ -101,7 +101,7 @@ fn a_revocation_is_remembered_after_the_agent_is_removed() {
     assert!(!world.state.agents.contains(&agent(8)));
 
     let unnamed = apply(&world, vec![Change::CreateAgent(mailer(9))], Vec::new());
-    world.rejects("revoked", ALICE, unnamed, Rejection::ConfigurationChanged(()));
+    world.rejects("revoked", ALICE, unnamed, Rejection::ConfigurationChanged);
 
     world.events(ALICE, apply(&world, vec![Change::CreateAgent(mailer(9))], marks));
     assert_eq!(marks_of(&world, 9), []);

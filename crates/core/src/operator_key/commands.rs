@@ -14,7 +14,7 @@ use crate::{
     text,
 };
 
-const KIND: ResourceKind = ResourceKind::OperatorKey(());
+const KIND: ResourceKind = ResourceKind::OperatorKey;
 
 /// Creates an operator key. Setup can only create the first one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -7,7 +7,7 @@ use crate::{
     *,
 };
 
-const KIND: ResourceKind = ResourceKind::OperatorKey(());
+const KIND: ResourceKind = ResourceKind::OperatorKey;
 
 #[test]
 fn the_setup_can_create_only_the_first_operator_key() {

@@ -19,7 +19,7 @@ use crate::{
     webhook::WebhookEvent,
 };
 
-const KIND: ResourceKind = ResourceKind::Organization(());
+const KIND: ResourceKind = ResourceKind::Organization;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CreateOrganization {
@@ -216,7 +216,7 @@ impl Decide for DeleteOrganization {
 
     fn decide(&self, state: &State, at: Millis, _caller: Caller<'_>) -> Decided<Deleted> {
         let org = match state.organizations.open(self.0) {
-            Err(Rejection::OrganizationDeleted(())) => return Ok(Decision::unchanged(Deleted)),
+            Err(Rejection::OrganizationDeleted) => return Ok(Decision::unchanged(Deleted)),
             org => org?,
         };
 

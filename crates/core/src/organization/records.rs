@@ -142,10 +142,10 @@ impl Organizations {
     ///
     /// [`Rejection::NotFound`], or [`Rejection::OrganizationDeleted`].
     pub(crate) fn open(&self, id: OrgId) -> Result<&Arc<Organization>, Rejection> {
-        let org = self.get(&id).ok_or(Rejection::NotFound(ResourceKind::Organization(())))?;
+        let org = self.get(&id).ok_or(Rejection::NotFound(ResourceKind::Organization))?;
         match org.status {
             OrganizationStatus::Active | OrganizationStatus::Suspended => Ok(org),
-            OrganizationStatus::Deleted => Err(Rejection::OrganizationDeleted(())),
+            OrganizationStatus::Deleted => Err(Rejection::OrganizationDeleted),
         }
     }
 

@@ -33,10 +33,10 @@ fn retried_commands_neither_create_nor_change_an_organization() {
 #[test]
 fn invalid_organization_commands_are_rejected() {
     let world = World::new();
-    let taken = Rejection::IdTaken(ResourceKind::Organization(()));
+    let taken = Rejection::IdTaken(ResourceKind::Organization);
     let renamed = CreateOrganization { name: "Other".into(), ..new_org(1) };
     let system = CreateOrganization { id: OrgId::SYSTEM, ..new_org(1) };
-    let unknown = Rejection::NotFound(ResourceKind::Organization(()));
+    let unknown = Rejection::NotFound(ResourceKind::Organization);
     world.assert_rejected(vec![
         ("same id, another name", OPERATOR, Action::CreateOrganization(renamed), taken.clone()),
         ("the id of the cluster", OPERATOR, Action::CreateOrganization(system), taken),
@@ -166,8 +166,8 @@ fn a_deleted_organization_keeps_its_record_and_loses_its_webhooks_domains_and_ac
         new_key(9, 1, Environment::Live).into(),
     ] {
         let result = world.state.decide(T0, &command(OPERATOR, action));
-        assert_eq!(result.unwrap_err(), Rejection::OrganizationDeleted(()));
+        assert_eq!(result.unwrap_err(), Rejection::OrganizationDeleted);
     }
     let result = world.state.decide(T0, &command(ALICE, Action::CreateAgent(new_agent(9))));
-    assert_eq!(result.unwrap_err(), Rejection::CallerUnknown(()));
+    assert_eq!(result.unwrap_err(), Rejection::CallerUnknown);
 }

@@ -82,12 +82,12 @@ pub(crate) fn admit<'a>(
         Some(existing) if existing.id == id => {
             return Ok((Some(existing), state.renewed(existing)));
         }
-        Some(_) => return Err(Rejection::Stale(())),
+        Some(_) => return Err(Rejection::Stale),
         None => {}
     }
 
     if state.people.contains(&id) || former.is_none() && state.people.by_secret(mac).is_some() {
-        return Err(Rejection::IdTaken(ResourceKind::Person(())));
+        return Err(Rejection::IdTaken(ResourceKind::Person));
     }
     if state.scim_users.blocks(provider.id, mac) {
         return Err(rejected(PersonRejection::Deprovisioned));

@@ -19,7 +19,7 @@ use crate::{
     text,
 };
 
-const KIND: ResourceKind = ResourceKind::Person(());
+const KIND: ResourceKind = ResourceKind::Person;
 
 fn find<'a>(
     state: &'a State,
@@ -75,7 +75,7 @@ impl Decide for CreatePerson {
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
         if !caller.sees(self.org) {
-            return Err(Rejection::NotFound(ResourceKind::Organization(())));
+            return Err(Rejection::NotFound(ResourceKind::Organization));
         }
         state.organizations.open(self.org)?;
         if let Some(existing) = state.people.get(&self.id) {

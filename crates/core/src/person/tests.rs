@@ -12,14 +12,14 @@ use crate::{
     *,
 };
 
-const KIND: ResourceKind = ResourceKind::Person(());
+const KIND: ResourceKind = ResourceKind::Person;
 
 /// Builds a world in which person 1 has a session, a grant with token 2, token 3 from an ID-JAG,
 /// and token 4 derived from it.
 fn world() -> World {
     let mut world = World::with_people();
     world.accepts(&by_person(1, new_consent(1)));
-    world.accepts(&by_holder(world.grant_token(2, 1, Presented::Code(()))));
+    world.accepts(&by_holder(world.grant_token(2, 1, Presented::Code)));
     world.accepts(&by_holder(world.asserted_token(3, 1)));
     world.accepts(&by_holder(exchanged(world.service_token(4, 1), tok(3))));
     world
@@ -53,7 +53,7 @@ fn one_event_revokes_all_access_for_only_that_person() {
         assert_eq!(rights(&world), [true; 5]);
         assert_eq!(world.events(ALICE, end), [event]);
         assert_eq!(rights(&world), [false; 5], "{event}");
-        assert_eq!(world.rejection(&in_flight), Some(Rejection::ProofRejected(())));
+        assert_eq!(world.rejection(&in_flight), Some(Rejection::ProofRejected));
         assert_eq!(world.tokens(None, 0, 9), (vec![tok(1)], 1));
         assert!(world.has_session(5));
     }
@@ -122,7 +122,7 @@ fn an_id_jag_creates_a_person_only_with_a_role_and_never_changes_groups() {
     assert_eq!(world.rejection(&world.admit(1)), changed);
     assert_eq!(
         world.rejection(&by_holder(world.asserted_token(9, 1))),
-        Some(Rejection::ProofRejected(()))
+        Some(Rejection::ProofRejected)
     );
 }
 
@@ -138,11 +138,7 @@ fn an_id_jag_works_once_and_only_for_a_person_of_its_provider_and_organization()
         ("local person", world.asserted_token(9, 5)),
         ("unknown person", world.asserted_token(9, 6)),
     ] {
-        assert_eq!(
-            world.rejection(&by_holder(token)),
-            Some(Rejection::ProofRejected(())),
-            "{case}"
-        );
+        assert_eq!(world.rejection(&by_holder(token)), Some(Rejection::ProofRejected), "{case}");
     }
 }
 

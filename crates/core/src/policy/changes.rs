@@ -156,7 +156,7 @@ mod tests {
     };
 
     fn costing(n: u128, steps: u64) -> CreatePolicy {
-        let mut policy = new_policy(n, vec![rule(Effect::Deny(()))]);
+        let mut policy = new_policy(n, vec![rule(Effect::Deny)]);
         policy.rules.steps = steps;
         policy
     }
@@ -184,7 +184,7 @@ mod tests {
     fn a_short_command_cannot_make_the_events_of_many_large_policies() {
         let mut world = World::new();
         let owners = Some(vec!["x".repeat(limits::PATTERN_MAX_BYTES); limits::PATTERNS_MAX]);
-        let large = crate::policy::Rule { owners, ..rule(Effect::Deny(())) };
+        let large = crate::policy::Rule { owners, ..rule(Effect::Deny) };
         for n in 0..12 {
             world.events(ALICE, new_policy(n, vec![large.clone(); 4]).into());
         }

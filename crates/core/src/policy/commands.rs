@@ -19,7 +19,7 @@ use crate::{
     text::{self, invalid},
 };
 
-const KIND: ResourceKind = ResourceKind::Policy(());
+const KIND: ResourceKind = ResourceKind::Policy;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CreatePolicy {
@@ -157,9 +157,7 @@ fn is_bounded(rule: &Rule) -> bool {
             (1..=limits::REVIEWERS_MAX).contains(&reviewers.count)
                 && text::groups("groups", reviewers.groups.iter().flatten()).is_ok()
         }
-        Effect::RequireApproval(_) | Effect::Allow(_) | Effect::Deny(()) | Effect::Throttle(_) => {
-            true
-        }
+        Effect::RequireApproval(_) | Effect::Allow(_) | Effect::Deny | Effect::Throttle(_) => true,
     };
 
     lists_fit && resources_fit && time_zone_fits && approvers_fit && texts_fit

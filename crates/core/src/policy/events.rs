@@ -85,7 +85,7 @@ pub fn rule_data(rule: &Rule) -> Value {
 
     members.extend(object(match &rule.effect {
         Effect::Allow(allow) => json!({ "max_ttl": allow.max_ttl_s }),
-        Effect::Deny(()) => json!({}),
+        Effect::Deny => json!({}),
         Effect::Throttle(throttle) => json!({
             "name": throttle.name,
             "cost": throttle.cost,

@@ -73,7 +73,7 @@ impl Policy {
             .iter()
             .map(|rule| match rule.effect {
                 Effect::Throttle(_) | Effect::RequireApproval(_) => rule.digest(),
-                Effect::Allow(_) | Effect::Deny(()) => Hash::default(),
+                Effect::Allow(_) | Effect::Deny => Hash::default(),
             })
             .collect()
     }
@@ -144,7 +144,7 @@ impl Policies {
     pub fn asks_subject(&self, place: RuleRef) -> bool {
         let effect = self.rule_at(place).map(|rule| &rule.effect);
         let Some(Effect::RequireApproval(approval)) = effect else { return false };
-        approval.approvers == Approvers::Subject(())
+        approval.approvers == Approvers::Subject
     }
 
     /// Returns every open window.

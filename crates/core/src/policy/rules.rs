@@ -64,7 +64,7 @@ stored_enum! {
     pub enum Approvers {
         1 => Reviewers(Reviewers),
         /// The person the agent acts for. If there is none, the rule denies.
-        2 => Subject(()),
+        2 => Subject,
     }
 }
 
@@ -100,14 +100,14 @@ impl Approvers {
     pub fn count(&self) -> usize {
         match self {
             Self::Reviewers(reviewers) => reviewers.count.into(),
-            Self::Subject(()) => 1,
+            Self::Subject => 1,
         }
     }
 
     /// Returns the representation used in requests, responses and events.
     pub fn to_json(&self) -> serde_json::Value {
         match self {
-            Self::Subject(()) => serde_json::json!({ "subject": true }),
+            Self::Subject => serde_json::json!({ "subject": true }),
             Self::Reviewers(Reviewers { groups, count, allow_local }) => {
                 let mut members = serde_json::json!({ "count": count, "allow_local": allow_local });
                 if let Some(groups) = groups {
@@ -126,7 +126,7 @@ stored_enum! {
         /// Grants the token.
         1 => Allow(Allow),
         /// Denies the request.
-        2 => Deny(()),
+        2 => Deny,
         /// Denies the request if it would exceed the window's limit. Otherwise evaluation
         /// continues.
         3 => Throttle(Throttle),
@@ -144,7 +144,7 @@ impl Effect {
         let [allow, deny, throttle, require_approval] = Self::NAMES;
         match self {
             Self::Allow(_) => allow,
-            Self::Deny(()) => deny,
+            Self::Deny => deny,
             Self::Throttle(_) => throttle,
             Self::RequireApproval(_) => require_approval,
         }
@@ -153,7 +153,7 @@ impl Effect {
     /// Returns the tie-break rank. Among matching rules of equal priority, the lowest rank wins.
     pub const fn rank(&self) -> u8 {
         match self {
-            Self::Deny(()) => 0,
+            Self::Deny => 0,
             Self::RequireApproval(_) => 1,
             Self::Throttle(_) => 2,
             Self::Allow(_) => 3,
@@ -268,7 +268,7 @@ impl CheckedRules {
     /// Returns whether all rules deny, and are short enough for an urgent request.
     pub(crate) fn is_short_denial(&self) -> bool {
         self.rules.stored_bytes() <= limits::URGENT_BODY_MAX_BYTES
-            && self.rules.iter().all(|rule| rule.effect == Effect::Deny(()))
+            && self.rules.iter().all(|rule| rule.effect == Effect::Deny)
     }
 }
 

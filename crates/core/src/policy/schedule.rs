@@ -99,7 +99,7 @@ impl Schedule {
             (periods.ends_at, periods.next_ends_at)
         };
         if !(starts_at..ends_at).contains(&at) {
-            return Err(Rejection::Stale(()));
+            return Err(Rejection::Stale);
         }
         if ends_at - starts_at > calendar.period.max_ms() {
             return Err(invalid(

@@ -88,7 +88,7 @@ fn throttles_count_only_issued_tokens() {
 #[test]
 fn retried_denial_has_the_same_reply_and_no_second_event() {
     let mut world = World::new();
-    world.events(ALICE, create(1, vec![rule(Effect::Deny(()))]));
+    world.events(ALICE, create(1, vec![rule(Effect::Deny)]));
     let denied = Action::DenyToken(deny(&world, 1, PolicyDecision::Deny(Some(rule_ref(1, 0)))));
     let first = world.run_as(ALICE, denied.clone()).expect("an outcome");
     assert_eq!(first.0, Outcome::TokenDenied(Some(rule_ref(1, 0))));
@@ -121,16 +121,16 @@ fn an_evaluation_is_stale_once_its_input_has_changed() {
     for (change, actor, action) in changes {
         let mut world = fresh.clone();
         world.events(actor, action);
-        world.rejects(change, ALICE, Action::IssueToken(new.clone()), Rejection::Stale(()));
+        world.rejects(change, ALICE, Action::IssueToken(new.clone()), Rejection::Stale);
     }
     let mut old = new.clone();
     old.evaluation.at = T0 - limits::EVALUATION_AGE_MAX_MS - 1;
-    fresh.rejects("too old", ALICE, Action::IssueToken(old), Rejection::Stale(()));
+    fresh.rejects("too old", ALICE, Action::IssueToken(old), Rejection::Stale);
     let allow = |scope| ClientChanges { allowed_scope: Some(scope), ..ClientChanges::default() };
     let mut world = fresh.clone();
     world.events(ALICE, update_client(1, allow(Some(vec!["*".into()]))).into());
     world.events(ALICE, update_client(1, allow(None)).into());
-    world.rejects("no allowed_scope", ALICE, Action::IssueToken(new.clone()), Rejection::Stale(()));
+    world.rejects("no allowed_scope", ALICE, Action::IssueToken(new.clone()), Rejection::Stale);
     // Neither counted tokens nor policies of another tenant make an evaluation stale.
     let counted = issue(&fresh, 11, 1, vec![rule_ref(1, 0)]);
     fresh.events(ALICE, Action::IssueToken(counted));
@@ -141,7 +141,7 @@ fn an_evaluation_is_stale_once_its_input_has_changed() {
 #[test]
 fn command_that_contradicts_its_evaluation_is_rejected() {
     let mut world = World::new();
-    world.events(ALICE, create(1, vec![rule(Effect::Deny(())), approval_rule()]));
+    world.events(ALICE, create(1, vec![rule(Effect::Deny), approval_rule()]));
     for decision in [
         PolicyDecision::Deny(None),
         PolicyDecision::Deny(Some(rule_ref(1, 0))),
@@ -204,7 +204,7 @@ fn an_approval_needs_another_key_and_is_collected_once() {
     let evaluation = world.evaluate(1, Vec::new(), ALLOW);
     let not_required = IssueToken { evaluation, ..collect(&world, 12, id) };
     world.assert_rejected(vec![
-        ("another request", ALICE, Action::IssueToken(different), Rejection::ApprovalMismatch(())),
+        ("another request", ALICE, Action::IssueToken(different), Rejection::ApprovalMismatch),
         (
             "no approval required",
             ALICE,
@@ -391,13 +391,13 @@ fn a_signature_is_accepted_once_and_only_in_its_time_window() {
     assert_eq!((outcome, events), (Outcome::Rejected(paused), vec!["-"]));
     let resume = UpdateAgent { paused: Some(false), ..update_agent(1) };
     world.events(ALICE, Action::UpdateAgent(resume));
-    world.rejects("repeated", ALICE, issue_signed(signed(1, S0)), Rejection::NonceUsed(()));
+    world.rejects("repeated", ALICE, issue_signed(signed(1, S0)), Rejection::NonceUsed);
     // A stale evaluation does not consume the nonce, because the node re-evaluates and proposes a
     // new command.
     let mut stale = issue(&world, 11, 1, Vec::new());
     stale.request.signed = Some(signed(2, S0));
     stale.evaluation.policy_epoch = 7;
-    world.rejects("stale", ALICE, Action::IssueToken(stale), Rejection::Stale(()));
+    world.rejects("stale", ALICE, Action::IssueToken(stale), Rejection::Stale);
     assert_eq!(world.events(ALICE, issue_signed(signed(2, S0))), ["-", "token.issued"]);
     let until = T0 + (limits::SIGNATURE_WINDOW_S + limits::NONCE_MARGIN_S) * 1000;
     let mut world = world.at(until);
@@ -408,7 +408,7 @@ fn a_signature_is_accepted_once_and_only_in_its_time_window() {
 #[test]
 fn the_size_and_the_cost_of_policies_are_limited() {
     let mut world = World::new();
-    let too_many = vec![rule(Effect::Deny(())); limits::RULES_MAX + 1];
+    let too_many = vec![rule(Effect::Deny); limits::RULES_MAX + 1];
     let patterns = Some(vec!["a".into(); limits::PATTERNS_MAX + 1]);
     let too_many_tools = Rule { tools: patterns.clone(), ..approval_rule() };
     let too_many_patterns = Rule { scopes: patterns, ..approval_rule() };

@@ -48,13 +48,13 @@ pub(crate) fn check(
 
     let mut counted: BTreeMap<ThrottleKey, Window> = BTreeMap::new();
     for &Charge { rule: place, agent, cost, periods } in &result.throttles {
-        let (rule, digest) = state.policies.rule(tenant, place).ok_or(Rejection::Stale(()))?;
-        let throttle = rule.throttle().ok_or(Rejection::Stale(()))?;
+        let (rule, digest) = state.policies.rule(tenant, place).ok_or(Rejection::Stale)?;
+        let throttle = rule.throttle().ok_or(Rejection::Stale)?;
         let agent = state
             .agents
             .get(&agent)
             .filter(|agent| agent.tenant == tenant)
-            .ok_or(Rejection::Stale(()))?;
+            .ok_or(Rejection::Stale)?;
         let key = key(place, digest, throttle.per, agent, person);
 
         let bounds = throttle.schedule.at(at, periods)?;
@@ -92,7 +92,7 @@ pub(super) fn key(
         Per::Agent => Counted::Agent(agent.id),
         Per::Person => person.map_or(Counted::Agent(agent.id), Counted::Person),
         Per::Owner => Counted::Owner(agent.owner.clone()),
-        Per::Organization => Counted::Organization(()),
+        Per::Organization => Counted::Organization,
     };
     ThrottleKey { policy: place.policy, rule, counted }
 }

@@ -23,7 +23,7 @@ stored_enum! {
         /// The agents of one owner.
         2 => Owner(String),
         /// All agents of the tenant.
-        3 => Organization(()),
+        3 => Organization,
         /// All agents, when they act for this person.
         4 => Person(PersonId),
     }
@@ -45,7 +45,7 @@ impl ThrottleKey {
         let (kind, counted): (u8, &[u8]) = match &self.counted {
             Counted::Agent(id) => (1, &id.0),
             Counted::Owner(owner) => (2, owner.as_bytes()),
-            Counted::Organization(()) => (3, &[]),
+            Counted::Organization => (3, &[]),
             Counted::Person(id) => (4, &id.0),
         };
         [&self.policy.0, self.rule.as_slice(), &[kind], counted].concat()

@@ -13,8 +13,8 @@ stored_enum! {
     /// The people on whose behalf agents can get tokens for a resource.
     #[derive(Debug, Clone, PartialEq, Eq)]
     pub enum AllowedPeople {
-        1 => Nobody(()),
-        2 => Everyone(()),
+        1 => Nobody,
+        2 => Everyone,
         /// Members of a group that matches one of these patterns.
         3 => Groups(Vec<String>),
     }
@@ -37,8 +37,8 @@ impl AllowedPeople {
     /// Returns why `person` is not allowed, or `None` if they are.
     pub fn excludes(&self, person: &PersonFacts) -> Option<Exclusion> {
         match (self, &person.groups) {
-            (Self::Nobody(()), _) => Some(Exclusion::Closed),
-            (Self::Everyone(()), _) => None,
+            (Self::Nobody, _) => Some(Exclusion::Closed),
+            (Self::Everyone, _) => None,
             (Self::Groups(_), Err(why)) => Some(Exclusion::UnknownGroups(*why)),
             (Self::Groups(patterns), Ok(groups)) => {
                 let mut globs = patterns.iter().map(|pattern| Glob::new(pattern));
@@ -51,8 +51,8 @@ impl AllowedPeople {
     /// Returns the representation used in requests, responses and events.
     pub fn to_json(&self) -> Value {
         match self {
-            Self::Nobody(()) => Value::Null,
-            Self::Everyone(()) => json!("everyone"),
+            Self::Nobody => Value::Null,
+            Self::Everyone => json!("everyone"),
             Self::Groups(patterns) => json!({ "groups": patterns }),
         }
     }
@@ -75,7 +75,7 @@ mod tests {
         assert_eq!((world.rejection(&token), world.rejection(&consent)), (None, None));
         let allowed_people = Some(AllowedPeople::Groups(texts(&["finance"])));
         world.events(ALICE, UpdateResource { allowed_people, ..update_resource(1) }.into());
-        assert_eq!(world.rejection(&token), Some(Rejection::Stale(())));
+        assert_eq!(world.rejection(&token), Some(Rejection::Stale));
         assert!(matches!(world.rejection(&consent), Some(Rejection::Forbidden(_))));
     }
 }

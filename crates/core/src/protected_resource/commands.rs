@@ -22,7 +22,7 @@ use crate::{
     upstream::Upstream,
 };
 
-const KIND: ResourceKind = ResourceKind::ProtectedResource(());
+const KIND: ResourceKind = ResourceKind::ProtectedResource;
 
 /// Registers a protected resource.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

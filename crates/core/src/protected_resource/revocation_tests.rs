@@ -67,7 +67,7 @@ fn undoing_a_change_revives_nothing() {
     let mut world = World::with_people();
     issue(&mut world, 10, OTHER);
     world.accepts(&by_person(1, new_consent(1)));
-    world.accepts(&by_holder(world.grant_token(11, 1, Presented::Code(()))));
+    world.accepts(&by_holder(world.grant_token(11, 1, Presented::Code)));
 
     world.events(ALICE, move_to(OTHER));
     world.events(ALICE, move_to(&new_resource(1).key));
@@ -98,7 +98,7 @@ fn a_call_needs_a_registered_resource() {
     issue(&mut world, 10, OTHER);
 
     let call = world.call(1, 10).with(|request| request.target_service = OTHER.into());
-    assert_eq!(world.rejection(&by_caller(call)), Some(Rejection::UnknownResource(())));
+    assert_eq!(world.rejection(&by_caller(call)), Some(Rejection::UnknownResource));
 }
 
 #[test]
@@ -109,7 +109,7 @@ fn a_checked_command_is_stale_after_any_write_to_a_policy_a_resource_or_an_agent
         new_resource(2).into(),
         rename.into(),
         DeleteResource(res(1)).into(),
-        new_policy(2, vec![rule(Effect::Deny(()))]).into(),
+        new_policy(2, vec![rule(Effect::Deny)]).into(),
     ];
     for write in writes {
         let mut world = World::with_people();
@@ -120,6 +120,6 @@ fn a_checked_command_is_stale_after_any_write_to_a_policy_a_resource_or_an_agent
         assert_eq!(world.rejection(&checked), None);
 
         world.events(ALICE, write);
-        assert_eq!(world.rejection(&checked), Some(Rejection::Stale(())));
+        assert_eq!(world.rejection(&checked), Some(Rejection::Stale));
     }
 }

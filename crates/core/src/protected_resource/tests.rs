@@ -8,7 +8,7 @@ use crate::{
     *,
 };
 
-const KIND: ResourceKind = ResourceKind::ProtectedResource(());
+const KIND: ResourceKind = ResourceKind::ProtectedResource;
 
 #[test]
 fn a_url_is_registered_once_in_a_tenant() {
@@ -61,7 +61,7 @@ fn invalid_resources_are_rejected() {
         assert_eq!(invalid_field(world.state.decide(T0, &command(ALICE, new.into()))), field);
     }
     let of_bob = CreateResource { agent: Some(agent(3)), ..sample() };
-    let unknown = Rejection::NotFound(ResourceKind::Agent(()));
+    let unknown = Rejection::NotFound(ResourceKind::Agent);
     world.rejects("another organization's agent", ALICE, of_bob.into(), unknown);
 }
 

@@ -21,7 +21,7 @@ use crate::{
     text,
 };
 
-const KIND: ResourceKind = ResourceKind::ScimUser(());
+const KIND: ResourceKind = ResourceKind::ScimUser;
 
 /// Creates or replaces a user.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,7 +47,7 @@ impl Decide for PutScimUser {
             // A restore can revive a leaked secret, so SCIM may only revoke access until an
             // operator lifts the suspension.
             if state.is_suspended(TrustAnchor::Provider(provider.id)) {
-                return Err(Rejection::CallerSuspended(()));
+                return Err(Rejection::CallerSuspended);
             }
         }
         self.check_texts()?;
@@ -108,7 +108,7 @@ impl PutScimUser {
 
         let old = find(state, caller, self.id)?;
         if old.version != version {
-            return Err(Rejection::Stale(()));
+            return Err(Rejection::Stale);
         }
         Ok(Some(old))
     }

@@ -8,7 +8,7 @@ use crate::{
     *,
 };
 
-const KIND: ResourceKind = ResourceKind::ScimUser(());
+const KIND: ResourceKind = ResourceKind::ScimUser;
 
 /// Returns a world in which user 1 is linked to person 1, and user 2 has not signed in.
 fn world() -> World {
@@ -105,7 +105,7 @@ fn names_and_external_ids_are_unique_and_stale_updates_are_rejected() {
     let outdated = replace(&world, new_scim_user(1));
     assert_eq!(world.accepts(&outdated), [""; 0]);
     world.accepts(&end(1, false));
-    assert_eq!(world.rejection(&outdated), Some(Rejection::Stale(())));
+    assert_eq!(world.rejection(&outdated), Some(Rejection::Stale));
 }
 
 #[test]

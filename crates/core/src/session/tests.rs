@@ -42,9 +42,9 @@ fn provider_link_is_the_identity_and_email_never_merges_accounts() {
         command(Actor::Person(usr(person)), sign_in.into())
     };
     let namesake = || Account { email: account(1).email, ..account(2) };
-    let taken = Rejection::IdTaken(ResourceKind::Person(()));
+    let taken = Rejection::IdTaken(ResourceKind::Person);
     assert_eq!(world.rejection(&sign_in(1, namesake())), Some(taken));
-    assert_eq!(world.rejection(&sign_in(2, account(1))), Some(Rejection::Stale(())));
+    assert_eq!(world.rejection(&sign_in(2, account(1))), Some(Rejection::Stale));
     assert_eq!(world.accepts(&sign_in(2, namesake())), ["person.created", "person.signed_in"]);
 }
 
@@ -69,9 +69,9 @@ fn sign_in_with_fewer_groups_removes_their_roles_from_every_session() {
 fn a_session_lasts_twelve_hours_and_only_its_person_ends_it() {
     let mut world = World::with_people();
     let at = |at| World::with_people().at(T0 + at).rejection(&by_person(1, EndSession(ses(1))));
-    assert_eq!([at(43_199_999), at(43_200_000)], [None, Some(Rejection::CallerUnknown(()))]);
+    assert_eq!([at(43_199_999), at(43_200_000)], [None, Some(Rejection::CallerUnknown)]);
     world.join(2, &["admin"]);
-    let unknown = Rejection::NotFound(ResourceKind::Session(()));
+    let unknown = Rejection::NotFound(ResourceKind::Session);
     assert_eq!(world.rejection(&by_person(2, EndSession(ses(1)))), Some(unknown));
     world.accepts(&world.sign_in(1, 3, &["member"]));
     assert_eq!(world.accepts(&by_person(1, EndSession(ses(3)))), ["person.signed_out"]);
@@ -127,10 +127,10 @@ fn only_an_active_local_person_of_the_organization_gets_a_link() {
     assert!(matches!(world.run_as(ALICE, new_link(1, 9).into()), Err(Rejection::Forbidden(_))));
     world.events(ALICE, new_person(2, &[Role::Admin]).into());
     world.events(ALICE, suspend_person(2, true));
-    let unknown_org = Rejection::NotFound(ResourceKind::Organization(()));
+    let unknown_org = Rejection::NotFound(ResourceKind::Organization);
     world.assert_rejected(vec![
         ("suspended", ALICE, new_link(2, 9).into(), rejected(PersonRejection::Suspended)),
-        ("link", BOB, new_link(2, 9).into(), Rejection::NotFound(ResourceKind::Person(()))),
+        ("link", BOB, new_link(2, 9).into(), Rejection::NotFound(ResourceKind::Person)),
         ("person", BOB, new_person(3, &[Role::Admin]).into(), unknown_org),
     ]);
 }
@@ -141,7 +141,7 @@ fn nobody_signs_in_to_a_suspended_organization() {
     world.events(ALICE, new_person(2, &[Role::Admin]).into());
     world.events(OPERATOR, restrict_org(1, Some(true)));
     for sign_in in [world.sign_in(1, 2, &["member"]), sign_in_with_link(2, 2, 2)] {
-        assert_eq!(world.rejection(&sign_in), Some(Rejection::OrganizationSuspended(())));
+        assert_eq!(world.rejection(&sign_in), Some(Rejection::OrganizationSuspended));
     }
 }
 

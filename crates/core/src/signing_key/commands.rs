@@ -12,7 +12,7 @@ use crate::{
     signing_key::{SigningKey, SigningKeyEvent},
 };
 
-const KIND: ResourceKind = ResourceKind::SigningKey(());
+const KIND: ResourceKind = ResourceKind::SigningKey;
 
 /// Registers a signing key for the calling node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -2,7 +2,7 @@
 
 use crate::{id::*, signing_key::*, testing::world::*, *};
 
-const KIND: ResourceKind = ResourceKind::SigningKey(());
+const KIND: ResourceKind = ResourceKind::SigningKey;
 
 fn published(world: &World, at: Millis) -> Vec<SigningKeyId> {
     world.state.signing_keys.published(at).map(|key| key.id).collect()

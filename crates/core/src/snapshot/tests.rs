@@ -96,10 +96,7 @@ fn snapshot_record_encodings_are_stable() {
             Record::AuditSettings((Some("s3://b".into()), Retention::Seconds(9))),
             "01e7010673333a2f2f620209",
         ),
-        (
-            Record::Retention((org(1), Retention::Forever(()))),
-            "01e80000000000000000000000000000000101",
-        ),
+        (Record::Retention((org(1), Retention::Forever)), "01e80000000000000000000000000000000101"),
         (Record::LastToken((agent(1), 2)), "010f0000000000000000000000000000000102"),
         (Record::End(3), "010c03"),
         (
@@ -123,7 +120,7 @@ fn snapshot_record_encodings_are_stable() {
         ),
         (
             Record::ThrottleWindow((
-                a_throttle_key(Counted::Organization(())),
+                a_throttle_key(Counted::Organization),
                 Window { ends_at: 3, count: 4, charged_at: 2 },
             )),
             "011600000000000000000000000000000001020202020202020202020202020202020202020202020202020202020202020203030402",

@@ -16,7 +16,7 @@ pub fn activation(version: u32, log_key: u8) -> ActivateKeyVersion {
 
 /// Returns the command that replaces the ciphertext of log key `n`.
 pub fn resealing(n: u8, new: u8) -> ResealSecrets {
-    let location = SecretLocation::LogKeys(());
+    let location = SecretLocation::LogKeys;
     ResealSecrets(vec![Resealed { location, old: vec![n; 3], new: vec![new; 3] }])
 }
 

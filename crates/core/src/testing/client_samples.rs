@@ -49,7 +49,7 @@ pub fn new_resource(n: u8) -> CreateResource {
         token_ttl_s: limits::GRANT_TOKEN_TTL_DEFAULT_S,
         person_claims: BTreeSet::new(),
         tools: None,
-        allowed_people: AllowedPeople::Everyone(()),
+        allowed_people: AllowedPeople::Everyone,
         upstream: None,
     }
 }

@@ -166,7 +166,7 @@ pub fn new_consent(n: u128) -> Consent {
         client: GrantClient {
             id: agent(1).to_string(),
             name: "Client".to_owned(),
-            proof: ClientProof::Agent(()),
+            proof: ClientProof::Agent,
             redirect_uri: "app:/".into(),
         },
         resource: res(1),
@@ -182,7 +182,7 @@ pub fn new_consent(n: u128) -> Consent {
 /// Returns a genuine use of grant `n`, under the first key version.
 pub fn use_of(n: u128, presented: Presented) -> GrantUse {
     let presented_hash = match presented {
-        Presented::Code(()) => CODE_HASH,
+        Presented::Code => CODE_HASH,
         Presented::RefreshToken(_) => REFRESH_HASH,
     };
     GrantUse {
@@ -199,7 +199,7 @@ pub fn new_host_consent(n: u128, metadata_url: Option<&str>) -> Consent {
     let metadata_url = metadata_url.map(str::to_owned);
     let host = NewHost { metadata_url, name: "host.example".into(), public_key: hash_for(b'h', n) };
     let mut consent = Consent { agent: agent(n), host: Some(host), ..new_consent(n) };
-    consent.client.proof = ClientProof::None(());
+    consent.client.proof = ClientProof::None;
     consent
 }
 

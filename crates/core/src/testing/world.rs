@@ -49,7 +49,7 @@ pub const BOB: Actor = Actor::ApiKey(ApiKeyId::from_ulid(3));
 pub const CLERK: Actor = Actor::ApiKey(ApiKeyId::from_ulid(4));
 pub const OPERATOR: Actor = Actor::Operator(OperatorKeyId::from_ulid(1));
 pub const NODE: Actor = Actor::Node(1);
-pub const SETUP: Actor = Actor::Setup(());
+pub const SETUP: Actor = Actor::Setup;
 pub const ALICE_TENANT: Tenant = Tenant::live(OrgId::from_ulid(1));
 
 pub fn new_org(n: u128) -> CreateOrganization {

@@ -140,10 +140,10 @@ fn rows() -> Vec<Row> {
         row(SetPlans(new_plans()), &[], &[OPERATOR, SETUP]),
         row(ChangePlan { org: org(1), plan: "big".into() }, &[BillingWrite], &[OPERATOR, SETUP]),
         row(new_restore(1), &[], &[SETUP]),
-        row(LiftSuspension(Suspension::All(())), &[], &[OPERATOR]),
+        row(LiftSuspension(Suspension::All), &[], &[OPERATOR]),
         row(an_operation(ClusterOperation::LeaderChangeOrdered(2)), &[], &[OPERATOR]),
         row(an_operation(ClusterOperation::NodeRemovalOrdered(2)), &[], &[OPERATOR]),
-        row(an_operation(ClusterOperation::VersionActivationOrdered(())), &[], &[OPERATOR]),
+        row(an_operation(ClusterOperation::VersionActivationOrdered), &[], &[OPERATOR]),
         row(an_operation(ClusterOperation::ClockConfirmed(2)), &[], &[OPERATOR]),
         row(an_operation(ClusterOperation::BackupOrdered(2)), &[], &[OPERATOR]),
         row(key_file::ReserveKeyVersion { above: 1 }, &[], &[OPERATOR]),
@@ -202,7 +202,7 @@ fn rows_of_people() -> Vec<Row> {
         row(new_consent(1), &[], &[PERSON]),
         row(EndGrant(grt(1)), &[GrantsWrite], &[PERSON]),
         row(RevokeRefreshToken(grt(1), CODE_HASH), &[TokensRevoke], &[AGENT]),
-        row(ReportReuse(use_of(1, Presented::Code(()))), &[], &[AGENT]),
+        row(ReportReuse(use_of(1, Presented::Code)), &[], &[AGENT]),
         row(set_gateway_secret(None), &ALL, &[]),
         row(claim_callback(1), &[], &[PERSON]),
         row(link_account(1), &[], &[PERSON]),
@@ -237,7 +237,7 @@ fn domain_check() -> RecordDomainCheck {
         domain: dom(1),
         challenge: [1; 32],
         epoch: 0,
-        seen: TxtLookup::NoName(()),
+        seen: TxtLookup::NoName,
     }
 }
 
@@ -391,7 +391,7 @@ fn session_or_scim_secret_works_only_for_its_holder() {
     ] {
         for row in rows() {
             let command = Command { credential: credential.clone(), ..command(actor, row.command) };
-            assert_eq!(check(&world, &command), Err(Rejection::CallerUnknown(())), "{command:?}");
+            assert_eq!(check(&world, &command), Err(Rejection::CallerUnknown), "{command:?}");
         }
     }
 }
@@ -434,14 +434,14 @@ fn caller_without_a_working_key_can_run_no_command() {
     for (reason, world, actor) in callers_without_a_working_key() {
         for Row { command, .. } in rows() {
             let result = check_caller(&world, actor, &command);
-            assert_eq!(result, Err(Rejection::CallerUnknown(())), "{reason}: {command:?}");
+            assert_eq!(result, Err(Rejection::CallerUnknown), "{reason}: {command:?}");
         }
     }
     let mut restored = World::new();
     restored.events(SETUP, Action::Restore(new_restore(1)));
     for Row { command, .. } in rows() {
         let result = check_caller(&restored, ALICE, &command);
-        assert_eq!(result, Err(Rejection::CallerSuspended(())), "suspended: {command:?}");
+        assert_eq!(result, Err(Rejection::CallerSuspended), "suspended: {command:?}");
     }
 }
 
@@ -452,7 +452,7 @@ fn suspended_organizations_keys_and_people_can_run_no_command() {
     for Row { command, admits_keys, .. } in rows() {
         for actor in [ALICE, ALICE_TEST, PERSON] {
             let result = check_caller(&world, actor, &command);
-            assert_eq!(result, Err(Rejection::OrganizationSuspended(())), "{command:?}");
+            assert_eq!(result, Err(Rejection::OrganizationSuspended), "{command:?}");
         }
         let of_another = check_caller(&world, BOB, &command);
         assert_eq!(of_another.is_ok(), admits_keys, "{command:?}");
@@ -467,22 +467,22 @@ fn deciding_a_command_checks_the_key_of_its_caller() {
 
     let mut disabled = World::new();
     disabled.events(OPERATOR, update_key(1, None, Some(false)));
-    assert_eq!(decide(&disabled, T0), Err(Rejection::CallerUnknown(())));
+    assert_eq!(decide(&disabled, T0), Err(Rejection::CallerUnknown));
 
     let mut deleted = World::new();
     deleted.events(OPERATOR, DeleteApiKey(key(1)).into());
-    assert_eq!(decide(&deleted, T0), Err(Rejection::CallerUnknown(())));
+    assert_eq!(decide(&deleted, T0), Err(Rejection::CallerUnknown));
 
     let mut expiring = World::new();
     let mut alice = ApiKey::clone(&expiring.state.api_keys[&key(1)]);
     alice.expires_at = Some(T0 + 1);
     expiring.state.api_keys.insert(Arc::new(alice));
     assert!(decide(&expiring, T0).is_ok());
-    assert_eq!(decide(&expiring, T0 + 1), Err(Rejection::CallerUnknown(())));
+    assert_eq!(decide(&expiring, T0 + 1), Err(Rejection::CallerUnknown));
 
     for unknown in [Actor::ApiKey(key(99)), Actor::Operator(op(99))] {
         let result = expiring.state.decide(T0, &command(unknown, issue.clone()));
-        assert_eq!(result, Err(Rejection::CallerUnknown(())));
+        assert_eq!(result, Err(Rejection::CallerUnknown));
     }
 }
 

@@ -350,7 +350,7 @@ fn commands(world: &World) -> Vec<Command> {
         (ALICE, Action::RecordDomainCheck(check)),
         (OPERATOR, SetPlans(vec![new_plan("other", 7, None)]).into()),
         (ALICE, Action::ChangePlan(ChangePlan { org: org(1), plan: "huge".into() })),
-        (OPERATOR, LiftSuspension(Suspension::All(())).into()),
+        (OPERATOR, LiftSuspension(Suspension::All).into()),
         (OPERATOR, key_file::ReserveKeyVersion { above: 1 }.into()),
         (OPERATOR, activation(2, 1).into()),
         (NODE, resealing(1, 2).into()),

@@ -159,7 +159,7 @@ fn old_api_key_secret_cannot_get_a_new_one_and_expires_with_its_grace_period() {
     assert!(is_accepted(&world, &of_key(update_provider(1, |it| it.enabled = Some(false)))));
     let other = of_key(new_agent(9).into());
     assert!(world.state.decide(T0 + 9_999, &other).is_ok());
-    assert_eq!(world.state.decide(T0 + 10_000, &other), Err(Rejection::CallerUnknown(())));
+    assert_eq!(world.state.decide(T0 + 10_000, &other), Err(Rejection::CallerUnknown));
 }
 
 #[test]

@@ -129,7 +129,7 @@ fn session_is_removed_on_expiry_and_a_grant_after_its_last_token() {
     let mut world = World::with_people();
     world.accepts(&by_person(1, new_consent(1)));
     world.accepts(&by_person(1, new_consent(2)));
-    world.accepts(&by_holder(world.grant_token(2, 2, Presented::Code(()))));
+    world.accepts(&by_holder(world.grant_token(2, 2, Presented::Code)));
     let (code_end, session_end, grant_end) = (T0 + 60_000, T0 + 43_200_000, T0 + 86_400_000);
     for (at, sessions, grants) in [
         (code_end + 2 * MARGIN_MS - 1, 1, 2),
@@ -157,7 +157,7 @@ fn ticks_remove_the_scim_users_of_a_deleted_provider() {
     }
     assert_eq!(tick(&mut world, T0), 0);
     world.events(ALICE, DeleteIdentityProvider(idp(1)).into());
-    let taken = Rejection::IdTaken(ResourceKind::IdentityProvider(()));
+    let taken = Rejection::IdTaken(ResourceKind::IdentityProvider);
     world.rejects("the users would return", ALICE, new_provider(1).into(), taken);
     assert_eq!([(); 3].map(|()| tick(&mut world, T0)), [most, 1, 0]);
     assert_eq!(world.state.scim_users, scim_user::ScimUsers::default());

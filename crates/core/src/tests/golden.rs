@@ -368,26 +368,26 @@ fn outcome_encodings_are_stable() {
 #[test]
 fn rejection_encodings_are_stable() {
     check(&[
-        (Rejection::CallerUnknown(()), "0101"),
-        (Rejection::NotFound(ResourceKind::Organization(())), "010201"),
-        (Rejection::NotFound(ResourceKind::ApiKey(())), "010202"),
-        (Rejection::NotFound(ResourceKind::OperatorKey(())), "010203"),
-        (Rejection::NotFound(ResourceKind::Agent(())), "010204"),
-        (Rejection::NotFound(ResourceKind::Token(())), "010205"),
-        (Rejection::NotFound(ResourceKind::SigningKey(())), "010206"),
+        (Rejection::CallerUnknown, "0101"),
+        (Rejection::NotFound(ResourceKind::Organization), "010201"),
+        (Rejection::NotFound(ResourceKind::ApiKey), "010202"),
+        (Rejection::NotFound(ResourceKind::OperatorKey), "010203"),
+        (Rejection::NotFound(ResourceKind::Agent), "010204"),
+        (Rejection::NotFound(ResourceKind::Token), "010205"),
+        (Rejection::NotFound(ResourceKind::SigningKey), "010206"),
         (Rejection::Forbidden("a".into()), "01030161"),
         (Rejection::AgentNotActive(AgentStatus::Active), "010401"),
         (Rejection::AgentNotActive(AgentStatus::Paused), "010402"),
         (Rejection::AgentNotActive(AgentStatus::Revoked), "010403"),
-        (Rejection::IdTaken(ResourceKind::Agent(())), "010504"),
-        (Rejection::SigningKeyInactive(()), "0106"),
+        (Rejection::IdTaken(ResourceKind::Agent), "010504"),
+        (Rejection::SigningKeyInactive, "0106"),
         (Rejection::IssuedAtSkewed(1), "010701"),
         (Rejection::TtlTooLong(2), "010802"),
         (Rejection::too_many("a", 3, "b"), "0109016103016200"),
-        (Rejection::CannotDeleteLast(ResourceKind::OperatorKey(())), "010a03"),
+        (Rejection::CannotDeleteLast(ResourceKind::OperatorKey), "010a03"),
         (Rejection::Invalid(("a".into(), "b".into())), "010b01610162"),
-        (Rejection::AgentKeyReplaced(()), "010c"),
-        (Rejection::SignatureRequired(()), "010d"),
+        (Rejection::AgentKeyReplaced, "010c"),
+        (Rejection::SignatureRequired, "010d"),
     ]);
 }
 

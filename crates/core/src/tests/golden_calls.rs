@@ -60,7 +60,7 @@ fn call_outcome_encodings_are_stable() {
     ]);
     check(&[
         (Rejection::ApprovalDenied(Some("a".into())), "0116010161"),
-        (Rejection::AttemptReused(()), "0117"),
+        (Rejection::AttemptReused, "0117"),
     ]);
     check(&[
         (ArgumentForm::Text, "0101"),

@@ -35,7 +35,7 @@ fn change_set_encodings_are_stable() {
             "014b00000000000000000000000000000002010c0000000000000000000000000000000102",
         ),
     ]);
-    check(&[(Rejection::ConfigurationChanged(()), "0118")]);
+    check(&[(Rejection::ConfigurationChanged, "0118")]);
     let client_address = Some([192, 0, 2, 1].into());
     check(&[(
         Command { client_address, ..command(ALICE, Tick.into()) },

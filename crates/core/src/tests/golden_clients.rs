@@ -143,7 +143,7 @@ fn client_action_encodings_are_stable() {
         client_auth: ClientAuth::Workload,
         may_act: Some(agent(2)),
         workload: Some(proof(1, 2, 3)),
-        basis: Basis::Grant(use_of(4, Presented::Code(()))),
+        basis: Basis::Grant(use_of(4, Presented::Code)),
         requested_scope: vec!["a".into()],
         ..source()
     };
@@ -216,10 +216,10 @@ fn client_outcome_encodings_are_stable() {
         ),
     ]);
     check(&[
-        (Rejection::NotFound(ResourceKind::ProtectedResource(())), "01020d"),
-        (Rejection::NotFound(ResourceKind::TrustedIssuer(())), "01020e"),
-        (Rejection::Exists(ResourceKind::Identity(())), "013c0f"),
-        (Rejection::ProofRejected(()), "013d"),
+        (Rejection::NotFound(ResourceKind::ProtectedResource), "01020d"),
+        (Rejection::NotFound(ResourceKind::TrustedIssuer), "01020e"),
+        (Rejection::Exists(ResourceKind::Identity), "013c0f"),
+        (Rejection::ProofRejected, "013d"),
     ]);
 }
 

@@ -332,11 +332,11 @@ fn people_outcome_encodings_are_stable() {
     check(&[([PersonStatus::Active, PersonStatus::Suspended, PersonStatus::Erased], "01010203")]);
     check(&[([ScimStatus::Active, ScimStatus::Inactive, ScimStatus::Deleted], "01010203")]);
     check(&[
-        (Rejection::NotFound(ResourceKind::IdentityProvider(())), "010210"),
-        (Rejection::NotFound(ResourceKind::Person(())), "010211"),
-        (Rejection::NotFound(ResourceKind::Session(())), "010212"),
-        (Rejection::NotFound(ResourceKind::Grant(())), "010213"),
-        (Rejection::NotFound(ResourceKind::ScimUser(())), "010214"),
+        (Rejection::NotFound(ResourceKind::IdentityProvider), "010210"),
+        (Rejection::NotFound(ResourceKind::Person), "010211"),
+        (Rejection::NotFound(ResourceKind::Session), "010212"),
+        (Rejection::NotFound(ResourceKind::Grant), "010213"),
+        (Rejection::NotFound(ResourceKind::ScimUser), "010214"),
         (Rejection::PersonRejected(PersonRejection::ProviderChanged), "013e01"),
         (Rejection::PersonRejected(PersonRejection::Suspended), "013e02"),
         (Rejection::PersonRejected(PersonRejection::Erased), "013e03"),

@@ -37,7 +37,7 @@ pub(crate) fn an_idempotency_record() -> IdempotencyRecord {
         reply,
         stored_at: 2,
         expires_at: 3,
-        charge: ReplyCharge::Objects(()),
+        charge: ReplyCharge::Objects,
     }
 }
 
@@ -91,8 +91,8 @@ fn plan_outcome_encodings_are_stable() {
         ),
         (Rejection::PlanLimitReached(limit_reached(Quota::Webhooks, None)), "0128030102016100"),
         (Rejection::PlanTooSmall(too_small), "012901610101010203"),
-        (Rejection::IdempotencyKeyReused(()), "012a"),
+        (Rejection::IdempotencyKeyReused, "012a"),
         (Rejection::PlanNotSelfService("a".into()), "01f00161"),
-        (Rejection::OrganizationSuspended(()), "01e6"),
+        (Rejection::OrganizationSuspended, "01e6"),
     ]);
 }

@@ -249,20 +249,20 @@ fn policy_outcome_encodings_are_stable() {
             })),
             "010f00000000000000000000000000000001000000000000000000000000000000010100000000000000000000000000000001010161010201620100000000000000000000000000000000010201000000000000000000000000000000010303030303030303030303030303030303030303030303030303030303030303000101740101690101010101010101010101010101010101010101010101010101010101010101020202020202020202020202020202020201027b7d01016e020133010100010001000000000000000000000000000000010201000000000000000000000000000000010201010161016401010000000000000000000000000000000101020000000000000000000000000000000203010000000000000000000000000000000104010000000000000000000000000000000304020000000000000000000000000000000204000101000000000000000000000000000000020100000000000300090001630504050101000000000000000000000000000000020106010000000000000000000000000000000100070707070707070707070707070707070707070707070707070707070707070701010000000000000000000000000000000101000000000000000000000000000000010201000000000000000000000000000000030161010000000000000000000000000000000200",
         ),
-        (Outcome::Rejected(Rejection::NonceUsed(())), "011010"),
+        (Outcome::Rejected(Rejection::NonceUsed), "011010"),
     ]);
     check(&[
-        (Rejection::NotFound(ResourceKind::Policy(())), "010207"),
-        (Rejection::NotFound(ResourceKind::Approval(())), "010208"),
-        (Rejection::Stale(()), "010e"),
+        (Rejection::NotFound(ResourceKind::Policy), "010207"),
+        (Rejection::NotFound(ResourceKind::Approval), "010208"),
+        (Rejection::Stale, "010e"),
         (Rejection::SignatureOutsideWindow(1), "010f01"),
-        (Rejection::NonceUsed(()), "0110"),
+        (Rejection::NonceUsed, "0110"),
         (Rejection::ApprovalWrongStatus(ApprovalStatus::Pending), "011201"),
         (Rejection::ApprovalWrongStatus(ApprovalStatus::Approved), "011202"),
         (Rejection::ApprovalWrongStatus(ApprovalStatus::Denied), "011203"),
         (Rejection::ApprovalWrongStatus(ApprovalStatus::Canceled), "011206"),
         (Rejection::ApprovalWrongStatus(ApprovalStatus::Stale), "011207"),
-        (Rejection::ExpiredInFlight(()), "0119"),
+        (Rejection::ExpiredInFlight, "0119"),
         (
             Rejection::CapacityExceeded(CapacityExceeded {
                 kind: CapacityKind::Memory,
@@ -273,9 +273,9 @@ fn policy_outcome_encodings_are_stable() {
             }),
             "01cb0102030400",
         ),
-        (Rejection::DisksFull(()), "01cc"),
+        (Rejection::DisksFull, "01cc"),
         (Rejection::ApprovalWrongStatus(ApprovalStatus::Expired), "011204"),
-        (Rejection::ApprovalMismatch(()), "0113"),
+        (Rejection::ApprovalMismatch, "0113"),
         (Rejection::PolicyChanged(pol(1)), "011500000000000000000000000000000001"),
         (Rejection::PoliciesTooExpensive(1), "011401"),
     ]);
@@ -285,7 +285,7 @@ fn policy_outcome_encodings_are_stable() {
 fn effect_encodings_are_stable() {
     check(&[
         (Effect::Allow(Allow { max_ttl_s: Some(1) }), "01010101"),
-        (Effect::Deny(()), "0102"),
+        (Effect::Deny, "0102"),
         (a_throttle(Per::Agent), "010301016e01016301010201"),
         (a_calendar_budget(Period::Week), "01030000010202017a01"),
         (a_throttle(Per::Organization), "010301016e01016301010203"),
@@ -293,7 +293,7 @@ fn effect_encodings_are_stable() {
         (
             Effect::RequireApproval(RequireApproval {
                 approval_ttl_s: 1,
-                approvers: Approvers::Subject(()),
+                approvers: Approvers::Subject,
             }),
             "01040102",
         ),

@@ -163,11 +163,11 @@ fn webhook_outcome_and_rejection_encodings_are_stable() {
         ),
     ]);
     check(&[
-        (Rejection::WebhookDisabled(()), "011e"),
-        (Rejection::WebhookSecretChanged(()), "011f"),
+        (Rejection::WebhookDisabled, "011e"),
+        (Rejection::WebhookSecretChanged, "011f"),
         (Rejection::EventPruned(2), "012002"),
-        (Rejection::NotFound(ResourceKind::Webhook(())), "010209"),
-        (Rejection::NotFound(ResourceKind::Delivery(())), "01020c"),
+        (Rejection::NotFound(ResourceKind::Webhook), "010209"),
+        (Rejection::NotFound(ResourceKind::Delivery), "01020c"),
     ]);
 }
 

@@ -10,10 +10,8 @@ use crate::{
 
 /// Builds a policy of about `bytes` bytes, most of which expand sixfold when JSON-escaped.
 fn policy_of(bytes: usize) -> CreatePolicy {
-    let full = Rule {
-        condition: Some("\u{1}".repeat(limits::CONDITION_MAX_BYTES)),
-        ..rule(Effect::Deny(()))
-    };
+    let full =
+        Rule { condition: Some("\u{1}".repeat(limits::CONDITION_MAX_BYTES)), ..rule(Effect::Deny) };
     let number = bytes / codec::encoded_len(&full);
     new_policy(1, vec![full; number])
 }
@@ -67,7 +65,7 @@ fn the_largest_rules_can_replace_other_rules_of_that_size() {
 fn every_rule_costs_a_minimum_of_steps() {
     let mut world = World::new();
     let create = |n: u128| {
-        let rules = vec![rule(Effect::Deny(())); limits::RULES_MAX];
+        let rules = vec![rule(Effect::Deny); limits::RULES_MAX];
         let rules = CheckedRules { rules: rules.into(), steps: 0, version: crate::Version::FIRST };
         Action::CreatePolicy(CreatePolicy { id: pol(n), rules, ..policy_of(0) })
     };
@@ -85,7 +83,7 @@ fn every_rule_costs_a_minimum_of_steps() {
     world.events(ALICE, DeletePolicy(pol(3)).into());
     assert_eq!(steps(&world), 0);
     // Above the minimum, the stated number of steps counts.
-    let rules = vec![rule(Effect::Deny(()))];
+    let rules = vec![rule(Effect::Deny)];
     let rules = CheckedRules {
         rules: rules.into(),
         steps: limits::POLICY_STEPS_PER_TENANT_MAX,

@@ -47,7 +47,7 @@ fn lives() -> Vec<Step> {
         |_| by_person(1, new_consent(1)),
         |_| by_person(1, new_consent(2)),
         |_| by_person(1, EndGrant(grt(2))),
-        |world| by_holder(world.grant_token(2, 1, Presented::Code(()))),
+        |world| by_holder(world.grant_token(2, 1, Presented::Code)),
         |world| {
             by_caller(
                 world
@@ -55,7 +55,7 @@ fn lives() -> Vec<Step> {
                     .with(|request| request.call = Arc::new(refund(json!({ "to": PERSONAL }), 1))),
             )
         },
-        |_| command(Actor::Agent(agent(1)), ReportReuse(use_of(1, Presented::Code(()))).into()),
+        |_| command(Actor::Agent(agent(1)), ReportReuse(use_of(1, Presented::Code)).into()),
         |world| by_holder(world.asserted_token(3, 1)),
         |_| command(ALICE, new_policy(1, vec![approval_rule()]).into()),
         |world| {
@@ -80,7 +80,7 @@ fn lives() -> Vec<Step> {
                 LiftSuspension(Suspension::Anchor(TrustAnchor::Person(usr(2)))).into(),
             )
         },
-        |_| command(OPERATOR, LiftSuspension(Suspension::All(())).into()),
+        |_| command(OPERATOR, LiftSuspension(Suspension::All).into()),
         |_| command(ALICE, ErasePerson(usr(1)).into()),
         |_| command(ALICE, ErasePerson(usr(2)).into()),
     ]

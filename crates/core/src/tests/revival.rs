@@ -88,7 +88,7 @@ fn run(world: &mut World, n: u128, step: &Step) {
     let is_accepted = world.run(&first).is_ok();
     match step {
         Step::Consent if is_accepted => {
-            drop(world.accepts(&by_holder(world.grant_token(n, n, Presented::Code(())))));
+            drop(world.accepts(&by_holder(world.grant_token(n, n, Presented::Code))));
         }
         Step::IdJag if is_accepted => drop(world.accepts(&by_holder(world.asserted_token(n, 1)))),
         Step::IdJag => assert!(!had_access, "an ID-JAG is rejected"),

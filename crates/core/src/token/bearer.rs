@@ -34,12 +34,12 @@ impl CallRequest {
     ) -> Result<Checked<'a>, Rejection> {
         let bearer = state
             .presented(at / 1000, agent.tenant, &self.bearer)
-            .ok_or(Rejection::CallerUnknown(()))?;
+            .ok_or(Rejection::CallerUnknown)?;
         let can_call = bearer.token.live.agent == agent.id
             && *bearer.access.target_service == self.target_service
             && self.target_service != ANY_TARGET;
         if !can_call {
-            return Err(Rejection::CallerUnknown(()));
+            return Err(Rejection::CallerUnknown);
         }
 
         let request = RequestRef::Call(self);

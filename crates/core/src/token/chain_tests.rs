@@ -31,7 +31,7 @@ fn effective_status(world: &World, n: u128) -> EffectiveStatus {
 fn issue(world: &mut World, n: u128, of: u128, next: u128, parent: Option<u128>) {
     let parent = parent.map(tok);
     let source = TokenSource {
-        basis: parent.map_or(Basis::Own(()), Basis::Exchange),
+        basis: parent.map_or(Basis::Own, Basis::Exchange),
         may_act: Some(agent(next)),
         ..source()
     };

@@ -67,7 +67,7 @@ impl TokenRequest {
                 delegation_chain.on_behalf_of = Some(used.on_behalf_of());
                 grant = Some(used);
             }
-            Basis::Own(()) | Basis::Exchange(_) => {}
+            Basis::Own | Basis::Exchange(_) => {}
         }
         if agent.is_host && grant.is_none() {
             return Err(Rejection::forbidden(
@@ -160,9 +160,9 @@ impl TokenRequest {
         let is_pinned =
             agent.client.metadata_url.is_some() && !agent.client.redirect_uris.is_empty();
         let can_be_public = agent.client.public_client || agent.host_key().is_some() && !is_pinned;
-        let is_public = grant.client.proof == ClientProof::None(()) && can_be_public;
+        let is_public = grant.client.proof == ClientProof::None && can_be_public;
         if self.source.client_auth == ClientAuth::None && !is_public {
-            return Err(Rejection::CallerUnknown(()));
+            return Err(Rejection::CallerUnknown);
         }
 
         let used =
@@ -221,7 +221,7 @@ impl AssertedPerson {
             && self.expires_s.saturating_add(limits::FOREIGN_SKEW_S) > at / 1000
             && is_unused(state, at, &self.nonce, Some(self.issued_s), self.expires_s);
         if !is_valid {
-            return Err(Rejection::ProofRejected(()));
+            return Err(Rejection::ProofRejected);
         }
 
         Ok(OnBehalfOf { person: self.person, epoch: self.epoch, grant: None })

@@ -49,7 +49,7 @@ impl TokenRequest {
     /// [`Rejection::Invalid`] if the token would be too long. The error blames the `scope` field,
     /// because a token with a single scope always fits.
     pub fn check_size(&self, state: &State) -> Result<(), Rejection> {
-        let is_plain = self.source.basis == Basis::Own(());
+        let is_plain = self.source.basis == Basis::Own;
         if is_plain && codec::encoded_len(self) <= ALWAYS_FITS_BYTES {
             return Ok(());
         }

@@ -26,7 +26,7 @@ use crate::{
     text::invalid,
 };
 
-const KIND: ResourceKind = ResourceKind::Token(());
+const KIND: ResourceKind = ResourceKind::Token;
 
 /// Issues a token that a node has signed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -54,7 +54,7 @@ impl Decide for IssueToken {
         let agent = agent::find(state, caller, self.request.agent)?;
         caller.check_acts_for(self.request.agent)?;
         let signing_key =
-            state.signing_keys.by_id(self.signing_key).ok_or(Rejection::SigningKeyInactive(()))?;
+            state.signing_keys.by_id(self.signing_key).ok_or(Rejection::SigningKeyInactive)?;
 
         if self.was_issued(state, signing_key.number)? {
             return Ok(Decision::unchanged(TokenReply::Issued(Arc::new(self.details()))));
@@ -75,7 +75,7 @@ impl Decide for IssueToken {
         let expires_at = self.check_times(at / 1000)?;
         granting.check_evaluation(state, at)?;
         if !signing_key.can_sign() {
-            return Err(Rejection::SigningKeyInactive(()));
+            return Err(Rejection::SigningKeyInactive);
         }
 
         let live = LiveToken {
@@ -88,7 +88,7 @@ impl Decide for IssueToken {
         };
         let granted = match granting.check_source(state, at) {
             // Leave the nonce unused, because the node will retry with it.
-            Err(stale @ Rejection::Stale(())) => return Err(stale),
+            Err(stale @ Rejection::Stale) => return Err(stale),
             Err(rejection) => Err(rejection),
             Ok(checked) => self.grant(state, at, &granting, live, checked),
         };
@@ -146,7 +146,7 @@ impl IssueToken {
             return Err(Rejection::IssuedAtSkewed(now));
         }
         if self.expires_at <= now {
-            return Err(Rejection::ExpiredInFlight(()));
+            return Err(Rejection::ExpiredInFlight);
         }
 
         u32::try_from(self.expires_at).map_err(|_| invalid("ttl", "ends after the year 2106"))
@@ -263,7 +263,7 @@ impl Decide for DenyToken {
 
         let declined = match granting.check_source(state, at) {
             // Leave the nonce unused, because the node will retry with it.
-            Err(stale @ Rejection::Stale(())) => return Err(stale),
+            Err(stale @ Rejection::Stale) => return Err(stale),
             checked => checked.and_then(|checked| {
                 check_ttl(self.request.ttl_s)?;
                 granting.decline(state, at, &checked, &self.public_url)

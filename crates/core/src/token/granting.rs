@@ -57,7 +57,7 @@ impl Granting<'_> {
             // If the tenant has no policies, changes to the agent cannot affect the result.
             && (state.policies.count(&tenant) == 0
                 || self.evaluation.agent == state.agents.policy_digest_of(self.agent));
-        if is_current { Ok(()) } else { Err(Rejection::Stale(())) }
+        if is_current { Ok(()) } else { Err(Rejection::Stale) }
     }
 
     /// Checks everything the request depends on.
@@ -78,7 +78,7 @@ impl Granting<'_> {
             RequestRef::Token(request) => request.check(state, at, agent, caller),
         }?;
         if request.call().is_some() && checked.provenance.resource.is_none() {
-            return Err(Rejection::UnknownResource(()));
+            return Err(Rejection::UnknownResource);
         }
 
         let person = checked
@@ -86,14 +86,14 @@ impl Granting<'_> {
             .and_then(|id| state.people.get(&id))
             .map(|person| state.facts_of(person));
         if !self.are_parties_current(state, &checked, person.as_ref()) {
-            return Err(Rejection::Stale(()));
+            return Err(Rejection::Stale);
         }
 
         if !matches!(evaluation.result.decision, PolicyDecision::Deny(_))
             && let Some(person) = &person
             && state.resources.exclusion(agent.tenant, request.target_service(), person).is_some()
         {
-            return Err(Rejection::Stale(()));
+            return Err(Rejection::Stale);
         }
         Ok(checked)
     }
@@ -307,7 +307,7 @@ impl Granting<'_> {
                     }
                     // The node left out the arguments because it expected to consume an existing
                     // approval, but another attempt consumed it first.
-                    Some(call) if call.arguments.is_none() => return Err(Rejection::Stale(())),
+                    Some(call) if call.arguments.is_none() => return Err(Rejection::Stale),
                     Some(_) | None => {}
                 }
 

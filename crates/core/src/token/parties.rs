@@ -75,7 +75,7 @@ impl Parties {
         }
 
         match &request.source.basis {
-            Basis::Own(()) => {}
+            Basis::Own => {}
             Basis::Assertion(asserted) => {
                 self.provider = state.identity_providers.get(&asserted.provider).cloned();
             }
@@ -125,7 +125,7 @@ impl RequestRef<'_> {
     /// [`Rejection::NotFound`] if the agent does not exist.
     pub fn parties(self, state: &State) -> Result<Parties, Rejection> {
         let agent =
-            state.agents.get(&self.agent()).ok_or(Rejection::NotFound(ResourceKind::Agent(())))?;
+            state.agents.get(&self.agent()).ok_or(Rejection::NotFound(ResourceKind::Agent))?;
 
         let mut parties = Parties::of_agent(Arc::clone(agent));
         match self {

@@ -94,7 +94,7 @@ fn build_provenance(
     let mut delegation_chain = DelegationChain::of_agent(agent.id);
     let mut exchange = None;
     match &request.source.basis {
-        Basis::Own(()) => {}
+        Basis::Own => {}
         Basis::Exchange(parent) => exchange = state.exchange(at / 1000, agent, parent).ok(),
         Basis::Assertion(_) | Basis::Grant(_) => {
             delegation_chain.on_behalf_of = request

@@ -36,7 +36,7 @@ impl TokenRequest {
     /// Returns the on-behalf-of authority the request relies on, without validating it.
     pub(super) fn on_behalf_of(&self, state: &State) -> Option<OnBehalfOf> {
         match &self.source.basis {
-            Basis::Own(()) => None,
+            Basis::Own => None,
             Basis::Exchange(parent) => state.tokens.get(parent)?.context.as_ref()?.on_behalf_of,
             Basis::Assertion(asserted) => {
                 Some(OnBehalfOf { person: asserted.person, epoch: asserted.epoch, grant: None })

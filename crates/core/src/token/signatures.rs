@@ -24,12 +24,12 @@ pub(super) fn admit(
 ) -> Result<Option<TokenEvent>, Rejection> {
     let Some(signed) = signed else {
         if agent.require_signature {
-            return Err(Rejection::SignatureRequired(()));
+            return Err(Rejection::SignatureRequired);
         }
         return Ok(None);
     };
     if signed.key_epoch != agent.key_epoch {
-        return Err(Rejection::AgentKeyReplaced(()));
+        return Err(Rejection::AgentKeyReplaced);
     }
 
     let now = at / 1000;
@@ -43,7 +43,7 @@ pub(super) fn admit(
     }
 
     if state.nonces.is_used(agent.id, signed.nonce) {
-        return Err(Rejection::NonceUsed(()));
+        return Err(Rejection::NonceUsed);
     }
     check_room(state, at, agent)?;
 

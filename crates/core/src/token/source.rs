@@ -56,7 +56,7 @@ stored_enum! {
     #[derive(Debug, Clone, PartialEq, Eq)]
     pub enum Basis {
         /// The agent's own authority.
-        1 => Own(()),
+        1 => Own,
         /// The subject token of an exchange. The node has already checked the presented token
         /// against its record.
         2 => Exchange(TokenId),
@@ -72,7 +72,7 @@ impl Basis {
     pub const fn parent(&self) -> Option<TokenId> {
         match self {
             Self::Exchange(parent) => Some(*parent),
-            Self::Own(()) | Self::Assertion(_) | Self::Grant(_) => None,
+            Self::Own | Self::Assertion(_) | Self::Grant(_) => None,
         }
     }
 }
@@ -224,7 +224,7 @@ impl TokenSource {
             grant,
             client_auth,
             issuer,
-            basis: Basis::Own(()),
+            basis: Basis::Own,
             may_act: None,
             workload: None,
             has_asserted_scope: false,

@@ -2,7 +2,7 @@
 
 use crate::{agent::*, id::*, limits, reply::*, signing_key::*, testing::world::*, token::*, *};
 
-const KIND: ResourceKind = ResourceKind::Token(());
+const KIND: ResourceKind = ResourceKind::Token;
 
 fn issue(change: impl FnOnce(&mut IssueToken)) -> Action {
     let mut new = new_token(2, 1, S0, 300);
@@ -45,11 +45,11 @@ fn invalid_tokens_are_rejected() {
             "unknown signing key",
             ALICE,
             issue(|new| new.signing_key = sig(9)),
-            Rejection::SigningKeyInactive(()),
+            Rejection::SigningKeyInactive,
         ),
         ("too late", ALICE, at(S0 - 6, 300), wrong_time.clone()),
         ("too early", ALICE, at(S0 + 6, 300), wrong_time.clone()),
-        ("expired already", ALICE, at(S0 - 5, 5), Rejection::ExpiredInFlight(())),
+        ("expired already", ALICE, at(S0 - 5, 5), Rejection::ExpiredInFlight),
         ("issued in 1970", ALICE, at(0, 300), wrong_time),
         (
             "too long a lifetime",
@@ -62,7 +62,7 @@ fn invalid_tokens_are_rejected() {
             "signed with a replaced key",
             ALICE,
             issue(|new| new.request.signed = Some(SignedRequest { key_epoch: 1, ..signed(1, S0) })),
-            Rejection::AgentKeyReplaced(()),
+            Rejection::AgentKeyReplaced,
         ),
     ]);
     for valid in [at(S0 - 5, 6), at(S0 + 5, 1), at(S0, limits::TTL_MAX_S)] {
@@ -112,7 +112,7 @@ fn an_agent_that_must_sign_gets_no_token_for_an_unsigned_request() {
     let mut world = World::new();
     let must_sign = UpdateAgent { require_signature: Some(true), ..update_agent(1) };
     world.events(ALICE, Action::UpdateAgent(must_sign));
-    world.rejects("unsigned", ALICE, issue(|_| {}), Rejection::SignatureRequired(()));
+    world.rejects("unsigned", ALICE, issue(|_| {}), Rejection::SignatureRequired);
     assert_eq!(
         world.events(ALICE, issue(|new| new.request.signed = Some(signed(1, S0)))),
         ["-", "token.issued"]
@@ -123,7 +123,7 @@ fn an_agent_that_must_sign_gets_no_token_for_an_unsigned_request() {
         new.id = tok(3);
         new.request.signed = Some(signed(2, S0));
     });
-    world.rejects("replaced key", ALICE, old_signature, Rejection::AgentKeyReplaced(()));
+    world.rejects("replaced key", ALICE, old_signature, Rejection::AgentKeyReplaced);
 }
 
 #[test]
@@ -131,12 +131,7 @@ fn a_retired_or_revoked_signing_key_issues_no_token() {
     for action in [RetireSigningKey(sig(1)).into(), RevokeSigningKey(sig(1)).into()] {
         let mut world = World::new();
         world.events(OPERATOR, action);
-        world.rejects(
-            "the key cannot sign",
-            ALICE,
-            issue(|_| {}),
-            Rejection::SigningKeyInactive(()),
-        );
+        world.rejects("the key cannot sign", ALICE, issue(|_| {}), Rejection::SigningKeyInactive);
     }
 }
 
@@ -222,7 +217,7 @@ fn an_agent_gets_and_revokes_tokens_only_for_itself() {
     assert!(matches!(decide(&world, revoke(10)), Err(Rejection::Forbidden(_))));
     assert!(decide(&world, revoke(9)).is_ok());
     world.events(ALICE, RevokeAgent(agent(1)).into());
-    assert_eq!(decide(&world, revoke(9)), Err(Rejection::CallerUnknown(())));
+    assert_eq!(decide(&world, revoke(9)), Err(Rejection::CallerUnknown));
 }
 
 #[test]
@@ -235,7 +230,7 @@ fn assertion_is_remembered_until_it_expires() {
     };
     world.events(AGENT, issue(9, S0 + limits::ASSERTION_TTL_MAX_S));
     let again = world.state.decide(T0, &command(AGENT, issue(10, S0 + 600)));
-    assert_eq!(again, Err(Rejection::NonceUsed(())));
+    assert_eq!(again, Err(Rejection::NonceUsed));
     let remembered = world.state.nonces.used.iter().map(|(_, until)| *until).max();
     let ends = (S0 + limits::ASSERTION_TTL_MAX_S + limits::NONCE_MARGIN_S) * 1000;
     assert_eq!(remembered, Some(ends));

@@ -19,8 +19,8 @@ use crate::{
     text::{self, invalid},
 };
 
-const KIND: ResourceKind = ResourceKind::TrustedIssuer(());
-const IDENTITY: ResourceKind = ResourceKind::Identity(());
+const KIND: ResourceKind = ResourceKind::TrustedIssuer;
+const IDENTITY: ResourceKind = ResourceKind::Identity;
 
 /// Adds a trusted issuer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -51,7 +51,7 @@ impl WorkloadProof {
             .trusted_issuers
             .find(agent.tenant, self.issuer)
             .filter(|issuer| issuer.enabled && issuer.epoch == self.epoch)
-            .ok_or(Rejection::ProofRejected(()))?;
+            .ok_or(Rejection::ProofRejected)?;
 
         let identity = state.identities.find(agent.id, self.identity);
         let has_identity = identity.is_some_and(|identity| identity.issuer == self.issuer);
@@ -64,7 +64,7 @@ impl WorkloadProof {
             && self.suspended(state).is_none()
             && !may_be_replay
             && self.subject.len() <= limits::SUBJECT_MAX_BYTES;
-        if is_valid { Ok(issuer) } else { Err(Rejection::ProofRejected(())) }
+        if is_valid { Ok(issuer) } else { Err(Rejection::ProofRejected) }
     }
 
     /// Returns the issuer or identity if a restore has suspended it.

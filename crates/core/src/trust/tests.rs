@@ -15,7 +15,7 @@ use crate::{
     *,
 };
 
-const ISSUER: ResourceKind = ResourceKind::TrustedIssuer(());
+const ISSUER: ResourceKind = ResourceKind::TrustedIssuer;
 
 /// Builds a world in which an issuer's workloads authenticate as agent 1.
 fn world_with_workload() -> World {
@@ -35,7 +35,7 @@ fn a_proof_counts_while_the_issuer_and_the_identity_are_unchanged() {
     let world = world_with_workload();
     let good = || proof(1, 1, 1);
     assert!(world.clone().run_as(ALICE, from_workload(2, good())).is_ok());
-    let rejected = Rejection::ProofRejected(());
+    let rejected = Rejection::ProofRejected;
     for (case, proof) in [
         ("other epoch", WorkloadProof { epoch: 1, ..good() }),
         ("unknown issuer", proof(2, 1, 1)),
@@ -67,16 +67,11 @@ fn a_token_of_a_single_use_issuer_works_once() {
     world.events(ALICE, single.into());
     let proof = || WorkloadProof { epoch: 1, ..proof(1, 1, 1) };
     assert_eq!(world.events(ALICE, from_workload(4, proof())), ["token.issued", "-"]);
-    world.rejects("second", ALICE, from_workload(5, proof()), Rejection::ProofRejected(()));
+    world.rejects("second", ALICE, from_workload(5, proof()), Rejection::ProofRejected);
     // The token must be remembered for as long as it is valid.
     let expires_s = S0 + limits::SINGLE_USE_TTL_MAX_S + limits::FOREIGN_SKEW_S;
     let new = |expires_s| WorkloadProof { nonce: hash(9), expires_s, ..proof() };
-    world.rejects(
-        "long",
-        ALICE,
-        from_workload(6, new(expires_s + 1)),
-        Rejection::ProofRejected(()),
-    );
+    world.rejects("long", ALICE, from_workload(6, new(expires_s + 1)), Rejection::ProofRejected);
     world.events(ALICE, from_workload(6, new(expires_s)));
 }
 
@@ -89,7 +84,7 @@ fn a_second_agent_cannot_use_a_single_use_token_again() {
     world.events(ALICE, from_workload(2, once(1)));
     let source = TokenSource { workload: Some(once(2)), ..source() };
     let again = Action::from(new_token(3, 4, S0, 300).with(|it| it.source = source));
-    world.rejects("second agent", ALICE, again, Rejection::ProofRejected(()));
+    world.rejects("second agent", ALICE, again, Rejection::ProofRejected);
 }
 
 #[test]

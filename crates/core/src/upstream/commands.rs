@@ -28,7 +28,7 @@ impl Decide for SetGatewaySecret {
     type Reply = Arc<ProtectedResource>;
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
-        let kind = ResourceKind::ProtectedResource(());
+        let kind = ResourceKind::ProtectedResource;
         let old =
             state.resources.find(caller.tenant()?, self.id).ok_or(Rejection::NotFound(kind))?;
         if old.gateway_secret.as_ref().map(|secret| secret.hash) == self.secret_hash {

@@ -30,7 +30,7 @@ impl State {
     /// [`Rejection::CallerUnknown`] if there is none. Also fails if the resource or its
     /// organization is suspended.
     pub fn resource_of_gateway(&self, hash: &Hash) -> Result<&Arc<ProtectedResource>, Rejection> {
-        let resource = self.resources.by_secret(hash).ok_or(Rejection::CallerUnknown(()))?;
+        let resource = self.resources.by_secret(hash).ok_or(Rejection::CallerUnknown)?;
         check_organization(self, resource.tenant.org)?;
         self.check_upstream_reinstated(resource.id)?;
         Ok(resource)

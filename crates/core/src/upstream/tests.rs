@@ -129,11 +129,11 @@ fn only_the_resources_gateway_gets_the_account_of_an_undelegated_token() {
     world.events(ALICE, UpdateResource { id: res(1), ..set_upstream(Some(an_upstream())) }.into());
     world.events(ALICE, SetGatewaySecret { id: res(1), secret_hash: Some(hash(1)) }.into());
     world.accepts(&by_person(1, Consent { resource: res(1), ..account_consent(1, None) }));
-    world.accepts(&by_holder(world.grant_token(4, 1, Presented::Code(()))));
+    world.accepts(&by_holder(world.grant_token(4, 1, Presented::Code)));
 
     let valid = world.release_request(CONNECTED);
     for (request, expected) in [
-        (ReleaseRequest { secret_hash: hash(2), ..valid.clone() }, Rejection::CallerUnknown(())),
+        (ReleaseRequest { secret_hash: hash(2), ..valid.clone() }, Rejection::CallerUnknown),
         (ReleaseRequest { secret_hash: hash(1), ..valid.clone() }, NotConnected.into()),
         (
             ReleaseRequest { upstream_url: format!("{UPSTREAM_URL}/"), ..valid.clone() },

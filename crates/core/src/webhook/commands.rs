@@ -21,7 +21,7 @@ use crate::{
     webhook::{Webhook, WebhookEvent},
 };
 
-const KIND: ResourceKind = ResourceKind::Webhook(());
+const KIND: ResourceKind = ResourceKind::Webhook;
 
 /// Creates an endpoint, which receives events from then on.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -216,7 +216,7 @@ impl UpdateWebhook {
             && sealed.version != next
             && *sealed != webhook.secret
         {
-            return Err(Rejection::WebhookSecretChanged(()));
+            return Err(Rejection::WebhookSecretChanged);
         }
 
         let mut changed = Vec::new();
@@ -321,7 +321,7 @@ impl Decide for RotateWebhookSecret {
             return Ok(Decision::unchanged(Arc::clone(old)));
         }
         if self.secret.version != old.secret.version.saturating_add(1) {
-            return Err(Rejection::WebhookSecretChanged(()));
+            return Err(Rejection::WebhookSecretChanged);
         }
 
         text::grace(self.grace_s)?;

@@ -237,12 +237,12 @@ impl Decide for RetryDelivery {
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<Self::Reply> {
         let webhook = find(state, caller, self.webhook)?;
-        let missing = Rejection::NotFound(ResourceKind::Delivery(()));
+        let missing = Rejection::NotFound(ResourceKind::Delivery);
         let outbox = state.webhooks.outbox(&webhook.id).ok_or(missing.clone())?;
         let old = outbox.delivery(self.delivery).ok_or(missing)?;
 
         if webhook.disabled.is_some() {
-            return Err(Rejection::WebhookDisabled(()));
+            return Err(Rejection::WebhookDisabled);
         }
         let first_seq = state.chain(webhook.tenant).first_seq();
         if old.seq != CHECKPOINT_SEQ && old.seq < first_seq {

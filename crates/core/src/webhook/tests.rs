@@ -84,8 +84,8 @@ fn endpoint_limit_spans_both_environments() {
 #[test]
 fn an_endpoint_belongs_to_one_tenant() {
     let world = with_webhook();
-    let not_found = || Rejection::NotFound(ResourceKind::Webhook(()));
-    let taken = || Rejection::IdTaken(ResourceKind::Webhook(()));
+    let not_found = || Rejection::NotFound(ResourceKind::Webhook);
+    let taken = || Rejection::IdTaken(ResourceKind::Webhook);
     for (case, actor) in [("another organization", BOB), ("another environment", ALICE_TEST)] {
         world.assert_rejected(vec![
             (case, actor, Action::UpdateWebhook(update_webhook(1)), not_found()),
@@ -102,13 +102,13 @@ fn a_late_command_cannot_restore_a_deleted_endpoint() {
     assert_eq!(world.events(ALICE, DeleteWebhook(wh(1)).into()), ["webhook.deleted"]);
     assert!(world.state.webhooks.outboxes.is_empty());
     let late = Action::CreateWebhook(new_webhook(1));
-    world.rejects("deleted", ALICE, late, Rejection::IdTaken(ResourceKind::Webhook(())));
+    world.rejects("deleted", ALICE, late, Rejection::IdTaken(ResourceKind::Webhook));
 }
 
 #[test]
 fn a_rotation_needs_the_next_version_and_the_old_secret_signs_in_the_grace_period() {
     let mut world = with_webhook();
-    let other_version = Rejection::WebhookSecretChanged(());
+    let other_version = Rejection::WebhookSecretChanged;
     world.assert_rejected(vec![
         ("the present version", ALICE, rotate(1, 0), other_version.clone()),
         ("a skipped version", ALICE, rotate(3, 0), other_version),

@@ -63,8 +63,8 @@ impl NodeContext {
 fn to_stored(response: dns::TxtResponse, expected: &str) -> TxtLookup {
     let mut texts = match response {
         dns::TxtResponse::Texts(texts) => texts,
-        dns::TxtResponse::NoTexts => return TxtLookup::NoTexts(()),
-        dns::TxtResponse::NoName => return TxtLookup::NoName(()),
+        dns::TxtResponse::NoTexts => return TxtLookup::NoTexts,
+        dns::TxtResponse::NoName => return TxtLookup::NoName,
     };
 
     texts.sort_unstable_by_key(|text| text != expected);
@@ -196,7 +196,7 @@ mod tests {
                 "é".repeat(limits::DOMAIN_SEEN_MAX_CHARS)
             ])
         );
-        assert_eq!(to_stored(dns::TxtResponse::NoName, ""), TxtLookup::NoName(()));
-        assert_eq!(to_stored(dns::TxtResponse::NoTexts, ""), TxtLookup::NoTexts(()));
+        assert_eq!(to_stored(dns::TxtResponse::NoName, ""), TxtLookup::NoName);
+        assert_eq!(to_stored(dns::TxtResponse::NoTexts, ""), TxtLookup::NoTexts);
     }
 }

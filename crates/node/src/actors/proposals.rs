@@ -357,7 +357,7 @@ fn cost_of(command: &Command) -> u64 {
 /// successful only if the resource is absent from `state`, which reflects both attempts.
 fn reply_to_deletion(resource: Resource, reply: CommandResult, state: &State) -> CommandResult {
     match reply {
-        Err(Rejection::NotFound(_) | Rejection::CallerUnknown(())) if !resource.exists(state) => {
+        Err(Rejection::NotFound(_) | Rejection::CallerUnknown) if !resource.exists(state) => {
             Ok(Deleted.into())
         }
         reply => reply,
@@ -407,8 +407,8 @@ mod tests {
     fn retried_deletion_succeeds_only_if_the_resource_is_gone() {
         let state = World::new().state;
         let (existing, deleted) = (key(1), key(99));
-        let not_found = || Err(Rejection::NotFound(ResourceKind::ApiKey(())));
-        let caller_unknown = || Err(Rejection::CallerUnknown(()));
+        let not_found = || Err(Rejection::NotFound(ResourceKind::ApiKey));
+        let caller_unknown = || Err(Rejection::CallerUnknown);
         for (id, reply, expected) in [
             (deleted, not_found(), Ok(Deleted.into())),
             // The caller deleted its own key.

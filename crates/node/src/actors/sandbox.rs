@@ -95,9 +95,9 @@ impl Sandbox {
             expires_at: None,
         };
 
-        sandbox.run(Actor::Setup(()), None, SetPlans(vec![unlimited_plan()]))?;
-        sandbox.run(Actor::Setup(()), None, organization)?;
-        sandbox.run(Actor::Setup(()), None, api_key)?;
+        sandbox.run(Actor::Setup, None, SetPlans(vec![unlimited_plan()]))?;
+        sandbox.run(Actor::Setup, None, organization)?;
+        sandbox.run(Actor::Setup, None, api_key)?;
         sandbox.run(Actor::Node(1), None, signing_key)?;
         Ok(sandbox)
     }

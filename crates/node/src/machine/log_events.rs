@@ -9,7 +9,7 @@ pub(super) fn to_cluster_event(event: &LogEvent) -> (Actor, ClusterEvent) {
         LogEvent::Admitted { node, fingerprint, directory, voter, by } => {
             (operator(&by), ClusterEvent::NodeAdmitted(node, fingerprint, directory, voter))
         }
-        LogEvent::Withdrawn { node } => (Actor::Setup(()), ClusterEvent::AdmissionWithdrawn(node)),
+        LogEvent::Withdrawn { node } => (Actor::Setup, ClusterEvent::AdmissionWithdrawn(node)),
         LogEvent::Joined { node, address } => {
             (Actor::Node(node), ClusterEvent::NodeJoined(node, address))
         }
@@ -17,14 +17,14 @@ pub(super) fn to_cluster_event(event: &LogEvent) -> (Actor, ClusterEvent) {
         LogEvent::Moved { node, address } => {
             (Actor::Node(node), ClusterEvent::NodeMoved(node, address))
         }
-        LogEvent::Left { node } => (Actor::Setup(()), ClusterEvent::NodeRemoved(node)),
+        LogEvent::Left { node } => (Actor::Setup, ClusterEvent::NodeRemoved(node)),
         LogEvent::VersionActivated { version } => {
-            (Actor::Setup(()), ClusterEvent::VersionActivated(version))
+            (Actor::Setup, ClusterEvent::VersionActivated(version))
         }
     }
 }
 
 /// Returns the operator with this id. An invalid id is attributed to cluster setup.
 fn operator(id: &str) -> Actor {
-    id.parse().map_or(Actor::Setup(()), Actor::Operator)
+    id.parse().map_or(Actor::Setup, Actor::Operator)
 }

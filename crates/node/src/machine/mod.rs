@@ -189,7 +189,7 @@ impl Machine for AuthMachine {
 
     fn skip(&mut self, position: LogPosition, sha256: &[u8; 32]) -> Vec<Record> {
         let event = ClusterEvent::EntrySkipped(position.index, *sha256);
-        self.apply_cluster_event(position, &Actor::Setup(()), event)
+        self.apply_cluster_event(position, &Actor::Setup, event)
     }
 
     fn record_event(&mut self, position: LogPosition, event: &LogEvent) -> Vec<Record> {

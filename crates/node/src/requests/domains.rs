@@ -46,13 +46,13 @@ impl Requests {
         let mut attempt = 1;
         loop {
             let view = self.actors.node.views.load_full();
-            let not_found = CommandError::Rejected(Rejection::NotFound(ResourceKind::Domain(())));
+            let not_found = CommandError::Rejected(Rejection::NotFound(ResourceKind::Domain));
             let domain = view.state.domains.find(context.org, id).ok_or(not_found)?;
 
             match self.actors.node.look_up(context.clone(), domain).await {
-                Err(LookupError::Command(CommandError::Rejected(Rejection::DomainCheckStale(
-                    (),
-                )))) if attempt < limits::DOMAIN_CHECK_ATTEMPTS_MAX => {
+                Err(LookupError::Command(CommandError::Rejected(Rejection::DomainCheckStale)))
+                    if attempt < limits::DOMAIN_CHECK_ATTEMPTS_MAX =>
+                {
                     attempt += 1;
                 }
                 result => return result,

@@ -219,7 +219,7 @@ pub async fn development_link(requests: &Requests, org: OrgId) -> Result<Secret,
 
 /// Returns the context for a setup command, with a new request id.
 fn context() -> RequestContext {
-    context_of(Actor::Setup(()))
+    context_of(Actor::Setup)
 }
 
 fn context_of(actor: Actor) -> RequestContext {

@@ -20,7 +20,7 @@ const NOTE: &str = "This rule applies only to new tokens, so existing ones work 
 pub fn offer(task: &Task<'_>, inventory: &mut Inventory<'_>) -> Option<Issue<'static>> {
     let Task { policy, rule, .. } = *task;
     match rule.effect {
-        Effect::Deny(()) | Effect::RequireApproval(_) => {}
+        Effect::Deny | Effect::RequireApproval(_) => {}
         Effect::Allow(_) | Effect::Throttle(_) => return None,
     }
     // Call rules see only the delegation of a token request.

@@ -50,7 +50,7 @@ fn is_fallback(other: &Rule, rule: &Rule) -> bool {
         (&other.groups, &rule.groups),
     ];
 
-    matches!(other.effect, Effect::Deny(()) | Effect::RequireApproval(_))
+    matches!(other.effect, Effect::Deny | Effect::RequireApproval(_))
         && other.tools.is_none()
         && other.signed.is_none()
         && (other.resources.is_none() || other.resources == rule.resources)

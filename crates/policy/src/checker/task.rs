@@ -99,7 +99,7 @@ impl<'p> Task<'p> {
     /// Reports that the rule's references could not be checked. This fails closed, except for an
     /// unconditional `deny`, which may be needed in an emergency.
     pub fn over_budget(&self) -> Finding {
-        let is_emergency = self.rule.effect == Effect::Deny(()) && self.rule.condition.is_none();
+        let is_emergency = self.rule.effect == Effect::Deny && self.rule.condition.is_none();
         let level = if self.is_binding() && !is_emergency { Level::Error } else { Level::Warning };
         let message = "This rule could not be checked, because there is too much to compare at \
                        once. Give call rules `resources`, name their tools instead of using \

@@ -34,7 +34,7 @@ fn policy(id: u128, priority: u16, rules: Vec<Rule>) -> CompiledPolicy {
 }
 
 const ALLOW: Effect = Effect::Allow(Allow { max_ttl_s: None });
-const DENY: Effect = Effect::Deny(());
+const DENY: Effect = Effect::Deny;
 const THROTTLE: Effect = Effect::Throttle(Throttle {
     name: None,
     cost: None,
@@ -42,10 +42,8 @@ const THROTTLE: Effect = Effect::Throttle(Throttle {
     schedule: Schedule::FromFirstCharge(1),
     per: Per::Agent,
 });
-const APPROVAL: Effect = Effect::RequireApproval(RequireApproval {
-    approval_ttl_s: 60,
-    approvers: Approvers::Subject(()),
-});
+const APPROVAL: Effect =
+    Effect::RequireApproval(RequireApproval { approval_ttl_s: 60, approvers: Approvers::Subject });
 const EFFECTS: [Effect; 4] = [ALLOW, DENY, THROTTLE, APPROVAL];
 
 /// Returns what a token request is charged in the throttle at `rule`.
@@ -137,7 +135,7 @@ fn an_explanation_lists_some_matches_and_counts_the_others() {
     let beyond = 7;
     let number = limits::MATCHES_SHOWN_MAX + beyond;
     let policies: Vec<_> =
-        (0..number).map(|id| policy(id as u128, 1, vec![rule(Effect::Deny(()))])).collect();
+        (0..number).map(|id| policy(id as u128, 1, vec![rule(Effect::Deny)])).collect();
     let explained = PolicySet::new(&policies).explain(&input, DefaultEffect::Allow);
     assert_eq!(explained.matched.len(), limits::MATCHES_SHOWN_MAX);
     assert_eq!(explained.more, beyond as u64);

@@ -135,7 +135,7 @@ impl GrantSecret {
         GrantUse {
             grant: self.grant,
             presented: match self.generation {
-                0 => Presented::Code(()),
+                0 => Presented::Code,
                 generation => Presented::RefreshToken(generation),
             },
             presented_hash: self.hash(),

@@ -97,8 +97,7 @@ impl Lookup<'_> {
             .ok_or_else(unknown)?;
         self.check_active(agent)?;
 
-        let proof =
-            if agent.client.public_client { ClientProof::None(()) } else { ClientProof::Agent(()) };
+        let proof = if agent.client.public_client { ClientProof::None } else { ClientProof::Agent };
         self.of_agent(agent, proof, NameAuthority::Organization)
     }
 
@@ -124,7 +123,7 @@ impl Lookup<'_> {
         self.check_not_blocked(&redirect)?;
 
         let (agent, new_host) = self.host(None, UNVERIFIED)?;
-        let record = self.record(name, ClientProof::None(()), &redirect);
+        let record = self.record(name, ClientProof::None, &redirect);
         Ok(Client {
             record,
             name_authority: NameAuthority::Nobody,
@@ -302,7 +301,7 @@ impl Lookup<'_> {
 /// URIs, so that no metadata document is fetched. Such a client never has its agent's secret.
 fn pinned_proof(agent: &Agent) -> Result<ClientProof, ConsentError> {
     match (agent.client.public_client, agent.client.keys.as_slice()) {
-        (true, _) => Ok(ClientProof::None(())),
+        (true, _) => Ok(ClientProof::None),
         (false, []) => {
             let cause = html! { "The agent that pins this application has neither public_client nor jwks." };
             let command = format!("authrai agent update {} --public-client", agent.id);

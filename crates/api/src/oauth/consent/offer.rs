@@ -189,11 +189,11 @@ fn first_token(
 ) -> TokenRequest {
     let agent = &client.agent;
     let auth = match client.record.proof {
-        ClientProof::None(()) => ClientAuth::None,
-        ClientProof::Agent(()) if agent.secret_hash.is_some() && !agent.require_signature => {
+        ClientProof::None => ClientAuth::None,
+        ClientProof::Agent if agent.secret_hash.is_some() && !agent.require_signature => {
             ClientAuth::Secret
         }
-        ClientProof::Agent(()) | ClientProof::Keys(_) | ClientProof::KeysAt(_) => ClientAuth::Key,
+        ClientProof::Agent | ClientProof::Keys(_) | ClientProof::KeysAt(_) => ClientAuth::Key,
     };
 
     TokenRequest {

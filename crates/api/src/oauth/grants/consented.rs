@@ -101,7 +101,7 @@ impl Consented {
         index: u64,
     ) -> ApiResult<String> {
         // The code is single-use, so nothing may fail after it is consumed.
-        if self.used.presented == Presented::Code(()) {
+        if self.used.presented == Presented::Code {
             return Ok(self.refresh_token.text());
         }
 
@@ -192,7 +192,7 @@ impl Consented {
         };
 
         let kind = match self.used.presented {
-            Presented::Code(()) => GrantType::AuthorizationCode,
+            Presented::Code => GrantType::AuthorizationCode,
             Presented::RefreshToken(_) => GrantType::RefreshToken,
         };
         let basis = Basis::Grant(self.used);
@@ -330,8 +330,8 @@ fn check_issued(request: &Request<'_>, grant: &Grant, used: &GrantUse) -> ApiRes
     let has_redirect =
         request.form.get("redirect_uri").is_none_or(|uri| uri == grant.client.redirect_uri);
     match (used.presented, grant.has_issued(used)) {
-        (Presented::Code(()), true) if has_redirect => Ok(()),
-        (Presented::Code(()), _) => Err(unknown_code()),
+        (Presented::Code, true) if has_redirect => Ok(()),
+        (Presented::Code, _) => Err(unknown_code()),
         (Presented::RefreshToken(_), true) => Ok(()),
         (Presented::RefreshToken(_), false) => Err(unknown_refresh_token()),
     }

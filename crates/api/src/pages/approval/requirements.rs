@@ -71,7 +71,7 @@ fn badge(progress: &Progress<'_>, status: ApprovalStatus) -> Markup {
 fn approvers(approvers: &Approvers) -> Markup {
     html! {
         @match approvers {
-            Approvers::Subject(()) => { "Confirmation by the person the agent acts for" }
+            Approvers::Subject => { "Confirmation by the person the agent acts for" }
             Approvers::Reviewers(rule) => {
                 (counted(usize::from(rule.count), "reviewer"))
                 @if let Some(groups) = rule.group_names() { " in " span.name { (line(&groups)) } }

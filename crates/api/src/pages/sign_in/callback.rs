@@ -170,7 +170,7 @@ impl Callback<'_> {
 
         let mut result = self.propose(&account, &groups).await?;
         // Another tab created the person concurrently.
-        if matches!(result, Err(CommandError::Rejected(Rejection::Stale(())))) {
+        if matches!(result, Err(CommandError::Rejected(Rejection::Stale))) {
             result = self.propose(&account, &groups).await?;
         }
         Ok(result?)

@@ -206,7 +206,7 @@ async fn transfer_leader(
 )]
 async fn activate_newest_version(operator: Operator) -> WriteResult<ClusterVersion> {
     tracing::warn!(operator = %operator.id(), "an operator is activating a new version");
-    operator.record(ClusterOperation::VersionActivationOrdered(())).await?;
+    operator.record(ClusterOperation::VersionActivationOrdered).await?;
 
     let previous = operator.app.handle.status().version;
     let activated = operator.app.handle.activate_newest_version(CHANGE_WITHIN).await;

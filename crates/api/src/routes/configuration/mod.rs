@@ -152,7 +152,7 @@ async fn apply(
     let Planned { plan, entries, missing } = planned;
     caller.require(missing)?;
     if !plan.changes.is_empty() && body.digest.is_some_and(|digest| digest != plan.digest.0) {
-        return Err(Rejection::ConfigurationChanged(()).into());
+        return Err(Rejection::ConfigurationChanged.into());
     }
     conflicts::check(&plan.conflicts)?;
 

@@ -149,7 +149,7 @@ async fn sign_out(app: &App, parts: &Parts, org: OrgId, secret: &str) -> ApiResu
     let context = signed_in.context(parts, Environment::Live);
     match app.requests.propose(context, EndSession(signed_in.session.id)).await {
         // A concurrent request already ended the session.
-        Ok(_) | Err(CommandError::Rejected(Rejection::CallerUnknown(()))) => Ok(()),
+        Ok(_) | Err(CommandError::Rejected(Rejection::CallerUnknown)) => Ok(()),
         Err(error) => Err(error.into()),
     }
 }

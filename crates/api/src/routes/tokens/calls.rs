@@ -224,10 +224,10 @@ async fn handle_rejection<'a>(
         {
             return Ok(CallDecision::pending(&*find(app, token, id).await?));
         }
-        Rejection::CallerUnknown(())
-        | Rejection::OrganizationSuspended(())
+        Rejection::CallerUnknown
+        | Rejection::OrganizationSuspended
         | Rejection::AgentNotActive(_)
-        | Rejection::AgentSuspended(()) => {
+        | Rejection::AgentSuspended => {
             return Err(invalid_token("it was revoked or has expired"));
         }
         other => approval_denial(&other).ok_or(other)?,
@@ -257,7 +257,7 @@ pub(super) fn approval_denial(why: &Rejection) -> Option<String> {
             "The approval for this call has expired.".to_owned()
         }
         Rejection::ApprovalWrongStatus(_) => STALE_APPROVAL.to_owned(),
-        Rejection::ApprovalMismatch(()) | Rejection::NotFound(ApprovalId::KIND) => {
+        Rejection::ApprovalMismatch | Rejection::NotFound(ApprovalId::KIND) => {
             "There is no approval with this ID for this call and caller.".to_owned()
         }
         Rejection::Forbidden(_) => {

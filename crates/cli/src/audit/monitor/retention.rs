@@ -67,7 +67,7 @@ impl PinnedRetention {
     }
 
     pub fn retention(&self) -> Retention {
-        self.seconds.map_or(Retention::Forever(()), Retention::Seconds)
+        self.seconds.map_or(Retention::Forever, Retention::Seconds)
     }
 
     /// Pins `retention`, and accepts that the events before `first_seq` are gone.

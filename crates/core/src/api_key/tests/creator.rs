@@ -3,7 +3,7 @@
 
 use crate::{agent::*, api_key::*, id::*, limits, testing::world::*, *};
 
-const KIND: ResourceKind = ResourceKind::ApiKey(());
+const KIND: ResourceKind = ResourceKind::ApiKey;
 
 /// Returns API key `n` as a caller.
 fn api_key(n: u128) -> Actor {
@@ -32,7 +32,7 @@ fn works(world: &World, n: u8) -> bool {
     let authenticates = world.state.authenticate_key(&hash(n), at).is_some();
     let revoke = RevokeAgentTokens(agent(1)).into();
     let result = world.state.decide(at, &command(api_key(n.into()), revoke));
-    assert_eq!(authenticates, result != Err(Rejection::CallerUnknown(())), "{result:?}");
+    assert_eq!(authenticates, result != Err(Rejection::CallerUnknown), "{result:?}");
     authenticates
 }
 
@@ -63,12 +63,7 @@ fn a_key_works_only_while_all_its_ancestors_work() {
     assert!(works(&deleted, 9) && !works(&deleted, 10) && !works(&deleted, 11));
     assert_eq!(deleted.state.api_keys.get(&key(10)), None);
     assert_eq!(deleted.state.api_keys[&key(11)].created_by, Some(Party::ApiKey(key(10))));
-    deleted.rejects(
-        "the creator is deleted",
-        api_key(11),
-        rename(11),
-        Rejection::CallerUnknown(()),
-    );
+    deleted.rejects("the creator is deleted", api_key(11), rename(11), Rejection::CallerUnknown);
 
     let mut rotated = with_descendants();
     rotated.events(ALICE, rotate(9, 0));

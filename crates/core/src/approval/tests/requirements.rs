@@ -3,7 +3,7 @@
 use super::*;
 use crate::{reply::Outcome, session::SignIn};
 
-const SUBJECT: Approvers = Approvers::Subject(());
+const SUBJECT: Approvers = Approvers::Subject;
 const REVIEWED: &str = "approval.reviewed";
 const APPROVED: &str = "approval.approved";
 

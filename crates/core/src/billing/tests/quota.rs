@@ -31,7 +31,7 @@ fn limits_of(world: &World) -> PlanLimits {
 
 fn large_policy(n: u128) -> Action {
     let condition = Some("x".repeat(limits::CONDITION_MAX_BYTES));
-    let rule = Rule { condition, ..rule(Effect::Deny(())) };
+    let rule = Rule { condition, ..rule(Effect::Deny) };
     Action::CreatePolicy(new_policy(n, vec![rule; 60]))
 }
 
@@ -302,7 +302,7 @@ fn signed_request_rejected_by_a_quota_consumes_its_nonce() {
     assert_eq!(outcome, Outcome::Rejected(events_spent(limit)));
     assert_eq!(events, ["-"]);
     world.state.usage.events.clear();
-    assert_eq!(world.run_as(ALICE, issue), Err(Rejection::NonceUsed(())), "a replayed request");
+    assert_eq!(world.run_as(ALICE, issue), Err(Rejection::NonceUsed), "a replayed request");
 }
 
 #[test]

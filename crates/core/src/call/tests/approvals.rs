@@ -58,7 +58,7 @@ fn the_loser_of_a_race_for_an_approval_opens_none_without_its_arguments() {
     node.approved(OWN, 5);
     let [winner, loser] = [OWN; 2].map(|it| by_caller(node.propose(it, 5, |_| {})));
     assert_eq!(kind(node.run(&winner)), ALLOWED);
-    assert_eq!(node.run(&loser), Err(Rejection::Stale(())));
+    assert_eq!(node.run(&loser), Err(Rejection::Stale));
 }
 
 #[test]
@@ -82,7 +82,7 @@ fn an_approval_is_bound_to_its_digest_scope_and_target() {
             change(it);
             it.approval = Some(id);
         });
-        assert_eq!(named, Err(Rejection::ApprovalMismatch(())));
+        assert_eq!(named, Err(Rejection::ApprovalMismatch));
         assert_ne!(held(node.call_with(bearer, 5, change)), id);
     }
     assert_eq!(kind(node.redeem(OWN, id)), ALLOWED);
@@ -95,7 +95,7 @@ fn only_its_caller_can_see_or_use_an_approval() {
     base.issue(30, 4, |it| it.source.basis = Basis::Exchange(tok(OWN)));
     base.issue(31, 1, |it| it.source.basis = Basis::Exchange(tok(DANA)));
     base.world.accepts(&by_person(1, new_consent(3)));
-    base.world.accepts(&by_holder(base.world.grant_token(32, 3, Presented::Code(()))));
+    base.world.accepts(&by_holder(base.world.grant_token(32, 3, Presented::Code)));
     let callers = [OWN, DELEGATED, OTHER_AGENT, DANA, SAM, 30, 31, 32];
     for owner in callers {
         let mut node = base.clone();
@@ -164,7 +164,7 @@ fn an_approval_can_be_withdrawn_until_it_is_consumed_and_the_caller_learns_why()
 #[test]
 fn a_call_that_names_an_approval_is_admitted_only_by_consuming_it() {
     let mut node = reviewed();
-    assert_eq!(node.redeem(OWN, apr(1)), Err(Rejection::NotFound(ResourceKind::Approval(()))));
+    assert_eq!(node.redeem(OWN, apr(1)), Err(Rejection::NotFound(ResourceKind::Approval)));
     let id = held(node.call_with(OWN, 5, |_| {}));
     assert_eq!(node.redeem(OWN, id), wrong_status(ApprovalStatus::Pending));
     node.approve(id);
@@ -176,7 +176,7 @@ fn a_call_that_names_an_approval_is_admitted_only_by_consuming_it() {
     relaxed.set_rules(vec![budget("b", 100, Per::Agent)]);
     assert_eq!(relaxed.redeem(OWN, id), Err(Rejection::ApprovalWrongStatus(ApprovalStatus::Stale)));
     let mut tightened = node.clone();
-    tightened.set_rules(vec![review_rule(), call_rule(Effect::Deny(()))]);
+    tightened.set_rules(vec![review_rule(), call_rule(Effect::Deny)]);
     assert_eq!(tightened.redeem(OWN, id), Ok(Outcome::TokenDenied(Some(nth_rule(1)))));
 
     assert_eq!(kind(node.redeem(OWN, id)), ALLOWED);

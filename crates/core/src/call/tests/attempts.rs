@@ -37,7 +37,7 @@ fn an_attempt_belongs_to_one_caller() {
         let (mut node, _) = admitted(owner);
         for other in callers.into_iter().filter(|it| *it != owner) {
             let answer = node.attempt(other, |_| {});
-            assert_eq!(answer, Err(Rejection::AttemptReused(())), "{owner}, then {other}");
+            assert_eq!(answer, Err(Rejection::AttemptReused), "{owner}, then {other}");
         }
     }
 }

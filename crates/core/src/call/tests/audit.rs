@@ -80,7 +80,7 @@ fn only_the_command_that_opens_an_approval_has_unaudited_arguments_and_no_event_
     for (rules, is_approved, cents, answer) in [
         (vec![limit()], false, 5, ALLOWED),
         (vec![limit()], false, 500, THROTTLED),
-        (vec![call_rule(Effect::Deny(()))], false, 5, "TokenDenied"),
+        (vec![call_rule(Effect::Deny)], false, 5, "TokenDenied"),
         (vec![review_rule()], false, 5, PENDING),
         (vec![review_rule()], true, 5, ALLOWED),
     ] {
@@ -133,7 +133,7 @@ fn a_command_with_more_arguments_than_a_node_would_log_is_rejected() {
 #[test]
 fn denied_and_throttled_calls_coalesce_and_a_retried_command_counts_once() {
     for (rule, reason) in [
-        (call_rule(Effect::Deny(())), "policy_denied"),
+        (call_rule(Effect::Deny), "policy_denied"),
         (budget("b", 1, Per::Agent), "policy_throttled"),
     ] {
         let (mut node, mut written) = (audited(vec![rule]), Vec::new());
@@ -157,7 +157,7 @@ fn denied_and_throttled_calls_coalesce_and_a_retried_command_counts_once() {
 
 #[test]
 fn a_flood_of_distinct_denials_is_summarized_and_all_are_counted() {
-    let (mut node, mut written) = (audited(vec![call_rule(Effect::Deny(()))]), Vec::new());
+    let (mut node, mut written) = (audited(vec![call_rule(Effect::Deny)]), Vec::new());
     node.set_plan(100);
     for cents in 0..400 {
         assert_eq!(node.call(OWN, cents), "TokenDenied");

@@ -46,7 +46,7 @@ fn all_budgets_are_charged_or_none() {
 
 #[test]
 fn a_call_that_is_denied_charges_nothing() {
-    let mut node = Node::new(vec![budget("b", 100, Per::Agent), call_rule(Effect::Deny(()))]);
+    let mut node = Node::new(vec![budget("b", 100, Per::Agent), call_rule(Effect::Deny)]);
     assert_eq!(node.call_with(OWN, 5, |_| {}), Ok(Outcome::TokenDenied(Some(nth_rule(1)))));
     node.set_rules(vec![budget("b", 100, Per::Agent)]);
     node.set_tools(Vec::new());

@@ -30,7 +30,7 @@ stored_enum! {
         /// JSON text in RFC 8785 form. Never `null`.
         1 => Known(String),
         /// The default is too large to keep, or differs among the alternatives of a union.
-        2 => Unknown(()),
+        2 => Unknown,
     }
 }
 
@@ -39,7 +39,7 @@ impl DeclaredDefault {
     pub fn json(&self) -> Option<&str> {
         match self {
             Self::Known(json) => Some(json),
-            Self::Unknown(()) => None,
+            Self::Unknown => None,
         }
     }
 }

@@ -82,7 +82,7 @@ impl<'a> Reader<'a> {
         shape.unwrap_or_else(|| {
             let defaults = self.defaults.find([source]);
             Shape {
-                default: defaults.own.then_some(DeclaredDefault::Unknown(())),
+                default: defaults.own.then_some(DeclaredDefault::Unknown),
                 // Misspelled members cannot be detected here, so rules must not rely on a member
                 // being absent.
                 has_unlisted_defaults: defaults.nested || self.allowance == 0,
@@ -115,7 +115,7 @@ impl<'a> Reader<'a> {
                 let mut shape = Shape::any_of(self.read_sources(sources, nesting)?);
                 // A property's default does not apply to an alternative that lacks the property.
                 if matches!(sources.last(), Some(Source::Nothing)) && shape.default.is_some() {
-                    shape.default = Some(DeclaredDefault::Unknown(()));
+                    shape.default = Some(DeclaredDefault::Unknown);
                 }
                 shape
             }
@@ -234,7 +234,7 @@ impl<'a> Reader<'a> {
 fn read_default(schema: &Value) -> Option<DeclaredDefault> {
     match literal::text(&schema["default"], limits::ARGUMENT_DEFAULT_MAX_BYTES) {
         Some(json) => Some(DeclaredDefault::Known(json)),
-        None => has_default(schema).then_some(DeclaredDefault::Unknown(())),
+        None => has_default(schema).then_some(DeclaredDefault::Unknown),
     }
 }
 

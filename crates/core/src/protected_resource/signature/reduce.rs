@@ -96,7 +96,7 @@ fn children<'a>(reader: &mut Reader<'a>, shape: &Shape<'a>, room: usize) -> Opti
     }
     if bytes(&children) > room {
         for default in children.iter_mut().filter_map(|child| child.node.default.as_mut()) {
-            *default = DeclaredDefault::Unknown(());
+            *default = DeclaredDefault::Unknown;
         }
     }
     Some(children)

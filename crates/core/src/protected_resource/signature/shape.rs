@@ -147,9 +147,7 @@ impl<'a> Shape<'a> {
         for shape in shapes {
             all.types = all.types.intersection(shape.types);
             all.default = match (all.default, shape.default) {
-                (Some(earlier), Some(later)) if earlier != later => {
-                    Some(DeclaredDefault::Unknown(()))
-                }
+                (Some(earlier), Some(later)) if earlier != later => Some(DeclaredDefault::Unknown),
                 (earlier, later) => earlier.or(later),
             };
             all.has_unlisted_defaults |= shape.has_unlisted_defaults;
@@ -179,7 +177,7 @@ impl<'a> Shape<'a> {
         if shapes.iter().all(|shape| shape.default == default) {
             any.default = default;
         } else {
-            any.default = Some(DeclaredDefault::Unknown(()));
+            any.default = Some(DeclaredDefault::Unknown);
         }
         any.has_unlisted_defaults = shapes.iter().any(|shape| shape.has_unlisted_defaults);
 

@@ -191,7 +191,7 @@ fn a_small_schema_is_not_expanded_beyond_what_it_pays_for() {
 
     let signature = signature(&schema);
     let last = (0..6).fold(signature.arguments(), |parent, _| parent.member("c"));
-    assert_eq!(last.default(), Some(&DeclaredDefault::Unknown(())));
+    assert_eq!(last.default(), Some(&DeclaredDefault::Unknown));
 }
 
 #[test]

@@ -11,7 +11,7 @@ static UNKNOWN: Node = Node {
     name: String::new(),
     kind: Kind::Dyn,
     is_required: false,
-    default: Some(DeclaredDefault::Unknown(())),
+    default: Some(DeclaredDefault::Unknown),
     has_unlisted_defaults: true,
     allowed: None,
     first_child: 0,

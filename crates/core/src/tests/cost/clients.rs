@@ -9,8 +9,7 @@ const CHAIN: std::ops::RangeInclusive<u128> = 20..=26;
 pub(super) fn add_chain(world: &mut World) {
     let mut parent = None;
     for n in CHAIN {
-        let source =
-            TokenSource { basis: parent.map_or(Basis::Own(()), Basis::Exchange), ..source() };
+        let source = TokenSource { basis: parent.map_or(Basis::Own, Basis::Exchange), ..source() };
         parent = Some(issue(world, n, source));
     }
 }
@@ -58,7 +57,7 @@ pub(super) fn commands(world: &World) -> Vec<(Actor, Action)> {
     let evaluation = |decision| world.evaluate(4, Vec::new(), decision);
     let parent = Some(tok(*CHAIN.end()));
     let source = TokenSource {
-        basis: parent.map_or(Basis::Own(()), Basis::Exchange),
+        basis: parent.map_or(Basis::Own, Basis::Exchange),
         workload: Some(proof(1, 1, 9)),
         ..source()
     };

@@ -13,7 +13,7 @@ pub(super) fn policy_with_most_patterns(n: u128) -> CreatePolicy {
         tools: list.clone(),
         except_tools: list.clone(),
         groups: list,
-        ..rule(Effect::Deny(()))
+        ..rule(Effect::Deny)
     };
     new_policy(n, vec![rule; 69])
 }

@@ -24,7 +24,7 @@ pub(super) fn add(world: &mut World) {
     world.accepts(&by_person(1, new_key(6, 1, Environment::Live)));
     world.accepts(&by_person(1, new_consent(1)));
     world.accepts(&by_provider(new_scim_user(1)));
-    world.accepts(&by_holder(world.grant_token(40, 1, Presented::Code(()))));
+    world.accepts(&by_holder(world.grant_token(40, 1, Presented::Code)));
 
     world.connect_account();
     world.events(NODE, claim_refresh(world.release_request(CONNECTED), 1).into());
@@ -77,7 +77,7 @@ pub(super) fn commands(world: &World) -> Vec<Command> {
         UnblockPerson(usr(3)).into(),
         RevokeRefreshToken(grt(1), CODE_HASH).into(),
     ];
-    let reuse = ReportReuse(use_of(1, Presented::Code(())));
+    let reuse = ReportReuse(use_of(1, Presented::Code));
     let others = [
         world.admit(1),
         world.sign_in(1, 9, &["admin", "finance"]),

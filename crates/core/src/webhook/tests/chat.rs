@@ -93,7 +93,7 @@ fn a_chat_replaces_its_url_with_the_next_version_and_has_no_secret_to_rotate() {
     assert!(world.state.webhooks[&wh(1)].secrets_at(T0).eq([&secret]));
     for version in [1, 2, 4] {
         let late = new_url(version, 8).into();
-        world.rejects("not the next version", ALICE, late, Rejection::WebhookSecretChanged(()));
+        world.rejects("not the next version", ALICE, late, Rejection::WebhookSecretChanged);
     }
 }
 

@@ -115,8 +115,8 @@ fn a_delivery_without_a_next_attempt_has_failed_and_can_be_retried() {
     assert_eq!((retried.id, &retried.response_body), (delivery.id, &None));
     assert_eq!(outbox(&world).log.len(), 1, "a delivery is logged once");
     let unknown = RetryDelivery { webhook: wh(1), delivery: DeliveryId([9; 16]) };
-    let no_delivery = Rejection::NotFound(ResourceKind::Delivery(()));
-    let no_webhook = Rejection::NotFound(ResourceKind::Webhook(()));
+    let no_delivery = Rejection::NotFound(ResourceKind::Delivery);
+    let no_webhook = Rejection::NotFound(ResourceKind::Webhook);
     world.assert_rejected(vec![
         ("unknown delivery", ALICE, Action::RetryDelivery(unknown), no_delivery),
         ("another tenant", BOB, Action::RetryDelivery(retry), no_webhook),
@@ -150,7 +150,7 @@ fn an_endpoint_whose_every_attempt_fails_for_five_days_is_disabled() {
         "the endpoint is disabled once"
     );
     let retry = RetryDelivery { webhook: wh(1), delivery: outbox(&later).log[0].id };
-    let rejection = Rejection::WebhookDisabled(());
+    let rejection = Rejection::WebhookDisabled;
     later.rejects("disabled", ALICE, Action::RetryDelivery(retry), rejection);
     // A success resets the five-day timer.
     record(&mut world, first + 1, vec![delivered(first + 1, 1), failed(first + 2, 1, Some(T0))]);

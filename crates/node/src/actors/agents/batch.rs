@@ -106,7 +106,7 @@ impl Evaluated {
 pub(super) const fn needs_new_evaluation(rejection: &Rejection) -> bool {
     matches!(
         rejection,
-        Rejection::Stale(()) | Rejection::SigningKeyInactive(()) | Rejection::ExpiredInFlight(())
+        Rejection::Stale | Rejection::SigningKeyInactive | Rejection::ExpiredInFlight
     )
 }
 

@@ -208,7 +208,7 @@ fn rebuild_request(state: &State, approval: &Approval) -> Option<Request> {
         signed: must_sign.then_some(SignedRequest::ANY),
         has_prefix: false,
         source: TokenSource {
-            basis: parent.map_or(Basis::Own(()), Basis::Exchange),
+            basis: parent.map_or(Basis::Own, Basis::Exchange),
             ..TokenSource::new(likely_grant(approval), ClientAuth::Secret, String::new())
         },
     };

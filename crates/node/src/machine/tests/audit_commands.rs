@@ -14,8 +14,7 @@ use proptest::{option, prelude::*, sample::select};
 
 pub(super) fn audit() -> impl Strategy<Value = Action> {
     let chain = || select(vec![ALICE_TENANT, Tenant::SYSTEM, Tenant::live(org(9))]);
-    let retention =
-        prop_oneof![Just(Retention::Forever(())), (0u64..3).prop_map(Retention::Seconds)];
+    let retention = prop_oneof![Just(Retention::Forever), (0u64..3).prop_map(Retention::Seconds)];
     prop_oneof![
         1 => (1u32..4).prop_map(|above| key_file::ReserveKeyVersion { above }.into()),
         2 => (1u32..9, 1u8..3).prop_map(|(version, n)| activation(version, n).into()),

@@ -39,7 +39,7 @@ fn a_batch_has_the_effect_of_its_commands_in_their_order() {
     let applied = apply_batch(&mut together, 2, T0, &batch);
     let is_issued: Vec<_> = applied.reply.iter().map(Result::is_ok).collect();
     assert_eq!(is_issued, [true, false, false, true]);
-    assert_eq!(applied.reply[1], Err(Rejection::NonceUsed(())));
+    assert_eq!(applied.reply[1], Err(Rejection::NonceUsed));
     let records = batch.iter().flat_map(|command| apply(&mut apart, 2, T0, command).records);
     assert_eq!(applied.records, records.collect::<Vec<_>>());
     assert_eq!(together.state(), apart.state());

@@ -44,7 +44,7 @@ fn replicas() -> Replicas {
         command(ALICE, new_key(5, 1, Environment::Live).into()),
         by_holder(delegable(world.service_token(30, 1), 4)),
         by_holder(exchanged(world.service_token(31, 4), tok(30))),
-        by_holder(world.grant_token(32, 1, Presented::Code(()))),
+        by_holder(world.grant_token(32, 1, Presented::Code)),
         command(ALICE, new_policy(9, rules).into()),
     ] {
         replicas.apply(&command).expect("accepted");

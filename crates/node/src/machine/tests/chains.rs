@@ -23,7 +23,7 @@ fn step() -> impl Strategy<Value = Step> {
     let issue =
         (1u128..1_000, any_agent(), any_agent(), 1u64..20, option::weighted(0.8, any_token()))
             .prop_map(|(id, of, next, ttl_s, parent)| {
-                let basis = parent.map_or(Basis::Own(()), |n| Basis::Exchange(tok(n.into())));
+                let basis = parent.map_or(Basis::Own, |n| Basis::Exchange(tok(n.into())));
                 let source = TokenSource { basis, may_act: Some(agent(next)), ..source() };
                 command(ALICE, new_token(id, of, S0, ttl_s).with(|it| it.source = source).into())
             });

@@ -68,7 +68,7 @@ pub(super) fn sources() -> impl Strategy<Value = TokenSource> {
         option::weighted(0.3, people_commands::proofs()),
     )
         .prop_map(|(parent, may_act, workload, person)| {
-            let basis = parent.map(Basis::Exchange).or(person).unwrap_or(Basis::Own(()));
+            let basis = parent.map(Basis::Exchange).or(person).unwrap_or(Basis::Own);
             TokenSource { basis, may_act, workload, ..source() }
         })
 }

@@ -219,8 +219,7 @@ pub(super) fn policy_setup() -> Vec<Command> {
         command(ALICE, UpdateAgent { paused: Some(true), ..update_agent(4) }.into()),
         command(
             ALICE,
-            CreatePolicy { is_active: false, ..new_policy(10, vec![rule(Effect::Deny(()))]) }
-                .into(),
+            CreatePolicy { is_active: false, ..new_policy(10, vec![rule(Effect::Deny)]) }.into(),
         ),
         command(ALICE, new_webhook(1).into()),
         command(ALICE, UpdateWebhook { enabled: Some(false), ..update_webhook(1) }.into()),
@@ -258,12 +257,12 @@ fn change_of_policy() -> impl Strategy<Value = PolicyCommand> {
     let id = || (7u128..11).prop_map(PolicyId::from_ulid);
     let effect = prop_oneof![
         1 => Just(Effect::Allow(Allow { max_ttl_s: None })),
-        1 => Just(Effect::Deny(())),
+        1 => Just(Effect::Deny),
         2 => (0u64..3, schedule(), select(Per::ALL.to_vec()))
             .prop_map(|(limit, schedule, per)| Effect::Throttle(Throttle { name: None, cost: None, limit, schedule, per })),
         3 => (0u64..600, 0u8..5).prop_map(|(approval_ttl_s, count)| {
             let approvers = match count {
-                0 => Approvers::Subject(()),
+                0 => Approvers::Subject,
                 // People sign in with groups that are named after roles.
                 4 => Approvers::Reviewers(Reviewers {
                     groups: Some(["member", "admin"].map(String::from).into()),

@@ -32,8 +32,8 @@ pub(super) fn domains() -> impl Strategy<Value = Action> {
         prop_oneof![
             6 => Just(TxtLookup::Texts(Vec::new())),
             1 => vec(text(), 0..10).prop_map(TxtLookup::Texts),
-            1 => Just(TxtLookup::NoTexts(())),
-            3 => Just(TxtLookup::NoName(())),
+            1 => Just(TxtLookup::NoTexts),
+            3 => Just(TxtLookup::NoName),
         ]
     };
     let lookup = (any::<[u8; 16]>(), prop_oneof![9 => Just(0), 1 => 1u64..3], seen());

@@ -106,8 +106,7 @@ fn scim_users() -> impl Strategy<Value = Action> {
 }
 
 fn grant_use() -> impl Strategy<Value = GrantUse> {
-    let presented =
-        prop_oneof![Just(Presented::Code(())), (0u64..3).prop_map(Presented::RefreshToken)];
+    let presented = prop_oneof![Just(Presented::Code), (0u64..3).prop_map(Presented::RefreshToken)];
     (any_number(), presented).prop_map(|(n, presented)| use_of(n, presented))
 }
 
@@ -268,6 +267,6 @@ pub(super) fn fit_request(state: &State, at: Millis, request: &mut TokenRequest)
             (used.grant, request.agent) = (grant.id, grant.agent);
             (request.scope, request.target_service) = (grant.scope.clone(), SERVICE.into());
         }
-        Basis::Own(()) | Basis::Exchange(_) => {}
+        Basis::Own | Basis::Exchange(_) => {}
     }
 }

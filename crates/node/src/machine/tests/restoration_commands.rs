@@ -14,7 +14,7 @@ use proptest::{prelude::*, sample::select};
 pub(super) fn restorations() -> impl Strategy<Value = Action> {
     prop_oneof![
         2 => (1u8..20).prop_map(|n| Action::Restore(new_restore(n))),
-        3 => Just(LiftSuspension(Suspension::All(())).into()),
+        3 => Just(LiftSuspension(Suspension::All).into()),
         2 => (1u128..6).prop_map(|n| LiftSuspension(Suspension::ApiKey(key(n))).into()),
         3 => (1u128..4).prop_flat_map(|n| select(vec![
             TrustAnchor::Issuer(tis(n)),
@@ -29,7 +29,7 @@ pub(super) fn restorations() -> impl Strategy<Value = Action> {
         1 => (0u8..100, select(vec![
             ClusterOperation::LeaderChangeOrdered(2),
             ClusterOperation::NodeRemovalOrdered(2),
-            ClusterOperation::VersionActivationOrdered(()),
+            ClusterOperation::VersionActivationOrdered,
             ClusterOperation::ClockConfirmed(2),
             ClusterOperation::BackupOrdered(2),
             ClusterOperation::KeyFileGiven(3),

@@ -297,7 +297,7 @@ fn a_snapshot_is_accepted_only_if_it_restores_the_same_state() {
 fn every_reply_round_trips() {
     let replies = [
         EncodedReply::Outcome(Outcome::Done(())),
-        EncodedReply::Rejection(Rejection::CallerUnknown(())),
+        EncodedReply::Rejection(Rejection::CallerUnknown),
     ];
     assert_eq!(replies.map(|reply| hex::encode(codec::encode(&reply))), ["01010a", "010201"]);
 }

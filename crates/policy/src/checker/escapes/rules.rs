@@ -82,7 +82,7 @@ fn keys_of_changed_policies(state: &State, other: &State, tenant: Tenant) -> Has
 
 /// Encodes a rule's selectors, condition, cost and limit.
 fn key(rule: &Rule) -> Vec<u8> {
-    let selectors = Rule { effect: Effect::Deny(()), message: None, ..rule.clone() };
+    let selectors = Rule { effect: Effect::Deny, message: None, ..rule.clone() };
     let amounts = rule.throttle().map(|throttle| (&throttle.cost, throttle.limit));
     codec::encode(&(selectors, amounts))
 }

@@ -53,7 +53,7 @@ impl<'a> Typer<'_, 'a> {
     fn check_default(&mut self, term: &Term, object: &Term, name: &str, property: Property<'a>) {
         let member = Selection(name);
         let (problem, advice) = match property.default() {
-            Some(DeclaredDefault::Unknown(())) if !property.is_required() => (
+            Some(DeclaredDefault::Unknown) if !property.is_required() => (
                 format!(
                     "{object}{member} may have a default that is too large or ambiguous to keep, \
                      so calls that omit it cannot be evaluated"

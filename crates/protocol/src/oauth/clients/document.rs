@@ -90,12 +90,10 @@ fn proof(document: &Value) -> Result<ClientProof, &'static str> {
     let has_keys = !document["jwks"].is_null() || !document["jwks_uri"].is_null();
 
     match preferred.as_str() {
-        Some("none") => Ok(ClientProof::None(())),
+        Some("none") => Ok(ClientProof::None),
         Some("private_key_jwt") => keys(document),
         _ if supports_jwt && (has_keys || !supports_none) => keys(document),
-        _ if supports_none || (preferred.is_null() && supported.is_null()) => {
-            Ok(ClientProof::None(()))
-        }
+        _ if supports_none || (preferred.is_null() && supported.is_null()) => Ok(ClientProof::None),
         _ => Err("its token_endpoint_auth_method is neither none nor private_key_jwt"),
     }
 }
@@ -192,13 +190,13 @@ mod tests {
             "redirect_uris": ["http://host.example/cb", "https://host.example/cb"],
         }));
         let redirect_uris = vec!["https://host.example/cb".into()];
-        let (name, proof) = (Some("Host".into()), ClientProof::None(()));
+        let (name, proof) = (Some("Host".into()), ClientProof::None);
         assert_eq!(document, Ok(ClientDocument { name, redirect_uris, proof }));
     }
 
     #[test]
     fn preferred_method_is_used_or_else_the_strongest() {
-        let (none, at_url) = (ClientProof::None(()), ClientProof::KeysAt(KEYS.into()));
+        let (none, at_url) = (ClientProof::None, ClientProof::KeysAt(KEYS.into()));
         let both = json!(["none", "private_key_jwt"]);
         for (preferred, supported, jwks_uri, expected) in [
             (json!("private_key_jwt"), &both, Some(KEYS), &at_url),

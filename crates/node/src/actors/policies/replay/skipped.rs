@@ -112,7 +112,7 @@ impl Skipped {
                     Effect::RequireApproval(_) if is_held => {
                         self.add(side, rule_ref, SkipReason::Approvers);
                     }
-                    Effect::RequireApproval(_) | Effect::Allow(_) | Effect::Deny(()) => {}
+                    Effect::RequireApproval(_) | Effect::Allow(_) | Effect::Deny => {}
                 }
             }
         }

@@ -47,7 +47,7 @@ pub(super) fn record(recorder: &mut Recorder, plain: &Rc<Trial>, populated: &Rc<
 fn reversals(recorder: &mut Recorder, populated: &Rc<Trial>) {
     let restored = populated.then(command(SETUP, new_restore(1).into()));
     for suspension in [
-        Suspension::All(()),
+        Suspension::All,
         Suspension::Agent(agent(1)),
         Suspension::ApiKey(key(1)),
         Suspension::Anchor(TrustAnchor::Provider(idp(1))),
@@ -78,7 +78,7 @@ fn cluster_operations(recorder: &mut Recorder, plain: &Rc<Trial>) {
     for (actor, operation) in [
         (OPERATOR, ClusterOperation::LeaderChangeOrdered(2)),
         (OPERATOR, ClusterOperation::NodeRemovalOrdered(2)),
-        (OPERATOR, ClusterOperation::VersionActivationOrdered(())),
+        (OPERATOR, ClusterOperation::VersionActivationOrdered),
         (OPERATOR, ClusterOperation::ClockConfirmed(2)),
         (OPERATOR, ClusterOperation::BackupOrdered(2)),
         (NODE, ClusterOperation::KeyFileGiven(2)),
@@ -141,9 +141,8 @@ fn on_behalf_of(recorder: &mut Recorder, plain: &Rc<Trial>) {
     let admitted = open.then(open.world().admit(7));
     recorder.keep(&admitted.then(by_holder(admitted.world().asserted_token(2, 7))));
 
-    let redeemed =
-        consented.then(by_holder(consented.world().grant_token(2, 1, Presented::Code(()))));
-    let reuse = ReportReuse(use_of(1, Presented::Code(())));
+    let redeemed = consented.then(by_holder(consented.world().grant_token(2, 1, Presented::Code)));
+    let reuse = ReportReuse(use_of(1, Presented::Code));
     recorder.keep(&redeemed.then(command(Actor::Agent(agent(1)), reuse.into())));
 }
 
