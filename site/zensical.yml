@@ -134,6 +134,7 @@ nav:
           - Observability: observability.md
           - Upgrading: upgrading.md
           - Organizations: tenants.md
+          - Plans: plans.md
           - Audit retention: audit-retention.md
       - Runbooks:
           - Add a node: runbooks/add-node.md

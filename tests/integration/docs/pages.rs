@@ -104,7 +104,7 @@ async fn the_commands_on_the_http_api_print_the_documented_output() {
 #[tier::extended]
 #[tokio::test]
 async fn the_commands_on_plans_and_audits_print_the_documented_output() {
-    follow_with_dev("docs/limits.md", &["--plan", "free"]).await;
+    follow_with_dev("docs/plans.md", &["--plan", "free"]).await;
     follow_with_dev("docs/audit.md", &[]).await;
     follow_with_dev("docs/audit-events.md", &[]).await;
     follow_with_dev("docs/stats.md", &[]).await;

@@ -1,4 +1,4 @@
-//! Lists every kind of record, and shows when it leaves the state. `docs/limits.md` has the same
+//! Lists every kind of record, and shows when it leaves the state. `docs/sizing.md` has the same
 //! table for users.
 
 use std::{collections::BTreeMap, sync::Arc};

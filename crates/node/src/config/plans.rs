@@ -11,7 +11,7 @@ use toml::{de::ValueDeserializer, ser::ValueSerializer};
 
 use super::setting::Setting;
 
-/// The plans of `authrai dev --plan` and the demo, as listed in docs/limits.md.
+/// The plans of `authrai dev --plan` and the demo, as listed in docs/plans.md.
 pub const SAMPLE_PLANS: &str = "[\
     { name = 'free', price = 'Free', self_service = true, agents = 25, tokens_per_month = 10000, webhooks = 2, requests_per_second = 20 }, \
     { name = 'team', price = '49 USD a month', self_service = true, agents = 500, tokens_per_month = 1000000, webhooks = 20, requests_per_second = 200 }, \

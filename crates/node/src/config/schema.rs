@@ -331,7 +331,7 @@ settings! {
             /// means unlimited. `requests_per_second` applies per node: to each API key, to all of an
             /// environment's keys combined, and separately to its agents in the same way. The limits
             /// also determine how many bytes an organization can store, and write to its audit log
-            /// per day: see docs/limits.md.
+            /// per day: see docs/plans.md.
             ///
             /// Organizations can switch to a `self_service` plan themselves; only an operator can
             /// assign the others. An organization keeps its plan even if it is no longer offered.
@@ -372,7 +372,7 @@ settings! {
 
             /// The development organization's plan, applied at every startup. If unset, a new
             /// organization gets `plans.default` and an existing one keeps its plan.
-            /// Unless you set `plans.offered`, this also offers the sample plans in docs/limits.md.
+            /// Unless you set `plans.offered`, this also offers the sample plans in docs/plans.md.
             plan: Option<PlanName> = "";
         }
     }
