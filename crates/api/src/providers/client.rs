@@ -5,13 +5,16 @@ use std::sync::Arc;
 
 use authrai_api_base::{app::App, problem::Problem};
 use authrai_api_types::identity_provider::redirect_uri;
-use authrai_core::{id::ProviderId, identity_provider::IdentityProvider, key_file::SecretOwner};
+use authrai_core::{
+    id::ProviderId, identity_provider::IdentityProvider, key_file::SecretOwner,
+    upstream::AuthMethod,
+};
 use authrai_net::{
     limits::FETCHED_QUOTE_MAX_CHARS,
     outbound::{FetchError, check_url},
 };
 use authrai_node::actors::FetchFailure;
-use authrai_protocol::oauth::{ClientMethod, ProviderMetadata};
+use authrai_protocol::oauth::ProviderMetadata;
 use authrai_scheduling::Full;
 use authrai_secrets::Key;
 use authrai_text::untrusted::shortened;
@@ -217,7 +220,7 @@ impl ProviderClient<'_> {
 /// Adds a token request's form and client authentication (RFC 6749, section 2.3.1).
 pub fn token_request(
     mut request: RequestBuilder,
-    method: ClientMethod,
+    method: AuthMethod,
     client_id: &str,
     secret: &str,
     fields: &[(&str, &str)],
@@ -226,13 +229,13 @@ pub fn token_request(
     form.extend_pairs(fields);
 
     match method {
-        ClientMethod::Basic => {
+        AuthMethod::ClientSecretBasic => {
             request = request.basic_auth(form_encoded(client_id), Some(form_encoded(secret)));
         }
-        ClientMethod::Post => {
+        AuthMethod::ClientSecretPost => {
             form.extend_pairs([("client_id", client_id), ("client_secret", secret)]);
         }
-        ClientMethod::Public => {
+        AuthMethod::None => {
             form.append_pair("client_id", client_id);
         }
     }

@@ -15,7 +15,6 @@ use authrai_net::{
     limits::FETCHED_MAX_BYTES,
     outbound::{FetchError, TransportError, check_url, fault},
 };
-use authrai_protocol::oauth::ClientMethod;
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use reqwest::{Method, RequestBuilder, Response, StatusCode, header};
 use serde_json::json;
@@ -160,15 +159,10 @@ impl<'a> UpstreamClient<'a> {
         let url = self.endpoint("token_endpoint", &self.settings.token_endpoint)?;
         let client = self.credentials(previous.client.as_ref())?;
         let secret = client.secret.as_deref().unwrap_or_default();
-        let method = match client.method {
-            AuthMethod::None => ClientMethod::Public,
-            AuthMethod::ClientSecretBasic => ClientMethod::Basic,
-            AuthMethod::ClientSecretPost => ClientMethod::Post,
-        };
 
         let requested_at = now_ms(self.app, &self.app.views.without_lease().state);
         let response = self
-            .post(&url, |request| token_request(request, method, &client.id, secret, fields))
+            .post(&url, |request| token_request(request, client.method, &client.id, secret, fields))
             .await?;
         response.tokens(previous, requested_at)
     }

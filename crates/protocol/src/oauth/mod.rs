@@ -24,7 +24,7 @@ pub use form::Form;
 pub use groups_claim::GroupsClaim;
 pub use identity::{matches, type_mismatch};
 pub use person_token::{Profile, assertion_problems, id_token_problems, missing_claims, subject};
-pub use provider_metadata::{ClientMethod, ProviderMetadata};
+pub use provider_metadata::ProviderMetadata;
 pub use public_providers::{check_provider_specificity, default_subject_claim, is_entra};
 pub use resource_uri::resource_key;
 pub use scope_list::{read_scope_list, within};

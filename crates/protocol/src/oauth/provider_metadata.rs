@@ -1,5 +1,6 @@
 //! Identity provider metadata (OpenID Connect Discovery 1.0, section 3).
 
+use authrai_core::upstream::AuthMethod;
 use authrai_token::Algorithm;
 use serde_json::Value;
 
@@ -19,17 +20,6 @@ pub struct ProviderMetadata {
     pub algorithms: Option<Vec<String>>,
     pub scopes: Option<Vec<String>>,
     pub authentication_methods: Option<Vec<String>>,
-}
-
-/// How this server authenticates at a provider's token endpoint.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ClientMethod {
-    /// The secret is in the `Authorization` header.
-    Basic,
-    /// The secret is in the form body.
-    Post,
-    /// There is no secret.
-    Public,
 }
 
 impl ProviderMetadata {
@@ -63,19 +53,16 @@ impl ProviderMetadata {
 
     /// Returns the authentication methods that the provider offers to a client with or without a
     /// secret, most common first. Many providers accept public clients without advertising it.
-    pub fn client_methods(&self, has_secret: bool) -> Vec<ClientMethod> {
+    pub fn client_methods(&self, has_secret: bool) -> Vec<AuthMethod> {
         if !has_secret {
-            return vec![ClientMethod::Public];
+            return vec![AuthMethod::None];
         }
-        let Some(offered) = &self.authentication_methods else {
-            return vec![ClientMethod::Basic, ClientMethod::Post];
-        };
 
-        [("client_secret_basic", ClientMethod::Basic), ("client_secret_post", ClientMethod::Post)]
-            .into_iter()
-            .filter(|(name, _)| offered.iter().any(|offer| offer == name))
-            .map(|(_, method)| method)
-            .collect()
+        let mut methods = vec![AuthMethod::ClientSecretBasic, AuthMethod::ClientSecretPost];
+        if let Some(offered) = &self.authentication_methods {
+            methods.retain(|method| offered.iter().any(|offer| offer == method.as_str()));
+        }
+        methods
     }
 }
 
