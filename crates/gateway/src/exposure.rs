@@ -127,18 +127,41 @@ fn paths_in(text: &str, cwd: &Path) -> Vec<PathBuf> {
     // A URL has a local path only if it has no host.
     let text = percent_decode_str(text).decode_utf8_lossy();
     let text = text.replace("file://localhost/", "=/").replace(":///", "=/").replace("://", "=");
-    let text = text.replace("\"$HOME\"", "~").replace("${HOME}", "~").replace("$HOME", "~");
+    let text = with_variables(text);
 
     let mut paths = vec![whole];
     for item in text.split(SEPARATORS) {
         let shell_words = item.split(SHELL_OPERATORS).flat_map(str::split_whitespace);
         for word in item.split_whitespace().chain(shell_words).chain([item]) {
             let word = word.strip_prefix('-').and_then(|flag| flag.get(1..)).unwrap_or(word);
-            let before_wildcard = word.split_once('*').map_or(word, |(start, _)| start);
-            paths.push(cwd.join(with_home(before_wildcard)));
+            paths.extend(with_wildcard(&cwd.join(with_home(word))));
         }
     }
     paths
+}
+
+/// Expands the variables that a server inherits, as a shell would.
+fn with_variables(mut text: String) -> String {
+    for (name, value) in env::vars_os() {
+        let Some(name) = name.to_str().filter(|name| is_inherited(name)) else { continue };
+        for reference in [format!("\"${name}\""), format!("${{{name}}}"), format!("${name}")] {
+            text = text.replace(&reference, &value.to_string_lossy());
+        }
+    }
+    text
+}
+
+/// Returns the part of `path` before its first `*`, and every existing name that starts like that.
+fn with_wildcard(path: &Path) -> Vec<PathBuf> {
+    let text = path.to_string_lossy();
+    let Some((start, _)) = text.split_once('*') else { return vec![path.to_owned()] };
+
+    let directory = Path::new(start.trim_end_matches(|c| c != '/'));
+    let entries = directory.read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
+    entries
+        .filter(|entry| entry.to_string_lossy().starts_with(start))
+        .chain([start.into()])
+        .collect()
 }
 
 /// Returns the paths that no server of this gateway may reach.

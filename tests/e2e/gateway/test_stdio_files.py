@@ -67,7 +67,7 @@ def test_no_spelling_of_a_path_leads_to_the_gateways_files(gateway, tmp_path):
     arguments += ["/proc", *(f"{tmp_path}/{name}" for name in ("link", "dangling", "links", "keys"))]
     arguments += [f"--root={own}", f"-r{own}", f"file://{own}/gateway%2Eyaml", f"serve {own}", f'["/usr","{own}/*"]']
     arguments += ["serve $HOME/..", "${HOME}/.config", f"cd {own}&& serve", f"{own}/**/*.yaml"]
-    arguments.append(f"--root={tmp_path}/R&D (old)")
+    arguments += [f"--root={tmp_path}/R&D (old)", f"{str(own)[:-1]}*/gateway.yaml", "serve $TMPDIR"]
     cases = [{"args": [argument]} for argument in arguments]
     cases += [{"cwd": "."}, {"cwd": "secrets/a"}, {"cwd": "work", "args": ["../gateway.yaml"]}]
     cases += [{"env": {"PATH": f"/usr/bin:{own}"}}, {"env": {"ROOT": {"secret_file": str(tmp_path / "value")}}}]
