@@ -543,8 +543,6 @@ export interface components {
             condition?: string;
             /** @enum {string} */
             effect: "allow";
-            /** @description The agent frameworks to match. */
-            frameworks?: components["schemas"]["Patterns"];
             /**
              * @description The groups to match for the person the agent is acting for. A request without a person
              *     never matches. If the person's groups are unknown, the rule matches unless it is an
@@ -555,10 +553,6 @@ export interface components {
             max_ttl?: number;
             /** @description Shown to a caller whom the rule denies or throttles. */
             message?: string;
-            /** @description The model names to match. */
-            model_names?: components["schemas"]["Patterns"];
-            /** @description The model providers to match. */
-            model_providers?: components["schemas"]["Patterns"];
             /** @description The agent owners to match. */
             owners?: components["schemas"]["Patterns"];
             /**
@@ -774,8 +768,8 @@ export interface components {
             /** @description The `digest` of the plan that you reviewed. The request fails if the changes would now differ. */
             digest?: string | null;
             /**
-             * @description The names or IDs of objects to overwrite despite `conflicts`. This restores access that
-             *     was manually revoked.
+             * @description The names or IDs of objects to overwrite despite `conflicts`. This discards the
+             *     changes that were made to them by hand.
              */
             overwrite?: string[] | null;
             /**
@@ -913,6 +907,15 @@ export interface components {
             /** @description The unit of the amounts, as the tools declare it, or null. */
             unit: string | null;
         };
+        /** @description A call that needs approval. */
+        ApprovalCall: {
+            /** @description The arguments exactly as the tool would receive them. */
+            arguments: components["schemas"]["Arguments"];
+            /** @description The call's `call_id`. Omitted if it has none. */
+            call_id?: string;
+            /** @description The name of the tool. */
+            tool: string;
+        };
         /** @description An approval canceled by a revocation. */
         ApprovalCanceledData: {
             approval_id: string;
@@ -966,7 +969,7 @@ export interface components {
              */
             event: "approval.consumed";
         };
-        /** @description A token request or call that requires approval. All `requirements` must be met, and `waiting_for` describes the open ones. `rule` is the first rule's index in its policy. `ttl` is 0 for a call that gets no token. */
+        /** @description A token request or call that requires approval. All `requirements` must be met, and `waiting_for` describes the open ones. `rule` is the first rule's index in its policy. `ttl` is 0 for a call. */
         ApprovalData: {
             approval_id: string;
             arguments?: Record<string, unknown>;
@@ -983,7 +986,6 @@ export interface components {
             resource_id?: string;
             rule: number;
             scope: string[];
-            single_use: boolean;
             status: string;
             target_service: string;
             tool?: string;
@@ -1009,7 +1011,6 @@ export interface components {
             resource_id?: string;
             rule: number;
             scope: string[];
-            single_use: boolean;
             status: string;
             target_service: string;
             tool?: string;
@@ -1055,7 +1056,6 @@ export interface components {
             resource_id?: string;
             rule: number;
             scope: string[];
-            single_use: boolean;
             status: string;
             target_service: string;
             token_id?: string;
@@ -1099,7 +1099,7 @@ export interface components {
              */
             type: "approval.consumed";
         };
-        /** @description A token request or call that requires approval. All `requirements` must be met, and `waiting_for` describes the open ones. `rule` is the first rule's index in its policy. `ttl` is 0 for a call that gets no token. */
+        /** @description A token request or call that requires approval. All `requirements` must be met, and `waiting_for` describes the open ones. `rule` is the first rule's index in its policy. `ttl` is 0 for a call. */
         ApprovalMessageData: {
             agent_id: string;
             approval_id: string;
@@ -1118,7 +1118,6 @@ export interface components {
             resource_id?: string;
             rule: number;
             scope: string[];
-            single_use: boolean;
             status: string;
             target_service: string;
             token_id?: string;
@@ -1132,7 +1131,7 @@ export interface components {
             /** @description The ID of the requesting agent. */
             agent_id: string;
             /** @description The call to approve, with all its arguments. Omitted if the request has none. */
-            authorization_details?: components["schemas"]["AuthorizationDetails"];
+            call?: components["schemas"]["ApprovalCall"];
             /** @description The token's stated purpose. */
             intent: string | null;
             /** @description The ID of an agent that could exchange the token. Present only if the request specifies one. */
@@ -1146,8 +1145,6 @@ export interface components {
             resource_id: string | null;
             /** @description The requested scopes. */
             scope: string[];
-            /** @description Whether the approval can be used only once: for a call, or for a single-use token. */
-            single_use: boolean;
             /**
              * @description The ID of the agent or person on whose behalf the token would act. Omitted if that is the
              *     agent itself.
@@ -1187,7 +1184,6 @@ export interface components {
             resource_id?: string;
             rule: number;
             scope: string[];
-            single_use: boolean;
             status: string;
             subject: string;
             target_service: string;
@@ -1240,7 +1236,6 @@ export interface components {
             resource_id?: string;
             rule: number;
             scope: string[];
-            single_use: boolean;
             status: string;
             subject: string;
             target_service: string;
@@ -1279,7 +1274,6 @@ export interface components {
             resource_id?: string;
             rule: number;
             scope: string[];
-            single_use: boolean;
             status: string;
             target_service: string;
             tool?: string;
@@ -1325,7 +1319,6 @@ export interface components {
             resource_id?: string;
             rule: number;
             scope: string[];
-            single_use: boolean;
             status: string;
             target_service: string;
             token_id?: string;
@@ -1436,7 +1429,7 @@ export interface components {
             type: components["schemas"]["ActorType"];
         };
         /** @description An audit log event. */
-        AuditEvent: components["schemas"]["AgentCreatedEvent"] | components["schemas"]["AgentUpdatedEvent"] | components["schemas"]["AgentPausedEvent"] | components["schemas"]["AgentActivatedEvent"] | components["schemas"]["AgentSuspensionLiftedEvent"] | components["schemas"]["AgentKeyRotatedEvent"] | components["schemas"]["AgentTokensRevokedEvent"] | components["schemas"]["AgentRevokedEvent"] | components["schemas"]["AgentIdentityAddedEvent"] | components["schemas"]["AgentIdentityRemovedEvent"] | components["schemas"]["CallAllowedEvent"] | components["schemas"]["CallDeniedEvent"] | components["schemas"]["TokenIssuedEvent"] | components["schemas"]["TokenDeniedEvent"] | components["schemas"]["TokenRevokedEvent"] | components["schemas"]["TokenConsumedEvent"] | components["schemas"]["ApprovalConsumedEvent"] | components["schemas"]["ApprovalRequestedEvent"] | components["schemas"]["ApprovalCanceledEvent"] | components["schemas"]["ApprovalReviewedEvent"] | components["schemas"]["ApprovalApprovedEvent"] | components["schemas"]["ApprovalDeniedEvent"] | components["schemas"]["PolicyCreatedEvent"] | components["schemas"]["PolicyDeletedEvent"] | components["schemas"]["PolicyUpdatedEvent"] | components["schemas"]["PolicyActivatedEvent"] | components["schemas"]["PolicyDeactivatedEvent"] | components["schemas"]["SettingsUpdatedEvent"] | components["schemas"]["ApiKeyCreatedEvent"] | components["schemas"]["ApiKeySuspensionLiftedEvent"] | components["schemas"]["ApiKeyDeletedEvent"] | components["schemas"]["ApiKeyUpdatedEvent"] | components["schemas"]["ApiKeyRotatedEvent"] | components["schemas"]["WebhookCreatedEvent"] | components["schemas"]["WebhookDeletedEvent"] | components["schemas"]["WebhookUpdatedEvent"] | components["schemas"]["WebhookEnabledEvent"] | components["schemas"]["WebhookDisabledEvent"] | components["schemas"]["WebhookSecretRotatedEvent"] | components["schemas"]["DomainCreatedEvent"] | components["schemas"]["DomainVerifiedEvent"] | components["schemas"]["DomainDeletedEvent"] | components["schemas"]["DomainFailedEvent"] | components["schemas"]["DomainLostEvent"] | components["schemas"]["ResourceCreatedEvent"] | components["schemas"]["ResourceDeletedEvent"] | components["schemas"]["ResourceUpdatedEvent"] | components["schemas"]["TrustedIssuerCreatedEvent"] | components["schemas"]["TrustedIssuerDeletedEvent"] | components["schemas"]["TrustedIssuerUpdatedEvent"] | components["schemas"]["IdentityProviderCreatedEvent"] | components["schemas"]["IdentityProviderDeletedEvent"] | components["schemas"]["IdentityProviderUpdatedEvent"] | components["schemas"]["PersonLinkCreatedEvent"] | components["schemas"]["PersonSuspendedEvent"] | components["schemas"]["PersonReactivatedEvent"] | components["schemas"]["PersonTokensRevokedEvent"] | components["schemas"]["PersonOffboardedEvent"] | components["schemas"]["PersonErasedEvent"] | components["schemas"]["PersonUnblockedEvent"] | components["schemas"]["PersonCreatedEvent"] | components["schemas"]["PersonUpdatedEvent"] | components["schemas"]["PersonSignedInEvent"] | components["schemas"]["PersonSignedOutEvent"] | components["schemas"]["ScimUserCreatedEvent"] | components["schemas"]["ScimUserDeletedEvent"] | components["schemas"]["ScimUserUpdatedEvent"] | components["schemas"]["GrantCreatedEvent"] | components["schemas"]["GrantRevokedEvent"] | components["schemas"]["GrantReuseDetectedEvent"] | components["schemas"]["GrantAccountLinkedEvent"] | components["schemas"]["GrantUpstreamTokenReleasedEvent"] | components["schemas"]["OrganizationCreatedEvent"] | components["schemas"]["OrganizationUpdatedEvent"] | components["schemas"]["OrganizationSuspendedEvent"] | components["schemas"]["OrganizationActivatedEvent"] | components["schemas"]["OrganizationDeletedEvent"] | components["schemas"]["OrganizationRemovedEvent"] | components["schemas"]["BillingPlanUpgradedEvent"] | components["schemas"]["BillingPlanDowngradedEvent"] | components["schemas"]["PlansUpdatedEvent"] | components["schemas"]["OperatorKeyCreatedEvent"] | components["schemas"]["OperatorKeyDeletedEvent"] | components["schemas"]["SigningKeyRegisteredEvent"] | components["schemas"]["SigningKeyRetiredEvent"] | components["schemas"]["SigningKeyRevokedEvent"] | components["schemas"]["ClusterAdmissionWithdrawnEvent"] | components["schemas"]["ClusterNodePromotedEvent"] | components["schemas"]["ClusterNodeRemovalOrderedEvent"] | components["schemas"]["ClusterNodeRemovedEvent"] | components["schemas"]["ClusterLeaderChangeOrderedEvent"] | components["schemas"]["ClusterClockConfirmedEvent"] | components["schemas"]["ClusterBackupOrderedEvent"] | components["schemas"]["ClusterKeyFileGivenEvent"] | components["schemas"]["ClusterNodeAdmittedEvent"] | components["schemas"]["ClusterNodeJoinedEvent"] | components["schemas"]["ClusterNodeMovedEvent"] | components["schemas"]["ClusterVersionRaiseOrderedEvent"] | components["schemas"]["ClusterCapacityChangedEvent"] | components["schemas"]["ClusterVersionRaisedEvent"] | components["schemas"]["ClusterEntrySkippedEvent"] | components["schemas"]["ClusterKeyFileRotatedEvent"] | components["schemas"]["LogKeyRegisteredEvent"] | components["schemas"]["AuditSettingsChangedEvent"] | components["schemas"]["AuditRetentionChangedEvent"] | components["schemas"]["AuditPrunedEvent"] | components["schemas"]["ClusterRestoredEvent"] | components["schemas"]["ClusterSuspensionsLiftedEvent"] | components["schemas"]["TrustAnchorSuspensionLiftedEvent"];
+        AuditEvent: components["schemas"]["AgentCreatedEvent"] | components["schemas"]["AgentUpdatedEvent"] | components["schemas"]["AgentPausedEvent"] | components["schemas"]["AgentActivatedEvent"] | components["schemas"]["AgentSuspensionLiftedEvent"] | components["schemas"]["AgentKeyRotatedEvent"] | components["schemas"]["AgentTokensRevokedEvent"] | components["schemas"]["AgentRevokedEvent"] | components["schemas"]["AgentIdentityAddedEvent"] | components["schemas"]["AgentIdentityRemovedEvent"] | components["schemas"]["CallAllowedEvent"] | components["schemas"]["CallDeniedEvent"] | components["schemas"]["TokenIssuedEvent"] | components["schemas"]["TokenDeniedEvent"] | components["schemas"]["TokenRevokedEvent"] | components["schemas"]["ApprovalConsumedEvent"] | components["schemas"]["ApprovalRequestedEvent"] | components["schemas"]["ApprovalCanceledEvent"] | components["schemas"]["ApprovalReviewedEvent"] | components["schemas"]["ApprovalApprovedEvent"] | components["schemas"]["ApprovalDeniedEvent"] | components["schemas"]["PolicyCreatedEvent"] | components["schemas"]["PolicyDeletedEvent"] | components["schemas"]["PolicyUpdatedEvent"] | components["schemas"]["PolicyActivatedEvent"] | components["schemas"]["PolicyDeactivatedEvent"] | components["schemas"]["SettingsUpdatedEvent"] | components["schemas"]["ApiKeyCreatedEvent"] | components["schemas"]["ApiKeySuspensionLiftedEvent"] | components["schemas"]["ApiKeyDeletedEvent"] | components["schemas"]["ApiKeyUpdatedEvent"] | components["schemas"]["ApiKeyRotatedEvent"] | components["schemas"]["WebhookCreatedEvent"] | components["schemas"]["WebhookDeletedEvent"] | components["schemas"]["WebhookUpdatedEvent"] | components["schemas"]["WebhookEnabledEvent"] | components["schemas"]["WebhookDisabledEvent"] | components["schemas"]["WebhookSecretRotatedEvent"] | components["schemas"]["DomainCreatedEvent"] | components["schemas"]["DomainVerifiedEvent"] | components["schemas"]["DomainDeletedEvent"] | components["schemas"]["DomainFailedEvent"] | components["schemas"]["DomainLostEvent"] | components["schemas"]["ResourceCreatedEvent"] | components["schemas"]["ResourceDeletedEvent"] | components["schemas"]["ResourceUpdatedEvent"] | components["schemas"]["TrustedIssuerCreatedEvent"] | components["schemas"]["TrustedIssuerDeletedEvent"] | components["schemas"]["TrustedIssuerUpdatedEvent"] | components["schemas"]["IdentityProviderCreatedEvent"] | components["schemas"]["IdentityProviderDeletedEvent"] | components["schemas"]["IdentityProviderUpdatedEvent"] | components["schemas"]["PersonLinkCreatedEvent"] | components["schemas"]["PersonSuspendedEvent"] | components["schemas"]["PersonReactivatedEvent"] | components["schemas"]["PersonTokensRevokedEvent"] | components["schemas"]["PersonOffboardedEvent"] | components["schemas"]["PersonErasedEvent"] | components["schemas"]["PersonUnblockedEvent"] | components["schemas"]["PersonCreatedEvent"] | components["schemas"]["PersonUpdatedEvent"] | components["schemas"]["PersonSignedInEvent"] | components["schemas"]["PersonSignedOutEvent"] | components["schemas"]["ScimUserCreatedEvent"] | components["schemas"]["ScimUserDeletedEvent"] | components["schemas"]["ScimUserUpdatedEvent"] | components["schemas"]["GrantCreatedEvent"] | components["schemas"]["GrantRevokedEvent"] | components["schemas"]["GrantReuseDetectedEvent"] | components["schemas"]["GrantAccountLinkedEvent"] | components["schemas"]["GrantUpstreamTokenReleasedEvent"] | components["schemas"]["OrganizationCreatedEvent"] | components["schemas"]["OrganizationUpdatedEvent"] | components["schemas"]["OrganizationSuspendedEvent"] | components["schemas"]["OrganizationActivatedEvent"] | components["schemas"]["OrganizationDeletedEvent"] | components["schemas"]["OrganizationRemovedEvent"] | components["schemas"]["BillingPlanUpgradedEvent"] | components["schemas"]["BillingPlanDowngradedEvent"] | components["schemas"]["PlansUpdatedEvent"] | components["schemas"]["OperatorKeyCreatedEvent"] | components["schemas"]["OperatorKeyDeletedEvent"] | components["schemas"]["SigningKeyRegisteredEvent"] | components["schemas"]["SigningKeyRetiredEvent"] | components["schemas"]["SigningKeyRevokedEvent"] | components["schemas"]["ClusterAdmissionWithdrawnEvent"] | components["schemas"]["ClusterNodePromotedEvent"] | components["schemas"]["ClusterNodeRemovalOrderedEvent"] | components["schemas"]["ClusterNodeRemovedEvent"] | components["schemas"]["ClusterLeaderChangeOrderedEvent"] | components["schemas"]["ClusterClockConfirmedEvent"] | components["schemas"]["ClusterBackupOrderedEvent"] | components["schemas"]["ClusterKeyFileGivenEvent"] | components["schemas"]["ClusterNodeAdmittedEvent"] | components["schemas"]["ClusterNodeJoinedEvent"] | components["schemas"]["ClusterNodeMovedEvent"] | components["schemas"]["ClusterVersionRaiseOrderedEvent"] | components["schemas"]["ClusterCapacityChangedEvent"] | components["schemas"]["ClusterVersionRaisedEvent"] | components["schemas"]["ClusterEntrySkippedEvent"] | components["schemas"]["ClusterKeyFileRotatedEvent"] | components["schemas"]["LogKeyRegisteredEvent"] | components["schemas"]["AuditSettingsChangedEvent"] | components["schemas"]["AuditRetentionChangedEvent"] | components["schemas"]["AuditPrunedEvent"] | components["schemas"]["ClusterRestoredEvent"] | components["schemas"]["ClusterSuspensionsLiftedEvent"] | components["schemas"]["TrustAnchorSuspensionLiftedEvent"];
         /** @description The fields common to every `AuditEvent`. */
         AuditEventBase: {
             /** @description The actor that caused the event. */
@@ -1620,14 +1613,6 @@ export interface components {
             /** @description The value on one line, with invisible characters escaped. A long one ends in `…`. */
             text: string;
         };
-        AuthorizationDetails: ({
-            arguments: {
-                [key: string]: unknown;
-            };
-            type: string;
-        } & {
-            [key: string]: unknown;
-        })[];
         /** @description A token in a batch. */
         BatchItem: string | components["schemas"]["VerifyToken"];
         /** @description The results for a batch. */
@@ -2299,8 +2284,6 @@ export interface components {
             audit_gaps: components["schemas"]["AuditGap"][];
             /** @description The certificates that the node presents. Replaced files count once the node has loaded them. */
             certificates: components["schemas"]["NodeCertificate"][];
-            /** @description The projected disk usage of the audit log, or null if the node has not measured it yet. */
-            disk_forecast: components["schemas"]["DiskForecast"] | null;
             /** @description The free space on the data directory's disk, in bytes. */
             disk_free_bytes: number;
             /** @description The size of that disk, in bytes. */
@@ -2523,10 +2506,15 @@ export interface components {
             /** @description The changes. Empty if the environment matches. */
             changes: components["schemas"]["PlannedChange"][];
             /**
-             * @description Up to 1,000 changes that would restore manually revoked access. The plan cannot be applied
+             * @description Up to 1,000 changes to objects that were last changed by hand. The plan cannot be applied
              *     unless this is empty.
              */
             conflicts: components["schemas"]["PlanConflict"][];
+            /**
+             * @description Sentences that name each restricting rule that loses an agent or a tool, and the restricting
+             *     rules of each new agent and each tool that becomes callable.
+             */
+            coverage: string[];
             /** @description Identifies the changes. Send it with the apply request. */
             digest: string;
             /** @description The additional permissions that the caller needs to apply the changes. */
@@ -2786,36 +2774,6 @@ export interface components {
             /** @description The size of the newer tree. */
             to: number;
         };
-        ConsumeTokenParams: {
-            /**
-             * @description A random string of at least 16 characters, new for each request that the resource
-             *     receives. Reuse it only to retry an attempt whose response was lost.
-             */
-            attempt_id: string;
-            /**
-             * @description The call that the resource was asked to run. The token must be bound to the same call, or
-             *     to none if this is omitted.
-             */
-            authorization_details?: components["schemas"]["AuthorizationDetails"] | null;
-            /**
-             * @description The environment that the resource belongs to. Take it from your configuration, never from
-             *     the token.
-             */
-            environment: components["schemas"]["Environment"];
-            /** @description Has no effect, because a node without a lease cannot consume tokens. */
-            max_staleness?: number | null;
-            /**
-             * @description The organization that the resource belongs to. Take it from your configuration, never from
-             *     the token, because any tenant can get a token for your URL.
-             */
-            organization_id: string;
-            /** @description Scopes that the token must cover. All are required. */
-            required_scope?: components["schemas"]["RequiredScopes"] | null;
-            /** @description The name of the resource that received the token. */
-            target_service: string;
-            /** @description The token to consume. */
-            token: string;
-        };
         ContainActorParams: {
             /** @description The ID of the API key or person, as in the organization's audit log. */
             actor: string;
@@ -2871,7 +2829,7 @@ export interface components {
             /** @description What to rotate or review afterward. */
             secrets_seen: components["schemas"]["SeenSecrets"];
         };
-        /** @description Counts of tokens and calls. A token request with `authorization_details` is counted as both. */
+        /** @description Counts of tokens and calls. */
         Counts: {
             /** @description The number of calls admitted, with or without an approval. */
             calls_allowed: number;
@@ -3332,8 +3290,6 @@ export interface components {
             except_scopes?: components["schemas"]["ScopePatterns"];
             /** @description Only for call rules: the tools to exempt. Case-sensitive. */
             except_tools?: components["schemas"]["ToolPatterns"];
-            /** @description The agent frameworks to match. */
-            frameworks?: components["schemas"]["Patterns"];
             /**
              * @description The groups to match for the person the agent is acting for. A request without a person
              *     never matches. If the person's groups are unknown, the rule matches unless it is an
@@ -3342,10 +3298,6 @@ export interface components {
             groups?: components["schemas"]["Patterns"];
             /** @description Shown to a caller whom the rule denies or throttles. */
             message?: string;
-            /** @description The model names to match. */
-            model_names?: components["schemas"]["Patterns"];
-            /** @description The model providers to match. */
-            model_providers?: components["schemas"]["Patterns"];
             /** @description The agent owners to match. */
             owners?: components["schemas"]["Patterns"];
             /**
@@ -3410,16 +3362,6 @@ export interface components {
         };
         /** @enum {string} */
         DisabledReason: "requested" | "failing" | "restored";
-        /** @description Projected disk usage if events keep arriving at the rate of the last 24 hours. */
-        DiskForecast: {
-            /** @description The disk space used by one day of events, in bytes. */
-            bytes_per_day: number;
-            /**
-             * @description The number of seconds until the disk is full, or null if the audit log stops growing before
-             *     then.
-             */
-            full_in_seconds: number | null;
-        };
         /** @description An organization's domain. */
         Domain: {
             /**
@@ -4187,11 +4129,6 @@ export interface components {
              *     creates a new approval.
              */
             approval_id?: string | null;
-            /**
-             * @description The one call that the token authorizes (RFC 9396). Call rules apply to it. The token is
-             *     then single-use, lasts at most 300 seconds, and must be consumed with the same call.
-             */
-            authorization_details?: components["schemas"]["AuthorizationDetails"] | null;
             /** @description A human-readable purpose for the token. */
             intent?: string | null;
             /**
@@ -4205,11 +4142,6 @@ export interface components {
              *     `*` covers all scopes that start with the preceding names.
              */
             scope: components["schemas"]["Scopes"];
-            /**
-             * @description Whether the token is single-use, to be redeemed with `POST /v1/tokens/consume`. Defaults
-             *     to false, unless an approval rule requires it.
-             */
-            single_use?: boolean | null;
             /** @description The resource that the token is for. Defaults to `any`, which means every resource. */
             target_service?: string | null;
             /** @description The lifetime of the token, in seconds. Defaults to 300. */
@@ -4217,12 +4149,9 @@ export interface components {
         };
         /** @description A newly issued token. */
         IssuedToken: components["schemas"]["Token"] & {
-            /** @description The call that the token authorizes. AuthRAI keeps only its digest. */
-            authorization_details?: components["schemas"]["AuthorizationDetails"];
             /**
              * Format: password
-             * @description The token: `rai_live_` or `rai_test_` followed by a JWT. Single-use tokens and tokens with
-             *     details are not JWTs.
+             * @description The token: `rai_live_` or `rai_test_` followed by a JWT.
              */
             token: string;
         };
@@ -5696,8 +5625,8 @@ export interface components {
             /** @description The objects that the environment should have. */
             configuration: components["schemas"]["Configuration"];
             /**
-             * @description The names or IDs of objects to overwrite despite `conflicts`. This restores access that
-             *     was manually revoked.
+             * @description The names or IDs of objects to overwrite despite `conflicts`. This discards the
+             *     changes that were made to them by hand.
              */
             overwrite?: string[] | null;
             /**
@@ -5706,9 +5635,9 @@ export interface components {
              */
             prune?: boolean | null;
         };
-        /** @description A change that would restore manually revoked access. */
+        /** @description A change to an object that was last changed by hand, which means by anything but an apply. */
         PlanConflict: {
-            /** @description The object, and what the change would undo. */
+            /** @description The object, and what the change would do to it. */
             message: string;
             /** @description The object's name. To make the change anyway, add it to `overwrite`. */
             name: string;
@@ -6019,7 +5948,7 @@ export interface components {
             name: string;
             policy_id: string;
         };
-        /** @description A part of a rule that matches nothing known, or no longer matches an agent. */
+        /** @description A part of a rule that matches nothing known. */
         PolicyWarning: {
             /** @description The path within the policy, such as `rules[2].agents[0]`. */
             field: string;
@@ -6058,7 +5987,7 @@ export interface components {
             warnings: components["schemas"]["Check"][];
         };
         /** @enum {string} */
-        Reason: "malformed" | "unknown_key" | "bad_signature" | "revoked" | "agent_revoked" | "organization_suspended" | "origin_revoked" | "expired" | "not_issued" | "agent_paused" | "origin_paused" | "wrong_environment" | "wrong_organization" | "wrong_target" | "insufficient_scope" | "single_use" | "not_single_use" | "wrong_details" | "consumed";
+        Reason: "malformed" | "unknown_key" | "bad_signature" | "revoked" | "agent_revoked" | "organization_suspended" | "origin_revoked" | "expired" | "not_issued" | "agent_paused" | "origin_paused" | "wrong_environment" | "wrong_organization" | "wrong_target" | "insufficient_scope";
         /** @description Failed requests with the same cause. */
         RecentFailure: {
             /** @description Why it failed. */
@@ -6152,7 +6081,7 @@ export interface components {
             seq: number;
             /** @description The resource that the token or call was for. */
             target_service: string;
-            /** @description The tool that was called, or null for a token request without a call. */
+            /** @description The tool that was called, or null for a token request. */
             tool: string | null;
             /** @description The requested lifetime in seconds, or null for a call made with an access token. */
             ttl: number | null;
@@ -6173,7 +6102,7 @@ export interface components {
             requests: number;
             /** @description The requested scopes, sorted. */
             scope: string[];
-            /** @description The tool that was called, or null for token requests without a call. */
+            /** @description The tool that was called, or null for token requests. */
             tool: string | null;
             /** @description How many of them are `uncertain`. */
             uncertain: number;
@@ -6253,7 +6182,6 @@ export interface components {
             parent_agent_id?: string;
             scope?: string[];
             signed?: boolean;
-            single_use?: boolean;
             trusted_issuer?: string;
             ttl?: number;
         };
@@ -6288,8 +6216,6 @@ export interface components {
             except_scopes?: components["schemas"]["ScopePatterns"];
             /** @description Only for call rules: the tools to exempt. Case-sensitive. */
             except_tools?: components["schemas"]["ToolPatterns"];
-            /** @description The agent frameworks to match. */
-            frameworks?: components["schemas"]["Patterns"];
             /**
              * @description The groups to match for the person the agent is acting for. A request without a person
              *     never matches. If the person's groups are unknown, the rule matches unless it is an
@@ -6298,10 +6224,6 @@ export interface components {
             groups?: components["schemas"]["Patterns"];
             /** @description Shown to a caller whom the rule denies or throttles. */
             message?: string;
-            /** @description The model names to match. */
-            model_names?: components["schemas"]["Patterns"];
-            /** @description The model providers to match. */
-            model_providers?: components["schemas"]["Patterns"];
             /** @description The agent owners to match. */
             owners?: components["schemas"]["Patterns"];
             /**
@@ -6320,11 +6242,6 @@ export interface components {
              *     requests.
              */
             signed?: boolean;
-            /**
-             * @description Only for `require_approval`: whether the token is single-use, regardless of the request.
-             *     Defaults to false.
-             */
-            single_use?: boolean;
             /**
              * @description Only for token rules: patterns for the requested `target_service`. For a registered
              *     resource, use `resources`. A request for `any` overlaps every resource, but only `any` or
@@ -6747,7 +6664,7 @@ export interface components {
          * @description A searchable kind of object.
          * @enum {string}
          */
-        SearchKind: "agent" | "person" | "token" | "api_key" | "policy" | "resource" | "tool" | "grant" | "approval" | "webhook" | "domain" | "identity_provider" | "trusted_issuer" | "event" | "organization";
+        SearchKind: "agent" | "person" | "token" | "api_key" | "policy" | "resource" | "tool" | "grant" | "approval" | "webhook" | "domain" | "identity_provider" | "trusted_issuer" | "organization";
         SearchParams: {
             /**
              * @description Part of a name, email address, URL or ID (case-insensitive), or up to 100 comma-separated
@@ -6756,8 +6673,8 @@ export interface components {
              */
             q?: string;
             /**
-             * @description Only return objects of this kind. Tokens and events can be found only by ID, and approvals
-             *     also by their agent's name.
+             * @description Only return objects of this kind. Tokens can be found only by ID, and approvals also by
+             *     their agent's name.
              */
             kind?: components["schemas"]["SearchKind"];
             /** @description The maximum number of results. Defaults to 20, and to 100 for IDs. */
@@ -6777,19 +6694,13 @@ export interface components {
             /** @description The object's kind. */
             kind: components["schemas"]["SearchKind"];
             /**
-             * @description The object's name. Tokens and approvals use their agent's name, grants their client's, and
-             *     events their type. If the name is missing or the caller cannot read it, this is the ID.
+             * @description The object's name. Tokens and approvals use their agent's name, and grants their client's.
+             *     If the name is missing or the caller cannot read it, this is the ID.
              */
             name: string;
             /**
-             * @description The `seq` of the audit event that this result came from. Present only for results from the
-             *     audit log.
-             */
-            seq?: number;
-            /**
-             * @description The object's status, or null if its kind has none. A token is `valid`, `paused`, `consumed`,
-             *     `revoked` or `expired`. A pasted secret that has been rotated is `replaced`, and an object
-             *     found only in the audit log is `deleted`.
+             * @description The object's status, or null if its kind has none. A token is `valid`, `paused`,
+             *     `revoked` or `expired`. A pasted secret that has been rotated is `replaced`.
              */
             status: string | null;
         };
@@ -7059,12 +6970,9 @@ export interface components {
         SimulatePoliciesParams: {
             /** @description The ID of the agent that would request the token or make the call. */
             agent_id: string;
-            /** @description The one call that the token would authorize. Token rules and call rules both apply. */
-            authorization_details?: components["schemas"]["AuthorizationDetails"] | null;
             /**
              * @description A call as sent to `POST /v1/calls`, with a token that has its scopes. Only call rules
-             *     apply. Excludes `ttl`, `intent`, `signed`, `authorization_details`, `single_use` and
-             *     `source`.
+             *     apply. Excludes `ttl`, `intent`, `signed` and `source`.
              */
             call?: components["schemas"]["SimulatedCall"] | null;
             /**
@@ -7088,8 +6996,6 @@ export interface components {
             scope: components["schemas"]["RequiredScopes"];
             /** @description Whether the agent would sign the request. Defaults to false. */
             signed?: boolean | null;
-            /** @description Whether the request would be for a single-use token. Defaults to false. */
-            single_use?: boolean | null;
             /**
              * @description How the request would arrive, which determines the outcome if no rule matches. Defaults
              *     to `consent` with a `person`, and to `api_key` without.
@@ -7387,8 +7293,6 @@ export interface components {
             except_scopes?: components["schemas"]["ScopePatterns"];
             /** @description Only for call rules: the tools to exempt. Case-sensitive. */
             except_tools?: components["schemas"]["ToolPatterns"];
-            /** @description The agent frameworks to match. */
-            frameworks?: components["schemas"]["Patterns"];
             /**
              * @description The groups to match for the person the agent is acting for. A request without a person
              *     never matches. If the person's groups are unknown, the rule matches unless it is an
@@ -7399,10 +7303,6 @@ export interface components {
             limit: number;
             /** @description Shown to a caller whom the rule denies or throttles. */
             message?: string;
-            /** @description The model names to match. */
-            model_names?: components["schemas"]["Patterns"];
-            /** @description The model providers to match. */
-            model_providers?: components["schemas"]["Patterns"];
             /**
              * @description Only for `throttle`: the budget's name, which preserves its spending across edits.
              *     Required in a call rule.
@@ -7489,59 +7389,24 @@ export interface components {
             root_token_id: string | null;
             /** @description The actions that the token allows, such as `db.read`, or `db.*` for everything under `db`. */
             scope: string[];
-            /** @description Whether the token is single-use. */
-            single_use: boolean;
             /** @description The token's `sub` claim: the agent or person on whose behalf it acts. */
             subject: string;
             /** @description The resource that the token is for. `any` means every resource. */
             target_service: string;
             /** @description The token's unique identifier, which is also its `jti` claim. */
             token_id: string;
-            /** @description The tool that the token authorizes a call to. Omitted if the token is not bound to a call. */
-            tool?: string;
         };
-        /** @description A single-use token that a resource consumed. */
-        TokenConsumedData: Record<string, unknown>;
-        /** @description An audit log event. */
-        TokenConsumedEvent: components["schemas"]["AuditEventBase"] & {
-            data: components["schemas"]["TokenConsumedData"];
-            /**
-             * @description The name of the event.
-             * @enum {string}
-             */
-            event: "token.consumed";
-        };
-        /** @description The body of a webhook request. */
-        TokenConsumedMessage: components["schemas"]["WebhookMessageBase"] & {
-            data: components["schemas"]["TokenConsumedMessageData"];
-            /**
-             * @description The name of the event.
-             * @enum {string}
-             */
-            type: "token.consumed";
-        };
-        /** @description A single-use token that a resource consumed. */
-        TokenConsumedMessageData: {
-            agent_id: string;
-            token_id: string;
-        };
-        /** @description `count` denied token requests. `reason` is `policy_denied`, `evaluation_error`, `policy_throttled`, `scope_not_allowed`, `target_not_allowed`, `subject_token_not_allowed`, `tool_not_allowed`, `arguments_not_allowed`, `argument_name_not_allowed`, `approval_not_allowed` or `summarized`. */
+        /** @description `count` denied token requests. `reason` is `policy_denied`, `evaluation_error`, `policy_throttled`, `scope_not_allowed`, `target_not_allowed`, `subject_token_not_allowed`, `approval_not_allowed` or `summarized`. */
         TokenDeniedData: {
             act?: components["schemas"]["Act"];
-            arguments?: Record<string, unknown>;
-            call_hash?: string;
             client_auth: string;
-            client_name?: string;
-            cost?: number;
             count: number;
-            encoded_arguments?: string[];
             evaluation_error?: components["schemas"]["UnevaluatedData"];
             /** Format: date-time */
             first_at?: string;
             grant_id?: string;
             grant_type: string | null;
             intent: string | null;
-            is_client_unverified?: boolean;
             /** Format: date-time */
             last_at?: string;
             reason: string;
@@ -7554,8 +7419,6 @@ export interface components {
             scope: string[];
             subject: string;
             target_service: string;
-            tool?: string;
-            truncated_arguments?: string[];
             ttl: number;
         };
         /** @description An audit log event. */
@@ -7576,24 +7439,18 @@ export interface components {
              */
             type: "token.denied";
         };
-        /** @description `count` denied token requests. `reason` is `policy_denied`, `evaluation_error`, `policy_throttled`, `scope_not_allowed`, `target_not_allowed`, `subject_token_not_allowed`, `tool_not_allowed`, `arguments_not_allowed`, `argument_name_not_allowed`, `approval_not_allowed` or `summarized`. */
+        /** @description `count` denied token requests. `reason` is `policy_denied`, `evaluation_error`, `policy_throttled`, `scope_not_allowed`, `target_not_allowed`, `subject_token_not_allowed`, `approval_not_allowed` or `summarized`. */
         TokenDeniedMessageData: {
             act?: components["schemas"]["Act"];
             agent_id: string;
-            arguments?: Record<string, unknown>;
-            call_hash?: string;
             client_auth: string;
-            client_name?: string;
-            cost?: number;
             count: number;
-            encoded_arguments?: string[];
             evaluation_error?: components["schemas"]["UnevaluatedData"];
             /** Format: date-time */
             first_at?: string;
             grant_id?: string;
             grant_type: string | null;
             intent: string | null;
-            is_client_unverified?: boolean;
             /** Format: date-time */
             last_at?: string;
             policy_id?: string;
@@ -7607,23 +7464,14 @@ export interface components {
             scope: string[];
             subject: string;
             target_service: string;
-            tool?: string;
-            truncated_arguments?: string[];
             ttl: number;
         };
         /** @enum {string} */
         TokenFormat: "jwt" | "prefixed";
-        /** @description A new token. `ttl` is in seconds. A token for a call also has the deciding `rule`. */
+        /** @description A new token. `ttl` is in seconds. */
         TokenIssuedData: {
             act: components["schemas"]["Act"] | null;
-            approval_id?: string;
-            approved_by?: string[];
-            arguments?: Record<string, unknown>;
-            call_hash?: string;
             client_auth: string;
-            client_name?: string;
-            cost?: number;
-            encoded_arguments?: string[];
             /** Format: date-time */
             expires_at: string;
             external_subject: string | null;
@@ -7631,7 +7479,6 @@ export interface components {
             grant_type: string | null;
             identity_provider_id?: string;
             intent: string | null;
-            is_client_unverified?: boolean;
             issuer: string;
             kid: string;
             may_act: string | null;
@@ -7639,13 +7486,9 @@ export interface components {
             request?: components["schemas"]["RequestAttributesData"];
             resource_id?: string;
             root_token_id: string | null;
-            rule?: number | null;
             scope: string[];
-            single_use?: boolean;
             subject: string;
             target_service: string;
-            tool?: string;
-            truncated_arguments?: string[];
             trusted_issuer_id: string | null;
             ttl: number;
         };
@@ -7667,18 +7510,11 @@ export interface components {
              */
             type: "token.issued";
         };
-        /** @description A new token. `ttl` is in seconds. A token for a call also has the deciding `rule`. */
+        /** @description A new token. `ttl` is in seconds. */
         TokenIssuedMessageData: {
             act: components["schemas"]["Act"] | null;
             agent_id: string;
-            approval_id?: string;
-            approved_by?: string[];
-            arguments?: Record<string, unknown>;
-            call_hash?: string;
             client_auth: string;
-            client_name?: string;
-            cost?: number;
-            encoded_arguments?: string[];
             /** Format: date-time */
             expires_at: string;
             external_subject: string | null;
@@ -7686,23 +7522,17 @@ export interface components {
             grant_type: string | null;
             identity_provider_id?: string;
             intent: string | null;
-            is_client_unverified?: boolean;
             issuer: string;
             kid: string;
             may_act: string | null;
             parent_token_id: string | null;
-            policy_id?: string;
             request?: components["schemas"]["RequestAttributesData"];
             resource_id?: string;
             root_token_id: string | null;
-            rule?: number | null;
             scope: string[];
-            single_use?: boolean;
             subject: string;
             target_service: string;
             token_id: string;
-            tool?: string;
-            truncated_arguments?: string[];
             trusted_issuer_id: string | null;
             ttl: number;
         };
@@ -8266,14 +8096,6 @@ export interface components {
             /** @description The public HTTPS URL that receives the events. */
             url?: string;
         };
-        /** @description An agent after an update. */
-        UpdatedAgent: components["schemas"]["Agent"] & {
-            /**
-             * @description Up to 20 rules that applied before the update and may no longer apply. Omitted if there are
-             *     none.
-             */
-            warnings?: components["schemas"]["PolicyWarning"][];
-        };
         /** @description A person after an update. */
         UpdatedPerson: components["schemas"]["Person"] & {
             /** @description Secrets that the person has seen, and that stay valid after they leave. */
@@ -8451,11 +8273,6 @@ export interface components {
         /** @description A token to verify, and the conditions it must meet. */
         VerifyToken: {
             /**
-             * @description The call that the resource was asked to run. Only single-use tokens are bound to a call,
-             *     so this makes every verification fail; use `POST /v1/tokens/consume` instead.
-             */
-            authorization_details?: components["schemas"]["AuthorizationDetails"] | null;
-            /**
              * @description The required environment. In production, always send `live`, or test tokens are also
              *     accepted.
              */
@@ -8490,11 +8307,6 @@ export interface components {
             tokens: components["schemas"]["BatchItem"][];
         };
         VerifyTokenParams: {
-            /**
-             * @description The call that the resource was asked to run. Only single-use tokens are bound to a call,
-             *     so this makes every verification fail; use `POST /v1/tokens/consume` instead.
-             */
-            authorization_details?: components["schemas"]["AuthorizationDetails"] | null;
             /**
              * @description The required environment. In production, always send `live`, or test tokens are also
              *     accepted.
@@ -8690,7 +8502,7 @@ export interface components {
              */
             type: "webhook.created" | "webhook.deleted";
         };
-        WebhookEvents: ("*" | "audit.checkpoint" | "agent.activated" | "agent.created" | "agent.identity_added" | "agent.identity_removed" | "agent.key_rotated" | "agent.paused" | "agent.revoked" | "agent.suspension_lifted" | "agent.tokens_revoked" | "agent.updated" | "api_key.created" | "api_key.deleted" | "api_key.rotated" | "api_key.suspension_lifted" | "api_key.updated" | "approval.approved" | "approval.canceled" | "approval.consumed" | "approval.denied" | "approval.requested" | "approval.reviewed" | "audit.pruned" | "audit.retention_changed" | "audit.settings_changed" | "billing.plan_downgraded" | "billing.plan_upgraded" | "call.allowed" | "call.denied" | "cluster.admission_withdrawn" | "cluster.backup_ordered" | "cluster.capacity_changed" | "cluster.clock_confirmed" | "cluster.entry_skipped" | "cluster.key_file_given" | "cluster.key_file_rotated" | "cluster.leader_change_ordered" | "cluster.node_admitted" | "cluster.node_joined" | "cluster.node_moved" | "cluster.node_promoted" | "cluster.node_removal_ordered" | "cluster.node_removed" | "cluster.restored" | "cluster.suspensions_lifted" | "cluster.version_raise_ordered" | "cluster.version_raised" | "domain.created" | "domain.deleted" | "domain.failed" | "domain.lost" | "domain.verified" | "grant.account_linked" | "grant.created" | "grant.reuse_detected" | "grant.revoked" | "grant.upstream_token_released" | "identity_provider.created" | "identity_provider.deleted" | "identity_provider.updated" | "log_key.registered" | "operator_key.created" | "operator_key.deleted" | "organization.activated" | "organization.created" | "organization.deleted" | "organization.removed" | "organization.suspended" | "organization.updated" | "person.created" | "person.erased" | "person.link_created" | "person.offboarded" | "person.reactivated" | "person.signed_in" | "person.signed_out" | "person.suspended" | "person.tokens_revoked" | "person.unblocked" | "person.updated" | "plans.updated" | "policy.activated" | "policy.created" | "policy.deactivated" | "policy.deleted" | "policy.updated" | "resource.created" | "resource.deleted" | "resource.updated" | "scim_user.created" | "scim_user.deleted" | "scim_user.updated" | "settings.updated" | "signing_key.registered" | "signing_key.retired" | "signing_key.revoked" | "token.consumed" | "token.denied" | "token.issued" | "token.revoked" | "trust_anchor.suspension_lifted" | "trusted_issuer.created" | "trusted_issuer.deleted" | "trusted_issuer.updated" | "webhook.created" | "webhook.deleted" | "webhook.disabled" | "webhook.enabled" | "webhook.secret_rotated" | "webhook.updated")[];
+        WebhookEvents: ("*" | "audit.checkpoint" | "agent.activated" | "agent.created" | "agent.identity_added" | "agent.identity_removed" | "agent.key_rotated" | "agent.paused" | "agent.revoked" | "agent.suspension_lifted" | "agent.tokens_revoked" | "agent.updated" | "api_key.created" | "api_key.deleted" | "api_key.rotated" | "api_key.suspension_lifted" | "api_key.updated" | "approval.approved" | "approval.canceled" | "approval.consumed" | "approval.denied" | "approval.requested" | "approval.reviewed" | "audit.pruned" | "audit.retention_changed" | "audit.settings_changed" | "billing.plan_downgraded" | "billing.plan_upgraded" | "call.allowed" | "call.denied" | "cluster.admission_withdrawn" | "cluster.backup_ordered" | "cluster.capacity_changed" | "cluster.clock_confirmed" | "cluster.entry_skipped" | "cluster.key_file_given" | "cluster.key_file_rotated" | "cluster.leader_change_ordered" | "cluster.node_admitted" | "cluster.node_joined" | "cluster.node_moved" | "cluster.node_promoted" | "cluster.node_removal_ordered" | "cluster.node_removed" | "cluster.restored" | "cluster.suspensions_lifted" | "cluster.version_raise_ordered" | "cluster.version_raised" | "domain.created" | "domain.deleted" | "domain.failed" | "domain.lost" | "domain.verified" | "grant.account_linked" | "grant.created" | "grant.reuse_detected" | "grant.revoked" | "grant.upstream_token_released" | "identity_provider.created" | "identity_provider.deleted" | "identity_provider.updated" | "log_key.registered" | "operator_key.created" | "operator_key.deleted" | "organization.activated" | "organization.created" | "organization.deleted" | "organization.removed" | "organization.suspended" | "organization.updated" | "person.created" | "person.erased" | "person.link_created" | "person.offboarded" | "person.reactivated" | "person.signed_in" | "person.signed_out" | "person.suspended" | "person.tokens_revoked" | "person.unblocked" | "person.updated" | "plans.updated" | "policy.activated" | "policy.created" | "policy.deactivated" | "policy.deleted" | "policy.updated" | "resource.created" | "resource.deleted" | "resource.updated" | "scim_user.created" | "scim_user.deleted" | "scim_user.updated" | "settings.updated" | "signing_key.registered" | "signing_key.retired" | "signing_key.revoked" | "token.denied" | "token.issued" | "token.revoked" | "trust_anchor.suspension_lifted" | "trusted_issuer.created" | "trusted_issuer.deleted" | "trusted_issuer.updated" | "webhook.created" | "webhook.deleted" | "webhook.disabled" | "webhook.enabled" | "webhook.secret_rotated" | "webhook.updated")[];
         /** @enum {string} */
         WebhookFormat: "standard" | "slack" | "teams";
         WebhookGroups: string[];
@@ -8721,7 +8533,7 @@ export interface components {
             total: number | null;
         };
         /** @description The body of a webhook request. */
-        WebhookMessage: components["schemas"]["AgentCreatedMessage"] | components["schemas"]["AgentUpdatedMessage"] | components["schemas"]["AgentStatusMessage"] | components["schemas"]["AgentKeyRotatedMessage"] | components["schemas"]["AgentRevokedMessage"] | components["schemas"]["AgentIdentityMessage"] | components["schemas"]["CallAllowedMessage"] | components["schemas"]["CallDeniedMessage"] | components["schemas"]["TokenIssuedMessage"] | components["schemas"]["TokenDeniedMessage"] | components["schemas"]["TokenRevokedMessage"] | components["schemas"]["TokenConsumedMessage"] | components["schemas"]["ApprovalMessage"] | components["schemas"]["ApprovalRequestedMessage"] | components["schemas"]["ApprovalCanceledMessage"] | components["schemas"]["ApprovalReviewedMessage"] | components["schemas"]["ApprovalDeniedMessage"] | components["schemas"]["PolicyMessage"] | components["schemas"]["PolicyUpdatedMessage"] | components["schemas"]["PolicyStatusMessage"] | components["schemas"]["SettingsUpdatedMessage"] | components["schemas"]["ApiKeyMessage"] | components["schemas"]["ApiKeyUpdatedMessage"] | components["schemas"]["ApiKeyRotatedMessage"] | components["schemas"]["WebhookEndpointMessage"] | components["schemas"]["WebhookUpdatedMessage"] | components["schemas"]["WebhookStatusMessage"] | components["schemas"]["WebhookSecretRotatedMessage"] | components["schemas"]["DomainMessage"] | components["schemas"]["DomainUnverifiedMessage"] | components["schemas"]["ResourceMessage"] | components["schemas"]["ResourceUpdatedMessage"] | components["schemas"]["TrustedIssuerMessage"] | components["schemas"]["TrustedIssuerUpdatedMessage"] | components["schemas"]["IdentityProviderMessage"] | components["schemas"]["IdentityProviderUpdatedMessage"] | components["schemas"]["PersonMessage"] | components["schemas"]["PersonRolesMessage"] | components["schemas"]["PersonUpdatedMessage"] | components["schemas"]["SessionMessage"] | components["schemas"]["ScimUserMessage"] | components["schemas"]["ScimUserUpdatedMessage"] | components["schemas"]["GrantCreatedMessage"] | components["schemas"]["GrantEndedMessage"] | components["schemas"]["AccountLinkedMessage"] | components["schemas"]["UpstreamTokenReleasedMessage"] | components["schemas"]["OrganizationCreatedMessage"] | components["schemas"]["OrganizationUpdatedMessage"] | components["schemas"]["OrganizationMessage"] | components["schemas"]["OrganizationRemovedMessage"] | components["schemas"]["PlanChangedMessage"] | components["schemas"]["PlansUpdatedMessage"] | components["schemas"]["OperatorKeyMessage"] | components["schemas"]["SigningKeyMessage"] | components["schemas"]["NodeMessage"] | components["schemas"]["NodeAdmittedMessage"] | components["schemas"]["NodeAddressMessage"] | components["schemas"]["VersionRaiseOrderedMessage"] | components["schemas"]["CapacityChangedMessage"] | components["schemas"]["VersionRaisedMessage"] | components["schemas"]["EntrySkippedMessage"] | components["schemas"]["KeyFileRotatedMessage"] | components["schemas"]["LogKeyMessage"] | components["schemas"]["AuditSettingsChangedMessage"] | components["schemas"]["AuditRetentionMessage"] | components["schemas"]["AuditPrunedMessage"] | components["schemas"]["ClusterRestoredMessage"] | components["schemas"]["SuspensionsLiftedMessage"] | components["schemas"]["TrustAnchorMessage"] | components["schemas"]["TestMessage"] | components["schemas"]["CheckpointMessage"];
+        WebhookMessage: components["schemas"]["AgentCreatedMessage"] | components["schemas"]["AgentUpdatedMessage"] | components["schemas"]["AgentStatusMessage"] | components["schemas"]["AgentKeyRotatedMessage"] | components["schemas"]["AgentRevokedMessage"] | components["schemas"]["AgentIdentityMessage"] | components["schemas"]["CallAllowedMessage"] | components["schemas"]["CallDeniedMessage"] | components["schemas"]["TokenIssuedMessage"] | components["schemas"]["TokenDeniedMessage"] | components["schemas"]["TokenRevokedMessage"] | components["schemas"]["ApprovalMessage"] | components["schemas"]["ApprovalRequestedMessage"] | components["schemas"]["ApprovalCanceledMessage"] | components["schemas"]["ApprovalReviewedMessage"] | components["schemas"]["ApprovalDeniedMessage"] | components["schemas"]["PolicyMessage"] | components["schemas"]["PolicyUpdatedMessage"] | components["schemas"]["PolicyStatusMessage"] | components["schemas"]["SettingsUpdatedMessage"] | components["schemas"]["ApiKeyMessage"] | components["schemas"]["ApiKeyUpdatedMessage"] | components["schemas"]["ApiKeyRotatedMessage"] | components["schemas"]["WebhookEndpointMessage"] | components["schemas"]["WebhookUpdatedMessage"] | components["schemas"]["WebhookStatusMessage"] | components["schemas"]["WebhookSecretRotatedMessage"] | components["schemas"]["DomainMessage"] | components["schemas"]["DomainUnverifiedMessage"] | components["schemas"]["ResourceMessage"] | components["schemas"]["ResourceUpdatedMessage"] | components["schemas"]["TrustedIssuerMessage"] | components["schemas"]["TrustedIssuerUpdatedMessage"] | components["schemas"]["IdentityProviderMessage"] | components["schemas"]["IdentityProviderUpdatedMessage"] | components["schemas"]["PersonMessage"] | components["schemas"]["PersonRolesMessage"] | components["schemas"]["PersonUpdatedMessage"] | components["schemas"]["SessionMessage"] | components["schemas"]["ScimUserMessage"] | components["schemas"]["ScimUserUpdatedMessage"] | components["schemas"]["GrantCreatedMessage"] | components["schemas"]["GrantEndedMessage"] | components["schemas"]["AccountLinkedMessage"] | components["schemas"]["UpstreamTokenReleasedMessage"] | components["schemas"]["OrganizationCreatedMessage"] | components["schemas"]["OrganizationUpdatedMessage"] | components["schemas"]["OrganizationMessage"] | components["schemas"]["OrganizationRemovedMessage"] | components["schemas"]["PlanChangedMessage"] | components["schemas"]["PlansUpdatedMessage"] | components["schemas"]["OperatorKeyMessage"] | components["schemas"]["SigningKeyMessage"] | components["schemas"]["NodeMessage"] | components["schemas"]["NodeAdmittedMessage"] | components["schemas"]["NodeAddressMessage"] | components["schemas"]["VersionRaiseOrderedMessage"] | components["schemas"]["CapacityChangedMessage"] | components["schemas"]["VersionRaisedMessage"] | components["schemas"]["EntrySkippedMessage"] | components["schemas"]["KeyFileRotatedMessage"] | components["schemas"]["LogKeyMessage"] | components["schemas"]["AuditSettingsChangedMessage"] | components["schemas"]["AuditRetentionMessage"] | components["schemas"]["AuditPrunedMessage"] | components["schemas"]["ClusterRestoredMessage"] | components["schemas"]["SuspensionsLiftedMessage"] | components["schemas"]["TrustAnchorMessage"] | components["schemas"]["TestMessage"] | components["schemas"]["CheckpointMessage"];
         /** @description The fields common to every `WebhookMessage`. */
         WebhookMessageBase: {
             environment: components["schemas"]["Environment"];
@@ -8884,6 +8696,7 @@ export type Approval = components['schemas']['Approval'];
 export type ApprovalAgent = components['schemas']['ApprovalAgent'];
 export type ApprovalApprovedEvent = components['schemas']['ApprovalApprovedEvent'];
 export type ApprovalBudget = components['schemas']['ApprovalBudget'];
+export type ApprovalCall = components['schemas']['ApprovalCall'];
 export type ApprovalCanceledData = components['schemas']['ApprovalCanceledData'];
 export type ApprovalCanceledEvent = components['schemas']['ApprovalCanceledEvent'];
 export type ApprovalCanceledMessage = components['schemas']['ApprovalCanceledMessage'];
@@ -8933,7 +8746,6 @@ export type AuditSettingsChangedMessage = components['schemas']['AuditSettingsCh
 export type AuditTreeData = components['schemas']['AuditTreeData'];
 export type AuditVerified = components['schemas']['AuditVerified'];
 export type AuditedArgument = components['schemas']['AuditedArgument'];
-export type AuthorizationDetails = components['schemas']['AuthorizationDetails'];
 export type BatchItem = components['schemas']['BatchItem'];
 export type BatchVerdicts = components['schemas']['BatchVerdicts'];
 export type Billing = components['schemas']['Billing'];
@@ -9006,7 +8818,6 @@ export type ConfiguredResource = components['schemas']['ConfiguredResource'];
 export type ConfiguredWebhook = components['schemas']['ConfiguredWebhook'];
 export type ConfirmedClock = components['schemas']['ConfirmedClock'];
 export type ConsistencyProof = components['schemas']['ConsistencyProof'];
-export type ConsumeTokenParams = components['schemas']['ConsumeTokenParams'];
 export type ContainActorParams = components['schemas']['ContainActorParams'];
 export type ContainApiKeyParams = components['schemas']['ContainApiKeyParams'];
 export type Contained = components['schemas']['Contained'];
@@ -9038,7 +8849,6 @@ export type DescribedScopeData = components['schemas']['DescribedScopeData'];
 export type DescribedToolData = components['schemas']['DescribedToolData'];
 export type DescribedUpstreamData = components['schemas']['DescribedUpstreamData'];
 export type DisabledReason = components['schemas']['DisabledReason'];
-export type DiskForecast = components['schemas']['DiskForecast'];
 export type Domain = components['schemas']['Domain'];
 export type DomainCreatedEvent = components['schemas']['DomainCreatedEvent'];
 export type DomainData = components['schemas']['DomainData'];
@@ -9364,10 +9174,6 @@ export type TestMessage = components['schemas']['TestMessage'];
 export type TestResult = components['schemas']['TestResult'];
 export type ThrottleRule = components['schemas']['ThrottleRule'];
 export type Token = components['schemas']['Token'];
-export type TokenConsumedData = components['schemas']['TokenConsumedData'];
-export type TokenConsumedEvent = components['schemas']['TokenConsumedEvent'];
-export type TokenConsumedMessage = components['schemas']['TokenConsumedMessage'];
-export type TokenConsumedMessageData = components['schemas']['TokenConsumedMessageData'];
 export type TokenDeniedData = components['schemas']['TokenDeniedData'];
 export type TokenDeniedEvent = components['schemas']['TokenDeniedEvent'];
 export type TokenDeniedMessage = components['schemas']['TokenDeniedMessage'];
@@ -9414,7 +9220,6 @@ export type UpdateResourceParams = components['schemas']['UpdateResourceParams']
 export type UpdateSettingsParams = components['schemas']['UpdateSettingsParams'];
 export type UpdateTrustedIssuerParams = components['schemas']['UpdateTrustedIssuerParams'];
 export type UpdateWebhookParams = components['schemas']['UpdateWebhookParams'];
-export type UpdatedAgent = components['schemas']['UpdatedAgent'];
 export type UpdatedPerson = components['schemas']['UpdatedPerson'];
 export type UpdatedResource = components['schemas']['UpdatedResource'];
 export type Upstream = components['schemas']['Upstream'];

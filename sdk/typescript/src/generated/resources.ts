@@ -28,9 +28,8 @@ export class Activity extends Resource {
   /**
    * List calls.
    *
-   * Returns the tool calls that match all filters, newest first, with exact totals. That includes
-   * token requests with `authorization_details`. A held call is listed once: where it was allowed, or
-   * else where it was held.
+   * Returns the tool calls that match all filters, newest first, with exact totals. A held call is
+   * listed once: where it was allowed, or else where it was held.
    */
   list(params: m.ListActivityParams = {}, options?: RequestOptions): Listing<m.CallList> {
     return this.api.list({ method: "GET", path: "/v1/activity", retry: "always", params }, options);
@@ -107,9 +106,9 @@ export class Agents extends Resource {
   /**
    * List an agent's rules.
    *
-   * Returns the rules in active policies whose `agents`, `owners`, `model_providers`, `model_names`
-   * and `frameworks` match the agent, in evaluation order. Whether a rule applies to a given request
-   * also depends on its other fields and its `condition`; run a simulation to find out.
+   * Returns the rules in active policies whose `agents` and `owners` match the agent, in evaluation
+   * order. Whether a rule applies to a given request also depends on its other fields and its
+   * `condition`; run a simulation to find out.
    */
   listRules(id: string, options?: RequestOptions): Promise<m.AgentRules> {
     return this.api.call({ method: "GET", path: "/v1/agents/{id}/rules", retry: "always", ids: [id] }, options);
@@ -165,14 +164,13 @@ export class Agents extends Resource {
    *
    * Updates the fields that the request contains and returns the agent. To pause the agent, set
    * `status` to `paused`. A paused agent cannot get tokens, and its existing tokens are invalid
-   * until you set `status` to `active`. If a change to the owner or another field means that a
-   * rule no longer matches the agent, the response includes `warnings`. A new name that would escape
-   * a restricting rule fails with 422 `validation_failed`.
+   * until you set `status` to `active`. A change that would take the agent out of a restricting
+   * rule, such as a new name or owner, fails with 422 `validation_failed`.
    *
    * Fails with 409 `agent_revoked` if the agent is revoked. Setting `require_signature` to false, or
    * changing the `jwks` of an agent that must sign, also requires the `api_keys:write` permission.
    */
-  update(id: string, params: m.UpdateAgentParams = {}, options?: RequestOptions): Promise<m.UpdatedAgent> {
+  update(id: string, params: m.UpdateAgentParams = {}, options?: RequestOptions): Promise<m.Agent> {
     return this.api.call({ method: "PATCH", path: "/v1/agents/{id}", retry: "always", ids: [id], params }, options);
   }
 }
@@ -327,9 +325,8 @@ export class Approvals extends Resource {
   /**
    * Deny a token request.
    *
-   * Denies a pending token request, or withdraws an approval whose token has not been collected yet.
-   * A single-use approval can be withdrawn until its token is consumed, and withdrawing it revokes
-   * the token. One denial is enough, and a person whom the approval names needs no permission.
+   * Denies a pending token request or call, or withdraws an approval that has not been used yet. One
+   * denial is enough, and a person whom the approval names needs no permission.
    * Denying again succeeds and keeps the first `reason`. Fails with 409 if the approval has expired,
    * was canceled, or can no longer be withdrawn.
    */
@@ -1536,10 +1533,9 @@ export class Search extends Resource {
    * Find objects by name or ID.
    *
    * Finds objects by ID, or by part of their name, email address or URL. Results include only what
-   * the caller can read in the caller's environment. Operators find organizations and cluster
-   * events.
+   * the caller can read in the caller's environment. Operators find organizations.
    *
-   * With the `audit:read` permission, an ID also finds events, expired tokens and deleted objects.
+   * For events, expired tokens and deleted objects, use the filters of `GET /v1/audit` instead.
    * Fails with 403 `missing_permission` if the caller cannot read the `kind`, or with 422 if `q`
    * contains a secret. URLs end up in logs, so search for secrets with `POST /v1/search`.
    */
@@ -1639,24 +1635,6 @@ export class Stats extends Resource {
 
 export class Tokens extends Resource {
   /**
-   * Consume a single-use token.
-   *
-   * Do not protect a service with this method: use `Verifier`. By default, this method accepts tokens for
-   * any resource, organization and environment. It is meant for inspecting tokens.
-   *
-   * Verifies a single-use token and consumes it. Across the cluster, it is valid for at most one
-   * `attempt_id`; every other attempt gets the reason `consumed`. A token that fails a condition is
-   * not consumed. Requires no API key.
-   *
-   * After a 503 or a lost response, the token may or may not have been consumed. Do not act yet.
-   * Retry with the same `attempt_id`: the token is valid again for that attempt, unless it has been
-   * revoked or has expired.
-   */
-  consume(params: m.ConsumeTokenParams, options?: RequestOptions): Promise<m.Verdict> {
-    return this.api.call({ method: "POST", path: "/v1/tokens/consume", retry: "always", params }, options);
-  }
-
-  /**
    * Check a request for a reverse proxy.
    *
    * Do not protect a service with this method: use `Verifier`. By default, this method accepts tokens for
@@ -1689,9 +1667,7 @@ export class Tokens extends Resource {
    *
    * Issues a short-lived, scoped token to an agent. The token appears only in this response. It
    * consists of the prefix `rai_live_` or `rai_test_` followed by an Ed25519-signed JWT. With the
-   * prefix removed, any JWT library can verify it against `/.well-known/jwks.json`. Tokens with
-   * `authorization_details` or `single_use` are deliberately not JWTs, so offline verification never
-   * accepts them.
+   * prefix removed, any JWT library can verify it against `/.well-known/jwks.json`.
    *
    * The environment's policies decide each request:
    *
@@ -1733,8 +1709,7 @@ export class Tokens extends Resource {
    *
    * Revokes a token and all tokens derived from it. Send either the token itself or its ID. Once
    * this request has succeeded, every node rejects these tokens. Revoking a token again also
-   * succeeds. If an approval was collected more than once, revoking any of its tokens revokes them
-   * all and cancels it.
+   * succeeds.
    *
    * Revoking a grant's live access token, refresh token or authorization code revokes the whole
    * grant.

@@ -336,6 +336,12 @@ class Argument(Model):
 ArgumentNames = TypeAliasType("ArgumentNames", list[str])
 
 
+class Arguments(Model):
+    model_config = ConfigDict(
+        extra="allow",
+    )
+
+
 Audiences = TypeAliasType("Audiences", list[str])
 
 
@@ -433,9 +439,6 @@ class AuditedArgument(Model):
     """The argument's path, with invisible characters escaped."""
     text: str
     """The value on one line, with invisible characters escaped. A long one ends in `…`."""
-
-
-AuthorizationDetails = TypeAliasType("AuthorizationDetails", list[dict[str, Any]])
 
 
 class BillingPeriod(Model):
@@ -654,7 +657,7 @@ class Contained(Model):
 
 
 class Counts(Model):
-    """Counts of tokens and calls. A token request with `authorization_details` is counted as both."""
+    """Counts of tokens and calls."""
 
     calls_allowed: int
     """The number of calls admitted, with or without an approval."""
@@ -785,18 +788,6 @@ class DescribedUpstreamData(Model):
 DisabledReason = TypeAliasType(
     "DisabledReason", Literal["requested", "failing", "restored"] | str
 )
-
-
-class DiskForecast(Model):
-    """Projected disk usage if events keep arriving at the rate of the last 24 hours."""
-
-    bytes_per_day: int
-    """The disk space used by one day of events, in bytes."""
-    full_in_seconds: int | None
-    """
-    The number of seconds until the disk is full, or null if the audit log stops growing before
-    then.
-    """
 
 
 class DomainData(Model):
@@ -1574,10 +1565,10 @@ class PlanChangedData(Model):
 
 
 class PlanConflict(Model):
-    """A change that would restore manually revoked access."""
+    """A change to an object that was last changed by hand, which means by anything but an apply."""
 
     message: str
-    """The object, and what the change would undo."""
+    """The object, and what the change would do to it."""
     name: str
     """The object's name. To make the change anyway, add it to `overwrite`."""
     path: str
@@ -1678,7 +1669,7 @@ class PolicyUpdatedMessageData(Model):
 
 
 class PolicyWarning(Model):
-    """A part of a rule that matches nothing known, or no longer matches an agent."""
+    """A part of a rule that matches nothing known."""
 
     field: str
     """The path within the policy, such as `rules[2].agents[0]`."""
@@ -1710,10 +1701,6 @@ Reason = TypeAliasType(
         "wrong_organization",
         "wrong_target",
         "insufficient_scope",
-        "single_use",
-        "not_single_use",
-        "wrong_details",
-        "consumed",
     ]
     | str,
 )
@@ -1760,7 +1747,7 @@ class ReplayExample(Model):
     target_service: str
     """The resource that the token or call was for."""
     tool: str | None
-    """The tool that was called, or null for a token request without a call."""
+    """The tool that was called, or null for a token request."""
     ttl: int | None
     """The requested lifetime in seconds, or null for a call made with an access token."""
 
@@ -1819,7 +1806,6 @@ class RequestAttributesData(Model):
     parent_agent_id: str | None = None
     scope: list[str] | None = None
     signed: bool | None = None
-    single_use: bool | None = None
     trusted_issuer: str | None = None
     ttl: int | None = None
 
@@ -2054,7 +2040,6 @@ SearchKind = TypeAliasType(
         "domain",
         "identity_provider",
         "trusted_issuer",
-        "event",
         "organization",
     ]
     | str,
@@ -2078,19 +2063,13 @@ class SearchResult(Model):
     """The object's kind."""
     name: str
     """
-    The object's name. Tokens and approvals use their agent's name, grants their client's, and
-    events their type. If the name is missing or the caller cannot read it, this is the ID.
-    """
-    seq: int | None = None
-    """
-    The `seq` of the audit event that this result came from. Present only for results from the
-    audit log.
+    The object's name. Tokens and approvals use their agent's name, and grants their client's.
+    If the name is missing or the caller cannot read it, this is the ID.
     """
     status: str | None
     """
-    The object's status, or null if its kind has none. A token is `valid`, `paused`, `consumed`,
-    `revoked` or `expired`. A pasted secret that has been rotated is `replaced`, and an object
-    found only in the audit log is `deleted`.
+    The object's status, or null if its kind has none. A token is `valid`, `paused`,
+    `revoked` or `expired`. A pasted secret that has been rotated is `replaced`.
     """
 
 
@@ -2419,59 +2398,28 @@ class Token(Model):
     """The ID of the first token in the delegation chain, or null if the token has no parent."""
     scope: list[str]
     """The actions that the token allows, such as `db.read`, or `db.*` for everything under `db`."""
-    single_use: bool
-    """Whether the token is single-use."""
     subject: str
     """The token's `sub` claim: the agent or person on whose behalf it acts."""
     target_service: str
     """The resource that the token is for. `any` means every resource."""
     token_id: str
     """The token's unique identifier, which is also its `jti` claim."""
-    tool: str | None = None
-    """The tool that the token authorizes a call to. Omitted if the token is not bound to a call."""
-
-
-class TokenConsumedData(Model):
-    """A single-use token that a resource consumed."""
-
-
-class TokenConsumedEvent(AuditEventBase):
-    """An audit log event."""
-
-    data: TokenConsumedData
-    event: Literal["token.consumed"]
-    """The name of the event."""
-
-
-class TokenConsumedMessageData(Model):
-    """A single-use token that a resource consumed."""
-
-    agent_id: str
-    token_id: str
 
 
 TokenFormat = TypeAliasType("TokenFormat", Literal["jwt", "prefixed"] | str)
 
 
 class TokenIssuedData(Model):
-    """A new token. `ttl` is in seconds. A token for a call also has the deciding `rule`."""
+    """A new token. `ttl` is in seconds."""
 
     act: Act | None
-    approval_id: str | None = None
-    approved_by: list[str] | None = None
-    arguments: dict[str, Any] | None = None
-    call_hash: str | None = None
     client_auth: str
-    client_name: str | None = None
-    cost: int | None = None
-    encoded_arguments: list[str] | None = None
     expires_at: datetime
     external_subject: str | None
     grant_id: str | None = None
     grant_type: str | None
     identity_provider_id: str | None = None
     intent: str | None
-    is_client_unverified: bool | None = None
     issuer: str
     kid: str
     may_act: str | None
@@ -2479,13 +2427,9 @@ class TokenIssuedData(Model):
     request: RequestAttributesData | None = None
     resource_id: str | None = None
     root_token_id: str | None
-    rule: int | None = None
     scope: list[str]
-    single_use: bool | None = None
     subject: str
     target_service: str
-    tool: str | None = None
-    truncated_arguments: list[str] | None = None
     trusted_issuer_id: str | None
     ttl: int
 
@@ -2499,41 +2443,28 @@ class TokenIssuedEvent(AuditEventBase):
 
 
 class TokenIssuedMessageData(Model):
-    """A new token. `ttl` is in seconds. A token for a call also has the deciding `rule`."""
+    """A new token. `ttl` is in seconds."""
 
     act: Act | None
     agent_id: str
-    approval_id: str | None = None
-    approved_by: list[str] | None = None
-    arguments: dict[str, Any] | None = None
-    call_hash: str | None = None
     client_auth: str
-    client_name: str | None = None
-    cost: int | None = None
-    encoded_arguments: list[str] | None = None
     expires_at: datetime
     external_subject: str | None
     grant_id: str | None = None
     grant_type: str | None
     identity_provider_id: str | None = None
     intent: str | None
-    is_client_unverified: bool | None = None
     issuer: str
     kid: str
     may_act: str | None
     parent_token_id: str | None
-    policy_id: str | None = None
     request: RequestAttributesData | None = None
     resource_id: str | None = None
     root_token_id: str | None
-    rule: int | None = None
     scope: list[str]
-    single_use: bool | None = None
     subject: str
     target_service: str
     token_id: str
-    tool: str | None = None
-    truncated_arguments: list[str] | None = None
     trusted_issuer_id: str | None
     ttl: int
 
@@ -2939,7 +2870,6 @@ WebhookEvents = TypeAliasType(
             "signing_key.registered",
             "signing_key.retired",
             "signing_key.revoked",
-            "token.consumed",
             "token.denied",
             "token.issued",
             "token.revoked",
@@ -3427,8 +3357,6 @@ class AllowRule(Model):
     call rule, it also sees `call.tool` and `call.arguments`.
     """
     effect: Literal["allow"]
-    frameworks: Patterns | None = None
-    """The agent frameworks to match."""
     groups: Patterns | None = None
     """
     The groups to match for the person the agent is acting for. A request without a person
@@ -3439,10 +3367,6 @@ class AllowRule(Model):
     """Only for `allow`: the maximum token lifetime, in seconds."""
     message: str | None = None
     """Shown to a caller whom the rule denies or throttles."""
-    model_names: Patterns | None = None
-    """The model names to match."""
-    model_providers: Patterns | None = None
-    """The model providers to match."""
     owners: Patterns | None = None
     """The agent owners to match."""
     resources: Patterns | None = None
@@ -3627,6 +3551,17 @@ class ApiKeyUpdatedMessage(WebhookMessageBase):
     """The name of the event."""
 
 
+class ApprovalCall(Model):
+    """A call that needs approval."""
+
+    arguments: Arguments
+    """The arguments exactly as the tool would receive them."""
+    call_id: str | None = None
+    """The call's `call_id`. Omitted if it has none."""
+    tool: str
+    """The name of the tool."""
+
+
 class ApprovalCanceledEvent(AuditEventBase):
     """An audit log event."""
 
@@ -3648,7 +3583,7 @@ class ApprovalRequest(Model):
 
     agent_id: str
     """The ID of the requesting agent."""
-    authorization_details: AuthorizationDetails | None = None
+    call: ApprovalCall | None = None
     """The call to approve, with all its arguments. Omitted if the request has none."""
     intent: str | None
     """The token's stated purpose."""
@@ -3663,8 +3598,6 @@ class ApprovalRequest(Model):
     """The ID of the resource that had this identifier when the request was made, or null."""
     scope: list[str]
     """The requested scopes."""
-    single_use: bool
-    """Whether the approval can be used only once: for a call, or for a single-use token."""
     subject: str | None = None
     """
     The ID of the agent or person on whose behalf the token would act. Omitted if that is the
@@ -4298,8 +4231,6 @@ class ClusterNode(Model):
     """The audit events that this node lost to disk damage, and that no other voter has supplied."""
     certificates: list[NodeCertificate]
     """The certificates that the node presents. Replaced files count once the node has loaded them."""
-    disk_forecast: DiskForecast | None
-    """The projected disk usage of the audit log, or null if the node has not measured it yet."""
     disk_free_bytes: int
     """The free space on the data directory's disk, in bytes."""
     disk_total_bytes: int
@@ -4673,8 +4604,6 @@ class DenyRule(Model):
     """
     except_tools: ToolPatterns | None = None
     """Only for call rules: the tools to exempt. Case-sensitive."""
-    frameworks: Patterns | None = None
-    """The agent frameworks to match."""
     groups: Patterns | None = None
     """
     The groups to match for the person the agent is acting for. A request without a person
@@ -4683,10 +4612,6 @@ class DenyRule(Model):
     """
     message: str | None = None
     """Shown to a caller whom the rule denies or throttles."""
-    model_names: Patterns | None = None
-    """The model names to match."""
-    model_providers: Patterns | None = None
-    """The model providers to match."""
     owners: Patterns | None = None
     """The agent owners to match."""
     resources: Patterns | None = None
@@ -5007,13 +4932,8 @@ class InvalidToken(Model):
 class IssuedToken(Token):
     """A newly issued token."""
 
-    authorization_details: AuthorizationDetails | None = None
-    """The call that the token authorizes. AuthRAI keeps only its digest."""
     token: str = Field(..., repr=False)
-    """
-    The token: `rai_live_` or `rai_test_` followed by a JWT. Single-use tokens and tokens with
-    details are not JWTs.
-    """
+    """The token: `rai_live_` or `rai_test_` followed by a JWT."""
 
 
 class KeyFileRotatedMessage(WebhookMessageBase):
@@ -5546,7 +5466,7 @@ class ReplayGroup(Model):
     scope: list[str]
     """The requested scopes, sorted."""
     tool: str | None
-    """The tool that was called, or null for token requests without a call."""
+    """The tool that was called, or null for token requests."""
     uncertain: int
     """How many of them are `uncertain`."""
 
@@ -5589,8 +5509,6 @@ class RequireApprovalRule(Model):
     """
     except_tools: ToolPatterns | None = None
     """Only for call rules: the tools to exempt. Case-sensitive."""
-    frameworks: Patterns | None = None
-    """The agent frameworks to match."""
     groups: Patterns | None = None
     """
     The groups to match for the person the agent is acting for. A request without a person
@@ -5599,10 +5517,6 @@ class RequireApprovalRule(Model):
     """
     message: str | None = None
     """Shown to a caller whom the rule denies or throttles."""
-    model_names: Patterns | None = None
-    """The model names to match."""
-    model_providers: Patterns | None = None
-    """The model providers to match."""
     owners: Patterns | None = None
     """The agent owners to match."""
     resources: Patterns | None = None
@@ -5620,11 +5534,6 @@ class RequireApprovalRule(Model):
     """
     If true, matches only requests signed by the agent. If false, matches only unsigned
     requests.
-    """
-    single_use: bool | None = None
-    """
-    Only for `require_approval`: whether the token is single-use, regardless of the request.
-    Defaults to false.
     """
     target_services: Patterns | None = None
     """
@@ -5980,8 +5889,6 @@ class ThrottleRule(Model):
     """
     except_tools: ToolPatterns | None = None
     """Only for call rules: the tools to exempt. Case-sensitive."""
-    frameworks: Patterns | None = None
-    """The agent frameworks to match."""
     groups: Patterns | None = None
     """
     The groups to match for the person the agent is acting for. A request without a person
@@ -5992,10 +5899,6 @@ class ThrottleRule(Model):
     """Only for `throttle`: the maximum number of tokens, or total cost of calls, per window."""
     message: str | None = None
     """Shown to a caller whom the rule denies or throttles."""
-    model_names: Patterns | None = None
-    """The model names to match."""
-    model_providers: Patterns | None = None
-    """The model providers to match."""
     name: str | None = None
     """
     Only for `throttle`: the budget's name, which preserves its spending across edits.
@@ -6050,31 +5953,17 @@ class ThrottleRule(Model):
     """
 
 
-class TokenConsumedMessage(WebhookMessageBase):
-    """The body of a webhook request."""
-
-    data: TokenConsumedMessageData
-    type: Literal["token.consumed"]
-    """The name of the event."""
-
-
 class TokenDeniedData(Model):
-    """`count` denied token requests. `reason` is `policy_denied`, `evaluation_error`, `policy_throttled`, `scope_not_allowed`, `target_not_allowed`, `subject_token_not_allowed`, `tool_not_allowed`, `arguments_not_allowed`, `argument_name_not_allowed`, `approval_not_allowed` or `summarized`."""
+    """`count` denied token requests. `reason` is `policy_denied`, `evaluation_error`, `policy_throttled`, `scope_not_allowed`, `target_not_allowed`, `subject_token_not_allowed`, `approval_not_allowed` or `summarized`."""
 
     act: Act | None = None
-    arguments: dict[str, Any] | None = None
-    call_hash: str | None = None
     client_auth: str
-    client_name: str | None = None
-    cost: int | None = None
     count: int
-    encoded_arguments: list[str] | None = None
     evaluation_error: UnevaluatedData | None = None
     first_at: datetime | None = None
     grant_id: str | None = None
     grant_type: str | None
     intent: str | None
-    is_client_unverified: bool | None = None
     last_at: datetime | None = None
     reason: str
     rejected: str | None = None
@@ -6086,8 +5975,6 @@ class TokenDeniedData(Model):
     scope: list[str]
     subject: str
     target_service: str
-    tool: str | None = None
-    truncated_arguments: list[str] | None = None
     ttl: int
 
 
@@ -6100,23 +5987,17 @@ class TokenDeniedEvent(AuditEventBase):
 
 
 class TokenDeniedMessageData(Model):
-    """`count` denied token requests. `reason` is `policy_denied`, `evaluation_error`, `policy_throttled`, `scope_not_allowed`, `target_not_allowed`, `subject_token_not_allowed`, `tool_not_allowed`, `arguments_not_allowed`, `argument_name_not_allowed`, `approval_not_allowed` or `summarized`."""
+    """`count` denied token requests. `reason` is `policy_denied`, `evaluation_error`, `policy_throttled`, `scope_not_allowed`, `target_not_allowed`, `subject_token_not_allowed`, `approval_not_allowed` or `summarized`."""
 
     act: Act | None = None
     agent_id: str
-    arguments: dict[str, Any] | None = None
-    call_hash: str | None = None
     client_auth: str
-    client_name: str | None = None
-    cost: int | None = None
     count: int
-    encoded_arguments: list[str] | None = None
     evaluation_error: UnevaluatedData | None = None
     first_at: datetime | None = None
     grant_id: str | None = None
     grant_type: str | None
     intent: str | None
-    is_client_unverified: bool | None = None
     last_at: datetime | None = None
     policy_id: str | None = None
     reason: str
@@ -6129,8 +6010,6 @@ class TokenDeniedMessageData(Model):
     scope: list[str]
     subject: str
     target_service: str
-    tool: str | None = None
-    truncated_arguments: list[str] | None = None
     ttl: int
 
 
@@ -6277,16 +6156,6 @@ class TrustedIssuerUpdatedMessage(WebhookMessageBase):
     data: TrustedIssuerUpdatedData
     type: Literal["trusted_issuer.updated"]
     """The name of the event."""
-
-
-class UpdatedAgent(Agent):
-    """An agent after an update."""
-
-    warnings: list[PolicyWarning] | None = None
-    """
-    Up to 20 rules that applied before the update and may no longer apply. Omitted if there are
-    none.
-    """
 
 
 class UpdatedPerson(Person):
@@ -6529,7 +6398,7 @@ class AgentUpdatedMessage(WebhookMessageBase):
 
 
 class ApprovalData(Model):
-    """A token request or call that requires approval. All `requirements` must be met, and `waiting_for` describes the open ones. `rule` is the first rule's index in its policy. `ttl` is 0 for a call that gets no token."""
+    """A token request or call that requires approval. All `requirements` must be met, and `waiting_for` describes the open ones. `rule` is the first rule's index in its policy. `ttl` is 0 for a call."""
 
     approval_id: str
     arguments: dict[str, Any] | None = None
@@ -6545,7 +6414,6 @@ class ApprovalData(Model):
     resource_id: str | None = None
     rule: int
     scope: list[str]
-    single_use: bool
     status: str
     target_service: str
     tool: str | None = None
@@ -6572,7 +6440,6 @@ class ApprovalDeniedData(Model):
     resource_id: str | None = None
     rule: int
     scope: list[str]
-    single_use: bool
     status: str
     target_service: str
     tool: str | None = None
@@ -6609,7 +6476,6 @@ class ApprovalDeniedMessageData(Model):
     resource_id: str | None = None
     rule: int
     scope: list[str]
-    single_use: bool
     status: str
     target_service: str
     token_id: str | None = None
@@ -6620,7 +6486,7 @@ class ApprovalDeniedMessageData(Model):
 
 
 class ApprovalMessageData(Model):
-    """A token request or call that requires approval. All `requirements` must be met, and `waiting_for` describes the open ones. `rule` is the first rule's index in its policy. `ttl` is 0 for a call that gets no token."""
+    """A token request or call that requires approval. All `requirements` must be met, and `waiting_for` describes the open ones. `rule` is the first rule's index in its policy. `ttl` is 0 for a call."""
 
     agent_id: str
     approval_id: str
@@ -6638,7 +6504,6 @@ class ApprovalMessageData(Model):
     resource_id: str | None = None
     rule: int
     scope: list[str]
-    single_use: bool
     status: str
     target_service: str
     token_id: str | None = None
@@ -6672,7 +6537,6 @@ class ApprovalRequestedData(Model):
     resource_id: str | None = None
     rule: int
     scope: list[str]
-    single_use: bool
     status: str
     subject: str
     target_service: str
@@ -6716,7 +6580,6 @@ class ApprovalRequestedMessageData(Model):
     resource_id: str | None = None
     rule: int
     scope: list[str]
-    single_use: bool
     status: str
     subject: str
     target_service: str
@@ -6758,7 +6621,6 @@ class ApprovalReviewedData(Model):
     resource_id: str | None = None
     rule: int
     scope: list[str]
-    single_use: bool
     status: str
     target_service: str
     tool: str | None = None
@@ -6795,7 +6657,6 @@ class ApprovalReviewedMessageData(Model):
     resource_id: str | None = None
     rule: int
     scope: list[str]
-    single_use: bool
     status: str
     target_service: str
     token_id: str | None = None
@@ -7590,8 +7451,13 @@ class ConfigurationPlan(Model):
     """The changes. Empty if the environment matches."""
     conflicts: list[PlanConflict]
     """
-    Up to 1,000 changes that would restore manually revoked access. The plan cannot be applied
+    Up to 1,000 changes to objects that were last changed by hand. The plan cannot be applied
     unless this is empty.
+    """
+    coverage: list[str]
+    """
+    Sentences that name each restricting rule that loses an agent or a tool, and the restricting
+    rules of each new agent and each tool that becomes callable.
     """
     digest: str
     """Identifies the changes. Send it with the apply request."""
@@ -7640,7 +7506,6 @@ WebhookMessage = TypeAliasType(
         | TokenIssuedMessage
         | TokenDeniedMessage
         | TokenRevokedMessage
-        | TokenConsumedMessage
         | ApprovalMessage
         | ApprovalRequestedMessage
         | ApprovalCanceledMessage
@@ -7724,7 +7589,6 @@ AuditEvent = TypeAliasType(
         | TokenIssuedEvent
         | TokenDeniedEvent
         | TokenRevokedEvent
-        | TokenConsumedEvent
         | ApprovalConsumedEvent
         | ApprovalRequestedEvent
         | ApprovalCanceledEvent

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from datetime import datetime
-from typing import Any, Literal, TypeAlias, TypedDict
+from typing import Literal, TypeAlias, TypedDict
 
 from typing_extensions import NotRequired
 
@@ -52,9 +52,6 @@ class Arguments(TypedDict):
 
 
 Audiences: TypeAlias = Sequence[str]
-
-
-AuthorizationDetails: TypeAlias = Sequence[Mapping[str, Any]]
 
 
 class ChangePlanParams(TypedDict):
@@ -853,7 +850,6 @@ SearchKind: TypeAlias = Literal[
     "domain",
     "identity_provider",
     "trusted_issuer",
-    "event",
     "organization",
 ]
 """A searchable kind of object."""
@@ -868,8 +864,8 @@ class SearchParams(TypedDict):
     """
     kind: NotRequired[SearchKind]
     """
-    Only return objects of this kind. Tokens and events can be found only by ID, and approvals
-    also by their agent's name.
+    Only return objects of this kind. Tokens can be found only by ID, and approvals also by
+    their agent's name.
     """
     limit: NotRequired[int]
     """The maximum number of results. Defaults to 20, and to 100 for IDs."""
@@ -1170,11 +1166,6 @@ class VerifyAuditLogParams(TypedDict):
 class VerifyToken(TypedDict):
     """A token to verify, and the conditions it must meet."""
 
-    authorization_details: NotRequired[AuthorizationDetails | None]
-    """
-    The call that the resource was asked to run. Only single-use tokens are bound to a call,
-    so this makes every verification fail; use `POST /v1/tokens/consume` instead.
-    """
     environment: NotRequired[Environment | None]
     """
     The required environment. In production, always send `live`, or test tokens are also
@@ -1203,11 +1194,6 @@ class VerifyToken(TypedDict):
 
 
 class VerifyTokenParams(TypedDict):
-    authorization_details: NotRequired[AuthorizationDetails | None]
-    """
-    The call that the resource was asked to run. Only single-use tokens are bound to a call,
-    so this makes every verification fail; use `POST /v1/tokens/consume` instead.
-    """
     environment: NotRequired[Environment | None]
     """
     The required environment. In production, always send `live`, or test tokens are also
@@ -1334,7 +1320,6 @@ WebhookEvents: TypeAlias = Sequence[
         "signing_key.registered",
         "signing_key.retired",
         "signing_key.revoked",
-        "token.consumed",
         "token.denied",
         "token.issued",
         "token.revoked",
@@ -1400,8 +1385,6 @@ class AllowRule(TypedDict):
     call rule, it also sees `call.tool` and `call.arguments`.
     """
     effect: Literal["allow"]
-    frameworks: NotRequired[Patterns]
-    """The agent frameworks to match."""
     groups: NotRequired[Patterns]
     """
     The groups to match for the person the agent is acting for. A request without a person
@@ -1412,10 +1395,6 @@ class AllowRule(TypedDict):
     """Only for `allow`: the maximum token lifetime, in seconds."""
     message: NotRequired[str]
     """Shown to a caller whom the rule denies or throttles."""
-    model_names: NotRequired[Patterns]
-    """The model names to match."""
-    model_providers: NotRequired[Patterns]
-    """The model providers to match."""
     owners: NotRequired[Patterns]
     """The agent owners to match."""
     resources: NotRequired[Patterns]
@@ -1643,37 +1622,6 @@ class ConfiguredWebhook(TypedDict):
     """The URL that receives the events. If omitted, an existing webhook keeps its URL."""
     url_env: NotRequired[str | None]
     """The environment variable from which the CLI reads `url`, so that files hold no secret."""
-
-
-class ConsumeTokenParams(TypedDict):
-    attempt_id: str
-    """
-    A random string of at least 16 characters, new for each request that the resource
-    receives. Reuse it only to retry an attempt whose response was lost.
-    """
-    authorization_details: NotRequired[AuthorizationDetails | None]
-    """
-    The call that the resource was asked to run. The token must be bound to the same call, or
-    to none if this is omitted.
-    """
-    environment: Environment
-    """
-    The environment that the resource belongs to. Take it from your configuration, never from
-    the token.
-    """
-    max_staleness: NotRequired[int | None]
-    """Has no effect, because a node without a lease cannot consume tokens."""
-    organization_id: str
-    """
-    The organization that the resource belongs to. Take it from your configuration, never from
-    the token, because any tenant can get a token for your URL.
-    """
-    required_scope: NotRequired[RequiredScopes | None]
-    """Scopes that the token must cover. All are required."""
-    target_service: str
-    """The name of the resource that received the token."""
-    token: str
-    """The token to consume."""
 
 
 class CreateAgentParams(TypedDict):
@@ -1946,8 +1894,6 @@ class DenyRule(TypedDict):
     """
     except_tools: NotRequired[ToolPatterns]
     """Only for call rules: the tools to exempt. Case-sensitive."""
-    frameworks: NotRequired[Patterns]
-    """The agent frameworks to match."""
     groups: NotRequired[Patterns]
     """
     The groups to match for the person the agent is acting for. A request without a person
@@ -1956,10 +1902,6 @@ class DenyRule(TypedDict):
     """
     message: NotRequired[str]
     """Shown to a caller whom the rule denies or throttles."""
-    model_names: NotRequired[Patterns]
-    """The model names to match."""
-    model_providers: NotRequired[Patterns]
-    """The model providers to match."""
     owners: NotRequired[Patterns]
     """The agent owners to match."""
     resources: NotRequired[Patterns]
@@ -2095,11 +2037,6 @@ class IssueTokenParams(TypedDict):
     keeps failing once that approval is closed; without it, the same request eventually
     creates a new approval.
     """
-    authorization_details: NotRequired[AuthorizationDetails | None]
-    """
-    The one call that the token authorizes (RFC 9396). Call rules apply to it. The token is
-    then single-use, lasts at most 300 seconds, and must be consumed with the same call.
-    """
     intent: NotRequired[str | None]
     """A human-readable purpose for the token."""
     may_act: NotRequired[str | None]
@@ -2112,11 +2049,6 @@ class IssueTokenParams(TypedDict):
     The token's scopes. A scope is a dot-separated list of names, such as `db.read`. A name
     can contain any OAuth scope character except `,` and `*`, as in `repo/read`. A trailing
     `*` covers all scopes that start with the preceding names.
-    """
-    single_use: NotRequired[bool | None]
-    """
-    Whether the token is single-use, to be redeemed with `POST /v1/tokens/consume`. Defaults
-    to false, unless an approval rule requires it.
     """
     target_service: NotRequired[str | None]
     """The resource that the token is for. Defaults to `any`, which means every resource."""
@@ -2324,8 +2256,6 @@ class RequireApprovalRule(TypedDict):
     """
     except_tools: NotRequired[ToolPatterns]
     """Only for call rules: the tools to exempt. Case-sensitive."""
-    frameworks: NotRequired[Patterns]
-    """The agent frameworks to match."""
     groups: NotRequired[Patterns]
     """
     The groups to match for the person the agent is acting for. A request without a person
@@ -2334,10 +2264,6 @@ class RequireApprovalRule(TypedDict):
     """
     message: NotRequired[str]
     """Shown to a caller whom the rule denies or throttles."""
-    model_names: NotRequired[Patterns]
-    """The model names to match."""
-    model_providers: NotRequired[Patterns]
-    """The model providers to match."""
     owners: NotRequired[Patterns]
     """The agent owners to match."""
     resources: NotRequired[Patterns]
@@ -2355,11 +2281,6 @@ class RequireApprovalRule(TypedDict):
     """
     If true, matches only requests signed by the agent. If false, matches only unsigned
     requests.
-    """
-    single_use: NotRequired[bool]
-    """
-    Only for `require_approval`: whether the token is single-use, regardless of the request.
-    Defaults to false.
     """
     target_services: NotRequired[Patterns]
     """
@@ -2401,8 +2322,6 @@ class ThrottleRule(TypedDict):
     """
     except_tools: NotRequired[ToolPatterns]
     """Only for call rules: the tools to exempt. Case-sensitive."""
-    frameworks: NotRequired[Patterns]
-    """The agent frameworks to match."""
     groups: NotRequired[Patterns]
     """
     The groups to match for the person the agent is acting for. A request without a person
@@ -2413,10 +2332,6 @@ class ThrottleRule(TypedDict):
     """Only for `throttle`: the maximum number of tokens, or total cost of calls, per window."""
     message: NotRequired[str]
     """Shown to a caller whom the rule denies or throttles."""
-    model_names: NotRequired[Patterns]
-    """The model names to match."""
-    model_providers: NotRequired[Patterns]
-    """The model providers to match."""
     name: NotRequired[str]
     """
     Only for `throttle`: the budget's name, which preserves its spending across edits.
@@ -2858,13 +2773,10 @@ class ReplayPoliciesParams(TypedDict):
 class SimulatePoliciesParams(TypedDict):
     agent_id: str
     """The ID of the agent that would request the token or make the call."""
-    authorization_details: NotRequired[AuthorizationDetails | None]
-    """The one call that the token would authorize. Token rules and call rules both apply."""
     call: NotRequired[SimulatedCall | None]
     """
     A call as sent to `POST /v1/calls`, with a token that has its scopes. Only call rules
-    apply. Excludes `ttl`, `intent`, `signed`, `authorization_details`, `single_use` and
-    `source`.
+    apply. Excludes `ttl`, `intent`, `signed` and `source`.
     """
     changes: NotRequired[Sequence[PolicyChange] | None]
     """
@@ -2887,8 +2799,6 @@ class SimulatePoliciesParams(TypedDict):
     """
     signed: NotRequired[bool | None]
     """Whether the agent would sign the request. Defaults to false."""
-    single_use: NotRequired[bool | None]
-    """Whether the request would be for a single-use token. Defaults to false."""
     source: NotRequired[RequestSource | None]
     """
     How the request would arrive, which determines the outcome if no rule matches. Defaults
@@ -2931,8 +2841,8 @@ class PlanConfigurationParams(TypedDict):
     """The objects that the environment should have."""
     overwrite: NotRequired[Sequence[str] | None]
     """
-    The names or IDs of objects to overwrite despite `conflicts`. This restores access that
-    was manually revoked.
+    The names or IDs of objects to overwrite despite `conflicts`. This discards the
+    changes that were made to them by hand.
     """
     prune: NotRequired[bool | None]
     """
@@ -2948,8 +2858,8 @@ class ApplyConfigurationParams(TypedDict):
     """The `digest` of the plan that you reviewed. The request fails if the changes would now differ."""
     overwrite: NotRequired[Sequence[str] | None]
     """
-    The names or IDs of objects to overwrite despite `conflicts`. This restores access that
-    was manually revoked.
+    The names or IDs of objects to overwrite despite `conflicts`. This discards the
+    changes that were made to them by hand.
     """
     prune: NotRequired[bool | None]
     """

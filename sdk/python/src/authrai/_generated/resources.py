@@ -36,9 +36,8 @@ class Activity(_Resource):
     def list(self, *, timeout: float | None = None, **params: Unpack[p.ListActivityParams]) -> Listing[m.Call, m.CallList]:
         """List calls.
 
-        Returns the tool calls that match all filters, newest first, with exact totals. That includes
-        token requests with `authorization_details`. A held call is listed once: where it was allowed, or
-        else where it was held.
+        Returns the tool calls that match all filters, newest first, with exact totals. A held call is
+        listed once: where it was allowed, or else where it was held.
 
         Args:
             agent_id: Only return this agent's calls.
@@ -187,9 +186,9 @@ class Agents(_Resource):
     def list_rules(self, id: str, *, timeout: float | None = None) -> m.AgentRules:
         """List an agent's rules.
 
-        Returns the rules in active policies whose `agents`, `owners`, `model_providers`, `model_names`
-        and `frameworks` match the agent, in evaluation order. Whether a rule applies to a given request
-        also depends on its other fields and its `condition`; run a simulation to find out.
+        Returns the rules in active policies whose `agents` and `owners` match the agent, in evaluation
+        order. Whether a rule applies to a given request also depends on its other fields and its
+        `condition`; run a simulation to find out.
 
         Args:
             id: The agent's ID.
@@ -252,14 +251,13 @@ class Agents(_Resource):
         """
         return self._api.call(Operation("POST", "/v1/agents/{id}/rotate-key", "keyed", timeout, ids=[id], idempotency_key=idempotency_key), m.AgentWithSecret)
 
-    def update(self, id: str, *, timeout: float | None = None, **params: Unpack[p.UpdateAgentParams]) -> m.UpdatedAgent:
+    def update(self, id: str, *, timeout: float | None = None, **params: Unpack[p.UpdateAgentParams]) -> m.Agent:
         """Update an agent.
 
         Updates the fields that the request contains and returns the agent. To pause the agent, set
         `status` to `paused`. A paused agent cannot get tokens, and its existing tokens are invalid
-        until you set `status` to `active`. If a change to the owner or another field means that a
-        rule no longer matches the agent, the response includes `warnings`. A new name that would escape
-        a restricting rule fails with 422 `validation_failed`.
+        until you set `status` to `active`. A change that would take the agent out of a restricting
+        rule, such as a new name or owner, fails with 422 `validation_failed`.
 
         Fails with 409 `agent_revoked` if the agent is revoked. Setting `require_signature` to false, or
         changing the `jwks` of an agent that must sign, also requires the `api_keys:write` permission.
@@ -285,7 +283,7 @@ class Agents(_Resource):
             status: Set to `paused` to suspend the agent and all its tokens, or `active` to resume.
             timeout: Replaces the client's deadline, in seconds.
         """
-        return self._api.call(Operation("PATCH", "/v1/agents/{id}", "always", timeout, ids=[id], params=params), m.UpdatedAgent)
+        return self._api.call(Operation("PATCH", "/v1/agents/{id}", "always", timeout, ids=[id], params=params), m.Agent)
 
 
 class ApiKeys(_Resource):
@@ -478,9 +476,8 @@ class Approvals(_Resource):
     def deny(self, id: str, *, timeout: float | None = None, **params: Unpack[p.DenyApprovalParams]) -> m.Approval:
         """Deny a token request.
 
-        Denies a pending token request, or withdraws an approval whose token has not been collected yet.
-        A single-use approval can be withdrawn until its token is consumed, and withdrawing it revokes
-        the token. One denial is enough, and a person whom the approval names needs no permission.
+        Denies a pending token request or call, or withdraws an approval that has not been used yet. One
+        denial is enough, and a person whom the approval names needs no permission.
         Denying again succeeds and keeps the first `reason`. Fails with 409 if the approval has expired,
         was canceled, or can no longer be withdrawn.
 
@@ -1134,8 +1131,8 @@ class Configuration(_Resource):
         Args:
             configuration: The objects that the environment should have.
             digest: The `digest` of the plan that you reviewed. The request fails if the changes would now differ.
-            overwrite: The names or IDs of objects to overwrite despite `conflicts`. This restores access that was
-                manually revoked.
+            overwrite: The names or IDs of objects to overwrite despite `conflicts`. This discards the changes that were
+                made to them by hand.
             prune: Whether to delete the objects that a section of `configuration` does not list. Agents are revoked.
                 Defaults to false.
             timeout: Replaces the client's deadline, in seconds.
@@ -1168,8 +1165,8 @@ class Configuration(_Resource):
 
         Args:
             configuration: The objects that the environment should have.
-            overwrite: The names or IDs of objects to overwrite despite `conflicts`. This restores access that was
-                manually revoked.
+            overwrite: The names or IDs of objects to overwrite despite `conflicts`. This discards the changes that were
+                made to them by hand.
             prune: Whether to delete the objects that a section of `configuration` does not list. Agents are revoked.
                 Defaults to false.
             timeout: Replaces the client's deadline, in seconds.
@@ -1994,9 +1991,8 @@ class Policies(_Resource):
 
         Args:
             agent_id: The ID of the agent that would request the token or make the call.
-            authorization_details: The one call that the token would authorize. Token rules and call rules both apply.
             call: A call as sent to `POST /v1/calls`, with a token that has its scopes. Only call rules apply. Excludes
-                `ttl`, `intent`, `signed`, `authorization_details`, `single_use` and `source`.
+                `ttl`, `intent`, `signed` and `source`.
             changes: Policy changes, at most one per policy. The simulation runs as if they had been applied. A new
                 policy gets a placeholder ID.
             delegated_by: With `call`: the IDs of the agents that delegated the token, earliest first. Call rules apply
@@ -2006,7 +2002,6 @@ class Policies(_Resource):
             scope: The token's scopes, at least one. With `call`, the scopes that the call needs; if the resource lists
                 the tool, the tool's own scope is added.
             signed: Whether the agent would sign the request. Defaults to false.
-            single_use: Whether the request would be for a single-use token. Defaults to false.
             source: How the request would arrive, which determines the outcome if no rule matches. Defaults to `consent`
                 with a `person`, and to `api_key` without.
             target_service: The resource that the token is for. Defaults to `any`, which means every resource. A call
@@ -2196,18 +2191,17 @@ class Search(_Resource):
         """Find objects by name or ID.
 
         Finds objects by ID, or by part of their name, email address or URL. Results include only what
-        the caller can read in the caller's environment. Operators find organizations and cluster
-        events.
+        the caller can read in the caller's environment. Operators find organizations.
 
-        With the `audit:read` permission, an ID also finds events, expired tokens and deleted objects.
+        For events, expired tokens and deleted objects, use the filters of `GET /v1/audit` instead.
         Fails with 403 `missing_permission` if the caller cannot read the `kind`, or with 422 if `q`
         contains a secret. URLs end up in logs, so search for secrets with `POST /v1/search`.
 
         Args:
             q: Part of a name, email address, URL or ID (case-insensitive), or up to 100 comma-separated IDs or resource
                 URLs. Text around an ID is ignored. If omitted, the newest objects are returned.
-            kind: Only return objects of this kind. Tokens and events can be found only by ID, and approvals also by
-                their agent's name.
+            kind: Only return objects of this kind. Tokens can be found only by ID, and approvals also by their agent's
+                name.
             limit: The maximum number of results. Defaults to 20, and to 100 for IDs.
             timeout: Replaces the client's deadline, in seconds.
         """
@@ -2335,37 +2329,6 @@ class Stats(_Resource):
 
 
 class Tokens(_Resource):
-    def consume(self, *, timeout: float | None = None, **params: Unpack[p.ConsumeTokenParams]) -> m.Verdict:
-        """Consume a single-use token.
-
-        Do not protect a service with this method: use `Verifier`. By default, this method accepts tokens for
-        any resource, organization and environment. It is meant for inspecting tokens.
-
-        Verifies a single-use token and consumes it. Across the cluster, it is valid for at most one
-        `attempt_id`; every other attempt gets the reason `consumed`. A token that fails a condition is
-        not consumed. Requires no API key.
-
-        After a 503 or a lost response, the token may or may not have been consumed. Do not act yet.
-        Retry with the same `attempt_id`: the token is valid again for that attempt, unless it has been
-        revoked or has expired.
-
-        Args:
-            attempt_id: A random string of at least 16 characters, new for each request that the resource receives.
-                Reuse it only to retry an attempt whose response was lost.
-            authorization_details: The call that the resource was asked to run. The token must be bound to the same
-                call, or to none if this is omitted.
-            environment: The environment that the resource belongs to. Take it from your configuration, never from the
-                token.
-            max_staleness: Has no effect, because a node without a lease cannot consume tokens.
-            organization_id: The organization that the resource belongs to. Take it from your configuration, never from
-                the token, because any tenant can get a token for your URL.
-            required_scope: Scopes that the token must cover. All are required.
-            target_service: The name of the resource that received the token.
-            token: The token to consume.
-            timeout: Replaces the client's deadline, in seconds.
-        """
-        return self._api.call(Operation("POST", "/v1/tokens/consume", "always", timeout, params=params), m.Verdict)
-
     def forward_auth(self, token: str, *, timeout: float | None = None, **params: Unpack[p.ForwardAuthParams]) -> Mapping[str, str]:
         """Check a request for a reverse proxy.
 
@@ -2413,9 +2376,7 @@ class Tokens(_Resource):
 
         Issues a short-lived, scoped token to an agent. The token appears only in this response. It
         consists of the prefix `rai_live_` or `rai_test_` followed by an Ed25519-signed JWT. With the
-        prefix removed, any JWT library can verify it against `/.well-known/jwks.json`. Tokens with
-        `authorization_details` or `single_use` are deliberately not JWTs, so offline verification never
-        accepts them.
+        prefix removed, any JWT library can verify it against `/.well-known/jwks.json`.
 
         The environment's policies decide each request:
 
@@ -2439,16 +2400,12 @@ class Tokens(_Resource):
             agent_id: The ID of the agent to issue the token to.
             approval_id: The ID of the approval that the request is waiting for. Optional. With it, the request keeps
                 failing once that approval is closed; without it, the same request eventually creates a new approval.
-            authorization_details: The one call that the token authorizes (RFC 9396). Call rules apply to it. The token
-                is then single-use, lasts at most 300 seconds, and must be consumed with the same call.
             intent: A human-readable purpose for the token.
             may_act: The ID of an agent that may exchange the token for its own. If omitted, only the agent itself and
                 its resource can.
             scope: The token's scopes. A scope is a dot-separated list of names, such as `db.read`. A name can contain
                 any OAuth scope character except `,` and `*`, as in `repo/read`. A trailing `*` covers all scopes that
                 start with the preceding names.
-            single_use: Whether the token is single-use, to be redeemed with `POST /v1/tokens/consume`. Defaults to
-                false, unless an approval rule requires it.
             target_service: The resource that the token is for. Defaults to `any`, which means every resource.
             ttl: The lifetime of the token, in seconds. Defaults to 300.
             wait: Whether to wait for approval instead of raising `ApprovalRequired`.
@@ -2491,8 +2448,7 @@ class Tokens(_Resource):
 
         Revokes a token and all tokens derived from it. Send either the token itself or its ID. Once
         this request has succeeded, every node rejects these tokens. Revoking a token again also
-        succeeds. If an approval was collected more than once, revoking any of its tokens revokes them
-        all and cancels it.
+        succeeds.
 
         Revoking a grant's live access token, refresh token or authorization code revokes the whole
         grant.
@@ -2521,8 +2477,6 @@ class Tokens(_Resource):
         a possibly stale result to none, send `max_staleness`.
 
         Args:
-            authorization_details: The call that the resource was asked to run. Only single-use tokens are bound to a
-                call, so this makes every verification fail; use `POST /v1/tokens/consume` instead.
             environment: The required environment. In production, always send `live`, or test tokens are also accepted.
             max_staleness: How many seconds after losing its lease a node may still respond from its last known state.
                 Such a result has `stale_seconds` and may miss a revocation. By default, the node responds with 503
