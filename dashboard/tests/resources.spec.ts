@@ -40,6 +40,7 @@ test("a plan that moves a resource says what it revokes", async ({ page, api: ro
   await visit("/configuration?only=resources", { key });
   const moved = { name: resource.name, identifier: MOVED, scopes: resource.scopes };
   await fillCode(page.getByRole("textbox", { name: "Document" }), JSON.stringify({ resources: [moved] }));
+  await button(page, "Overwrite").click();
   await button(page, "Apply…").click();
   await expect(page.getByRole("dialog")).toContainText(/cannot be undone.*Revokes 1 token, 0 grants and 0 approvals/s);
 });
