@@ -89,6 +89,11 @@ async fn a_node_restarted_with_a_wrong_clock_reports_it_and_revives_no_token() {
         text(&rejected, "detail").contains("clock")
     })
     .await;
+    // It can report its clock before it has a lease, without which it verifies nothing.
+    until_true("a lease", async || {
+        api.with_key(None).post("/v1/tokens/verify", &json!({"token": token})).await.status != 503
+    })
+    .await;
     // The token had expired in cluster time, and the new wall clock does not change that.
     assert_eq!(api.verdict(&token).await, "expired");
 
