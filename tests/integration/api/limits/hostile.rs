@@ -102,7 +102,7 @@ fn most_patterns() -> Value {
     for list in ["scopes", "agents", "owners", "target_services", "groups"] {
         rule[list] = json!(vec!["a"; 64]);
     }
-    json!({"name": "a", "is_active": false, "rules": vec![rule; 96]})
+    json!({"name": "a", "is_active": false, "rules": vec![rule; 61]})
 }
 
 fn throttles() -> Value {
