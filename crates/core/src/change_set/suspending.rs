@@ -80,18 +80,35 @@ impl Decide for Contain {
 /// could disable the object with an apply ahead of the containment, and the next apply would enable
 /// it again.
 fn object_to_mark(state: &State, tenant: Tenant, suspension: Suspension) -> Option<ConfigObject> {
-    if let Suspension::PauseAgent(id) | Suspension::RevokeAgentTokens(id) = suspension {
-        let agent = state.agents.get(&id).filter(|agent| agent.tenant == tenant)?;
-        (agent.revoked_at.is_none() && !agent.is_host).then(|| ConfigObject::agent(agent))
-    } else if let Suspension::DisableIssuer(id) = suspension {
-        Some(ConfigObject::issuer(state.trusted_issuers.find(tenant, id)?))
-    } else if let Suspension::DisableWebhook(id) = suspension {
-        Some(ConfigObject::webhook(state.webhooks.find(tenant, id)?))
-    } else if let Suspension::RemoveGatewaySecret(id) | Suspension::RemoveUpstream(id) = suspension
-    {
-        Some(ConfigObject::resource(state.resources.find(tenant, id)?))
-    } else {
-        None
+    match suspension {
+        Suspension::PauseAgent(id) | Suspension::RevokeAgentTokens(id) => {
+            let agent = state.agents.get(&id).filter(|agent| agent.tenant == tenant)?;
+            (agent.revoked_at.is_none() && !agent.is_host).then(|| ConfigObject::agent(agent))
+        }
+        Suspension::DisableIssuer(id) => {
+            Some(ConfigObject::issuer(state.trusted_issuers.find(tenant, id)?))
+        }
+        Suspension::DisableWebhook(id) => {
+            Some(ConfigObject::webhook(state.webhooks.find(tenant, id)?))
+        }
+        Suspension::RemoveGatewaySecret(id) | Suspension::RemoveUpstream(id) => {
+            Some(ConfigObject::resource(state.resources.find(tenant, id)?))
+        }
+        // Removing an identity marks its issuer through the event. Files cannot hold the others.
+        Suspension::RemoveIdentity(_)
+        | Suspension::Quarantine(_)
+        | Suspension::LiftQuarantine(_)
+        | Suspension::CutOff(_)
+        | Suspension::DisableApiKey(_)
+        | Suspension::RemoveSignInLink(_)
+        | Suspension::EndSession(_)
+        | Suspension::EndGrant(_)
+        | Suspension::RemoveRole(_)
+        | Suspension::SuspendPerson(_)
+        | Suspension::RemoveScimSecret(_)
+        | Suspension::DisableProvider(_)
+        | Suspension::CancelApproval(_)
+        | Suspension::RevokeToken(_) => None,
     }
 }
 

@@ -30,20 +30,34 @@ impl Edit {
 
     /// Returns `None` unless `fact` changes something that configuration files can hold.
     fn of(state: &State, fact: &Fact) -> Option<Self> {
-        if let Fact::Agent(event) = fact {
-            Self::of_agent(state, event)
-        } else if let Fact::Trust(event) = fact {
-            Self::of_trust(state, event)
-        } else if let Fact::Policy(event) = fact {
-            Self::of_policy(event)
-        } else if let Fact::Resource(event) = fact {
-            Self::of_resource(event)
-        } else if let Fact::Webhook(event) = fact {
-            Self::of_webhook(event)
-        } else if let Fact::Organization(OrganizationEvent::Configured(..)) = fact {
-            Some(Self::Update(ConfigObject::settings()))
-        } else {
-            None
+        match fact {
+            Fact::Agent(event) => Self::of_agent(state, event),
+            Fact::Trust(event) => Self::of_trust(state, event),
+            Fact::Policy(event) => Self::of_policy(event),
+            Fact::Resource(event) => Self::of_resource(event),
+            Fact::Webhook(event) => Self::of_webhook(event),
+            Fact::Organization(OrganizationEvent::Configured(..)) => {
+                Some(Self::Update(ConfigObject::settings()))
+            }
+            Fact::Organization(_)
+            | Fact::ApiKey(_)
+            | Fact::Token(_)
+            | Fact::Call(_)
+            | Fact::Approval(_)
+            | Fact::SigningKey(_)
+            | Fact::KeyFile(_)
+            | Fact::OperatorKey(_)
+            | Fact::Domain(_)
+            | Fact::IdentityProvider(_)
+            | Fact::Person(_)
+            | Fact::Session(_)
+            | Fact::Grant(_)
+            | Fact::ScimUser(_)
+            | Fact::Billing(_)
+            | Fact::Idempotency(_)
+            | Fact::Cluster(_)
+            | Fact::Capacity(_)
+            | Fact::Audit(_) => None,
         }
     }
 
