@@ -127,8 +127,8 @@ impl<'a> Escape<'a> {
         }
         if let Some(argument) = argument {
             message += &format!(
-                ": the rule reads the argument {argument:?}, which is removed, added, or given \
-                 another type, enum, default or unit"
+                ": the rule reads the argument {argument:?}, which is removed, added, made \
+                 optional, or given another type, enum, default or unit"
             );
         }
         message += &format!(". Update the rule in the same apply. {}", self.alternative());

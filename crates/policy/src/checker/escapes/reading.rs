@@ -22,6 +22,9 @@ pub struct Reading<'a> {
     rest: Vec<Piece>,
     /// The declared arguments that `rest` reads, by path.
     declarations: BTreeMap<String, Declaration<'a>>,
+    /// The paths of those that every call must send, if `rest` tests for presence. Without such a
+    /// test, a call that omits an argument fails closed.
+    required: BTreeSet<String>,
     /// The cost of building or comparing the reading.
     pub steps: usize,
 }
@@ -36,6 +39,8 @@ enum Piece {
     Name(String),
     /// A computed index, which can select any member.
     AnyName,
+    /// `has`, `in` or `== null`, which can tell that a member is omitted.
+    PresenceTest,
 }
 
 #[derive(Default, PartialEq, Eq)]
@@ -81,11 +86,16 @@ impl<'a> Reading<'a> {
         Some(path)
     }
 
+    /// Returns the path of an argument that `old` requires, but that a call may now omit.
+    pub fn makes_optional<'o>(&self, old: &'o Self) -> Option<&'o String> {
+        old.required.iter().find(|path| !self.required.contains(*path))
+    }
+
     fn reads(&self, name: &str) -> bool {
         self.rest.iter().any(|piece| match piece {
             Piece::Name(read) => read == name,
             Piece::AnyName => true,
-            Piece::Term(_) | Piece::Value(_) => false,
+            Piece::Term(_) | Piece::Value(_) | Piece::PresenceTest => false,
         })
     }
 }
@@ -184,6 +194,9 @@ impl<'a> Reader<'_, 'a> {
             }
             _ if let Some(name) = term.variable() => self.member.value(name),
             _ => {
+                if matches!(term.form, Form::Has | Form::IsNull) || term.tested_member().is_some() {
+                    self.reading.rest.push(Piece::PresenceTest);
+                }
                 self.reading.rest.extend(selected_name(term));
                 self.record(&term.operands)?;
                 return Ok(self.compare_metadata(term));
@@ -264,6 +277,13 @@ impl<'a> Reader<'_, 'a> {
             let values = child.allowed().map_or(0, <[String]>::len);
             self.spend(VALUE_STEPS * (size_of::<Declaration<'_>>() + path.len() + values))?;
             self.read_children(&path, child)?;
+
+            if child.is_required()
+                && child.default().is_none()
+                && self.reading.rest.contains(&Piece::PresenceTest)
+            {
+                self.reading.required.insert(path.clone());
+            }
 
             let declaration = Declaration {
                 ty: Some(child.ty().to_string()),

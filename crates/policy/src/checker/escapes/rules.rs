@@ -172,7 +172,9 @@ impl Membership<'_> {
             .into_iter()
             .filter(|(new, _)| new.truth.is_none())
             .find_map(|(new, old)| {
-                new.lacks(old).or_else(|| old.lacks(new).filter(|_| is_revision))
+                new.lacks(old)
+                    .or_else(|| new.makes_optional(old))
+                    .or_else(|| old.lacks(new).filter(|_| is_revision))
             })
             .cloned()
     }

@@ -157,6 +157,24 @@ fn a_tool_cannot_lose_a_default_that_a_rule_relies_on() {
 }
 
 #[test]
+fn an_argument_cannot_become_optional_under_a_presence_test() {
+    let optional = push_with(&json!({"properties": {"force": {"type": "boolean"}}}));
+    let loosen = replace_push(vec![optional]);
+
+    for (condition, level) in [
+        (FORCED, Level::Error),
+        ("'force' in call.arguments && call.arguments.force", Level::Error),
+        ("call.arguments.force != null && call.arguments.force", Level::Error),
+        // A call that omits the argument cannot be evaluated, so it still matches.
+        ("call.arguments.force", Level::Warning),
+    ] {
+        let tenant = mirrored(&on("git_push", condition));
+        assert_first(&tenant.check([loosen.clone()]), level, "optional");
+        assert_accepted(&tenant.with([loosen.clone()]).check([set_tools(GIT, git_tools())]));
+    }
+}
+
+#[test]
 fn a_tool_cannot_move_to_a_resource_outside_its_rule() {
     let split =
         [replace_push(vec![]), resource(4, "Remotes", Some(vec![push_as("git_push")])).into()];
