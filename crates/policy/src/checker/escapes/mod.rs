@@ -102,6 +102,15 @@ fn find_escape<'a>(
             return Ok(Some(Escape::between(old, first)));
         }
     }
+
+    // Compare the other way too, or one faithful replacement would vouch for all the others.
+    removed.retain(Membership::has_declarations);
+    let Some(first) = removed.first() else { return Ok(None) };
+    for new in added.iter().filter(|new| new.has_declarations()) {
+        if !budget.any(new.steps(), removed.iter().map(|old| new.preserves(old)))? {
+            return Ok(Some(Escape::between(first, new)));
+        }
+    }
     Ok(None)
 }
 

@@ -91,6 +91,10 @@ impl<'a> Reading<'a> {
         old.required.iter().find(|path| !self.required.contains(*path))
     }
 
+    pub fn has_declarations(&self) -> bool {
+        !self.declarations.is_empty()
+    }
+
     fn reads(&self, name: &str) -> bool {
         self.rest.iter().any(|piece| match piece {
             Piece::Name(read) => read == name,

@@ -179,6 +179,11 @@ impl Membership<'_> {
             .cloned()
     }
 
+    /// Whether the member declares any argument that the rule reads.
+    pub fn has_declarations(&self) -> bool {
+        self.condition.has_declarations() || self.cost.has_declarations()
+    }
+
     /// Returns the cost of comparing another membership with this one.
     pub const fn steps(&self) -> usize {
         VALUE_STEPS + self.condition.steps + self.cost.steps

@@ -46,6 +46,11 @@ const NEW_AGENT: (&str, &str) = (r#""id": 9"#, r#""id": 10"#);
 const HIDE: (&str, &str) = (r#""delete_user""#, r#""delete_user", "hidden": true"#);
 const ADD: (&str, &str) = (r#""read"}"#, r#""read"}, {"name": "erase", "scope": "write"}"#);
 const REMOVE: (&str, &str) = (r#"{"name": "delete_user", "scope": "write"},"#, "");
+const ADD_REFUND: (&str, &str) = (
+    r#""read"}"#,
+    r#""read"}, {"name": "refund_fee", "scope": "pay", "units": {"amount": "EUR/100"},
+       "arguments": {"amount": {"type": "integer"}}}"#,
+);
 
 const HARMFUL: &[Edits] = &[
     &[("delete_user", "erase")],
@@ -58,6 +63,7 @@ const HARMFUL: &[Edits] = &[
     &[("EUR/100", "EUR")],
     &[("EUR/100", "EUR"), ("No.", "Too much.")],
     &[("EUR/100", "EUR"), ("refund", "refund_v2")],
+    &[("EUR/100", "EUR"), ("refund", "refund_v2"), ADD_REFUND],
     &[(r#""amount": "EUR/100", "#, "")],
     &[("GBP/100", "GBP")],
     &[("integer", "number")],
@@ -81,6 +87,7 @@ const HARMLESS: &[Edits] = &[
     &[("search", "find")],
     &[("delete_user", "delete_person")],
     &[("refund", "refund_v2")],
+    &[("refund", "refund_v2"), ADD_REFUND],
     &[("delete_user", "erase"), (r#""delete_*""#, r#""delete_*", "erase""#)],
     &[("note", "comment")],
     &[("USD/100", "USD")],
