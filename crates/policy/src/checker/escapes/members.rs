@@ -146,14 +146,14 @@ pub fn changed_agents<'a>(
         .collect()
 }
 
-pub fn moved_resources<'a>(resources: &[ResourceChange<'a>]) -> Vec<MemberChange<'a>> {
+/// Returns the resources that are created, deleted, or moved to another identifier.
+pub fn changed_resources<'a>(resources: &[ResourceChange<'a>]) -> Vec<MemberChange<'a>> {
     resources
         .iter()
-        .filter_map(|resource| resource.old.zip(resource.new))
-        .filter(|(old, new)| old.key != new.key)
-        .map(|(old, new)| MemberChange {
-            old: Some(Member::Resource(old)),
-            new: Some(Member::Resource(new)),
+        .filter(|change| change.old.map(|old| &old.key) != change.new.map(|new| &new.key))
+        .map(|change| MemberChange {
+            old: change.old.map(Member::Resource),
+            new: change.new.map(Member::Resource),
         })
         .collect()
 }

@@ -35,7 +35,7 @@ pub fn check(
     let Checker { inventory, outlines, budget, .. } = checker;
 
     for (kind, changes) in [
-        (Kind::Resource, members::moved_resources(resources)),
+        (Kind::Resource, members::changed_resources(resources)),
         (Kind::Tool, members::changed_tools(resources)),
         (Kind::Agent, members::changed_agents(before, inventory.state, agents)),
     ] {

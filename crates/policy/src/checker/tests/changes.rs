@@ -170,6 +170,25 @@ fn a_resource_cannot_move_out_of_a_restricting_token_rule() {
 }
 
 #[test]
+fn a_resource_cannot_be_replaced_by_one_outside_a_token_rule() {
+    for (rule, expected) in [
+        (json!({"target_services": ["https://r1.example"]}), Some(Level::Error)),
+        (
+            json!({"condition": "request.target_service == 'https://r1.example'"}),
+            Some(Level::Error),
+        ),
+        (json!({"target_services": ["https://*"]}), None),
+        (json!({"target_services": ["https://r2.example"]}), None),
+    ] {
+        let tenant = Tenant::new().with_rules(std::slice::from_ref(&rule));
+        let findings = tenant.check([delete(GIT), resource(3, "Code", None).into()]);
+
+        assert_eq!(levels(&findings), expected.as_slice(), "{rule}: {findings:#?}");
+        assert_accepted(&tenant.check([delete(GIT)]));
+    }
+}
+
+#[test]
 fn an_agent_cannot_be_renamed_out_of_a_restricting_rule() {
     let when = |condition| json!({"condition": condition});
     for (rule, expected) in [
