@@ -139,7 +139,7 @@ def test_a_listing_or_a_failed_import_writes_nothing(node, tmp_path):
     with RecordingUpstream(handler=lambda request: request.reply({})) as upstream:
         for flags, status, shown in [
             ([], 0, "POST /v1/refunds"),
-            (["--operation", "postrefund"], 78, "Similar IDs: PostRefunds"),
+            (["--operation", "postrefund"], 78, 'Did you mean "PostRefunds"?'),
             (["--tag", "missing"], 78, "no operation has the tag"),
             (["--operation", "PostFiles"], 78, "cannot import PostFiles"),
         ]:

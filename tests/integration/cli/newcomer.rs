@@ -42,7 +42,7 @@ authrai agent list --env test | 64 | the API key determines the environment
 authrai agent update crawler | 64 | nothing to change
 authrai agent revoke crawlr | 1 | Did you mean "crawler"?
 authrai agent revoke Crawler | 1 | Did you mean "crawler"?
-authrai agent revoke craw | 1 | Did you mean "crawler"?
+authrai agent revoke craw | 1 | there is no agent named "craw"
 authrai agent get "" | 64 | is empty
 authrai policy get "$AGENT" | 64 | is an agent, but this command needs a policy
 AUTHRAI_KEY=$TEST_KEY authrai agent get crawler | 1 | in the test environment

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use authrai_api_base::objects::is_id;
 use authrai_call::check_tool_name;
 use authrai_core::limits::REQUEST_ID_MAX_BYTES;
-use authrai_text::spelling::{nearest, nearest_in_parts};
+use authrai_text::spelling::nearest;
 use authrai_token::scope;
 
 use crate::schema::HISTORY_PREFIXES;
@@ -44,38 +44,14 @@ fn unknown_event_error(pattern: &str) -> String {
     let shown =
         authrai_text::untrusted::shortened(pattern, authrai_core::limits::EVENT_NAME_MAX_BYTES);
 
-    let suggestions = suggest(pattern, &wildcards);
-    if suggestions.is_empty() {
-        let valid: Vec<_> = wildcards.into_iter().collect();
-        return format!("has the unknown name {shown:?}; valid names are {}", valid.join(", "));
-    }
-    format!("has the unknown name {shown:?}; did you mean {}?", suggestions.join(" or "))
-}
-
-/// Suggests events for an unknown pattern. Tries it first as an event's verb (`denied`), then as a
-/// noun (`token`), and finally as a misspelled full name.
-fn suggest<'a>(pattern: &str, wildcards: &'a BTreeSet<String>) -> Vec<&'a str> {
-    let names = authrai_core::event_names();
-    let word = pattern.trim_end_matches(['.', '*']).to_lowercase();
-
-    let with_verb: Vec<_> = names
-        .iter()
-        .copied()
-        .filter(|name| name.split('.').nth(1) == Some(word.as_str()))
-        .collect();
-    if !with_verb.is_empty() {
-        return with_verb;
+    let mut known: Vec<&str> = authrai_core::event_names().to_vec();
+    known.extend(wildcards.iter().map(String::as_str));
+    if let Some(name) = nearest(pattern, known) {
+        return format!("has the unknown name {shown:?}; did you mean {name}?");
     }
 
-    let similar_lengths = word.len().saturating_sub(2)..=word.len() + 3;
-    if !word.contains('.')
-        && let Some(wildcard) = nearest(&format!("{word}.*"), wildcards.iter().map(String::as_str))
-        && similar_lengths.contains(&wildcard.len())
-    {
-        return vec![wildcard];
-    }
-
-    nearest_in_parts(&word, names)
+    let valid: Vec<_> = wildcards.into_iter().collect();
+    format!("has the unknown name {shown:?}; valid names are {}", valid.join(", "))
 }
 
 /// Validates the ID of an object that has a history.
@@ -134,15 +110,13 @@ mod tests {
             ("token_issued", "token.issued"),
             ("agent.created,tokens.revoked", "token.revoked"),
             ("key.deleted", "api_key.deleted"),
-            ("resource.registered", "resource.created or resource.deleted or resource.updated"),
             ("policy", "policy.*"),
             ("policies.*", "policy.*"),
-            ("denied", "approval.denied or call.denied or token.denied"),
         ] {
             let error = event_names(given).unwrap_err();
             assert!(error.ends_with(&format!("did you mean {meant}?")), "{given}: {error}");
         }
-        for hopeless in ["", "zzz", "token.issued,"] {
+        for hopeless in ["", "zzz", "denied", "token.issued,"] {
             assert!(event_names(hopeless).unwrap_err().contains("valid names are agent.*, "));
         }
     }

@@ -15,7 +15,6 @@ const METHODS: [&str; 8] = ["get", "head", "options", "post", "put", "patch", "d
 pub const REFERENCES_MAX: usize = 32;
 /// Leaves room for the number that distinguishes operations with the same ID.
 const NAME_MAX_BYTES: usize = TOOL_MAX_BYTES - 8;
-const SUGGESTIONS_MAX: usize = 5;
 const ROW_MAX_CHARS: usize = 400;
 
 /// A parsed OpenAPI document.
@@ -139,7 +138,8 @@ impl Selection<'_> {
         let fix = "To list the operations, omit --operation and --tag";
         for id in self.operations {
             if !definitions.iter().any(|definition| definition.has_id(id)) {
-                let similar = suggestions(id, definitions);
+                let names = definitions.iter().map(|definition| definition.name.as_str());
+                let similar = suggestion(id, names);
                 return Err(format!("no operation has the ID {}. {similar}{fix}", quote(id)));
             }
         }
@@ -148,10 +148,7 @@ impl Selection<'_> {
             if !definitions.iter().any(|definition| definition.has_tag(tag)) {
                 let tags =
                     definitions.iter().flat_map(|definition| items(&definition.operation["tags"]));
-                let similar = match spelling::nearest(tag, tags.map(text)) {
-                    Some(nearest) => format!("Did you mean {}? ", quote(nearest)),
-                    None => suggestions(tag, definitions),
-                };
+                let similar = suggestion(tag, tags.map(text));
                 return Err(format!("no operation has the tag {}. {similar}{fix}", quote(tag)));
             }
         }
@@ -186,26 +183,9 @@ fn tool_name(id: &str) -> String {
     name
 }
 
-fn simplify_name(name: &str) -> String {
-    name.to_lowercase().replace(['_', '.', '/', '-'], "")
-}
-
-/// Returns a sentence with the names that contain `input`, or else the nearest name, if any.
-fn suggestions(input: &str, definitions: &[Definition<'_>]) -> String {
-    let needle = simplify_name(input);
-    let names = definitions.iter().map(|definition| definition.name.as_str());
-    let mut similar: Vec<_> =
-        names.clone().filter(|name| simplify_name(name).contains(&needle)).collect();
-    if similar.is_empty() {
-        similar.extend(spelling::nearest(input, names));
-    }
-    if similar.is_empty() {
-        return String::new();
-    }
-
-    similar.sort_by_key(|name| name.len());
-    similar.truncate(SUGGESTIONS_MAX);
-    format!("Similar IDs: {}. ", similar.join(", "))
+fn suggestion<'a>(input: &str, known: impl Iterator<Item = &'a str>) -> String {
+    let nearest = spelling::nearest(input, known);
+    nearest.map(|name| format!("Did you mean {}? ", quote(name))).unwrap_or_default()
 }
 
 pub fn text(value: &Value) -> &str {

@@ -290,7 +290,7 @@ fn a_misspelled_id_or_tag_gets_a_suggestion() {
     let all = document.definitions().unwrap();
 
     let by_id = Selection { operations: &["PostRefnuds".to_owned()], tags: &[] };
-    assert!(by_id.check(&all).unwrap_err().contains("Similar IDs: PostRefunds"));
+    assert!(by_id.check(&all).unwrap_err().contains(r#"Did you mean "PostRefunds"?"#));
 
     let by_tag = Selection { operations: &[], tags: &["refund".to_owned()] };
     assert!(by_tag.check(&all).unwrap_err().contains(r#"Did you mean "refunds"?"#));

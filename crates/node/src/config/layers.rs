@@ -419,12 +419,8 @@ fn find(name: &str) -> Option<&'static Key> {
     KEYS.iter().find(|key| key.name == name)
 }
 
-/// Returns the key most similar to `name`, or else a key or section that is named like its last part.
 fn nearest_key(name: &str) -> Option<&'static str> {
-    let mut keys = KEYS.iter().map(|key| key.name);
-    nearest(name, keys.clone()).or_else(|| {
-        keys.find(|key| key.split('.').any(|part| Some(part) == name.rsplit('.').next()))
-    })
+    nearest(name, KEYS.iter().map(|key| key.name))
 }
 
 fn is_section(name: &str) -> bool {

@@ -114,7 +114,8 @@ fn an_error_has_a_position_and_describes_valid_values() {
         (
             "issuer = \"x\"",
             &[],
-            "FILE:1: there is no configuration key `issuer`; did you mean `tokens.issuer`?",
+            "FILE:1: there is no configuration key `issuer`; `authrai config reference` lists them \
+             all",
         ),
         (
             "[zebra]\nx = 1",
@@ -159,7 +160,11 @@ fn an_error_has_a_position_and_describes_valid_values() {
              \"127.0.0.1:53,nowhere:0\", but it must be up to 8 DNS servers as host:port, separated \
              by commas, such as 9.9.9.9:53,1.1.1.1:53",
         ),
-        ("log = 1", &[], "FILE:1: there is no configuration key `log`; did you mean `log.format`?"),
+        (
+            "log = 1",
+            &[],
+            "FILE:1: there is no configuration key `log`; `authrai config reference` lists them all",
+        ),
         (
             "public_url = \"https://u:p@a.example\"",
             &[],

@@ -19,9 +19,9 @@ use super::{
     issue::{Cause, Issue},
     tools::explain_missing_list,
     typing::{self, Fix, Outcome, Site, TypeError, TypeErrorKind},
-    wording::{Speller, fold_name, list, quoted_list},
+    wording::{Speller, list, quoted_list},
 };
-use crate::condition::{Outline, Selection};
+use crate::condition::Outline;
 
 /// Cost of type-checking one term for one group of tools, including formatting an error message.
 const TERM_STEPS: usize = 40;
@@ -311,12 +311,6 @@ fn suggest_name(
         return hint;
     }
 
-    let folded_name = fold_name(given);
-    if let Some(path) = roots(&verdict.groups).find_map(|root| path_to(&folded_name, root, speller))
-    {
-        return format!(" Did you mean call.arguments{path}?");
-    }
-
     match object.properties().count() {
         0 => " Remove it from the rule, or add it to the input_schema.".to_owned(),
         count => {
@@ -324,23 +318,4 @@ fn suggest_name(
             format!(" Use a declared name, such as {names}, or add it to the input_schema.")
         }
     }
-}
-
-/// Searches `object` recursively for a member whose name folds to `folded_name`. Returns its path,
-/// such as `.body.amount` for `amount`.
-fn path_to(folded_name: &str, object: ObjectType<'_>, speller: &mut Speller) -> Option<String> {
-    for (name, property) in object.properties() {
-        if !speller.can_search(TERM_STEPS) {
-            return None;
-        }
-        if fold_name(name) == folded_name {
-            return Some(Selection(name).to_string());
-        }
-        if let Type::Object(inner) = property.ty()
-            && let Some(rest) = path_to(folded_name, inner, speller)
-        {
-            return Some(format!("{}{rest}", Selection(name)));
-        }
-    }
-    None
 }

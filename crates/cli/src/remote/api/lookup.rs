@@ -349,12 +349,11 @@ async fn unknown_name_error(
         None => String::new(),
     };
 
-    let similar: Vec<String> =
-        suggest_names(name, &candidates).iter().map(|name| quoted(name)).collect();
-    let remedy = if similar.is_empty() {
-        listing_hint(nouns)
-    } else {
-        format!("Did you mean {}?", similar.join(" or "))
+    let names: Vec<String> =
+        candidates.iter().flat_map(|candidate| candidate.noun.names_of(&candidate.item)).collect();
+    let remedy = match nearest(name, names.iter().map(String::as_str)) {
+        Some(similar) => format!("Did you mean {}?", quoted(similar)),
+        None => listing_hint(nouns),
     };
     let message =
         format!("there is no {} named {}{place}. {remedy}", describe_nouns(nouns), quoted(name));
@@ -369,24 +368,6 @@ async fn fetch_hint<T: DeserializeOwned>(
 ) -> Option<T> {
     let client = Client::new(flags, noun.is_of_operators()).ok()?;
     client.fetch(request).await.ok()
-}
-
-/// Returns suggestions for `name`: a few names that contain it, and the name spelled most like it.
-fn suggest_names(name: &str, candidates: &[Candidate]) -> Vec<String> {
-    let names: Vec<String> =
-        candidates.iter().flat_map(|candidate| candidate.noun.names_of(&candidate.item)).collect();
-    let lower = name.to_lowercase();
-    let near = nearest(name, names.iter().map(String::as_str));
-    let containing =
-        names.iter().map(String::as_str).filter(|other| other.to_lowercase().contains(&lower));
-
-    let mut similar: Vec<String> = Vec::new();
-    for name in containing.take(CANDIDATES_MAX / 2).chain(near) {
-        if !similar.iter().any(|other| other == name) {
-            similar.push(name.to_owned());
-        }
-    }
-    similar
 }
 
 fn format_candidates(candidates: &[&Candidate]) -> String {

@@ -1,7 +1,7 @@
 //! Flag value types, and how they are parsed into JSON.
 
 use authrai_sys::clock;
-use authrai_text::{spelling::nearest_in_parts, untrusted::word};
+use authrai_text::{spelling::nearest, untrusted::word};
 use clap::ArgMatches;
 use serde_json::{Map, Value, json};
 
@@ -239,12 +239,9 @@ fn matching_word(text: &str, words: &[String]) -> Result<String, String> {
         return Ok(word.clone());
     }
 
-    let words: Vec<&str> = words.iter().map(String::as_str).collect();
-    let similar = nearest_in_parts(&text.to_lowercase(), &words).join(" or ");
-    let remedy = if similar.is_empty() {
-        format!("\n\nPossible values: {}", words.join(", "))
-    } else {
-        format!(" Did you mean {similar}?")
+    let remedy = match nearest(text, words.iter().map(String::as_str)) {
+        Some(similar) => format!(" Did you mean {similar}?"),
+        None => format!("\n\nPossible values: {}", words.join(", ")),
     };
     Err(format!("cannot be {}.{remedy}", word(text)))
 }

@@ -50,7 +50,7 @@ fn a_name_that_no_resource_declares_is_an_error_with_the_nearest_valid_name() {
         (on("git_push", "call.arguments.zzz == 1"), r#""force", "mode" and "remote""#),
         (on("refund", "call.arguments.body.curency == 'EUR'"), r#"Did you mean "currency"?"#),
         (on("refund", "'curency' in call.arguments.body"), r#"Did you mean "currency"?"#),
-        (on("refund", "call.arguments.currency == 'EUR'"), "call.arguments.body.currency?"),
+        (on("refund", "call.arguments.currency == 'EUR'"), "Use a declared name"),
         (on("refund", "call.arguments.options.dryRun"), r#"Did you mean "dry_run"?"#),
         (on("*", "call.arguments.cent > 5"), r#"Did you mean "cents"?"#),
         (on("git_*", "has(call.arguments.forse) && call.arguments.forse"), r#"mean "force"?"#),
