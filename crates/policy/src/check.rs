@@ -119,7 +119,15 @@ pub fn check(drafts: &[RuleDraft]) -> Result<CheckedRules, Vec<RuleError>> {
         return Err(policy_error(format!("has {count} rules; a policy must have 1 to {max}")));
     }
 
-    let checked = check_each(drafts)?;
+    let checked = if ValidationCost::of(drafts).conditions == 0 {
+        check_each(drafts, compile)?
+    } else {
+        // If the parser panics, we cannot tell which expression caused it, so all get an error.
+        condition::on_parser_stack(|| check_each(drafts, compile)).unwrap_or_else(|| {
+            check_each(drafts, |_, _| Err("could not be parsed; simplify it".to_owned()))
+        })?
+    };
+
     let steps = checked.steps;
     if steps > limits::POLICY_STEPS_PER_TENANT_MAX {
         return Err(policy_error(format!(
@@ -147,20 +155,22 @@ fn policy_error(message: String) -> Vec<RuleError> {
 }
 
 /// Validates each rule, and adds up their worst-case steps.
-fn check_each(drafts: &[RuleDraft]) -> Result<CheckedRules, Vec<RuleError>> {
-    let conditions = compile_all(drafts);
+fn check_each(
+    drafts: &[RuleDraft],
+    compile: fn(&str, Stage) -> Result<Condition, String>,
+) -> Result<CheckedRules, Vec<RuleError>> {
     let mut errors = FieldErrors { all: Vec::new(), rule: 0 };
     let mut rules = Vec::with_capacity(drafts.len());
     let mut steps: u64 = 0;
     let mut version = Version::FIRST;
 
-    for (index, (draft, condition)) in drafts.iter().zip(conditions).enumerate() {
+    for (index, draft) in drafts.iter().enumerate() {
         errors.rule = index;
-        for (field, compiled) in condition {
-            match compiled {
-                Ok(needs) => {
-                    steps = steps.saturating_add(needs.steps);
-                    version = version.max(needs.version);
+        for (field, text, stage) in expressions(draft) {
+            match compile(text, stage) {
+                Ok(compiled) => {
+                    steps = steps.saturating_add(compiled.steps);
+                    version = version.max(compiled.version);
                 }
                 Err(message) => errors.add(field, message),
             }
@@ -207,42 +217,8 @@ fn expressions(draft: &RuleDraft) -> impl Iterator<Item = (&'static str, &String
     condition.into_iter().chain(cost)
 }
 
-/// What it takes to evaluate an expression. See [`Condition`].
-#[derive(Clone)]
-struct Needs {
-    steps: u64,
-    version: Version,
-}
-
-/// One entry per expression in a rule: the field name, and its needs or a compile error.
-type Compiled = Vec<(&'static str, Result<Needs, String>)>;
-
-fn compile_all(drafts: &[RuleDraft]) -> Vec<Compiled> {
-    if ValidationCost::of(drafts).conditions == 0 {
-        return vec![Vec::new(); drafts.len()];
-    }
-
-    // If the parser panics, we cannot tell which expression caused it, so all of them get an error.
-    condition::on_parser_stack(|| compile_with(drafts, needs_of)).unwrap_or_else(|| {
-        compile_with(drafts, |_, _| Err("could not be parsed; simplify it".to_owned()))
-    })
-}
-
-fn compile_with(
-    drafts: &[RuleDraft],
-    compile: fn(&str, Stage) -> Result<Needs, String>,
-) -> Vec<Compiled> {
-    drafts
-        .iter()
-        .map(|draft| {
-            expressions(draft).map(|(field, text, stage)| (field, compile(text, stage))).collect()
-        })
-        .collect()
-}
-
-fn needs_of(text: &str, stage: Stage) -> Result<Needs, String> {
-    let condition = Condition::compile(text, stage).map_err(|error| error.to_string())?;
-    Ok(Needs { steps: condition.steps, version: condition.version })
+fn compile(text: &str, stage: Stage) -> Result<Condition, String> {
+    Condition::compile(text, stage).map_err(|error| error.to_string())
 }
 
 type PatternList<'a> = (&'static str, Option<&'a Vec<String>>);
