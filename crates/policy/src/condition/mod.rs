@@ -50,6 +50,7 @@ pub use self::{
     session::Session,
     shape::Shape,
     signatures::Function,
+    spelling::normalized as normalized_name,
     tree::{Binding, Form, Literal, Macro, Selection, Term},
     variables::{ARGUMENTS, Stage},
 };

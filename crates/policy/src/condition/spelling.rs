@@ -125,7 +125,7 @@ impl<'a> Parts<'a> {
 }
 
 /// Returns the form that all spellings of `name` share.
-fn normalized(name: &str) -> String {
+pub fn normalized(name: &str) -> String {
     let Parts { leading, inner, trailing } = Parts::of(name);
     [leading, &folded(&inner.replace(SEPARATORS, "")), trailing].concat()
 }

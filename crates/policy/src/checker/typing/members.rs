@@ -6,10 +6,7 @@ use super::{
     Check, Fix, LIST_ADVICE, TypeErrorKind, Typer, guards,
     value::{Ty, Value},
 };
-use crate::{
-    checker::wording::fold_name,
-    condition::{ARGUMENTS, Selection, Term},
-};
+use crate::condition::{ARGUMENTS, Selection, Term, normalized_name};
 
 impl<'a> Typer<'_, 'a> {
     /// Type-checks `term`, which reads or tests `object.name`. `parent` is the type of `object`.
@@ -132,11 +129,9 @@ impl<'a> Typer<'_, 'a> {
 
         // If the tool spells the name differently, evaluation fails even if the object is open.
         self.typed.extra_steps += 8 * count;
-        let folded_name = fold_name(name);
-        let is_misspelled = declared.properties().any(|(other, _)| {
-            fold_name(other) == folded_name
-                && count_edge_separators(other) == count_edge_separators(name)
-        });
+        let normalized = normalized_name(name);
+        let is_misspelled =
+            declared.properties().any(|(other, _)| normalized_name(other) == normalized);
 
         let is_top_level = object.is_variable(ARGUMENTS);
         let mut problem = if is_top_level {
@@ -169,14 +164,6 @@ fn reads(term: &Term, object: &Term, name: &str) -> bool {
     }
     term.member().is_some_and(|(parent, member)| member == name && parent.is_same_path(object))
         || term.operands.iter().any(|operand| reads(operand, object, name))
-}
-
-/// Counts a name's leading and trailing `_` and `-`. Unlike inner ones, these are significant.
-fn count_edge_separators(name: &str) -> [usize; 2] {
-    let separators = ['_', '-'];
-    let leading = name.len() - name.trim_start_matches(separators).len();
-    let trailing = name.len() - name.trim_end_matches(separators).len();
-    [leading, trailing]
 }
 
 fn member_advice(object: &Term, ty: &Ty<'_>) -> String {
