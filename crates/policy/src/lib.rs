@@ -26,8 +26,7 @@ pub use agents::rules_for;
 pub use budgets::{BudgetMatcher, Calls};
 pub use check::{RuleDraft, RuleError, ValidationCost, check};
 pub use checker::{
-    Checker, Duty, Finding, Known, Level, Subject, check_all, check_change, check_known,
-    check_policies, describe_coverage,
+    Checker, Duty, Finding, Known, Level, Subject, check_change, check_policies, describe_coverage,
 };
 pub use condition::{Condition, ConditionError, Failure, Session, Stage, on_parser_stack};
 pub use defaults::{Baseline, RequestSource};

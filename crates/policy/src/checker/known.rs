@@ -15,7 +15,7 @@ pub struct Known {
 
 impl Known {
     /// A node's state is complete for every kind.
-    pub(super) const ALL: Self = Self { agents: true, resources: true, people: true };
+    pub const ALL: Self = Self { agents: true, resources: true, people: true };
 
     /// Whether the state lists every value of this kind. If so, an unlisted value does not exist.
     pub(super) const fn has_all(self, kind: Kind) -> bool {

@@ -50,27 +50,16 @@ pub use self::{
     task::Duty,
 };
 
-/// Checks a tenant's whole configuration. The findings are sorted with errors first.
+/// Checks stored policies, and returns the findings with errors first. An object is reported as
+/// missing only if `known` says that `state` has all objects of its kind.
 ///
 /// To validate a write, use [`check_change`], which ignores what the write cannot affect.
-pub fn check_all(state: &State, tenant: Tenant) -> Vec<Finding> {
-    check_policies(state, tenant, state.policies.list(&tenant).map(AsRef::as_ref))
-}
-
-/// Like [`check_all`], for some of the tenant's policies.
 pub fn check_policies<'p>(
     state: &State,
     tenant: Tenant,
     policies: impl Iterator<Item = &'p Policy>,
+    known: Known,
 ) -> Vec<Finding> {
-    let tasks: Vec<_> = policies.flat_map(|policy| Task::all_of(policy, Duty::Stored)).collect();
-    Checker::with_steps(state, tenant, limits::CHECK_STEPS_MAX).check(&tasks)
-}
-
-/// Like [`check_all`], for a state that was built from files. An object is reported as missing only
-/// if `known` says that the files list all objects of its kind.
-pub fn check_known(state: &State, tenant: Tenant, known: Known) -> Vec<Finding> {
-    let policies = state.policies.list(&tenant);
     let tasks: Vec<_> = policies.flat_map(|policy| Task::all_of(policy, Duty::Stored)).collect();
 
     let mut checker = Checker::with_steps(state, tenant, limits::CHECK_STEPS_MAX);

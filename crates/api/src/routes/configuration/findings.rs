@@ -43,7 +43,7 @@ pub(super) fn check(planner: &mut Planner) {
     }
 
     let policies = unchanged.iter().filter_map(|id| after.policies.get(id)).map(AsRef::as_ref);
-    for finding in authrai_policy::check_policies(&after, tenant, policies) {
+    for finding in authrai_policy::check_policies(&after, tenant, policies, Known::ALL) {
         add(planner, &reader, &finding, finding.level.max(Level::Warning));
     }
 
@@ -65,7 +65,9 @@ pub(super) fn check_offline(planner: &mut Planner, known: Known) {
 
     let state = planner.state().clone();
     let reader = Reader { state: &state, can_read_policies: true };
-    for finding in authrai_policy::check_known(&state, planner.tenant, known) {
+    let tenant = planner.tenant;
+    let policies = state.policies.list(&tenant).map(AsRef::as_ref);
+    for finding in authrai_policy::check_policies(&state, tenant, policies, known) {
         add(planner, &reader, &finding, finding.level);
     }
 }

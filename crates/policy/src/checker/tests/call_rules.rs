@@ -1,7 +1,6 @@
 //! A new token rule comes with the call rule that acts on existing tokens.
 
 use super::*;
-use crate::check_all;
 
 fn offered(tenant: &Tenant, rule: &Value) -> Option<Value> {
     let findings = tenant.check_rule(rule);
@@ -52,5 +51,5 @@ fn the_offer_ends_once_it_is_taken_or_the_rule_is_stored() {
     assert_eq!(Tenant::new().check([both.into()]), []);
 
     let stored = Tenant::new().with_rules(&[json!({})]);
-    assert_eq!(check_all(stored.state(), ALICE_TENANT), []);
+    assert_eq!(stored.check_stored(), []);
 }

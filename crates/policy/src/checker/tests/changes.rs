@@ -7,7 +7,7 @@ use authrai_core::{
 };
 
 use super::*;
-use crate::{Subject, check_all};
+use crate::Subject;
 
 fn set_rules(rules: &[Value]) -> Action {
     UpdatePolicy { rules: Some(policy(1, rules).rules), ..update_policy(1) }.into()
@@ -97,7 +97,7 @@ fn hiding_a_tool_is_never_an_error_but_unhiding_it_can_be() {
         assert_accepted(&tenant.check([withhold.clone()]));
 
         let withheld = tenant.with([withhold]);
-        assert_accepted(&check_all(withheld.state(), ALICE_TENANT));
+        assert_accepted(&withheld.check_stored());
         assert_first(&withheld.check([edit_push(drop_arguments)]), Level::Error, "\"force\"");
     }
 }
@@ -132,7 +132,7 @@ fn an_inactive_policy_blocks_nothing_but_its_own_activation() {
 fn an_old_error_neither_blocks_a_change_nor_masks_a_new_one() {
     let broken = json!({"tools": ["git_push", "git_log"], "condition": "call.arguments.force"});
     let tenant = Tenant::new().with_rules(std::slice::from_ref(&broken));
-    assert_first(&check_all(tenant.state(), ALICE_TENANT), Level::Error, "git_log");
+    assert_first(&tenant.check_stored(), Level::Error, "git_log");
 
     let rename = UpdateResource { name: Some("Code".into()), ..update_resource(1) };
     let rescope = edit_push(|tool| tool.scope = "git.admin".into());

@@ -22,7 +22,7 @@ use authrai_core::{
 };
 use serde_json::{Value, json};
 
-use super::{Finding, Level, check_change};
+use super::{Finding, Known, Level, check_change, check_policies};
 use crate::RuleDraft;
 
 const GIT: u8 = 1;
@@ -208,6 +208,11 @@ impl Tenant {
     /// Returns the findings about a change set.
     fn check(&self, actions: impl IntoIterator<Item = Action>) -> Vec<Finding> {
         check_change(self.state(), self.with(actions).state(), ALICE_TENANT, &agents())
+    }
+
+    fn check_stored(&self) -> Vec<Finding> {
+        let policies = self.state().policies.list(&ALICE_TENANT).map(AsRef::as_ref);
+        check_policies(self.state(), ALICE_TENANT, policies, Known::ALL)
     }
 
     /// Returns the findings about adding a rule.
