@@ -12,10 +12,10 @@ use super::{
     budget::{OverBudget, VALUE_STEPS, pattern_steps},
     catalog::Catalog,
     issue::Issue,
-    literals, max_ttl,
+    literals,
     outlines::{Outlines, expressions},
     selector,
-    shadow::Allows,
+    shadow::{Allows, check_max_ttl},
     wording::{format_resources, quoted_list},
 };
 use crate::agents::AgentLists;
@@ -80,7 +80,7 @@ pub fn check<'a>(
     }
 
     let Catalog { state, tenant, budget, .. } = catalog;
-    if let Some(message) = max_ttl::warning(state, *tenant, rule, budget)? {
+    if let Some(message) = check_max_ttl(state, *tenant, rule, budget)? {
         issues.push(Issue::warning("max_ttl", message));
     }
     issues.extend(allows.check(policy, rule, budget)?);

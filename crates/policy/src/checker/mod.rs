@@ -20,7 +20,6 @@ mod inventory;
 mod issue;
 mod known;
 mod literals;
-mod max_ttl;
 mod outlines;
 mod references;
 mod report;

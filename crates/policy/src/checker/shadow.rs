@@ -1,5 +1,5 @@
-//! Finds restricting token rules that never take effect, because an earlier `allow` rule matches
-//! all of their requests.
+//! Finds restrictions on tokens that never take effect: a rule whose requests an earlier `allow`
+//! rule matches, and a `max_ttl` whose longer requests the default allows.
 //!
 //! Partial overlap gets no warning, since that is how exceptions are written.
 
@@ -7,6 +7,7 @@ use authrai_core::{
     State,
     glob::{Glob, globs},
     id::Tenant,
+    organization::DefaultEffect,
     policy::{Effect, Policy, Rule},
 };
 
@@ -130,4 +131,44 @@ const fn lists(rule: &Rule) -> [Option<&Vec<String>>; LISTS] {
         rule.target_services.as_ref(),
         rule.groups.as_ref(),
     ]
+}
+
+/// Returns a warning if a request that exceeds the rule's `max_ttl` falls through to a default that
+/// allows it. `max_ttl` only narrows an `allow` rule, so a longer request skips the rule.
+pub fn check_max_ttl(
+    state: &State,
+    tenant: Tenant,
+    rule: &Rule,
+    budget: &mut Budget,
+) -> Result<Option<String>, OverBudget> {
+    let Effect::Allow(allow) = rule.effect else { return Ok(None) };
+    let Some(max_ttl) = allow.max_ttl_s else { return Ok(None) };
+    if state.organizations.settings(tenant).default_effect != DefaultEffect::Allow {
+        return Ok(None);
+    }
+
+    for policy in state.policies.list(&tenant).filter(|policy| policy.is_active) {
+        budget.spend(policy.rules.len() * VALUE_STEPS)?;
+        if policy.rules.iter().any(|other| is_fallback(other, rule)) {
+            return Ok(None);
+        }
+    }
+
+    Ok(Some(format!(
+        "max_ttl does not stop longer tokens that the default_effect allows. To stop them, use a deny \
+         rule with the condition request.ttl > {max_ttl}."
+    )))
+}
+
+/// Whether `other` catches the requests that exceed `rule`'s `max_ttl`, either by denying them or
+/// by requiring approval.
+fn is_fallback(other: &Rule, rule: &Rule) -> bool {
+    let mut pairs = lists(other).into_iter().zip(lists(rule));
+
+    matches!(other.effect, Effect::Deny | Effect::RequireApproval(_))
+        && other.tools.is_none()
+        && other.signed.is_none()
+        && (other.resources.is_none() || other.resources == rule.resources)
+        && other.condition.as_ref().is_none_or(|condition| condition.contains("request.ttl"))
+        && pairs.all(|(wider, narrower)| wider.is_none() || wider == narrower)
 }
