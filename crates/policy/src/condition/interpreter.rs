@@ -1,5 +1,8 @@
 //! Runs a compiled condition.
 //!
+//! The interpreter in `cel` copies its inputs, cannot be interrupted, and leaks values into its
+//! errors, so we use it only for [conversions and time arithmetic](super::functions).
+//!
 //! As in CEL, `&&`, `||`, `all` and `exists` ignore an error in one operand if another operand
 //! determines the result. All other operations fail if any operand fails.
 

@@ -1,15 +1,10 @@
 //! Conditions: CEL expressions over the agent, the person, the request, the call and the time.
 //!
-//! The `cel` crate parses an expression, and [`check`] turns it into the one [`tree`] that both the
-//! interpreter and the policy checker use. An expression is accepted only if it uses known names and
-//! valid operand types, and returns a bool. It may cost at most [`limits::CONDITION_STEPS_MAX`] steps
-//! for every possible agent and request, and for arguments of a nominal size.
-//!
-//! We use our own [`interpreter`], because the one in `cel` copies its inputs, cannot be
-//! interrupted, and leaks values into its errors. Ours borrows the arguments, charges a [`meter`]
-//! before each operation, and reports a [`Failure`] that names the argument. Conversions and time
-//! arithmetic are still delegated to `cel`. [`functions`] and [`re2`] correct that crate's
-//! deviations from the CEL language definition.
+//! The `cel` crate parses an expression, and [`check`] turns it into the one typed [`tree`] that the
+//! [`interpreter`] runs and the policy checker reads. An expression is accepted only if its names
+//! and operand types are valid, and it costs at most [`limits::CONDITION_STEPS_MAX`] steps for every
+//! agent and request, with arguments of a nominal size. Real arguments can be larger or of another
+//! type, so each operation is charged to a [`meter`] and may end in a [`Failure`].
 
 mod arguments;
 mod cause;

@@ -2,7 +2,8 @@
 //!
 //! A rule covers the agents and callable tools that it selects, each tool with the declarations
 //! that the rule reads. Unless the write edits the rule, losing a member while a new or changed one
-//! of that kind lies outside is an error.
+//! of that kind lies outside is an error. A rename over several writes passes, so [`summary`] shows
+//! each plan's losses and additions to its reviewer.
 
 mod members;
 mod reading;

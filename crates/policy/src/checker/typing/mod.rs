@@ -1,8 +1,9 @@
 //! Type-checks a condition or cost against one tool's signature.
 //!
-//! The expression has already passed the static check, which allows arguments of any type. So every
-//! mismatch found here involves an argument. This module walks the same tree with the declared
-//! types, and reports each operation that would fail on a valid call.
+//! A rule is compiled once but covers many tools, whose schemas change without it, so its tree gives
+//! every argument the type `dyn`. This module walks that tree with one tool's declared types, and
+//! reports each operation that would fail on a valid call. It only produces findings, and never
+//! affects how a call is decided.
 
 mod guards;
 mod members;
