@@ -11,7 +11,7 @@ use authrai_core::{
     Actor,
     catalog::{
         event_type,
-        ocsf::{Activity, Class, Entity, Mapping, Status, Term},
+        ocsf::{Class, Entity, Mapping, Term, activity, status},
     },
     id::{AgentId, Tenant},
     rfc3339,
@@ -95,7 +95,7 @@ impl Source<'_> {
         let Mapping { class, activity, severity, status, .. } = *self.mapping;
         let time = parse_millis(&event["at"]).ok_or("it has no timestamp")?;
         let (actor_name, actor_type) = describe_actor(&event["actor"]).ok_or("it has no actor")?;
-        let (type_uid, type_name) = activity.event_type(class);
+        let (type_uid, type_name) = self.mapping.event_type();
         let data = &event["data"];
 
         let mut object = json!({
@@ -123,9 +123,9 @@ impl Source<'_> {
         }
         set_term(&mut object, ["category_uid", "category_name"], Class::CATEGORY);
         set_term(&mut object, ["class_uid", "class_name"], class.term());
-        set_term(&mut object, ["activity_id", "activity_name"], activity.term());
-        set_term(&mut object, ["severity_id", "severity"], severity.term());
-        set_term(&mut object, ["status_id", "status"], status.term());
+        set_term(&mut object, ["activity_id", "activity_name"], activity);
+        set_term(&mut object, ["severity_id", "severity"], severity);
+        set_term(&mut object, ["status_id", "status"], status);
         Ok(object)
     }
 
@@ -151,7 +151,7 @@ impl Source<'_> {
             set_term(object, ["auth_protocol_id", "auth_protocol"], OAUTH);
         }
 
-        if self.mapping.status == Status::Failure {
+        if self.mapping.status == status::FAILURE {
             if !self.get(&["last_at"]).is_null() {
                 object["count"] = self.get(&["count"]).clone();
                 object["start_time"] = json!(parse_millis(self.get(&["first_at"])));
@@ -176,7 +176,7 @@ impl Source<'_> {
         let subject = self.get(&["subject", "person_id", "agent_id"]);
         let is_agent = subject.as_str().is_some_and(|id| id.parse::<AgentId>().is_ok());
         object["user"] = user(subject, if is_agent { SERVICE } else { USER });
-        if let Activity::Logon | Activity::AssignPrivileges = self.mapping.activity {
+        if let activity::LOGON | activity::ASSIGN_PRIVILEGES = self.mapping.activity {
             object["actor"]["app_uid"] = self.event["agent_id"].clone();
         }
 

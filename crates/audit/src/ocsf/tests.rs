@@ -43,8 +43,8 @@ fn the_documentation_shows_the_table() {
             Class::Authentication | Class::AuthorizeSession => it.class.term().1.to_owned(),
             Class::EntityManagement(entity) => format!("{}: {}", it.class.term().1, entity.kind.1),
         };
-        let (type_uid, _) = it.activity.event_type(it.class);
-        let rest = [it.activity.term().1, it.status.term().1, it.severity.term().1].join(" | ");
+        let (type_uid, _) = it.event_type();
+        let rest = [it.activity.1, it.status.1, it.severity.1].join(" | ");
         format!("| `{name}` | {type_uid} | {class} | {rest} |\n")
     };
     let rows: String = EVENT_TYPES.iter().map(row).collect();

@@ -59,108 +59,73 @@ impl Entity {
     }
 }
 
-/// What happened. Each class has its own activities, and all have [`Activity::Other`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Activity {
-    Logon,
-    Logoff,
-    AssignPrivileges,
-    Create,
-    Read,
-    Update,
-    Delete,
-    Enroll,
-    Unenroll,
-    Enable,
-    Disable,
-    Activate,
-    Deactivate,
-    Suspend,
-    Resume,
-    /// An activity that OCSF does not define, with our name for it.
-    Other(&'static str),
-}
+/// What happened. Each class has its own activities, and all have [`activity::other`].
+pub mod activity {
+    use crate::catalog::ocsf::{OTHER, Term};
 
-impl Activity {
-    pub const fn term(self) -> Term {
-        match self {
-            Self::Logon => (1, "Logon"),
-            Self::Logoff => (2, "Logoff"),
-            Self::AssignPrivileges => (1, "Assign Privileges"),
-            Self::Create => (1, "Create"),
-            Self::Read => (2, "Read"),
-            Self::Update => (3, "Update"),
-            Self::Delete => (4, "Delete"),
-            Self::Enroll => (6, "Enroll"),
-            Self::Unenroll => (7, "Unenroll"),
-            Self::Enable => (8, "Enable"),
-            Self::Disable => (9, "Disable"),
-            Self::Activate => (10, "Activate"),
-            Self::Deactivate => (11, "Deactivate"),
-            Self::Suspend => (12, "Suspend"),
-            Self::Resume => (13, "Resume"),
-            Self::Other(name) => (OTHER, name),
-        }
-    }
+    pub const LOGON: Term = (1, "Logon");
+    pub const LOGOFF: Term = (2, "Logoff");
+    pub const ASSIGN_PRIVILEGES: Term = (1, "Assign Privileges");
+    pub const CREATE: Term = (1, "Create");
+    pub const READ: Term = (2, "Read");
+    pub const UPDATE: Term = (3, "Update");
+    pub const DELETE: Term = (4, "Delete");
+    pub const ENROLL: Term = (6, "Enroll");
+    pub const UNENROLL: Term = (7, "Unenroll");
+    pub const ENABLE: Term = (8, "Enable");
+    pub const DISABLE: Term = (9, "Disable");
+    pub const ACTIVATE: Term = (10, "Activate");
+    pub const DEACTIVATE: Term = (11, "Deactivate");
+    pub const SUSPEND: Term = (12, "Suspend");
+    pub const RESUME: Term = (13, "Resume");
 
-    /// Returns the event type id and caption for this activity in `class`.
-    pub fn event_type(self, class: Class) -> (u32, String) {
-        let (class_id, class) = class.term();
-        let (id, activity) = self.term();
-        let activity = if id == OTHER { "Other" } else { activity };
-        (class_id * 100 + id, format!("{class}: {activity}"))
+    /// Names an activity that OCSF does not define.
+    pub const fn other(name: &'static str) -> Term {
+        (OTHER, name)
     }
 }
 
 /// How much attention an event deserves on its own.
-#[derive(Debug, Clone, Copy)]
-pub enum Severity {
-    /// Routine activity by agents and people.
-    Informational,
-    /// A rejection or an ordinary change.
-    Low,
-    /// A change that can widen access, revoke it broadly, or hide events.
-    Medium,
-    /// A sign of credential theft, or an action that affects trust in the whole cluster.
-    High,
-}
+pub mod severity {
+    use crate::catalog::ocsf::Term;
 
-impl Severity {
-    pub const fn term(self) -> Term {
-        match self {
-            Self::Informational => (1, "Informational"),
-            Self::Low => (2, "Low"),
-            Self::Medium => (3, "Medium"),
-            Self::High => (4, "High"),
-        }
-    }
+    /// Routine activity by agents and people.
+    pub const INFORMATIONAL: Term = (1, "Informational");
+    /// A rejection or an ordinary change.
+    pub const LOW: Term = (2, "Low");
+    /// A change that can widen access, revoke it broadly, or hide events.
+    pub const MEDIUM: Term = (3, "Medium");
+    /// A sign of credential theft, or an action that affects trust in the whole cluster.
+    pub const HIGH: Term = (4, "High");
 }
 
 /// Whether the action succeeded.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Status {
-    Success,
-    Failure,
-}
+pub mod status {
+    use crate::catalog::ocsf::Term;
 
-impl Status {
-    pub const fn term(self) -> Term {
-        match self {
-            Self::Success => (1, "Success"),
-            Self::Failure => (2, "Failure"),
-        }
-    }
+    pub const SUCCESS: Term = (1, "Success");
+    pub const FAILURE: Term = (2, "Failure");
 }
 
 /// An event's OCSF classification.
 #[derive(Debug, Clone, Copy)]
 pub struct Mapping {
     pub class: Class,
-    pub activity: Activity,
-    pub severity: Severity,
-    pub status: Status,
+    pub activity: Term,
+    pub severity: Term,
+    pub status: Term,
     /// The message template, which follows the actor's name. `{member}` is replaced with a field
     /// that the event always has. Only ids and numbers are used, so caller-controlled strings never
     /// appear in a message.
     pub template: &'static str,
+}
+
+impl Mapping {
+    /// Returns the event type id and caption, which combine the class and the activity.
+    pub fn event_type(&self) -> (u32, String) {
+        let (class_id, class) = self.class.term();
+        let (id, activity) = self.activity;
+        let activity = if id == OTHER { "Other" } else { activity };
+        (class_id * 100 + id, format!("{class}: {activity}"))
+    }
 }
