@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Admission, AdmittedCall, Attempt, AttemptId, CallEvent, CallRequest};
 use crate::{
-    Decide, Decided, Decision, Fact, Millis, Rejection, State, agent, approval,
+    Decide, Decided, Decision, Fact, Millis, Rejection, State, approval,
     authority::caller::Caller,
     billing::{self, Allowance, Quota},
     capacity::Writer,
@@ -16,7 +16,7 @@ use crate::{
     limits,
     policy::{Evaluation, PolicyDecision},
     reply::TokenReply,
-    token::{Checked, DenialReason, Granted, Granting, Rejected, RequestRef},
+    token::{Checked, DenialReason, Granted, Granting, Rejected},
 };
 
 /// Admits or denies a call, or requests approval for it. No token needs signing, so the core makes
@@ -36,15 +36,12 @@ impl Decide for DecideCall {
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<TokenReply> {
         let Self { request, evaluation, id, .. } = self;
-        let agent = agent::find(state, caller, request.agent)?;
-        caller.check_acts_for(agent.id)?;
-
-        let granting =
-            Granting { request: RequestRef::Call(request), agent, evaluation, id: id.0, caller };
+        let granting = Granting::new(state, at, caller, request, evaluation, id.0)?;
+        let tenant = granting.agent.tenant;
         // Check the token first, so that a retry fails once the token is revoked.
-        let checked = granting.check_source(state, at)?;
+        let checked = granting.check_source()?;
 
-        let (attempt, digest) = self.identify_attempt(agent.tenant, &checked);
+        let (attempt, digest) = self.identify_attempt(tenant, &checked);
         match state.attempts.get(&attempt, at) {
             Some(earlier) if earlier.request == digest => {
                 return Ok(Decision::unchanged(TokenReply::Admitted(earlier.admission)));
@@ -56,40 +53,37 @@ impl Decide for DecideCall {
             return Ok(Decision::unchanged(reply));
         }
 
-        granting.check_evaluation(state, at)?;
-        if let Some(part) = find_violation(state, &granting, &checked) {
-            return granting.deny(state, at, &checked, DenialReason::NotAllowed(part));
+        granting.check_evaluation()?;
+        if let Some(part) = find_violation(&granting, &checked) {
+            return granting.deny(&checked, DenialReason::NotAllowed(part));
         }
 
         let approval = match evaluation.result.decision {
             PolicyDecision::Allow(_) => request.approval,
             PolicyDecision::Deny(_) => {
-                return granting.decline(state, at, &checked, &self.public_url);
+                return granting.decline(&checked, &self.public_url);
             }
             PolicyDecision::RequireApproval(rules) => {
-                let new = granting.approval(state, at, *id, rules, &checked)?;
+                let new = granting.approval(*id, rules, &checked)?;
                 let settled = request.approval.or_else(|| approval::find_settled(state, at, &new));
                 if settled.is_none() {
-                    return granting.decline(state, at, &checked, &self.public_url);
+                    return granting.decline(&checked, &self.public_url);
                 }
                 settled
             }
         };
 
-        granting.grant(state, at, approval, None, &checked, |granted| {
-            self.admit(state, at, agent.tenant, (attempt, digest), granted)
+        granting.grant(approval, None, &checked, |granted| {
+            self.admit(state, at, tenant, (attempt, digest), granted)
         })
     }
 }
 
 /// Checks the restrictions that apply even if the policies allow the call. Returns the part of the
 /// request that violates one, if any.
-fn find_violation(
-    state: &State,
-    granting: &Granting<'_>,
-    checked: &Checked<'_>,
-) -> Option<Rejected> {
-    if let Some(part) = granting.request.rejected_by_resource(state, granting.agent.tenant) {
+fn find_violation(granting: &Granting<'_>, checked: &Checked<'_>) -> Option<Rejected> {
+    let Granting { state, request, agent, .. } = *granting;
+    if let Some(part) = request.rejected_by_resource(state, agent.tenant) {
         return Some(part);
     }
     if granting.check_allowed_scope().is_err() {

@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     Decide, Decided, Decision, Event, Hash, Millis, Rejection, ResourceKind, Seconds, State,
-    agent::{self, Agent, check_active},
+    agent::{self, check_active},
     approval,
     authority::caller::Caller,
     billing::{self, Quota},
@@ -51,8 +51,9 @@ impl Decide for IssueToken {
     type Reply = TokenReply;
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<TokenReply> {
-        let agent = agent::find(state, caller, self.request.agent)?;
-        caller.check_acts_for(self.request.agent)?;
+        let granting =
+            Granting::new(state, at, caller, &self.request, &self.evaluation, self.id.0)?;
+        let agent = granting.agent;
         let signing_key =
             state.signing_keys.by_id(self.signing_key).ok_or(Rejection::SigningKeyInactive)?;
 
@@ -63,8 +64,7 @@ impl Decide for IssueToken {
             return Ok(Decision::unchanged(reply));
         }
 
-        let granting = self.granting(agent, caller);
-        let nonce = granting.admit(state, at)?;
+        let nonce = granting.admit()?;
         if self.expires_at <= at / 1000
             && let Err(ended) = self.request.check(state, at, agent, caller)
         {
@@ -73,7 +73,7 @@ impl Decide for IssueToken {
         }
 
         let expires_at = self.check_times(at / 1000)?;
-        granting.check_evaluation(state, at)?;
+        granting.check_evaluation()?;
         if !signing_key.can_sign() {
             return Err(Rejection::SigningKeyInactive);
         }
@@ -86,22 +86,17 @@ impl Decide for IssueToken {
             expires_at,
             revoked: false,
         };
-        let granted = match granting.check_source(state, at) {
+        let granted = match granting.check_source() {
             // Leave the nonce unused, because the node will retry with it.
             Err(stale @ Rejection::Stale) => return Err(stale),
             Err(rejection) => Err(rejection),
-            Ok(checked) => self.grant(state, at, &granting, live, checked),
+            Ok(checked) => self.grant(&granting, live, checked),
         };
         Decision::with_nonce(nonce, granted)
     }
 }
 
 impl IssueToken {
-    fn granting<'a>(&'a self, agent: &'a Arc<Agent>, caller: Caller<'a>) -> Granting<'a> {
-        let Self { request, evaluation, id, .. } = self;
-        Granting { request: RequestRef::Token(request), agent, evaluation, id: id.0, caller }
-    }
-
     fn details(&self) -> TokenDetails {
         TokenDetails {
             id: self.id,
@@ -154,35 +149,32 @@ impl IssueToken {
 
     fn grant(
         &self,
-        state: &State,
-        at: Millis,
         granting: &Granting<'_>,
         live: LiveToken,
         checked: Checked<'_>,
     ) -> Decided<TokenReply> {
+        let Granting { state, at, agent, .. } = *granting;
         let requested_expiry = self.issued_at.saturating_add(self.request.ttl_s);
         if self.expires_at > requested_expiry.min(checked.expires_by()) {
             return Err(invalid("ttl", "exceeds the requested lifetime or the subject token's"));
         }
         if !checked.nonces.is_empty() {
-            signatures::check_room(state, at, granting.agent)?;
+            signatures::check_room(state, at, agent)?;
         }
-        granting.check(state)?;
+        granting.check()?;
 
-        let tenant = granting.agent.tenant;
+        let tenant = agent.tenant;
         billing::check(state, at, tenant.org, Quota::TokensPerMonth, billing::Allowance::WHOLE)?;
 
         let approval = self.request.approval;
-        let mut decision =
-            granting.grant(state, at, approval, Some(self.id), &checked, |granted| {
-                let Granted { provenance, .. } = granted;
-                let details = Arc::new(self.details());
-                let context = checked.context().map(Arc::new);
-                let count = state.usage.with_one_more_token(tenant.org, at);
-                let event =
-                    TokenEvent::Issued(Arc::clone(&details), live, count, context, provenance);
-                Ok((event.into(), TokenReply::Issued(details)))
-            })?;
+        let mut decision = granting.grant(approval, Some(self.id), &checked, |granted| {
+            let Granted { provenance, .. } = granted;
+            let details = Arc::new(self.details());
+            let context = checked.context().map(Arc::new);
+            let count = state.usage.with_one_more_token(tenant.org, at);
+            let event = TokenEvent::Issued(Arc::clone(&details), live, count, context, provenance);
+            Ok((event.into(), TokenReply::Issued(details)))
+        })?;
 
         // Consume the authorization code or external token only if a token was issued. An agent
         // that is waiting for approval has to send the same one again.
@@ -211,13 +203,6 @@ pub struct DenyToken {
     pub public_url: Arc<str>,
 }
 
-impl DenyToken {
-    fn granting<'a>(&'a self, agent: &'a Arc<Agent>, caller: Caller<'a>) -> Granting<'a> {
-        let Self { request, evaluation, id, .. } = self;
-        Granting { request: RequestRef::Token(request), agent, evaluation, id: id.0, caller }
-    }
-}
-
 impl RequestRef<'_> {
     /// If `evaluation` requires approval, looks for an approved, denied or expired approval for
     /// an identical request. This lets a client poll by retrying its request.
@@ -235,10 +220,10 @@ impl RequestRef<'_> {
         // The approval built here is only used for comparison, so its id is a placeholder.
         let id = ApprovalId([0; 16]);
         let caller = Caller::Agent(agent);
-        let granting = Granting { request: self, agent, evaluation, id: id.0, caller };
+        let granting = Granting { state, at, request: self, agent, evaluation, id: id.0, caller };
 
-        let checked = granting.check_source(state, at).ok()?;
-        let new = granting.approval(state, at, id, rules, &checked).ok()?;
+        let checked = granting.check_source().ok()?;
+        let new = granting.approval(id, rules, &checked).ok()?;
         approval::find_settled(state, at, &new)
     }
 }
@@ -247,8 +232,9 @@ impl Decide for DenyToken {
     type Reply = TokenReply;
 
     fn decide(&self, state: &State, at: Millis, caller: Caller<'_>) -> Decided<TokenReply> {
-        let agent = agent::find(state, caller, self.request.agent)?;
-        caller.check_acts_for(self.request.agent)?;
+        let granting =
+            Granting::new(state, at, caller, &self.request, &self.evaluation, self.id.0)?;
+        let agent = granting.agent;
 
         if let Some(approval) = state.approvals.find(agent.tenant, self.id) {
             return Ok(Decision::unchanged(TokenReply::Pending(Arc::clone(approval))));
@@ -257,16 +243,15 @@ impl Decide for DenyToken {
             return Ok(Decision::unchanged(reply));
         }
 
-        let granting = self.granting(agent, caller);
-        let nonce = granting.admit(state, at)?;
-        granting.check_evaluation(state, at)?;
+        let nonce = granting.admit()?;
+        granting.check_evaluation()?;
 
-        let declined = match granting.check_source(state, at) {
+        let declined = match granting.check_source() {
             // Leave the nonce unused, because the node will retry with it.
             Err(stale @ Rejection::Stale) => return Err(stale),
             checked => checked.and_then(|checked| {
                 check_ttl(self.request.ttl_s)?;
-                granting.decline(state, at, &checked, &self.public_url)
+                granting.decline(&checked, &self.public_url)
             }),
         };
         Decision::with_nonce(nonce, declined)

@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     Decided, Decision, Event, Fact, Millis, Rejection, Seconds, SecretHolders, State,
-    agent::{Agent, check_active},
+    agent::{self, Agent, check_active},
     approval::{self, Approval, ApprovalEvent, ApprovalStatus, Terms},
     authority::caller::Caller,
     call::CallFacts,
@@ -26,6 +26,8 @@ use crate::{
 
 /// A token request or call being decided.
 pub(crate) struct Granting<'a> {
+    pub(crate) state: &'a State,
+    pub(crate) at: Millis,
     pub(crate) request: RequestRef<'a>,
     pub(crate) agent: &'a Arc<Agent>,
     pub(crate) evaluation: &'a Evaluation,
@@ -41,22 +43,37 @@ pub(crate) struct Granted {
     pub(crate) earlier_events: u64,
 }
 
-impl Granting<'_> {
+impl<'a> Granting<'a> {
+    /// Looks up the request's agent, and checks that the caller may act for it.
+    pub(crate) fn new(
+        state: &'a State,
+        at: Millis,
+        caller: Caller<'a>,
+        request: impl Into<RequestRef<'a>>,
+        evaluation: &'a Evaluation,
+        id: RequestId,
+    ) -> Result<Self, Rejection> {
+        let request: RequestRef<'a> = request.into();
+        let agent = agent::find(state, caller, request.agent())?;
+        caller.check_acts_for(agent.id)?;
+        Ok(Self { state, at, request, agent, evaluation, id, caller })
+    }
+
     /// Checks the agent's signature and returns the event that consumes its nonce.
-    pub(crate) fn admit(&self, state: &State, at: Millis) -> Result<Option<Event>, Rejection> {
+    pub(crate) fn admit(&self) -> Result<Option<Event>, Rejection> {
         let signed = self.request.token().and_then(|request| request.signed.as_ref());
-        let used = signatures::admit(state, at, self.agent, signed)?;
+        let used = signatures::admit(self.state, self.at, self.agent, signed)?;
         Ok(used.map(|event| Event::new(self.agent.tenant, event)))
     }
 
     /// Rejects a policy evaluation that is too old or whose inputs have changed.
-    pub(crate) fn check_evaluation(&self, state: &State, at: Millis) -> Result<(), Rejection> {
+    pub(crate) fn check_evaluation(&self) -> Result<(), Rejection> {
         let tenant = self.agent.tenant;
-        let is_current = self.evaluation.policy_epoch == state.policies.epoch(tenant)
-            && self.evaluation.at.abs_diff(at) <= limits::EVALUATION_AGE_MAX_MS
+        let is_current = self.evaluation.policy_epoch == self.state.policies.epoch(tenant)
+            && self.evaluation.at.abs_diff(self.at) <= limits::EVALUATION_AGE_MAX_MS
             // If the tenant has no policies, changes to the agent cannot affect the result.
-            && (state.policies.count(&tenant) == 0
-                || self.evaluation.agent == state.agents.policy_digest_of(self.agent));
+            && (self.state.policies.count(&tenant) == 0
+                || self.evaluation.agent == self.state.agents.policy_digest_of(self.agent));
         if is_current { Ok(()) } else { Err(Rejection::Stale) }
     }
 
@@ -67,12 +84,8 @@ impl Granting<'_> {
     /// Includes [`Rejection::Stale`] if a call's delegators or the person's roles or groups changed
     /// since the evaluation, or the resource no longer allows the person. The node then
     /// re-evaluates.
-    pub(crate) fn check_source<'a>(
-        &self,
-        state: &'a State,
-        at: Millis,
-    ) -> Result<Checked<'a>, Rejection> {
-        let Self { request, agent, caller, evaluation, .. } = *self;
+    pub(crate) fn check_source(&self) -> Result<Checked<'a>, Rejection> {
+        let Self { state, at, request, agent, caller, evaluation, .. } = *self;
         let checked = match request {
             RequestRef::Call(request) => request.check(state, at, agent, Some(evaluation)),
             RequestRef::Token(request) => request.check(state, at, agent, caller),
@@ -85,7 +98,7 @@ impl Granting<'_> {
             .person()
             .and_then(|id| state.people.get(&id))
             .map(|person| state.facts_of(person));
-        if !self.are_parties_current(state, &checked, person.as_ref()) {
+        if !self.are_parties_current(&checked, person.as_ref()) {
             return Err(Rejection::Stale);
         }
 
@@ -99,13 +112,8 @@ impl Granting<'_> {
     }
 
     /// Whether the person and a call's delegators are unchanged since the evaluation.
-    fn are_parties_current(
-        &self,
-        state: &State,
-        checked: &Checked<'_>,
-        person: Option<&PersonFacts>,
-    ) -> bool {
-        if state.policies.count(&self.agent.tenant) == 0 {
+    fn are_parties_current(&self, checked: &Checked<'_>, person: Option<&PersonFacts>) -> bool {
+        if self.state.policies.count(&self.agent.tenant) == 0 {
             return true;
         }
         if self.evaluation.person != person.map(PersonFacts::digest) {
@@ -114,12 +122,12 @@ impl Granting<'_> {
 
         let chain = &checked.provenance.delegation_chain;
         self.request.call().is_none()
-            || self.evaluation.delegators == state.delegators_digest(chain)
+            || self.evaluation.delegators == self.state.delegators_digest(chain)
     }
 
     /// Checks that the agent may get tokens, and validates the request.
-    pub(crate) fn check(&self, state: &State) -> Result<(), Rejection> {
-        check_active(state, self.agent)?;
+    pub(crate) fn check(&self) -> Result<(), Rejection> {
+        check_active(self.state, self.agent)?;
 
         check_scope(self.request.scope())?;
         if let Some(request) = self.request.token() {
@@ -149,12 +157,11 @@ impl Granting<'_> {
     /// Builds the approval that `rules` require.
     pub(crate) fn approval(
         &self,
-        state: &State,
-        at: Millis,
         id: ApprovalId,
         rules: ApprovalRules,
         checked: &Checked<'_>,
     ) -> Result<Approval, Rejection> {
+        let Self { state, at, .. } = *self;
         let tenant = self.agent.tenant;
         let terms = Terms::of(state, tenant, &rules)?;
 
@@ -197,24 +204,22 @@ impl Granting<'_> {
     /// and the reply.
     pub(crate) fn grant(
         &self,
-        state: &State,
-        at: Millis,
         approval: Option<ApprovalId>,
         token: Option<TokenId>,
         checked: &Checked<'_>,
         record: impl FnOnce(Granted) -> Result<(Fact, TokenReply), Rejection>,
     ) -> Decided<TokenReply> {
-        let approval = self.collect(state, at, approval, token, checked)?;
+        let approval = self.collect(approval, token, checked)?;
         let mut facts: Vec<Fact> = Vec::new();
         if let Some(approval) = &approval {
             facts.push(ApprovalEvent::Consumed(Arc::clone(approval)).into());
         }
         let earlier_events = facts.len() as u64;
 
-        let windows = match self.throttles(state, at, checked)? {
+        let windows = match self.throttles(checked)? {
             ThrottleCheck::Passed(windows) => windows,
             ThrottleCheck::Exceeded(by) => {
-                return self.deny(state, at, checked, DenialReason::Throttled(by));
+                return self.deny(checked, DenialReason::Throttled(by));
             }
         };
         for (key, window) in windows {
@@ -239,20 +244,14 @@ impl Granting<'_> {
         Ok(Decision::all(self.agent.tenant, facts, reply))
     }
 
-    fn throttles(
-        &self,
-        state: &State,
-        at: Millis,
-        checked: &Checked<'_>,
-    ) -> Result<ThrottleCheck, Rejection> {
-        check_throttles(state, at, self.agent.tenant, checked.person(), &self.evaluation.result)
+    fn throttles(&self, checked: &Checked<'_>) -> Result<ThrottleCheck, Rejection> {
+        let Self { state, at, agent, evaluation, .. } = *self;
+        check_throttles(state, at, agent.tenant, checked.person(), &evaluation.result)
     }
 
     /// Checks that the evaluation grants the request, and consumes the approval that it needs.
     fn collect(
         &self,
-        state: &State,
-        at: Millis,
         approval: Option<ApprovalId>,
         token: Option<TokenId>,
         checked: &Checked<'_>,
@@ -264,8 +263,8 @@ impl Granting<'_> {
                 Err(Rejection::ApprovalWrongStatus(ApprovalStatus::Stale))
             }
             (PolicyDecision::RequireApproval(rules), Some(id)) => {
-                let requested = self.approval(state, at, id, rules, checked)?;
-                approval::collect(state, at, id, &requested, token).map(Some)
+                let requested = self.approval(id, rules, checked)?;
+                approval::collect(self.state, self.at, id, &requested, token).map(Some)
             }
             (PolicyDecision::RequireApproval(_), None) | (PolicyDecision::Deny(_), _) => {
                 Err(invalid("evaluation", "does not grant the request"))
@@ -274,36 +273,31 @@ impl Granting<'_> {
     }
 
     /// Denies the request, or requests the approval that it needs.
-    pub(crate) fn decline(
-        &self,
-        state: &State,
-        at: Millis,
-        checked: &Checked<'_>,
-        public_url: &str,
-    ) -> Decided<TokenReply> {
-        self.check(state)?;
+    pub(crate) fn decline(&self, checked: &Checked<'_>, public_url: &str) -> Decided<TokenReply> {
+        let Self { state, at, .. } = *self;
+        self.check()?;
         if self.evaluation.has_unlisted_name {
-            return self.deny(state, at, checked, DenialReason::NotAllowed(Rejected::ArgumentName));
+            return self.deny(checked, DenialReason::NotAllowed(Rejected::ArgumentName));
         }
-        if let ThrottleCheck::Exceeded(by) = self.throttles(state, at, checked)? {
-            return self.deny(state, at, checked, DenialReason::Throttled(by));
+        if let ThrottleCheck::Exceeded(by) = self.throttles(checked)? {
+            return self.deny(checked, DenialReason::Throttled(by));
         }
 
         match self.evaluation.result.decision {
             PolicyDecision::Allow(_) => Err(invalid("evaluation", "grants the request")),
-            PolicyDecision::Deny(rule) => self.deny(state, at, checked, DenialReason::Policy(rule)),
+            PolicyDecision::Deny(rule) => self.deny(checked, DenialReason::Policy(rule)),
             PolicyDecision::RequireApproval(rules) => {
-                let new = self.approval(state, at, ApprovalId(self.id), rules, checked)?;
+                let new = self.approval(ApprovalId(self.id), rules, checked)?;
                 if let Some(reason) =
                     state.policies.unapprovable(&rules, checked.person().is_some())
                 {
-                    return self.deny(state, at, checked, reason);
+                    return self.deny(checked, reason);
                 }
 
                 match &new.call {
                     Some(call) if !call.is_reviewable() => {
                         let reason = DenialReason::NotAllowed(Rejected::Arguments);
-                        return self.deny(state, at, checked, reason);
+                        return self.deny(checked, reason);
                     }
                     // The node left out the arguments because it expected to consume an existing
                     // approval, but another attempt consumed it first.
@@ -319,13 +313,7 @@ impl Granting<'_> {
     }
 
     /// Records a denial.
-    pub(crate) fn deny(
-        &self,
-        state: &State,
-        at: Millis,
-        checked: &Checked<'_>,
-        reason: DenialReason,
-    ) -> Decided<TokenReply> {
+    pub(crate) fn deny(&self, checked: &Checked<'_>, reason: DenialReason) -> Decided<TokenReply> {
         let error = self.evaluation.result.denial_error(reason);
         // If the call only needed a review because a rule could not be evaluated, report that rule
         // as the cause.
@@ -346,9 +334,9 @@ impl Granting<'_> {
             provenance: Arc::clone(&checked.provenance),
             reason,
             request: self.id,
-            at,
+            at: self.at,
         };
-        Ok(Decision::one(self.agent.tenant, denying::record(state, denial), reason.into()))
+        Ok(Decision::one(self.agent.tenant, denying::record(self.state, denial), reason.into()))
     }
 }
 
