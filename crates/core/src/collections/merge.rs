@@ -4,28 +4,21 @@ use std::collections::BinaryHeap;
 
 /// Merges a small number of lists, each sorted by descending key, into one. Keys must be unique
 /// across lists.
-pub(crate) fn merge<K, V, L>(lists: impl Iterator<Item = L>) -> impl Iterator<Item = (K, V)>
-where
-    K: Ord + Copy,
-    L: Iterator<Item = (K, V)>,
-{
-    let mut lists: Vec<_> = lists.map(Iterator::peekable).collect();
+pub(crate) fn merge<K: Ord, L: Iterator<Item = K>>(
+    lists: impl Iterator<Item = L>,
+) -> impl Iterator<Item = K> {
+    let mut lists: Vec<_> = lists.collect();
 
     // Each list's next key, paired with the list's index.
-    let mut next = BinaryHeap::new();
+    let mut next: BinaryHeap<(K, usize)> = BinaryHeap::new();
     for (index, list) in lists.iter_mut().enumerate() {
-        if let Some((key, _)) = list.peek() {
-            next.push((*key, index));
-        }
+        next.extend(list.next().map(|key| (key, index)));
     }
 
     std::iter::from_fn(move || {
-        let (_, index) = next.pop()?;
-        let item = lists[index].next();
-        if let Some((key, _)) = lists[index].peek() {
-            next.push((*key, index));
-        }
-        item
+        let (largest, index) = next.pop()?;
+        next.extend(lists[index].next().map(|key| (key, index)));
+        Some(largest)
     })
 }
 
@@ -44,8 +37,8 @@ mod tests {
         ) {
             // The index of its list makes each key unique, as ids are.
             let lists = lists.iter().enumerate();
-            let lists: Vec<Vec<((u32, usize), ())>> = lists
-                .map(|(list, keys)| keys.iter().rev().map(|key| ((*key, list), ())).collect())
+            let lists: Vec<Vec<(u32, usize)>> = lists
+                .map(|(list, keys)| keys.iter().rev().map(|key| (*key, list)).collect())
                 .collect();
             let mut expected = lists.concat();
             expected.sort_unstable_by_key(|key| Reverse(*key));

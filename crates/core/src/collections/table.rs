@@ -189,8 +189,8 @@ impl<R: Record> Table<R> {
         let lists = lists
             .iter()
             .filter_map(|list| self.lists.get(list))
-            .map(move |ids| ids.range::<_, RawId>(newer).map(|id| (Reverse(*id), ())));
-        merge(lists).map(|(Reverse(id), ())| id.into())
+            .map(move |ids| ids.range::<_, RawId>(newer).copied().map(Reverse));
+        merge(lists).map(|Reverse(id)| id.into())
     }
 
     /// Returns the ids in the union of `lists` that are older than `after`, newest first.
@@ -204,8 +204,8 @@ impl<R: Record> Table<R> {
         let lists = lists
             .iter()
             .filter_map(|list| self.lists.get(list))
-            .map(move |ids| ids.range::<_, RawId>(older).rev().map(|id| (*id, ())));
-        merge(lists).map(|(id, ())| id.into())
+            .map(move |ids| ids.range::<_, RawId>(older).rev().copied());
+        merge(lists).map(R::Id::from)
     }
 
     /// Returns the due times and ids that follow `start`, earliest first.

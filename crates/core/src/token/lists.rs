@@ -161,7 +161,7 @@ impl TokenLists {
     /// Returns the id of every live token, in ascending order.
     pub fn iter(&self) -> impl Iterator<Item = TokenId> {
         let lists = self.keys.values().flat_map(|key_lists| key_lists.tenants.values());
-        merge(lists.map(|ids| ids.iter().map(|id| (Reverse(id), ())))).map(|(Reverse(id), ())| id)
+        merge(lists.map(|ids| ids.iter().map(Reverse))).map(|Reverse(id)| id)
     }
 
     /// Returns the ids of tokens older than `after`, newest first, skipping the first `offset`. If

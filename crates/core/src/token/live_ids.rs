@@ -4,7 +4,10 @@
 //! are. The agent's token ids therefore stay in the tenant's set as tombstones, and lookups by
 //! position skip them. Each later change to the set removes a few tombstones.
 
-use crate::{collections::Tree, id::TokenId};
+use crate::{
+    collections::{Tree, merge},
+    id::TokenId,
+};
 
 /// How many tombstoned ids each change removes.
 const REMOVED_PER_CHANGE: usize = 64;
@@ -72,11 +75,6 @@ impl LiveIds {
         self.ids.nth(index).map(|(id, ())| *id)
     }
 
-    /// Returns the last of the first `count` live ids, or `None` if `count` is 0.
-    fn last_of(&self, count: usize) -> Option<TokenId> {
-        self.nth(count.checked_sub(1)?)
-    }
-
     /// Returns the live id at `position`, counted from the oldest.
     fn nth(&self, position: usize) -> Option<TokenId> {
         if self.ended.is_empty() {
@@ -129,7 +127,7 @@ pub(super) fn newest(
     let older = candidates.saturating_sub(offset);
 
     // How many ids in each set remain to be skipped or returned.
-    let mut remaining: Vec<usize> = match sets[..] {
+    let remaining: Vec<usize> = match sets[..] {
         [_] => vec![older],
         _ => {
             let end = bound_for_rank(&sets, older);
@@ -137,15 +135,8 @@ pub(super) fn newest(
         }
     };
 
-    let mut next: Vec<_> =
-        sets.iter().zip(&remaining).map(|(set, count)| set.last_of(*count)).collect();
-    std::iter::from_fn(move || {
-        let index = (0..next.len()).max_by_key(|index| next[*index])?;
-        let id = next[index]?;
-        remaining[index] -= 1;
-        next[index] = sets[index].last_of(remaining[index]);
-        Some(id)
-    })
+    let lists = sets.into_iter().zip(remaining);
+    merge(lists.map(|(set, count)| (0..count).rev().map_while(move |position| set.nth(position))))
 }
 
 /// Returns the largest id such that all the sets together contain at most `number` smaller ids.
