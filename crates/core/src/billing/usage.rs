@@ -76,25 +76,14 @@ impl State {
                 windows.saturating_mul(limits::THROTTLE_WINDOW_BYTES),
             ]
         });
-        let of_org = [
-            self.api_keys.bytes_of(org),
-            self.agents.bytes_of(org),
-            self.policies.bytes_of(org),
+        let objects = self.object_tables().map(|bytes| bytes.get(&org));
+        let others = [
             self.approvals.bytes_of(org),
             self.webhooks.bytes_of(org),
-            self.domains.bytes_of(org),
-            self.resources.bytes_of(org),
-            self.trusted_issuers.bytes_of(org),
-            self.identities.bytes_of(org),
-            self.identity_providers.bytes_of(org),
-            self.people.bytes_of(org),
-            self.sessions.bytes_of(org),
-            self.grants.bytes_of(org),
-            self.scim_users.bytes_of(org),
             self.replies.bytes.get(&org),
         ];
 
-        let total = of_tenants.chain(of_org).fold(0, u64::saturating_add);
+        let total = of_tenants.chain(objects).chain(others).fold(0, u64::saturating_add);
         let allowance = self.plan_of(org).and_then(|plan| plan.limits.state_bytes());
         total
             .saturating_sub(self.agents.revoked.of_org.get(&org).min(allowance.unwrap_or(u64::MAX)))

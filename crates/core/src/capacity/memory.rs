@@ -42,9 +42,9 @@ impl State {
             + self.memory_of(Within::Cluster)
     }
 
-    /// Returns the memory of agents, policies, people and other long-lived objects.
-    pub(super) fn object_memory(&self, within: Within) -> u64 {
-        let tables = [
+    /// Returns the stored bytes of each table of long-lived objects, except webhooks.
+    pub(crate) fn object_tables(&self) -> [&Counts<OrgId>; 12] {
+        [
             self.api_keys.bytes_per_org(),
             self.agents.bytes_per_org(),
             self.policies.bytes_per_org(),
@@ -57,8 +57,13 @@ impl State {
             self.sessions.bytes_per_org(),
             self.grants.bytes_per_org(),
             self.scim_users.bytes_per_org(),
-        ];
-        let stored: u64 = tables.into_iter().map(|bytes| within.sum_orgs(bytes)).sum();
+        ]
+    }
+
+    /// Returns the memory of agents, policies, people and other long-lived objects.
+    pub(super) fn object_memory(&self, within: Within) -> u64 {
+        let stored: u64 =
+            self.object_tables().into_iter().map(|bytes| within.sum_orgs(bytes)).sum();
 
         // Webhook bytes are not scaled up, because each webhook is already charged as if its outbox
         // were full.
