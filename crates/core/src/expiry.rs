@@ -35,13 +35,7 @@ impl Decide for Tick {
     type Reply = ();
 
     fn decide(&self, state: &State, at: Millis, _caller: Caller<'_>) -> Decided<()> {
-        let max = limits::PRUNE_BATCH_MAX;
-        let mut events: Vec<Event> = state.expired(at).take(max).collect();
-
-        // A signing key must outlive the tokens it signed. Keys are therefore removed only if the
-        // batch has room left, which means that it already includes every expired token.
-        let room = max - events.len();
-        events.extend(state.removable_keys(at).take(room));
+        let events = state.expired(at).take(limits::PRUNE_BATCH_MAX).collect();
         Ok(Decision::of(events, ()))
     }
 }
@@ -59,7 +53,7 @@ fn system(fact: impl Into<Fact>) -> Event {
 impl State {
     /// Returns whether a [`Tick`] at `at` would change anything.
     pub fn is_tick_due(&self, at: Millis) -> bool {
-        self.expired(at).next().is_some() || self.removable_keys(at).next().is_some()
+        self.expired(at).next().is_some()
     }
 
     /// Returns events that remove expired records. For kinds of records that can be large, only a
@@ -129,10 +123,9 @@ impl State {
             // The purge must come after approvals and grants, because expiring or sweeping one
             // writes it back to the state.
             .chain(self.purge_steps(at).take(max_large).map(system))
-    }
-
-    fn removable_keys(&self, at: Millis) -> impl Iterator<Item = Event> {
-        self.signing_keys.removable(at).map(|id| system(SigningKeyEvent::Forgotten(id)))
+            // A signing key must outlive the tokens it signed. A batch that gets this far already
+            // includes every expired token.
+            .chain(self.signing_keys.removable(at).map(SigningKeyEvent::Forgotten).map(system))
     }
 }
 
