@@ -59,7 +59,7 @@ impl State {
 
     /// Returns a key's sponsor, unless they have since been offboarded or erased.
     fn key_sponsor(&self, sponsor: &Sponsor) -> Option<&Arc<Person>> {
-        self.people.get(&sponsor.person()?).filter(|person| {
+        self.people.get(&sponsor.party.person()?).filter(|person| {
             person.status != PersonStatus::Erased && person.offboarded_epoch <= sponsor.epoch
         })
     }

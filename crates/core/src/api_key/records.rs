@@ -152,10 +152,7 @@ impl ApiKeys {
 
     /// Returns the key on which `id` depends directly.
     fn parent(&self, id: ApiKeyId) -> Option<ApiKeyId> {
-        match self.get(&id)?.depends_on()? {
-            Party::ApiKey(id) => Some(id),
-            Party::Person(_) => None,
-        }
+        self.get(&id)?.depends_on()?.api_key()
     }
 
     /// Returns the key's oldest ancestor, or the key itself if it has none.
@@ -165,10 +162,7 @@ impl ApiKeys {
 
     /// Returns the person on whom the key depends, directly or through its ancestors.
     pub fn owner(&self, id: ApiKeyId) -> Option<PersonId> {
-        match self.root(id)?.depends_on()? {
-            Party::Person(person) => Some(person),
-            Party::ApiKey(_) => None,
-        }
+        self.root(id)?.depends_on()?.person()
     }
 
     /// Returns everyone on whom the key depends, directly or through its ancestors.

@@ -30,10 +30,7 @@ impl State {
     /// Only a key matters here, because re-enabling it makes those credentials work again.
     /// Reactivating a person who sponsors them does not.
     pub fn provenance_of_issuing_key(&self, sponsors: &[Sponsor]) -> SecretHolders {
-        let key = sponsors.iter().find_map(|sponsor| match sponsor.party {
-            Party::ApiKey(id) => self.api_keys.get(&id),
-            Party::Person(_) => None,
-        });
+        let key = sponsors.iter().find_map(|sponsor| self.api_keys.get(&sponsor.party.api_key()?));
         let Some(key) = key else { return SecretHolders::default() };
 
         SecretHolders::default().and_provenance_of(&self.holders_behind_key(key))
@@ -49,7 +46,8 @@ impl State {
     /// Returns the parties who granted the key's sponsors their current access.
     pub(crate) fn provenance_of_sponsors(&self, key: &ApiKey) -> SecretHolders {
         let mut holders = SecretHolders::default();
-        for person in self.api_keys.sponsors(key.id).iter().filter_map(Sponsor::person) {
+        let sponsors = self.api_keys.sponsors(key.id);
+        for person in sponsors.iter().filter_map(|sponsor| sponsor.party.person()) {
             holders = holders.and_provenance_of(&self.provenance_of_access(person));
         }
         holders

@@ -34,6 +34,16 @@ stored_enum! {
     }
 }
 
+impl Party {
+    pub const fn api_key(self) -> Option<ApiKeyId> {
+        if let Self::ApiKey(id) = self { Some(id) } else { None }
+    }
+
+    pub const fn person(self) -> Option<PersonId> {
+        if let Self::Person(id) = self { Some(id) } else { None }
+    }
+}
+
 impl fmt::Display for Party {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -63,16 +73,6 @@ pub struct Sponsor {
     pub party: Party,
     /// The person's epoch when they became a sponsor, or 0 for an API key.
     pub epoch: u64,
-}
-
-impl Sponsor {
-    /// Returns the sponsor's id if it is a person.
-    pub const fn person(&self) -> Option<PersonId> {
-        match self.party {
-            Party::Person(id) => Some(id),
-            Party::ApiKey(_) => None,
-        }
-    }
 }
 
 /// A key or person that can no longer be trusted.
@@ -172,10 +172,7 @@ impl SecretHolders {
 
     /// Returns the people in the set, including link issuers.
     pub fn people(&self) -> impl Iterator<Item = PersonId> {
-        self.parties(false).filter_map(|party| match party {
-            Party::Person(person) => Some(person),
-            Party::ApiKey(_) => None,
-        })
+        self.parties(false).filter_map(Party::person)
     }
 
     /// Returns the size of the largest of the three sets: direct holders, link issuers and

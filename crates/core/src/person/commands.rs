@@ -144,7 +144,7 @@ fn issuing_key(caller: Caller<'_>) -> Option<Sponsor> {
     if let Some(key) = caller.api_key() {
         return Some(Sponsor { party: Party::ApiKey(key.id), epoch: 0 });
     }
-    caller.session()?.sponsors.iter().copied().find(|sponsor| sponsor.person().is_none())
+    caller.session()?.sponsors.iter().copied().find(|sponsor| sponsor.party.person().is_none())
 }
 
 /// Issues a new sign-in link for a local person, replacing any unused one.

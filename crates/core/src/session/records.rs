@@ -37,7 +37,7 @@ impl Session {
         self.sponsors
             .iter()
             .copied()
-            .filter(|sponsor| sponsor.person().is_some())
+            .filter(|sponsor| sponsor.party.person().is_some())
             .chain([creator])
             .collect()
     }
