@@ -29,7 +29,7 @@ pub use records::{
 };
 pub use revoked_targets::{RevokedTargets, TargetRevocation};
 pub use signature::{
-    ArrayType, AssumedDefault, DeclaredDefault, ObjectType, Property, SchemaError, Signature, Type,
+    AssumedDefault, DeclaredDefault, ObjectType, Property, SchemaError, Signature, Type,
     UnlistedName,
 };
 pub use tools::{TemplatePart, Tool, fit_signatures};

@@ -28,7 +28,7 @@ pub(super) fn schema(property: Property<'_>) -> Value {
     }
 
     match ty {
-        Type::Array(array) if array.declares_item() => {
+        Type::Array(array) if !array.children().is_empty() => {
             keywords.insert("items".into(), schema(array.item()));
         }
         Type::Object(object) => add_properties(&mut keywords, object),

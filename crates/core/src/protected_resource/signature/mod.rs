@@ -25,7 +25,7 @@ pub use names::UnlistedName;
 pub use node::DeclaredDefault;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-pub use types::{ArrayType, ObjectType, Property, Type};
+pub use types::{ObjectType, Property, Type};
 
 use self::node::{Kind, Node};
 use crate::limits;

@@ -28,7 +28,8 @@ pub enum Type<'a> {
     /// An integer or a fraction.
     Number,
     String,
-    Array(ArrayType<'a>),
+    /// Holds the array's own declaration. [`Property::item`] returns that of its items.
+    Array(Property<'a>),
     Object(ObjectType<'a>),
 }
 
@@ -44,21 +45,6 @@ impl fmt::Display for Type<'_> {
             Self::Array(_) => "array",
             Self::Object(_) => "object",
         })
-    }
-}
-
-/// The type of an array.
-#[derive(Debug, Clone, Copy)]
-pub struct ArrayType<'a>(Property<'a>);
-
-impl<'a> ArrayType<'a> {
-    /// Returns the declaration that applies to every item. An item is never marked as required.
-    pub fn item(self) -> Property<'a> {
-        self.0.item()
-    }
-
-    pub(super) fn declares_item(self) -> bool {
-        !self.0.children().is_empty()
     }
 }
 
@@ -113,7 +99,7 @@ impl<'a> Property<'a> {
     }
 
     /// Returns the declaration of this array's items, or an untyped placeholder if the signature
-    /// does not declare any.
+    /// does not declare any. An item is never marked as required.
     #[must_use]
     pub fn item(self) -> Self {
         match self.children().first() {
@@ -134,7 +120,7 @@ impl<'a> Property<'a> {
             Kind::Integer => Type::Integer,
             Kind::Number => Type::Number,
             Kind::String => Type::String,
-            Kind::Array => Type::Array(ArrayType(self)),
+            Kind::Array => Type::Array(self),
             Kind::ClosedObject | Kind::OpenObject => Type::Object(ObjectType(self)),
         }
     }
@@ -159,7 +145,7 @@ impl<'a> Property<'a> {
         self.node.allowed.as_deref()
     }
 
-    fn children(self) -> &'a [Node] {
+    pub(super) fn children(self) -> &'a [Node] {
         self.node.children(self.nodes)
     }
 }
