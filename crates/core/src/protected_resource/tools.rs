@@ -17,7 +17,7 @@ use crate::{
 const BRACES: [char; 2] = ['{', '}'];
 
 /// A tool that a resource offers.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tool {
     pub name: String,
     /// The scope that every call needs.
@@ -47,16 +47,7 @@ pub enum TemplatePart<'a> {
 impl Tool {
     /// Creates a callable tool with only a name and a scope.
     pub fn new(name: impl Into<String>, scope: impl Into<String>) -> Self {
-        Self {
-            name: name.into(),
-            scope: scope.into(),
-            title: None,
-            signature: None,
-            units: BTreeMap::new(),
-            summary: None,
-            audit_arguments: Vec::new(),
-            hidden: false,
-        }
+        Self { name: name.into(), scope: scope.into(), ..Self::default() }
     }
 
     /// Splits the summary into text and placeholders.

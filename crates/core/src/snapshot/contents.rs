@@ -234,7 +234,7 @@ contents! { state, no_other;
     31 OutboxProgress((id, progress) => (WebhookId, Progress)):
         state.webhooks.outboxes.iter().map(|(id, outbox)| (*id, outbox.progress.clone())),
         id.0, {
-            let outbox = Outbox { progress, ..Outbox::starting_after(0) };
+            let outbox = Outbox { progress, ..Outbox::default() };
             state.webhooks.insert_outbox(id, Arc::new(outbox));
         },
         needs state.webhooks.contains(id), "the progress of an unknown webhook";

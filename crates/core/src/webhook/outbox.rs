@@ -117,7 +117,7 @@ pub struct OpenRetry {
 }
 
 /// An endpoint's progress through its tenant's chain.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Progress {
     /// Every event up to this sequence number has been handled: sent, filtered out or queued for
     /// retry.
@@ -130,7 +130,7 @@ pub struct Progress {
     pub checkpoint: Option<QueuedCheckpoint>,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Outbox {
     pub progress: Progress,
     /// Open retries by the event's sequence number.
@@ -142,9 +142,7 @@ pub struct Outbox {
 impl Outbox {
     /// Creates an outbox that starts after `position`.
     pub fn starting_after(position: u64) -> Self {
-        let progress =
-            Progress { position, ahead: BTreeSet::new(), failing_since: None, checkpoint: None };
-        Self { progress, open: OrdMap::new(), log: Vector::new() }
+        Self { progress: Progress { position, ..Progress::default() }, ..Self::default() }
     }
 
     /// Replaces the previous checkpoint and its delivery with one for `head`, due immediately.
