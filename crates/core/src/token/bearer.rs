@@ -14,7 +14,7 @@ use crate::{
     agent::Agent,
     approval::{Approval, ApprovalSource, ApprovalStatus},
     call::CallRequest,
-    id::{ApprovalId, Tenant, TokenId},
+    id::{AgentId, ApprovalId, Tenant, TokenId},
     limits,
     policy::Evaluation,
 };
@@ -81,12 +81,18 @@ impl ApprovalSource {
     /// the token was delegated, so that other callers keep their identity across a token refresh.
     pub(crate) fn of_bearer(bearer: TokenId, chain: &DelegationChain) -> Option<Self> {
         let parent = (!chain.ancestors.is_empty()).then_some(bearer);
-        let on_behalf_of = chain.on_behalf_of;
-        if parent.is_none() && on_behalf_of.is_none() {
-            return None;
-        }
+        Self::new(chain, parent, None)
+    }
 
-        Some(Self { parent, on_behalf_of, subject: chain.subject(), may_act: None })
+    /// Returns `None` for a request that involves only the agent itself.
+    pub(super) fn new(
+        chain: &DelegationChain,
+        parent: Option<TokenId>,
+        may_act: Option<AgentId>,
+    ) -> Option<Self> {
+        let on_behalf_of = chain.on_behalf_of;
+        let involves_others = parent.is_some() || on_behalf_of.is_some() || may_act.is_some();
+        involves_others.then(|| Self { parent, on_behalf_of, subject: chain.subject(), may_act })
     }
 }
 

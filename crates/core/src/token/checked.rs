@@ -281,17 +281,7 @@ impl Checked<'_> {
         let is_of_grant =
             delegation_chain.ancestors.len() == 1 && delegation_chain.grant().is_some();
         let parent = if is_of_grant { None } else { delegation_chain.ancestors.last().copied() };
-        let on_behalf_of = delegation_chain.on_behalf_of;
-        if parent.is_none() && on_behalf_of.is_none() && may_act.is_none() {
-            return None;
-        }
-
-        Some(ApprovalSource {
-            parent,
-            on_behalf_of,
-            subject: delegation_chain.subject(),
-            may_act: *may_act,
-        })
+        ApprovalSource::new(delegation_chain, parent, *may_act)
     }
 
     /// Returns everyone who must not review the request. This includes the person it is made for,
