@@ -16,7 +16,8 @@ use authrai_core::{
 use authrai_net::dns::{self, NoResponse};
 use authrai_sys::{clock, mint};
 use futures_util::future::join_all;
-use ractor::{Actor, ActorProcessingErr, ActorRef};
+use ractor::ActorProcessingErr;
+use tokio::time::sleep;
 use tracing::{debug, warn};
 
 use super::{CommandError, Completed, NodeContext, RequestContext};
@@ -80,10 +81,7 @@ fn sanitize(text: &str) -> String {
         .collect()
 }
 
-/// Starts the lookups that are due. Sent one second after the previous round.
-pub(super) struct RunRound;
-
-pub(super) struct RechecksState {
+struct RechecksState {
     node: Arc<NodeContext>,
     /// The last domain looked up in this pass. A pass visits all due domains, least recently
     /// checked first. A domain whose lookup got no response stays due until the next pass.
@@ -94,34 +92,15 @@ pub(super) struct RechecksState {
 /// The position before all domains.
 const START: (Millis, DomainId) = (0, DomainId([0; 16]));
 
-pub(super) struct RechecksActor;
+/// Runs the lookups that are due, while this node is the leader.
+pub(super) async fn run(node: Arc<NodeContext>) -> Result<(), ActorProcessingErr> {
+    let mut state = RechecksState { node, position: START, pass_started_at: clock::now_ms() };
 
-impl Actor for RechecksActor {
-    type Msg = RunRound;
-    type State = RechecksState;
-    type Arguments = Arc<NodeContext>;
-
-    async fn pre_start(
-        &self,
-        myself: ActorRef<RunRound>,
-        node: Arc<NodeContext>,
-    ) -> Result<RechecksState, ActorProcessingErr> {
-        myself.send_after(ROUND_EVERY, || RunRound);
-        Ok(RechecksState { node, position: START, pass_started_at: clock::now_ms() })
-    }
-
-    async fn handle(
-        &self,
-        myself: ActorRef<RunRound>,
-        RunRound: RunRound,
-        state: &mut RechecksState,
-    ) -> Result<(), ActorProcessingErr> {
-        // Only the leader runs rechecks.
+    loop {
+        sleep(ROUND_EVERY).await;
         if state.node.handle.leads() {
             state.run_round().await;
         }
-        myself.send_after(ROUND_EVERY, || RunRound);
-        Ok(())
     }
 }
 

@@ -13,13 +13,11 @@ use tracing::{error, warn};
 use super::{
     Agents, ArchiveReports, KeyUse, Keys, NodeContext, Policies,
     agents::{Admission, AgentsActor},
-    archive::ArchiveActor,
-    domains::RechecksActor,
+    archive, domains,
     keys::KeysActor,
     policies::PoliciesActor,
     slot::Slot,
-    summaries::SummariesActor,
-    upkeep::UpkeepActor,
+    summaries, upkeep,
     webhooks::{DeliveryContext, WebhooksActor, WebhooksMessage},
 };
 use crate::limits;
@@ -171,17 +169,17 @@ impl Actors {
             Child::Policies => {
                 spawn(PoliciesActor, self.policies.clone(), &self.policies.slot, root).await
             }
-            Child::Upkeep => {
-                spawn(UpkeepActor, (node, self.key_use.clone()), &Slot::default(), root).await
-            }
             Child::Webhooks => {
                 spawn(WebhooksActor, Arc::clone(&self.deliveries), &self.webhooks, root).await
             }
-            Child::Archive => {
-                spawn(ArchiveActor, (node, self.archive.clone()), &Slot::default(), root).await
+            Child::Upkeep => {
+                spawn_loop(Box::pin(upkeep::run(node, self.key_use.clone())), root).await
             }
-            Child::Summaries => spawn(SummariesActor { node }, (), &Slot::default(), root).await,
-            Child::Rechecks => spawn(RechecksActor, node, &Slot::default(), root).await,
+            Child::Archive => {
+                spawn_loop(Box::pin(archive::run(node, self.archive.clone())), root).await
+            }
+            Child::Summaries => spawn_loop(Box::pin(summaries::run(node)), root).await,
+            Child::Rechecks => spawn_loop(Box::pin(domains::run(node)), root).await,
         }
     }
 }
@@ -197,6 +195,30 @@ async fn spawn<A: Actor>(
     let id = actor.get_id();
     slot.store(Some(Arc::new(actor)));
     Ok(id)
+}
+
+async fn spawn_loop(work: Loop, root: ActorCell) -> Result<ActorId, SpawnErr> {
+    spawn(LoopActor, work, &Slot::default(), root).await
+}
+
+/// Periodic work that receives no messages.
+type Loop = BoxFuture<'static, Result<(), ActorProcessingErr>>;
+
+/// Runs a [`Loop`] under supervision, so that it is restarted if it fails or panics.
+struct LoopActor;
+
+impl Actor for LoopActor {
+    type Msg = ();
+    type State = Loop;
+    type Arguments = Loop;
+
+    async fn pre_start(&self, _: ActorRef<()>, work: Loop) -> Result<Loop, ActorProcessingErr> {
+        Ok(work)
+    }
+
+    async fn post_start(&self, _: ActorRef<()>, work: &mut Loop) -> Result<(), ActorProcessingErr> {
+        work.await
+    }
 }
 
 struct SupervisorActor;

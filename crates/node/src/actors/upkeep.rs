@@ -10,7 +10,8 @@ use arc_swap::ArcSwap;
 use authrai_core::{Millis, Tick, api_key::TouchApiKeys, id::ApiKeyId, limits};
 use authrai_sys::clock;
 use imbl::OrdMap;
-use ractor::{Actor, ActorProcessingErr, ActorRef};
+use ractor::ActorProcessingErr;
+use tokio::time::{Instant, interval_at};
 use tracing::warn;
 
 use super::{CommandError, NodeContext};
@@ -44,71 +45,42 @@ impl KeyUse {
     }
 }
 
-/// Proposes the commands that are due. Sent every second.
-pub(super) struct RunRound;
+/// Proposes the commands that are due, once a second.
+pub(super) async fn run(node: Arc<NodeContext>, key_use: KeyUse) -> Result<(), ActorProcessingErr> {
+    let mut ticks = interval_at(Instant::now() + ROUND_EVERY, ROUND_EVERY);
+    let mut rounds = 0_u32;
 
-pub(super) struct UpkeepState {
-    node: Arc<NodeContext>,
-    key_use: KeyUse,
-    rounds: u32,
-}
+    loop {
+        ticks.tick().await;
+        rounds = rounds.wrapping_add(1);
 
-pub(super) struct UpkeepActor;
-
-impl Actor for UpkeepActor {
-    type Msg = RunRound;
-    type State = UpkeepState;
-    type Arguments = (Arc<NodeContext>, KeyUse);
-
-    async fn pre_start(
-        &self,
-        myself: ActorRef<RunRound>,
-        (node, key_use): (Arc<NodeContext>, KeyUse),
-    ) -> Result<UpkeepState, ActorProcessingErr> {
-        myself.send_interval(ROUND_EVERY, || RunRound);
-        Ok(UpkeepState { node, key_use, rounds: 0 })
-    }
-
-    async fn handle(
-        &self,
-        _myself: ActorRef<RunRound>,
-        RunRound: RunRound,
-        state: &mut UpkeepState,
-    ) -> Result<(), ActorProcessingErr> {
-        state.rounds = state.rounds.wrapping_add(1);
-        if let Err(error) = state.sweep().await {
+        if let Err(error) = sweep(&node).await {
             warn!(%error, "failed to remove expired records; retrying in a second");
         }
-
-        if !state.node.can_serve() {
-            return Ok(());
-        }
-        if state.rounds.is_multiple_of(ROUNDS_PER_REPORT)
-            && let Err(error) = state.report_key_use().await
+        if node.can_serve()
+            && rounds.is_multiple_of(ROUNDS_PER_REPORT)
+            && let Err(error) = report_key_use(&node, &key_use).await
         {
             warn!(%error, "failed to record when some API keys were last used");
         }
-        Ok(())
     }
 }
 
-impl UpkeepState {
-    async fn report_key_use(&self) -> Result<(), CommandError> {
-        for uses in self.key_use.drain().chunks(limits::KEY_USES_PER_COMMAND_MAX) {
-            self.node.propose(TouchApiKeys(uses.to_vec())).await?;
-        }
-        Ok(())
+async fn report_key_use(node: &NodeContext, key_use: &KeyUse) -> Result<(), CommandError> {
+    for uses in key_use.drain().chunks(limits::KEY_USES_PER_COMMAND_MAX) {
+        node.propose(TouchApiKeys(uses.to_vec())).await?;
     }
+    Ok(())
+}
 
-    /// Removes expired records. Each command removes a bounded number, so this may take several.
-    async fn sweep(&self) -> Result<(), CommandError> {
-        let NodeContext { handle, views, .. } = &*self.node;
-        let mut at = clock::now_ms();
-        while handle.leads() && views.load().state.is_tick_due(at) {
-            self.node.propose(Tick).await?;
-            // The command expires records by log time, which may lag the wall clock.
-            at = views.load().state.clock;
-        }
-        Ok(())
+/// Removes expired records. Each command removes a bounded number, so this may take several.
+async fn sweep(node: &NodeContext) -> Result<(), CommandError> {
+    let NodeContext { handle, views, .. } = node;
+    let mut at = clock::now_ms();
+    while handle.leads() && views.load().state.is_tick_due(at) {
+        node.propose(Tick).await?;
+        // The command expires records by log time, which may lag the wall clock.
+        at = views.load().state.clock;
     }
+    Ok(())
 }

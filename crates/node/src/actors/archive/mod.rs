@@ -19,7 +19,7 @@ mod upload;
 
 use std::{sync::Arc, time::Duration};
 
-use ractor::{Actor, ActorProcessingErr, ActorRef};
+use ractor::ActorProcessingErr;
 use tokio::time::{Instant, sleep_until};
 
 use self::{access::ArchiveProber, pruning::Pruning, upload::Upload};
@@ -30,45 +30,28 @@ pub use report::{ARCHIVE_FAILURES_METRIC, ArchiveReport, ArchiveReports, Pruning
 
 const ROUND: Duration = Duration::from_millis(500);
 
-/// Runs one round. The actor sends this message to itself.
-pub(super) struct RunRound;
-
-pub(super) struct ArchiveState {
+struct ArchiveState {
     node: Arc<NodeContext>,
-    reports: ArchiveReports,
     /// `Some` while the cluster has an archive.
     access: Option<ArchiveProber>,
     /// `Some` while this node is the leader and can access the archive.
     uploads: Option<JobScheduler<Upload>>,
     /// `Some` while this node is the leader.
     prunings: Option<JobScheduler<Pruning>>,
-    rounds: usize,
 }
 
-pub(super) struct ArchiveActor;
-
-impl Actor for ArchiveActor {
-    type Msg = RunRound;
-    type State = ArchiveState;
-    type Arguments = (Arc<NodeContext>, ArchiveReports);
-
-    async fn pre_start(
-        &self,
-        myself: ActorRef<RunRound>,
-        (node, reports): Self::Arguments,
-    ) -> Result<ArchiveState, ActorProcessingErr> {
-        if node.voter {
-            myself.send_message(RunRound)?;
-        }
-        Ok(ArchiveState { node, reports, access: None, uploads: None, prunings: None, rounds: 0 })
+/// Archives and prunes in rounds. A learner has nothing to do.
+pub(super) async fn run(
+    node: Arc<NodeContext>,
+    reports: ArchiveReports,
+) -> Result<(), ActorProcessingErr> {
+    if !node.voter {
+        return Ok(());
     }
+    let mut state = ArchiveState { node, access: None, uploads: None, prunings: None };
+    let mut rounds = 0_usize;
 
-    async fn handle(
-        &self,
-        myself: ActorRef<RunRound>,
-        RunRound: RunRound,
-        state: &mut ArchiveState,
-    ) -> Result<(), ActorProcessingErr> {
+    loop {
         let end = Instant::now() + ROUND;
         state.follow_cluster();
         let (uploaded, pruned, ()) = tokio::join!(
@@ -80,11 +63,10 @@ impl Actor for ArchiveActor {
         pruned?;
 
         // Building a report reads every chain, so build only one per full scan.
-        state.rounds = state.rounds.wrapping_add(1);
-        if state.rounds.is_multiple_of(scan::rounds_per_scan(&state.node.views.load().state)) {
-            state.reports.publish(state.report());
+        rounds = rounds.wrapping_add(1);
+        if rounds.is_multiple_of(scan::rounds_per_scan(&state.node.views.load().state)) {
+            reports.publish(state.report());
         }
-        Ok(myself.send_message(RunRound)?)
     }
 }
 
