@@ -5,6 +5,8 @@
 
 use std::time::Duration;
 
+use authrai_scheduling::Capacity;
+
 const MIB: usize = 1024 * 1024;
 
 /// Maximum length of a journal chain key.
@@ -179,14 +181,12 @@ pub(crate) const PEER_MESSAGE_MAX_BYTES: usize = CODEC_MAX_BYTES;
 pub(crate) const PEER_CONNECTIONS_MAX: usize = 1_024;
 /// Maximum inbound connections per peer. A peer needs six. The limit is higher to allow for
 /// connections that are broken but not yet closed.
-pub(crate) const PEER_CONNECTIONS_PER_NODE_MAX: usize = 16;
+pub(crate) const PEER_CONNECTIONS_PER_NODE: Capacity = Capacity::new(usize::MAX, 16);
 /// Peer connections must leave 1/N of the process's file descriptors free.
 pub(crate) const PEER_DESCRIPTORS_LEFT_PART: u64 = 8;
-/// Maximum unauthenticated connections.
-pub(crate) const PEER_HANDSHAKES_MAX: usize = 256;
-/// Maximum unauthenticated connections per IPv4 address or IPv6 /64. When a machine restarts,
-/// several nodes may connect from it concurrently.
-pub(crate) const PEER_HANDSHAKES_PER_ADDRESS_MAX: usize = 16;
+/// Maximum unauthenticated connections, in total and per IPv4 address or IPv6 /64. When a machine
+/// restarts, several nodes may connect from it concurrently.
+pub(crate) const PEER_HANDSHAKES: Capacity = Capacity::new(256, 16);
 /// Maximum concurrent requests per connection.
 pub(crate) const PEER_STREAMS_MAX: u32 = 1_024;
 /// Maximum request header size, in bytes.
@@ -234,7 +234,7 @@ pub(crate) const SNAPSHOT_MAX_BYTES: u64 = 64 * 1024 * 1024 * 1024;
 /// fill it.
 pub(crate) const LEASE_EVENTS_MAX: usize = PROPOSALS_MAX + 4_096;
 /// Maximum pending lease events per peer. An event is pending until its response is sent.
-pub(crate) const LEASE_EVENTS_PER_NODE_MAX: usize = 16;
+pub(crate) const LEASE_EVENTS_PER_NODE: Capacity = Capacity::new(usize::MAX, 16);
 /// The longest that a member goes without leases as a penalty for delaying revocations.
 pub(crate) const LEASE_PENALTY_MAX: Duration = Duration::from_secs(5 * 60);
 /// A member's penalty history is reset after this long without a penalty.

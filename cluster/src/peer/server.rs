@@ -7,13 +7,13 @@
 //! resource that a peer can hold here is bounded, from the first request byte to the last response
 //! byte. Requests are handled by a [`Service`].
 
-use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::os::fd::AsRawFd;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use authrai_scheduling::Limiter;
 use authrai_sys::log_limit::log_limited;
 use http_body_util::{BodyExt, Limited};
 use hyper::body::{Body as _, Bytes, Incoming};
@@ -152,48 +152,8 @@ pub(crate) struct RunningServer<S> {
     /// Allows one snapshot at a time.
     receiving: Semaphore,
     /// Open connections per node.
-    open: ConnectionCounts<u64>,
-    /// Unauthenticated connections per source network.
-    handshaking: ConnectionCounts<IpAddr>,
+    open: Limiter<u64>,
     budgets: Budgets,
-}
-
-/// Connection counts by key.
-type ConnectionCounts<K> = Mutex<BTreeMap<K, usize>>;
-
-/// Counts a connection until dropped.
-struct CountedConnection<'a, K: Ord + Copy> {
-    counts: &'a ConnectionCounts<K>,
-    key: K,
-}
-
-impl<'a, K: Ord + Copy> CountedConnection<'a, K> {
-    /// Counts one more connection for `key`, unless there are already `max`.
-    fn count(
-        counts: &'a ConnectionCounts<K>,
-        key: K,
-        max: usize,
-    ) -> Option<CountedConnection<'a, K>> {
-        let mut counted = counts.lock().unwrap_or_else(PoisonError::into_inner);
-        let count = counted.entry(key).or_default();
-        if *count >= max {
-            return None;
-        }
-        *count += 1;
-        Some(CountedConnection { counts, key })
-    }
-}
-
-impl<K: Ord + Copy> Drop for CountedConnection<'_, K> {
-    fn drop(&mut self) {
-        let mut counted = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(count) = counted.get_mut(&self.key) {
-            *count -= 1;
-            if *count == 0 {
-                counted.remove(&self.key);
-            }
-        }
-    }
 }
 
 /// Returns the key under which an address's connections are counted. For IPv6 this is the /64,
@@ -221,7 +181,7 @@ async fn accept<S: Service>(
     credentials: watch::Receiver<Credentials>,
     serving: Arc<RunningServer<S>>,
 ) {
-    let handshakes = Arc::new(Semaphore::new(limits::PEER_HANDSHAKES_MAX));
+    let handshakes = Limiter::new(limits::PEER_HANDSHAKES);
     let mut connections = JoinSet::new();
 
     loop {
@@ -239,7 +199,7 @@ async fn accept<S: Service>(
         if is_reserved(&stream) {
             continue;
         }
-        let Ok(permit) = handshakes.clone().try_acquire_owned() else { continue };
+        let Ok(permit) = handshakes.enter(source) else { continue };
         if connections.len() >= limits::PEER_CONNECTIONS_MAX {
             continue;
         }
@@ -247,14 +207,9 @@ async fn accept<S: Service>(
         let serving = serving.clone();
         let credentials = credentials.borrow().clone();
         connections.spawn(async move {
-            let max = limits::PEER_HANDSHAKES_PER_ADDRESS_MAX;
-            let Some(counted) = CountedConnection::count(&serving.handshaking, source, max) else {
-                return;
-            };
             let authenticated =
                 timeout(limits::PEER_CONNECT_MAX, authenticate(&credentials, stream)).await;
             drop(permit);
-            drop(counted);
 
             if let Ok(Some((peer, stream))) = authenticated {
                 serving.connection(peer, stream).await;
@@ -283,16 +238,14 @@ impl<S: Service> RunningServer<S> {
         RunningServer {
             server,
             receiving: Semaphore::new(1),
-            open: Mutex::default(),
-            handshaking: Mutex::default(),
+            open: Limiter::new(limits::PEER_CONNECTIONS_PER_NODE),
             budgets: Budgets::default(),
         }
     }
 
     async fn connection(self: Arc<Self>, peer: Certified, stream: Stream) {
         let node = peer.node;
-        let max = limits::PEER_CONNECTIONS_PER_NODE_MAX;
-        let Some(_open) = CountedConnection::count(&self.open, node, max) else {
+        let Ok(_open) = self.open.enter(node) else {
             log_limited!(
                 warn,
                 format_args!("node {node}"),

@@ -6,6 +6,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use authrai_scheduling::Capacity;
 use http_body_util::{BodyExt, Full};
 use tokio::sync::Barrier;
 
@@ -15,8 +16,8 @@ use crate::base::codec::Message;
 use crate::base::environment::network::CallError;
 use crate::base::environment::system_files;
 use crate::base::limits::{
-    COMMAND_MAX_BYTES, PEER_CONNECTIONS_PER_NODE_MAX, PEER_HANDSHAKES_PER_ADDRESS_MAX,
-    PEER_IN_PROGRESS_MAX_BYTES, PEER_MESSAGE_MAX, PEER_STALL_MAX, PEER_WINDOW_BYTES,
+    COMMAND_MAX_BYTES, PEER_CONNECTIONS_PER_NODE, PEER_HANDSHAKES, PEER_IN_PROGRESS_MAX_BYTES,
+    PEER_MESSAGE_MAX, PEER_STALL_MAX, PEER_WINDOW_BYTES,
 };
 use crate::base::types::{LogId, Member, Membership, SnapshotMeta, StoredMembership, Vote};
 use crate::certs::Ca;
@@ -417,19 +418,19 @@ fn consensus_messages_require_a_voter_or_a_reported_leader() {
 
 #[test]
 fn connections_are_limited_per_node_and_per_network() {
-    fn bounded<K: Ord + Copy>(one: K, other: K, most: usize) {
-        let open = ConnectionCounts::default();
-        let held: Vec<_> = (0..most).map(|_| CountedConnection::count(&open, one, most)).collect();
-        assert!(held.iter().all(Option::is_some));
-        assert!(CountedConnection::count(&open, one, most).is_none());
-        assert!(CountedConnection::count(&open, other, most).is_some());
+    fn bounded<K: Ord + Copy>(one: K, other: K, capacity: Capacity) {
+        let open = Limiter::new(capacity);
+        let held: Vec<_> = (0..capacity.per_key).map(|_| open.enter(one)).collect();
+        assert!(held.iter().all(Result::is_ok));
+        assert!(open.enter(one).is_err());
+        assert!(open.enter(other).is_ok());
         drop(held);
-        assert!(open.lock().unwrap().is_empty());
-        assert!(CountedConnection::count(&open, one, most).is_some());
+        assert_eq!(open.used(), 0);
+        assert!(open.enter(one).is_ok());
     }
-    bounded(1, 2, PEER_CONNECTIONS_PER_NODE_MAX);
+    bounded(1, 2, PEER_CONNECTIONS_PER_NODE);
     let from = |ip: &str| source_network((ip.parse::<IpAddr>().expect("an address"), 1).into());
-    bounded(from("10.0.0.1"), from("10.0.0.2"), PEER_HANDSHAKES_PER_ADDRESS_MAX);
+    bounded(from("10.0.0.1"), from("10.0.0.2"), PEER_HANDSHAKES);
     assert_eq!(from("::ffff:10.0.0.1"), from("10.0.0.1"));
     assert_eq!(from("fd00::1"), from("fd00::2:0:0:1"), "one network");
     assert_ne!(from("fd00::1"), from("fd00:0:0:1::1"));

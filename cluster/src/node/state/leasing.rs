@@ -1,14 +1,14 @@
 //! A handle to the lease task, which turns requests, reports and waits into events.
 
-use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
+use authrai_scheduling::Limiter;
+use tokio::sync::{mpsc, oneshot};
 
 use crate::base::environment::tasks::Task;
 use crate::base::ids::NodeId;
-use crate::base::limits::{LEASE_EVENTS_MAX, LEASE_EVENTS_PER_NODE_MAX};
+use crate::base::limits::{LEASE_EVENTS_MAX, LEASE_EVENTS_PER_NODE};
 use crate::lease::{EntryLeader, Gate, LeaseResponse, Reason, Report, Request, Round};
 
 /// The outcome of waiting for a revocation.
@@ -22,7 +22,7 @@ pub(crate) enum Acked {
 
 /// Held for each pending peer event, to limit how many a peer can queue. Revocations depend on
 /// events in the same queue, so a peer must never be able to fill it.
-pub(in crate::node) type Permit = OwnedSemaphorePermit;
+pub(in crate::node) type Permit = authrai_scheduling::Permit<NodeId>;
 
 pub(crate) enum Event {
     Request {
@@ -58,7 +58,7 @@ pub(crate) struct Leasing {
     pub(in crate::node) rejected: AtomicU8,
     /// Whether the last lease request got no response.
     pub(in crate::node) no_response: AtomicBool,
-    permits: Mutex<BTreeMap<NodeId, Arc<Semaphore>>>,
+    permits: Limiter<NodeId>,
 }
 
 impl Leasing {
@@ -70,7 +70,7 @@ impl Leasing {
             gate,
             rejected: AtomicU8::new(0),
             no_response: AtomicBool::new(false),
-            permits: Mutex::default(),
+            permits: Limiter::new(LEASE_EVENTS_PER_NODE),
         };
         (leasing, inbox)
     }
@@ -88,19 +88,10 @@ impl Leasing {
             || self.no_response.load(Ordering::Relaxed)
     }
 
-    /// Acquires a permit for an event from `from`, unless that node has too many pending.
-    fn permit(&self, from: NodeId) -> Option<Permit> {
-        let mut permits = self.permits.lock().unwrap_or_else(PoisonError::into_inner);
-        let semaphore = permits
-            .entry(from)
-            .or_insert_with(|| Arc::new(Semaphore::new(LEASE_EVENTS_PER_NODE_MAX)));
-        semaphore.clone().try_acquire_owned().ok()
-    }
-
     /// Forwards a peer's lease request to the task. Returns `None` during shutdown, or if the peer
     /// has too many pending requests.
     pub(crate) async fn request(&self, from: NodeId, request: Request) -> Option<LeaseResponse> {
-        let permit = self.permit(from)?;
+        let permit = self.permits.enter(from).ok()?;
         let (response, receiver) = oneshot::channel();
         self.events.send(Event::Request { from, request, response, permit }).await.ok()?;
         receiver.await.ok()
@@ -109,7 +100,7 @@ impl Leasing {
     /// Forwards a peer's report to the task.
     pub(crate) async fn report(&self, from: NodeId, report: Report) {
         // A well-behaved peer sends one report at a time, so it always gets a permit.
-        let Some(_permit) = self.permit(from) else { return };
+        let Ok(_permit) = self.permits.enter(from) else { return };
         // An error means that this node is shutting down.
         let _ = self.events.send(Event::Report { from, report, _permit }).await;
     }
