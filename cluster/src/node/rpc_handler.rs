@@ -39,11 +39,7 @@ use crate::store::snapshot::read_version;
 /// Decodes a message from the peer `from`.
 fn decode<T: Message>(from: Requester, message: &[u8]) -> Result<T, Rejected> {
     T::from_wire(message).map_err(|error| {
-        log_limited!(
-            warn, format_args!("node {}", from.node),
-            "cannot decode a peer's message",
-            node = from.node, %error
-        );
+        log_limited!(warn, node = from.node, "cannot decode a peer's message", %error);
         Rejected
     })
 }
@@ -71,14 +67,7 @@ fn check_vote<'a>(
     }
 
     let node = from.node;
-    log_limited!(
-        warn,
-        format_args!("node {node}"),
-        "rejected a message with an implausible term",
-        node,
-        term,
-        own_term
-    );
+    log_limited!(warn, node = node, "rejected a message with an implausible term", term, own_term);
     Err(Rejected)
 }
 
@@ -90,9 +79,8 @@ fn check_sender(from: Requester, node: u64) -> Result<(), Rejected> {
 
     log_limited!(
         warn,
-        format_args!("node {}", from.node),
-        "a message claims to be from another sender",
         node = from.node,
+        "a message claims to be from another sender",
         claimed = node
     );
     Err(Rejected)
@@ -216,12 +204,7 @@ impl<M: Machine> Service for Arc<Core<M>> {
         check_vote(from, self.own_term(), &vote, &meta.last_log_id)?;
         let node = from.node;
         let Some(sender) = meta.last_membership.membership().get_node(&node) else {
-            log_limited!(
-                warn,
-                format_args!("node {node}"),
-                "rejected a snapshot that lacks its sender's address",
-                node
-            );
+            log_limited!(warn, node = node, "rejected a snapshot that lacks its sender's address");
             return Err(Rejected);
         };
         let sender = Target::member(node, sender);
@@ -247,9 +230,9 @@ impl<M: Machine> Service for Arc<Core<M>> {
         let index = meta.last_log_id.map_or(0, |id| id.index());
         if let Err(error) = backfill(self, &sender, index, retained_ranges).await {
             log_limited!(
-                warn, format_args!("node {node}"),
+                warn, node = node,
                 "cannot fetch the journal records for a snapshot",
-                node, %error
+                %error
             );
             return Err(Rejected);
         }
@@ -284,11 +267,7 @@ impl<M: Machine> Core<M> {
             Attempt::NotAppended | Attempt::Clock(_) => ProposeResponse::NotAppended,
             Attempt::Unproposable(error) => {
                 let node = from.node;
-                log_limited!(
-                    warn, format_args!("node {node}"),
-                    "rejected a command that a peer forwarded",
-                    node, %error
-                );
+                log_limited!(warn, node = node, "rejected a command that a peer forwarded", %error);
                 ProposeResponse::NotAppended
             }
             Attempt::Overloaded => ProposeResponse::Overloaded,

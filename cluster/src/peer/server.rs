@@ -248,9 +248,8 @@ impl<S: Service> RunningServer<S> {
         let Ok(_open) = self.open.enter(node) else {
             log_limited!(
                 warn,
-                format_args!("node {node}"),
-                "rejected a connection from a peer that has too many open",
-                node
+                node = node,
+                "rejected a connection from a peer that has too many open"
             );
             return;
         };
@@ -388,11 +387,7 @@ impl<S: Service> RunningServer<S> {
         })
         .await;
         let (head, file) = received.map_err(|error| {
-            log_limited!(
-                warn, format_args!("node {}", from.node),
-                "cannot receive a snapshot",
-                node = from.node, %error
-            );
+            log_limited!(warn, node = from.node, "cannot receive a snapshot", %error);
             Rejected
         })?;
 

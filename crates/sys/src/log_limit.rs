@@ -20,10 +20,16 @@ static RECENT: Mutex<Recent> = Mutex::new(Recent(BTreeMap::new()));
 /// Logs a line at most once a minute per cause, and counts the repeats for a summary.
 ///
 /// Takes the name of a `tracing` macro, the cause, a static message, and optional fields:
-/// `log_limited!(warn, &error, "cannot accept a connection", %error)`.
+/// `log_limited!(warn, &error, "cannot accept a connection", %error)`. A cause written as
+/// `node = id` is also logged as a field.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! __log_limited {
+    ($level:ident, $key:ident = $value:expr, $message:expr $(, $($field:tt)+)?) => {
+        if $crate::log_limit::should_log(format!("{} {}", stringify!($key), $value), $message) {
+            ::tracing::$level!($key = $value, $($($field)+,)? "{}", $message);
+        }
+    };
     ($level:ident, $cause:expr, $message:expr $(, $($field:tt)+)?) => {
         if $crate::log_limit::should_log($cause, $message) {
             ::tracing::$level!($($($field)+,)? "{}", $message);

@@ -122,10 +122,9 @@ fn log_penalty(node: NodeId, response: &LeaseResponse) {
     if matches!(response, LeaseResponse::Rejected { reason: Reason::Slow, .. }) {
         log_limited!(
             warn,
-            format_args!("node {node}"),
+            node = node,
             "a node has delayed revocations and temporarily gets no lease: check its disk, load \
-             and network",
-            node
+             and network"
         );
     }
 }

@@ -36,9 +36,8 @@ impl Agreement {
                 if self.diverged.remove(&node) {
                     log_limited!(
                         info,
-                        format_args!("node {node}"),
+                        node = node,
                         "a node's state agrees with the leader's again",
-                        node,
                         index
                     );
                 }
@@ -48,11 +47,10 @@ impl Agreement {
                 if self.diverged.insert(node) {
                     log_limited!(
                         error,
-                        format_args!("node {node}"),
+                        node = node,
                         "a node's state differs from the leader's, so it gets no lease and serves \
                          no requests: restart it with an empty data directory, and run `authrai \
                          cluster replace`",
-                        node,
                         index
                     );
                 }

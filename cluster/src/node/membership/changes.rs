@@ -272,9 +272,9 @@ impl<M: Machine> Core<M> {
             }
             Ok(Err(error)) => {
                 log_limited!(
-                    warn, format_args!("node {node}"),
+                    warn, node = node,
                     "a node's admission was not written to the log",
-                    node, %error
+                    %error
                 );
                 ChangeResponse::Retry
             }

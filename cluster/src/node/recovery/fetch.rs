@@ -178,9 +178,9 @@ pub(crate) fn serve(journal: &JournalShared, from: u64, request: RecordsRequest)
             Ok(slice) => slice,
             Err(error) => {
                 log_limited!(
-                    warn, format_args!("node {from}"),
+                    warn, node = from,
                     "cannot read the records that a peer requested",
-                    node = from, %error
+                    %error
                 );
                 break;
             }

@@ -49,9 +49,8 @@ impl WaitingNodes {
             let WaitingNode { id, directory, voter, .. } = node;
             log_limited!(
                 info,
-                format_args!("node {id}"),
-                "a node is waiting for an operator to admit it",
                 node = id,
+                "a node is waiting for an operator to admit it",
                 directory,
                 voter
             );
