@@ -8,7 +8,6 @@
 //! and rejects an evaluation if the policies have since changed.
 
 mod drafts;
-pub(super) mod fixed;
 pub(super) mod forecast;
 pub mod replay;
 mod scheduling;
@@ -77,14 +76,14 @@ static NOTHING_VISIBLE: LazyLock<Arc<Visible>> = LazyLock::new(Arc::default);
 
 /// A token request with the state to evaluate it against.
 #[derive(Clone)]
-struct ResolvedRequest {
+pub(super) struct ResolvedRequest {
     request: Request,
     tenant: Tenant,
     view: Arc<View>,
-    parties: Parties,
+    pub(super) parties: Parties,
     origin: RequestOrigin,
     /// The original time of a replayed request. Other requests use the evaluation time.
-    at: Option<Millis>,
+    pub(super) at: Option<Millis>,
     /// The normalized target, if it differs from the requested one.
     normal_target: Option<String>,
     /// The registered resource at the target.
@@ -107,6 +106,12 @@ impl ResolvedRequest {
         Self { request, tenant, view, parties, origin, at: None, normal_target, resource, baseline }
     }
 
+    /// Looks up the request's parties in `view`.
+    pub(super) fn resolve(view: Arc<View>, request: Request) -> Result<Self, CommandError> {
+        let parties = request.to_ref().parties(&view.state).map_err(CommandError::Rejected)?;
+        Self::new(view, request, parties).check_target_length()
+    }
+
     /// Rejects the request if its normalized target is too long. The cost estimates for conditions
     /// assume a maximum target length.
     fn check_target_length(self) -> Result<Self, CommandError> {
@@ -125,7 +130,7 @@ impl ResolvedRequest {
     }
 
     /// Decides the request and lists the matching rules, with no step budget.
-    fn explain(&self, set: &PolicySet) -> Explanation {
+    pub(super) fn explain(&self, set: &PolicySet) -> Explanation {
         let mut explanation = set.explain(&self.input(), self.baseline.effect());
         self.baseline.enforce(&mut explanation.result);
         explanation
@@ -133,7 +138,7 @@ impl ResolvedRequest {
 
     /// Completes `result` with calendar budget periods, and with the digests that the core uses to
     /// detect a stale evaluation.
-    fn evaluation(&self, mut result: PolicyResult, at: Millis) -> Evaluation {
+    pub(super) fn evaluation(&self, mut result: PolicyResult, at: Millis) -> Evaluation {
         let state = &self.view.state;
         calendar::add_periods(state, &mut result, at);
 
@@ -152,7 +157,7 @@ impl ResolvedRequest {
         }
     }
 
-    fn input(&self) -> PolicyInput<'_> {
+    pub(super) fn input(&self) -> PolicyInput<'_> {
         let Self { request, parties, origin, at, normal_target, .. } = self;
         let request = request.to_ref();
         let token = request.token();
@@ -236,7 +241,7 @@ impl Policies {
         request: Request,
         now_ms: impl Fn() -> Millis,
     ) -> Result<(Evaluation, Parties), CommandError> {
-        let resolved = self.resolve(request)?;
+        let resolved = ResolvedRequest::resolve(self.views.load_full(), request)?;
         let result = match self.evaluate_inline(&resolved) {
             Some(result) => result,
             None => {
@@ -256,7 +261,7 @@ impl Policies {
         request: Request,
         now_ms: Millis,
     ) -> Option<(Evaluation, Parties)> {
-        let resolved = self.resolve(request).ok()?;
+        let resolved = ResolvedRequest::resolve(self.views.load_full(), request).ok()?;
         let result = self.evaluate_inline(&resolved)?;
         Some((resolved.evaluation(result, now_ms), resolved.parties))
     }
@@ -293,12 +298,6 @@ impl Policies {
         let cost =
             1 + explained.explanation.matched.len() as u64 / authrai_core::limits::RULES_MAX as u64;
         self.run(org, cost, move || show(&explained)).await
-    }
-
-    fn resolve(&self, request: Request) -> Result<ResolvedRequest, CommandError> {
-        let view = self.views.load_full();
-        let parties = request.to_ref().parties(&view.state).map_err(CommandError::Rejected)?;
-        ResolvedRequest::new(view, request, parties).check_target_length()
     }
 
     /// Runs `work` in the short lane. Fails if `work` panics.
@@ -503,6 +502,11 @@ fn get_or_compile(latest: &LatestPolicies, view: &View, tenant: Tenant) -> Arc<C
 
     let new = CompiledPolicies::new(epoch, view.state.policies.list(&tenant), latest.as_deref());
     Arc::clone(latest.insert(Arc::new(new)))
+}
+
+/// Compiles a tenant's policies on the calling thread, bypassing the cache.
+pub(super) fn compile_uncached(state: &State, tenant: Tenant) -> PolicySet {
+    CompiledPolicies::new(state.policies.epoch(tenant), state.policies.list(&tenant), None).set
 }
 
 impl CompiledPolicies {

@@ -18,14 +18,14 @@ use authrai_core::{
     token::{Request, TokenRequest},
     verify::View,
 };
-use authrai_policy::Explanation;
+use authrai_policy::{Explanation, PolicySet};
 use authrai_token::Signer;
 
 use super::{
     CommandError,
     agents::{CommandBuilder, Evaluated},
     keys::NodeSigner,
-    policies::fixed::{FixedEvaluation, FixedPolicies},
+    policies::{ResolvedRequest, compile_uncached},
 };
 
 /// The name of the organization, its plan and its API key.
@@ -37,7 +37,7 @@ const NAME: &str = "sandbox";
 #[derive(Clone)]
 pub struct Sandbox {
     state: State,
-    policies: FixedPolicies,
+    policies: Arc<PolicySet>,
     /// Uses a fixed key, which is safe because no node trusts it.
     signer: Arc<NodeSigner>,
     last_id: u128,
@@ -76,7 +76,7 @@ impl Sandbox {
         let signing_key = RegisterSigningKey { id, public_key: signer.public_key() };
 
         let mut sandbox = Self {
-            policies: FixedPolicies::compile(&state, Self::TENANT),
+            policies: Arc::new(compile_uncached(&state, Self::TENANT)),
             state,
             signer: Arc::new(NodeSigner { id, signer, key_version: 0 }),
             last_id: 0,
@@ -114,7 +114,7 @@ impl Sandbox {
     /// Replaces the state and recompiles its policies. `state` must be derived from this sandbox's
     /// state. Policy changes must always go through this method.
     pub fn adopt(&mut self, state: State) {
-        self.policies = FixedPolicies::compile(&state, Self::TENANT);
+        self.policies = Arc::new(compile_uncached(&state, Self::TENANT));
         self.state = state;
     }
 
@@ -179,13 +179,18 @@ impl Sandbox {
         let state = &self.state;
         let now_ms = state.clock;
 
-        let FixedEvaluation { mut evaluation, parties, explanation, failed_allow } =
-            self.policies.evaluate(self.view(), request.clone(), now_ms)?;
+        let mut resolved = ResolvedRequest::resolve(Arc::new(self.view()), request.clone())?;
+        resolved.at = Some(now_ms);
+        let explanation = resolved.explain(&self.policies);
+        let failed_allow = self.policies.failed_allow(&resolved.input());
+
+        let mut evaluation = resolved.evaluation(explanation.result.clone(), now_ms);
         if let Some(decision) = assumed {
             evaluation.result.decision = decision;
         }
 
-        let evaluated = Evaluated::in_state(state, || now_ms, request, evaluation, parties);
+        let evaluated =
+            Evaluated::in_state(state, || now_ms, request, evaluation, resolved.parties);
         let public_url = &Self::URL.into();
         let builder = CommandBuilder { signer: Some(&self.signer), now_ms, public_url };
         let (action, token) = builder.command(evaluated, id, &id.0)?;
