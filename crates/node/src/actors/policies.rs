@@ -242,13 +242,7 @@ impl Policies {
         now_ms: impl Fn() -> Millis,
     ) -> Result<(Evaluation, Parties), CommandError> {
         let resolved = ResolvedRequest::resolve(self.views.load_full(), request)?;
-        let result = match self.evaluate_inline(&resolved) {
-            Some(result) => result,
-            None => {
-                let lists_rules = false;
-                Box::pin(self.request_evaluation(resolved.clone(), lists_rules)).await?.result
-            }
-        };
+        let result = self.decide(&resolved).await?;
 
         // Timestamp the result now, so that time spent queued does not count toward its age. This
         // is safe because the core still rejects it if the policy epoch has changed.
@@ -308,6 +302,15 @@ impl Policies {
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, CommandError> {
         Ok(self.scheduler.run(Lane::Short { cost }, org, work).await?)
+    }
+
+    /// Decides a request inline if that is cheap, and otherwise through the actor.
+    async fn decide(&self, resolved: &ResolvedRequest) -> Result<PolicyResult, CommandError> {
+        if let Some(result) = self.evaluate_inline(resolved) {
+            return Ok(result);
+        }
+        let lists_rules = false;
+        Ok(Box::pin(self.request_evaluation(resolved.clone(), lists_rules)).await?.result)
     }
 
     async fn request_evaluation(

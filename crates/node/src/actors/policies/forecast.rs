@@ -62,13 +62,8 @@ impl Policies {
         let Some(resolved) = resolve(self.views.load_full(), approval, at) else {
             return Forecast::Unknown;
         };
-        if let Some(result) = self.evaluate_inline(&resolved) {
-            return to_forecast(&resolved, approval, &result, at);
-        }
-
-        let lists_rules = false;
-        match Box::pin(self.request_evaluation(resolved.clone(), lists_rules)).await {
-            Ok(explanation) => to_forecast(&resolved, approval, &explanation.result, at),
+        match self.decide(&resolved).await {
+            Ok(result) => to_forecast(&resolved, approval, &result, at),
             Err(_) => Forecast::Unknown,
         }
     }

@@ -47,15 +47,11 @@ impl Policies {
                 .collect());
         }
 
-        let lists_rules = false;
         let mut decisions = Vec::with_capacity(request.scope.len());
         for scope in &request.scope {
             let resolved =
                 resolve(TokenRequest { scope: vec![scope.clone()], ..without_scope.clone() })?;
-            let result = match self.evaluate_inline(&resolved) {
-                Some(result) => result,
-                None => self.request_evaluation(resolved, lists_rules).await?.result,
-            };
+            let result = self.decide(&resolved).await?;
             decisions.push((scope.clone(), result));
             tokio::task::yield_now().await;
         }
