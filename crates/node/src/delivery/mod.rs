@@ -31,24 +31,8 @@ use crate::limits;
 
 const IDLE_FOR: Duration = Duration::from_secs(limits::WEBHOOK_IDLE_S);
 
-/// One delivery attempt.
-#[derive(Debug)]
-pub struct OutgoingMessage<'a> {
-    /// The endpoint's URL.
-    pub url: &'a str,
-    /// The `webhook-id`, the same for every attempt.
-    pub id: &'a str,
-    /// The `webhook-timestamp`: when this attempt started, in seconds since the Unix epoch.
-    pub timestamp_s: u64,
-    /// The signing secrets. There is normally one, and two during a rotation. A chat webhook has
-    /// none, because its URL is the secret.
-    pub secrets: &'a [SigningSecret],
-    /// The JSON payload.
-    pub body: Vec<u8>,
-}
-
 /// The result of a delivery attempt.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DeliveryResult {
     /// The HTTP status, if there was a response.
     pub status: Option<u16>,
@@ -65,6 +49,8 @@ pub struct DeliveryResult {
 /// A webhook's decrypted URL and signing secrets.
 pub struct Destination {
     url: Zeroizing<String>,
+    /// There is normally one, and two during a rotation. A chat webhook has none, because its URL
+    /// is the secret.
     secrets: Vec<SigningSecret>,
 }
 
@@ -84,11 +70,6 @@ impl Destination {
             }
         }
         Ok(Self { url, secrets })
-    }
-
-    /// Builds a message to this destination, with the given `webhook-id` and timestamp.
-    pub fn message<'a>(&'a self, id: &'a str, at: Millis, body: Vec<u8>) -> OutgoingMessage<'a> {
-        OutgoingMessage { url: &self.url, id, timestamp_s: at / 1000, secrets: &self.secrets, body }
     }
 }
 
@@ -190,63 +171,61 @@ impl Deliverer {
         &self.private_hosts
     }
 
-    /// Makes one delivery attempt.
-    pub async fn post(&self, message: OutgoingMessage<'_>) -> DeliveryResult {
+    /// Makes one attempt to deliver a JSON `body`. `id` is the `webhook-id`, the same for every
+    /// attempt, and `at` is when this attempt started.
+    pub async fn post(
+        &self,
+        to: &Destination,
+        id: &str,
+        at: Millis,
+        body: Vec<u8>,
+    ) -> DeliveryResult {
         let began = Instant::now();
-        let result = self.exchange(message).await;
-        let latency_ms = u32::try_from(began.elapsed().as_millis()).unwrap_or(u32::MAX);
-
-        match result {
-            Ok((status, body, retry_after)) => {
-                let is_success = (200..300).contains(&status);
-                let fault = if is_success { None } else { Some(DeliveryError::Status) };
-                DeliveryResult { status: Some(status), fault, latency_ms, body, retry_after }
-            }
-            Err(fault) => DeliveryResult {
-                status: None,
-                fault: Some(fault),
-                latency_ms,
-                body: String::new(),
-                retry_after: None,
-            },
-        }
+        let mut result = match self.exchange(to, id, at / 1000, body).await {
+            Ok(result) => result,
+            Err(fault) => DeliveryResult { fault: Some(fault), ..DeliveryResult::default() },
+        };
+        result.latency_ms = u32::try_from(began.elapsed().as_millis()).unwrap_or(u32::MAX);
+        result
     }
 
     async fn exchange(
         &self,
-        message: OutgoingMessage<'_>,
-    ) -> Result<(u16, String, Option<Duration>), DeliveryError> {
+        to: &Destination,
+        id: &str,
+        timestamp_s: u64,
+        body: Vec<u8>,
+    ) -> Result<DeliveryResult, DeliveryError> {
         // Check the URL here, because the SSRF guard runs during DNS resolution and never sees a
         // host that is an IP literal.
-        let url =
-            check_url(message.url, &self.private_hosts).map_err(|_| DeliveryError::Forbidden)?;
+        let url = check_url(&to.url, &self.private_hosts).map_err(|_| DeliveryError::Forbidden)?;
         let keep = self.kept.keep(url.origin().ascii_serialization());
         let client = if keep.is_some() { &self.pooled } else { &self.unpooled };
         let deadline = Instant::now() + self.timeout;
 
-        let signature = signature(message.secrets, message.id, message.timestamp_s, &message.body);
+        let signature = signature(&to.secrets, id, timestamp_s, &body);
         let sending = client.send(Method::POST, &url, |request| {
-            let request =
-                request.header(header::CONTENT_TYPE, "application/json").body(message.body);
-            if message.secrets.is_empty() {
+            let request = request.header(header::CONTENT_TYPE, "application/json").body(body);
+            if to.secrets.is_empty() {
                 return request;
             }
             request
-                .header("webhook-id", message.id)
-                .header("webhook-timestamp", message.timestamp_s)
+                .header("webhook-id", id)
+                .header("webhook-timestamp", timestamp_s)
                 .header("webhook-signature", signature)
         });
         let response = sending.await.map_err(fault::stored)?;
 
-        let status = response.status().as_u16();
+        let status = Some(response.status().as_u16());
+        let fault = (!response.status().is_success()).then_some(DeliveryError::Status);
         let retry_after = retry_after(&response);
         let body_deadline = Instant::now() + Duration::from_millis(limits::WEBHOOK_BODY_WAIT_MS);
         let mut body = read_body_prefix(response, deadline.min(body_deadline)).await;
-        if message.secrets.is_empty() {
+        if to.secrets.is_empty() {
             body =
                 redact_secret(&String::from_utf8_lossy(&body), &url[Position::BeforePath..]).into();
         }
-        Ok((status, excerpt(&body), retry_after))
+        Ok(DeliveryResult { status, fault, latency_ms: 0, body: excerpt(&body), retry_after })
     }
 }
 

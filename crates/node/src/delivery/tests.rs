@@ -41,15 +41,8 @@ fn answer(head: &str, body: &str) -> String {
 }
 
 async fn post(deliverer: &Deliverer, url: &str) -> DeliveryResult {
-    let secrets = [SigningSecret::mint()];
-    let parcel = OutgoingMessage {
-        url,
-        id: "evt_1",
-        timestamp_s: 1,
-        secrets: &secrets,
-        body: b"{\"a\":1}".to_vec(),
-    };
-    deliverer.post(parcel).await
+    let to = Destination { url: url.to_owned().into(), secrets: vec![SigningSecret::mint()] };
+    deliverer.post(&to, "evt_1", 1_000, b"{\"a\":1}".to_vec()).await
 }
 
 fn deliverer(guard: Guard) -> Deliverer {

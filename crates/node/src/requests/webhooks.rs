@@ -194,6 +194,6 @@ impl Requests {
             Message::new(tenant, event, TEST_NAME.to_owned(), &rfc3339::millis(at), data).body
         };
 
-        Ok(self.actors.node.deliverer.post(destination.message(&event.to_string(), at, body)).await)
+        Ok(self.actors.node.deliverer.post(&destination, &event.to_string(), at, body).await)
     }
 }

@@ -98,7 +98,7 @@ pub(super) async fn make(
     }
 
     let message_id = events.first().map(|(event, _)| event.to_string()).unwrap_or_default();
-    let response = node.deliverer.post(destination.message(&message_id, at, body)).await;
+    let response = node.deliverer.post(&destination, &message_id, at, body).await;
     let outcome = response.fault.map_or(DELIVERED, DeliveryError::as_str);
     counter!(ATTEMPTS_METRIC, "outcome" => outcome).increment(1);
     histogram!(ATTEMPT_SECONDS_METRIC).record(f64::from(response.latency_ms) / 1000.0);
