@@ -72,7 +72,8 @@ pub(super) async fn make(
 ) -> Result<Sent, NotSent> {
     let node = &context.node;
     let webhook = node.views.load().state.webhooks.get(&id).cloned().ok_or(NotSent::NotAllowed)?;
-    let _slot = context.attempt_slots.take(webhook.tenant.org, is_struggling).await;
+    let slots = if is_struggling { &context.struggling_slots } else { &context.healthy_slots };
+    let _slot = slots.take(webhook.tenant.org, 1).await;
 
     // Build the message only after getting a slot, so that queued attempts do not hold messages in
     // memory.

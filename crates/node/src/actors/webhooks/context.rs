@@ -7,7 +7,7 @@ use authrai_core::{
     id::OrgId,
     webhook::{Outbox, Webhook},
 };
-use authrai_scheduling::{Capacity, FairQueue, Slot};
+use authrai_scheduling::{Capacity, FairQueue};
 use authrai_sys::descriptors;
 use tokio::{sync::watch, time::timeout};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
@@ -20,7 +20,10 @@ pub(in crate::actors) struct DeliveryContext {
     pub(super) node: Arc<NodeContext>,
     /// The latest view's log index.
     pub(super) applied: watch::Receiver<u64>,
-    pub(super) attempt_slots: AttemptSlots,
+    /// Concurrent delivery slots, shared fairly between organizations.
+    pub(super) healthy_slots: FairQueue<OrgId>,
+    /// Failing or slow endpoints use these slots instead, so they only delay each other.
+    pub(super) struggling_slots: FairQueue<OrgId>,
     /// Slots for results waiting to be recorded.
     pub(super) result_slots: FairQueue<OrgId>,
     /// Tracks each attempt until its result is recorded.
@@ -34,7 +37,8 @@ impl DeliveryContext {
         Self {
             applied: node.handle.applied_watch(),
             node,
-            attempt_slots: AttemptSlots::default(),
+            healthy_slots: queue_within_descriptor_limit(limits::WEBHOOK_ATTEMPTS),
+            struggling_slots: queue_within_descriptor_limit(limits::WEBHOOK_STRUGGLING_ATTEMPTS),
             result_slots: FairQueue::new(limits::WEBHOOK_REPORTS),
             in_progress: TaskTracker::new(),
             draining: CancellationToken::new(),
@@ -90,29 +94,6 @@ impl EndpointView {
             && self.retention == other.retention
             && Arc::ptr_eq(&self.webhook, &other.webhook)
             && Arc::ptr_eq(&self.outbox, &other.outbox)
-    }
-}
-
-/// A node's concurrent delivery slots, shared fairly between organizations. Failing or slow
-/// endpoints use a separate pool, so they only delay each other.
-pub(super) struct AttemptSlots {
-    healthy: FairQueue<OrgId>,
-    struggling: FairQueue<OrgId>,
-}
-
-impl Default for AttemptSlots {
-    fn default() -> Self {
-        Self {
-            healthy: queue_within_descriptor_limit(limits::WEBHOOK_ATTEMPTS),
-            struggling: queue_within_descriptor_limit(limits::WEBHOOK_STRUGGLING_ATTEMPTS),
-        }
-    }
-}
-
-impl AttemptSlots {
-    pub(super) async fn take(&self, org: OrgId, is_struggling: bool) -> Slot<OrgId> {
-        let slots = if is_struggling { &self.struggling } else { &self.healthy };
-        slots.take(org, 1).await
     }
 }
 
