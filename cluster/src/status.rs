@@ -116,11 +116,7 @@ impl<M: Machine> Handle<M> {
             version: cluster.version,
             scrub: core.scrub.report(),
             removed: cluster.removed.iter().copied().collect(),
-            damage: core
-                .journal
-                .damage
-                .get()
-                .and_then(|report| report.damage(core.has_other_voters())),
+            damage: core.journal.damage.with_remedy(|| core.has_other_voters()),
             rebuilding: core.is_rebuilding(),
             rolled_back: core.rolled_back.borrow().clone(),
         }

@@ -159,7 +159,7 @@ impl<M: Machine> Core<M> {
     pub(crate) fn check_writable(&self) -> Result<(), Unavailable> {
         self.check_running()?;
         match self.journal.damage.get() {
-            Some(damage) => Err(Unavailable::Fatal(damage.fatal)),
+            Some(damage) => Err(Unavailable::Fatal(damage)),
             None => Ok(()),
         }
     }

@@ -36,15 +36,9 @@ pub enum Remedy {
     Backup,
 }
 
-/// Corruption whose remedy has not been decided yet.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct FoundDamage {
-    pub fatal: Fatal,
-}
-
 /// Holds the first corruption found. Clones share it.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct DamageCell(Arc<watch::Sender<Option<FoundDamage>>>);
+pub(crate) struct DamageCell(Arc<watch::Sender<Option<Fatal>>>);
 
 impl DamageCell {
     /// Records `fatal` if it reports corruption and none is recorded yet.
@@ -61,26 +55,24 @@ impl DamageCell {
                 damage = %fatal,
                 "this node has found damage in its data and is not acknowledging writes"
             );
-            *recorded = Some(FoundDamage { fatal: fatal.clone() });
+            *recorded = Some(fatal.clone());
             true
         });
     }
 
-    pub(crate) fn get(&self) -> Option<FoundDamage> {
+    pub(crate) fn get(&self) -> Option<Fatal> {
         self.0.borrow().clone()
     }
 
-    pub(crate) fn subscribe(&self) -> watch::Receiver<Option<FoundDamage>> {
+    pub(crate) fn subscribe(&self) -> watch::Receiver<Option<Fatal>> {
         self.0.subscribe()
     }
-}
 
-impl FoundDamage {
     /// Returns the corruption and its remedy. `others` says whether other members have copies of
     /// this node's data.
-    pub(crate) fn damage(&self, others: bool) -> Option<Damage> {
-        let Fatal::Damaged { what, place, detail, .. } = self.fatal.clone() else { return None };
-        let remedy = if others { Remedy::Restart } else { Remedy::Backup };
+    pub(crate) fn with_remedy(&self, others: impl FnOnce() -> bool) -> Option<Damage> {
+        let Fatal::Damaged { what, place, detail, .. } = self.get()? else { return None };
+        let remedy = if others() { Remedy::Restart } else { Remedy::Backup };
         Some(Damage { what, place, detail, remedy })
     }
 }

@@ -95,8 +95,7 @@ impl<M: Machine> Core<M> {
             // Without a lease, there is nothing to compare the clock with.
             None
         };
-        let damage =
-            self.journal.damage.get().and_then(|report| report.damage(self.has_other_voters()));
+        let damage = self.journal.damage.with_remedy(|| self.has_other_voters());
 
         Conditions {
             stopping: *self.stopping.borrow(),

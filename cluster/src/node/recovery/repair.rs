@@ -33,8 +33,9 @@ pub(crate) async fn repair<M: Machine>(core: Arc<Core<M>>) {
     let mut damage = core.journal.damage.subscribe();
     let report = damage.wait_for(Option::is_some).await.map(|report| report.clone());
     // This cannot fail: the core owns the journal, which keeps the sender alive.
-    let Ok(Some(report)) = report else { return };
-    let damage = report.damage(core.has_other_voters()).map(|damage| damage.to_string());
+    let Ok(Some(fatal)) = report else { return };
+    let damage = core.journal.damage.with_remedy(|| core.has_other_voters());
+    let damage = damage.map(|damage| damage.to_string());
     tracing::error!(damage, "found damage in the store");
 
     while !core.has_other_voters() {
@@ -47,8 +48,8 @@ pub(crate) async fn repair<M: Machine>(core: Arc<Core<M>>) {
         core.hand_over().await;
         sleep(RETRY_PAUSE_MAX).await;
     }
-    core.request_rebuild(&report.fatal).await;
-    core.fatal.fail(report.fatal);
+    core.request_rebuild(&fatal).await;
+    core.fatal.fail(fatal);
 }
 
 /// Repairs damaged segments, and tries to fill gaps whenever a new voter might have their records.
