@@ -61,12 +61,12 @@ pub use crate::node::state::timing::Timing;
 pub use crate::queries::PeerQueryError;
 pub use crate::store::journal::scrub::ScrubReport;
 pub use base::clock::{ClockError, WallClock};
-pub use base::error::{DamagedPart, Fatal, JournalError, ProposeError, Unavailable};
+pub use base::error::{DamagedPart, Fatal, JournalError, ProposeError, Unavailable, Unproposable};
 pub use base::ids::ClusterId;
 pub use base::limits;
 pub use base::log_event::LogEvent;
 pub use base::machine::{
-    Applied, Checker, LogPosition, Machine, Record, RetainedRange, Undecodable, Unproposable,
+    Applied, Checker, LogPosition, Machine, Record, RetainedRange, Undecodable,
 };
 pub use base::metrics::{
     LEASE_REJECTIONS_METRIC, REVOKE_WAIT_SECONDS_METRIC, SNAPSHOTS_REJECTED_METRIC,

@@ -136,7 +136,7 @@ impl<M: Machine> Handle<M> {
                     appended = true;
                     retried |= first_reply.is_none();
                 }
-                Attempt::Unproposable(error) if !appended => return Err(error),
+                Attempt::Unproposable(error) if !appended => return Err(error.into()),
                 // The leader does not say why it did not append a command. Run its check locally,
                 // so that an invalid command fails instead of being retried.
                 Attempt::NotAppended if !appended && !is_checked => {

@@ -257,29 +257,48 @@ impl From<Fatal> for io::Error {
     }
 }
 
+/// Why a command must not be proposed.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum Unproposable {
+    /// The command exceeds the log's size limit.
+    #[error("the command is {bytes} bytes, which exceeds the log's limit of {limit}")]
+    TooLarge {
+        /// Its encoded size.
+        bytes: usize,
+        /// The log's size limit.
+        limit: usize,
+    },
+    /// The command has too many elements. Each element counts as several bytes toward the size
+    /// limit, however small its encoding is.
+    #[error(
+        "the command has too many elements: their decoded size exceeds the limit of {limit} bytes"
+    )]
+    DecodedTooLarge {
+        /// The log's size limit.
+        limit: usize,
+    },
+    /// The encoded command cannot be decoded.
+    #[error("the command cannot be stored: {0}")]
+    Unreadable(String),
+    /// The command uses a feature that members with an older build may lack.
+    #[error(
+        "the command needs version {needs}, but version {active} is active. Once every node is \
+         upgraded, run `authrai cluster raise-version`"
+    )]
+    VersionNotActive {
+        /// The oldest version that supports the command.
+        needs: u32,
+        /// The cluster's active version.
+        active: u32,
+    },
+}
+
 /// Why a proposal failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
-    /// The command is too large. It was not appended.
-    #[error("the command is {bytes} bytes long, but at most {limit} are allowed")]
-    TooLarge {
-        /// The length of the encoded command.
-        bytes: usize,
-        /// The maximum length.
-        limit: usize,
-    },
-    /// Decoding the command could take too much memory. It was not appended.
-    #[error("decoding the command could take more than {limit} bytes of memory")]
-    DecodedTooLarge {
-        /// The maximum, in bytes.
-        limit: usize,
-    },
-    /// The command could not be read back from the log. It was not appended.
-    #[error("the command cannot be stored: {detail}")]
-    Unreadable {
-        /// The problem with the encoding.
-        detail: String,
-    },
+    /// The log cannot hold the command. It was not appended.
+    #[error(transparent)]
+    Unproposable(#[from] Unproposable),
     /// This node has too many proposals in flight. The command was not appended.
     #[error("this node has too many proposals in progress; try again later")]
     Overloaded,
@@ -289,17 +308,6 @@ pub enum ProposeError {
     /// The outcome is unknown: the command may have been appended and may still take effect.
     #[error("the outcome is unknown, and the command may still take effect")]
     OutcomeUnknown,
-    /// The command requires a state machine version that is not active yet. It was not appended.
-    #[error(
-        "the command needs version {needs}, but the cluster runs at version {version}. Once every node \
-         is upgraded, run `authrai cluster raise-version`"
-    )]
-    VersionNotActive {
-        /// The lowest version that supports the command.
-        needs: u32,
-        /// The version that the cluster has activated.
-        version: u32,
-    },
     /// The leader's wall clock cannot be trusted. The command was not appended.
     #[error(transparent)]
     Clock(ClockError),

@@ -8,7 +8,7 @@ use openraft::vote::RaftLeaderId;
 
 use super::*;
 use crate::base::codec::Message;
-use crate::base::error::ProposeError;
+use crate::base::error::Unproposable;
 use crate::base::machine::Machine;
 use crate::base::types::{Command, Entry, LogId, Proposed, Vote};
 use crate::node::attempt::check_command;
@@ -51,7 +51,7 @@ fn an_accepted_command_can_be_forwarded_stored_and_replicated() {
         assert_eq!(bytes.len(), size);
         match check_command::<Counter>(&bytes) {
             Err(error) => {
-                assert_eq!(error, ProposeError::TooLarge { bytes: size, limit: COMMAND_MAX_BYTES });
+                assert_eq!(error, Unproposable::TooLarge { bytes: size, limit: COMMAND_MAX_BYTES });
                 assert!(size > COMMAND_MAX_BYTES);
             }
             Ok(_) => {

@@ -7,26 +7,13 @@
 use std::io;
 use std::ops::RangeInclusive;
 
+use super::error::Unproposable;
 use super::log_event::LogEvent;
 
 /// Stored bytes could not be decoded. A node halts rather than skip them.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("cannot be decoded: {0}")]
 pub struct Undecodable(pub String);
-
-/// Why a command must not be proposed.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Unproposable {
-    /// The command exceeds the size that the state machine accepts.
-    #[error("it exceeds the limit of {limit} bytes")]
-    TooLarge {
-        /// The limit in bytes, as the state machine counts them.
-        limit: usize,
-    },
-    /// The encoded command does not decode.
-    #[error("its encoding cannot be decoded again: {0}")]
-    Unreadable(String),
-}
 
 /// A command's position in the replicated log, and its timestamp.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

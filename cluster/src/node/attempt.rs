@@ -19,9 +19,9 @@ use crate::base::attached::Attached;
 use crate::base::clock::ClockError;
 use crate::base::environment::network::CallError;
 use crate::base::environment::runtime::blocking;
-use crate::base::error::{Fatal, ProposeError, Unavailable};
+use crate::base::error::{Fatal, Unavailable, Unproposable};
 use crate::base::limits::{COMMAND_MAX_BYTES, FORWARD_WAIT_MAX, INLINE_COMMAND_MAX_BYTES};
-use crate::base::machine::{Machine, Unproposable};
+use crate::base::machine::Machine;
 use crate::base::metrics;
 use crate::base::types::{Command, Outcome, Proposed};
 use crate::lease::EntryLeader;
@@ -37,7 +37,7 @@ pub(crate) enum Attempt<R> {
     /// The command was not appended and never will be.
     NotAppended,
     /// The command was not appended, because some nodes could not decode it.
-    Unproposable(ProposeError),
+    Unproposable(Unproposable),
     /// The command was not appended, because the leader has too many in flight.
     Overloaded,
     /// The command was not appended, because the leader's wall clock cannot be trusted.
@@ -60,11 +60,11 @@ pub(crate) struct PendingWrite {
 
 impl<M: Machine> Core<M> {
     /// Rejects an encoded command that a member with an older build might be unable to apply.
-    pub(crate) fn check_version(&self, bytes: &[u8]) -> Result<(), ProposeError> {
+    pub(crate) fn check_version(&self, bytes: &[u8]) -> Result<(), Unproposable> {
         let needs = M::version_of(bytes);
         let version = self.members.state().version;
         if needs > version {
-            return Err(ProposeError::VersionNotActive { needs, version });
+            return Err(Unproposable::VersionNotActive { needs, active: version });
         }
         Ok(())
     }
@@ -248,25 +248,21 @@ pub(crate) fn until(wait_ms: u32) -> Instant {
 }
 
 /// Checks that an encoded command is small enough to forward and store.
-pub(crate) fn check_length(bytes: &[u8]) -> Result<(), ProposeError> {
+pub(crate) fn check_length(bytes: &[u8]) -> Result<(), Unproposable> {
     match bytes.len() {
         0..=COMMAND_MAX_BYTES => Ok(()),
-        bytes => Err(ProposeError::TooLarge { bytes, limit: COMMAND_MAX_BYTES }),
+        bytes => Err(Unproposable::TooLarge { bytes, limit: COMMAND_MAX_BYTES }),
     }
 }
 
 /// Checks that an encoded command is safe to append: every node must be able to read the log
 /// forever. Returns the decoded command, like [`Machine::check_command`].
-pub(crate) fn check_command<M: Machine>(bytes: &[u8]) -> Result<Option<M::Command>, ProposeError> {
+pub(crate) fn check_command<M: Machine>(bytes: &[u8]) -> Result<Option<M::Command>, Unproposable> {
     check_length(bytes)?;
 
-    let checked = if bytes.len() > INLINE_COMMAND_MAX_BYTES {
+    if bytes.len() > INLINE_COMMAND_MAX_BYTES {
         blocking(|| M::check_command(bytes))
     } else {
         M::check_command(bytes)
-    };
-    checked.map_err(|error| match error {
-        Unproposable::TooLarge { limit } => ProposeError::DecodedTooLarge { limit },
-        Unproposable::Unreadable(detail) => ProposeError::Unreadable { detail },
-    })
+    }
 }

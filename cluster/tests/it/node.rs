@@ -5,7 +5,8 @@ use std::time::Duration;
 use crate::support::{DEADLINE, hold, propose, snapshot_files, start, try_start, until};
 use crate::toy::{BATCHES, Command, Counter, UNREADABLE_ID, add, record_bytes};
 use authrai_cluster::{
-    Config, Fatal, Handle, JournalError, Node, ProposeError, Role, StartError, Unavailable, limits,
+    Config, Fatal, Handle, JournalError, Node, ProposeError, Role, StartError, Unavailable,
+    Unproposable, limits,
 };
 use futures_util::future::join_all;
 
@@ -82,8 +83,11 @@ async fn oversized_and_undecodable_commands_are_rejected_before_they_are_appende
     let last = node.handle().last_log_index();
     let detail = "an unknown command".to_owned();
     for (command, error) in [
-        (command(limit + 1), ProposeError::TooLarge { bytes: limit + 1, limit }),
-        (Command::Unreadable, ProposeError::Unreadable { detail }),
+        (
+            command(limit + 1),
+            ProposeError::from(Unproposable::TooLarge { bytes: limit + 1, limit }),
+        ),
+        (Command::Unreadable, ProposeError::from(Unproposable::Unreadable(detail))),
     ] {
         assert_eq!(node.handle().propose(command, DEADLINE).await, Err(error));
     }

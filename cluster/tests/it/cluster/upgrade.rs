@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use authrai_cluster::{Fatal, Handle, MemberError, ProposeError, StartError};
+use authrai_cluster::{Fatal, Handle, MemberError, ProposeError, StartError, Unproposable};
 
 use crate::cluster::harness::{Cluster, DEADLINE, propose_retrying, until};
 use crate::support::copy_dir;
@@ -61,7 +61,10 @@ async fn a_rolling_upgrade_loses_no_write_and_a_new_version_waits_for_all_member
         // The new version is not active while any member runs the old build.
         let through = cluster.handle(id);
         let got = through.propose(Command::AtTwo { id: 1 }, DEADLINE).await.map(|_| ());
-        assert_eq!(got, Err(ProposeError::VersionNotActive { needs: 2, version: 1 }));
+        assert_eq!(
+            got,
+            Err(ProposeError::from(Unproposable::VersionNotActive { needs: 2, active: 1 }))
+        );
         let expected = match id {
             1 => Ok(1),
             _ => Err(MemberError::NotUpgraded((id..=3).map(still_old).collect())),

@@ -5,6 +5,7 @@
 mod capacity;
 mod quotas;
 
+use authrai_cluster::Unproposable;
 use authrai_core::{
     GrantRejection, LimitReached, PersonRejection, Rejection, ResourceKind, UpstreamRejection,
     agent::AgentStatus,
@@ -19,31 +20,24 @@ use authrai_sys::log_limit::log_limited;
 use super::{Code, Extension, Problem};
 use quotas::{plan_limit_reached, plan_too_small};
 
-impl From<CommandError> for Problem {
-    fn from(error: CommandError) -> Self {
+impl From<Unproposable> for Problem {
+    fn from(error: Unproposable) -> Self {
         match error {
-            CommandError::Rejected(rejection) => rejection.into(),
-            CommandError::Unrecoverable => Code::IDEMPOTENCY_UNRECOVERABLE.unchanged(
-                "This request already succeeded. Only the API key that sent it, using the same \
-                 secret, can retrieve the secret in the response again.",
-                "Revoke or rotate the resource, or send the request with a new \
-                 Idempotency-Key.",
-            ),
-            CommandError::TooLarge { bytes, limit } => Code::BODY_TOO_LARGE.unchanged(
+            Unproposable::TooLarge { bytes, limit } => Code::BODY_TOO_LARGE.unchanged(
                 &format!(
                     "The log entry for this request would be {bytes} bytes, and the limit is \
                      {limit}."
                 ),
                 "Split the request.",
             ),
-            CommandError::DecodedTooLarge { limit } => Code::BODY_TOO_LARGE.unchanged(
+            Unproposable::DecodedTooLarge { limit } => Code::BODY_TOO_LARGE.unchanged(
                 &format!(
                     "The log entry for this request would exceed the limit of {limit} bytes, \
                      counting 8 extra bytes per string and list."
                 ),
                 "Split the request.",
             ),
-            CommandError::Unreadable(why) => {
+            Unproposable::Unreadable(why) => {
                 log_limited!(
                     error, &why,
                     "rejected a command that could not be read back from the log: please report \
@@ -55,6 +49,28 @@ impl From<CommandError> for Problem {
                     "Remove unusual values from the request; see the node's log for the reason.",
                 )
             }
+            Unproposable::VersionNotActive { needs, active } => {
+                Code::VERSION_NOT_ACTIVE.problem(format!(
+                    "This request uses a feature of version {needs}, but the cluster still runs \
+                     version {active}. Once every node is upgraded, an operator can activate it \
+                     with `authrai cluster raise-version`."
+                ))
+            }
+        }
+    }
+}
+
+impl From<CommandError> for Problem {
+    fn from(error: CommandError) -> Self {
+        match error {
+            CommandError::Rejected(rejection) => rejection.into(),
+            CommandError::Unrecoverable => Code::IDEMPOTENCY_UNRECOVERABLE.unchanged(
+                "This request already succeeded. Only the API key that sent it, using the same \
+                 secret, can retrieve the secret in the response again.",
+                "Revoke or rotate the resource, or send the request with a new \
+                 Idempotency-Key.",
+            ),
+            CommandError::Unproposable(why) => why.into(),
             CommandError::Overloaded => Code::OVERLOADED.unchanged(
                 "This node has reached its limit of concurrent writes.",
                 "Retry shortly.",
@@ -72,13 +88,6 @@ impl From<CommandError> for Problem {
                  effect. Read the resource before you retry. Any token or key created by this \
                  request is lost.",
             ),
-            CommandError::VersionNotActive { needs, active } => {
-                Code::VERSION_NOT_ACTIVE.problem(format!(
-                    "This request uses a feature of version {needs}, but the cluster still runs \
-                     version {active}. Once every node is upgraded, an operator can activate it \
-                     with `authrai cluster raise-version`."
-                ))
-            }
             CommandError::NotReady(why) => Code::NOT_READY.unchanged(
                 &format!("This node cannot process the request yet: {why}."),
                 "Retry shortly.",

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use authrai_cluster::ProposeError;
+use authrai_cluster::{ProposeError, Unproposable};
 use authrai_core::{Actor, Credential, Hash, Rejection, id::OrgId};
 use authrai_scheduling::Full;
 use authrai_secrets::{ActiveKeyMissing, ReplayKey};
@@ -115,34 +115,9 @@ pub enum CommandError {
          encrypted with a different API key"
     )]
     Unrecoverable,
-    /// The command exceeds the log's size limit.
-    #[error("the command is {bytes} bytes, which exceeds the log's limit of {limit}")]
-    TooLarge {
-        /// Its encoded size.
-        bytes: usize,
-        /// The log's size limit.
-        limit: usize,
-    },
-    /// The command has too many elements. Each element counts as several bytes toward the size
-    /// limit, however small its encoding is.
-    #[error(
-        "the command has too many elements: their decoded size exceeds the limit of {limit} bytes"
-    )]
-    DecodedTooLarge {
-        /// The log's size limit.
-        limit: usize,
-    },
-    /// The encoded command cannot be decoded.
-    #[error("the command cannot be stored: {0}")]
-    Unreadable(String),
-    /// The command uses a feature that members with an older build may lack. Nothing was written.
-    #[error("the command needs version {needs}, but version {active} is active")]
-    VersionNotActive {
-        /// The oldest version that supports the command.
-        needs: u32,
-        /// The cluster's active version.
-        active: u32,
-    },
+    /// The log cannot hold the command. Nothing was written.
+    #[error(transparent)]
+    Unproposable(Unproposable),
     /// This node has reached its limit of concurrent commands.
     #[error("this node has reached its limit of concurrent commands")]
     Overloaded,
@@ -193,9 +168,7 @@ impl From<ActiveKeyMissing> for CommandError {
 impl From<ProposeError> for CommandError {
     fn from(error: ProposeError) -> Self {
         match error {
-            ProposeError::TooLarge { bytes, limit } => Self::TooLarge { bytes, limit },
-            ProposeError::DecodedTooLarge { limit } => Self::DecodedTooLarge { limit },
-            ProposeError::Unreadable { detail } => Self::Unreadable(detail),
+            ProposeError::Unproposable(why) => Self::Unproposable(why),
             ProposeError::Overloaded => Self::Overloaded,
             ProposeError::NoQuorum => Self::NoQuorum,
             ProposeError::Clock(_) => Self::NotReady(
@@ -203,9 +176,6 @@ impl From<ProposeError> for CommandError {
                  permanently. An operator must correct the clock, or confirm it with `authrai \
                  cluster confirm-clock`",
             ),
-            ProposeError::VersionNotActive { needs, version } => {
-                Self::VersionNotActive { needs, active: version }
-            }
             ProposeError::OutcomeUnknown => Self::OutcomeUnknown,
             ProposeError::ShuttingDown => Self::ShuttingDown,
             ProposeError::Fatal(fatal) => Self::Failed(fatal.to_string()),

@@ -9,7 +9,7 @@
 
 use std::time::Duration;
 
-use authrai_cluster::{Committed, Handle};
+use authrai_cluster::{Committed, Handle, Unproposable};
 use authrai_core::{
     Action, Command, Decide, Millis, Rejection, Resource, RetryEffect, State, Version, Visible,
     codec,
@@ -303,7 +303,8 @@ impl Proposal {
 
         let needs = codec::version_of(&self.command);
         if needs > active {
-            return Err(CommandError::VersionNotActive { needs: needs.0, active: active.0 });
+            let inactive = Unproposable::VersionNotActive { needs: needs.0, active: active.0 };
+            return Err(CommandError::Unproposable(inactive));
         }
         Ok(())
     }
@@ -399,7 +400,7 @@ mod tests {
         assert!(proposal.check_version(Version::FIRST).is_ok());
         assert!(matches!(
             proposal.check_version(Version(0)),
-            Err(CommandError::VersionNotActive { needs: 1, active: 0 })
+            Err(CommandError::Unproposable(Unproposable::VersionNotActive { needs: 1, active: 0 }))
         ));
     }
 

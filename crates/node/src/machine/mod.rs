@@ -142,7 +142,7 @@ impl Machine for AuthMachine {
             Ok(batch) if is_bounded(&batch) => Ok(Some(batch)),
             Ok(_) => Err(Unproposable::Unreadable("it is not a batch of token requests".into())),
             Err(codec::CodecError::DecodedTooLarge { .. } | codec::CodecError::TooLong { .. }) => {
-                Err(Unproposable::TooLarge { limit: limits::PROPOSED_MAX_BYTES })
+                Err(Unproposable::DecodedTooLarge { limit: limits::PROPOSED_MAX_BYTES })
             }
             Err(error) => Err(Unproposable::Unreadable(error.to_string())),
         }

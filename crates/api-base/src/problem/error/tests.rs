@@ -159,12 +159,24 @@ fn the_detail_of_a_plan_limit_contains_a_remedy() {
 #[test]
 fn unstorable_commands_are_4xx_and_other_failures_are_503_with_retry_after() {
     for (error, status, name) in [
-        (CommandError::TooLarge { bytes: 9, limit: 8 }, 413, "body_too_large"),
-        (CommandError::DecodedTooLarge { limit: 8 }, 413, "body_too_large"),
-        (CommandError::Unreadable("why".into()), 422, "not_storable"),
+        (
+            CommandError::Unproposable(Unproposable::TooLarge { bytes: 9, limit: 8 }),
+            413,
+            "body_too_large",
+        ),
+        (
+            CommandError::Unproposable(Unproposable::DecodedTooLarge { limit: 8 }),
+            413,
+            "body_too_large",
+        ),
+        (CommandError::Unproposable(Unproposable::Unreadable("why".into())), 422, "not_storable"),
         (CommandError::Overloaded, 503, "overloaded"),
         (CommandError::NoQuorum, 503, "no_quorum"),
-        (CommandError::VersionNotActive { needs: 2, active: 1 }, 409, "version_not_active"),
+        (
+            CommandError::Unproposable(Unproposable::VersionNotActive { needs: 2, active: 1 }),
+            409,
+            "version_not_active",
+        ),
         (CommandError::OutcomeUnknown, 503, "outcome_unknown"),
         (CommandError::NotReady("it has no signing key yet"), 503, "not_ready"),
         (CommandError::ShuttingDown, 503, "shutting_down"),

@@ -28,7 +28,7 @@ fn is_proposable(command: &Command) -> bool {
             true
         }
         Err(why) => {
-            assert_eq!(why, Unproposable::TooLarge { limit: PROPOSED_MAX_BYTES });
+            assert_eq!(why, Unproposable::DecodedTooLarge { limit: PROPOSED_MAX_BYTES });
             false
         }
     }
