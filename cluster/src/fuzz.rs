@@ -99,7 +99,7 @@ const STORED: [Decoder; 12] = [
         rows::decode(u64::from_be_bytes(*first), row).is_ok()
     },
     |bytes| Reader::new(bytes).is_ok_and(|reader| reader.finish().is_ok()),
-    |bytes| Header::decode(bytes).is_ok_and(|header| meta_of(header).is_ok()),
+    |bytes| decode::<Header>(bytes).is_ok_and(|header| meta_of(header).is_ok()),
     |bytes| expand(bytes).is_ok(),
     |bytes| decode::<Page>(bytes).map(Page::postings).is_ok(),
     |bytes| decode::<Vec<Entry>>(bytes).is_ok(),

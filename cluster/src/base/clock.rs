@@ -9,7 +9,6 @@
 
 use std::fmt;
 use std::sync::Arc;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use rustix::time::Timespec;
 
@@ -157,10 +156,7 @@ impl WallClock {
 
 impl Default for WallClock {
     fn default() -> WallClock {
-        WallClock::new(|| {
-            let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-            u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
-        })
+        WallClock::new(authrai_sys::clock::now_ms)
     }
 }
 

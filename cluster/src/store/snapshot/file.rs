@@ -16,7 +16,6 @@ use crc32fast::Hasher;
 use serde::{Deserialize, Serialize};
 
 use crate::base::codec;
-use crate::base::codec::CodecError;
 use crate::base::ids::ClusterId;
 use crate::base::limits::{SNAPSHOT_CHUNK_BYTES, SNAPSHOT_META_MAX_BYTES};
 use crate::base::types::Admitted;
@@ -41,12 +40,6 @@ pub(crate) struct Header {
     pub digest: Digest,
     /// Pending admissions, by node id.
     pub admitted: BTreeMap<u64, Admitted>,
-}
-
-impl Header {
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Header, CodecError> {
-        codec::decode(bytes)
-    }
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -166,7 +159,7 @@ impl<R: Read> Reader<R> {
             return Err(damaged("the header exceeds its limit"));
         }
         let mut total = Hasher::new();
-        let header = Header::decode(&read_block(&mut from, length, &mut total)?)
+        let header = codec::decode::<Header>(&read_block(&mut from, length, &mut total)?)
             .map_err(|e| damaged(&format!("header: {e}")))?;
 
         let chunk = Cursor::default();
@@ -295,7 +288,7 @@ mod tests {
         let header = header(BTreeMap::from([(2, admitted)]));
         let bytes = codec::encode(&header).expect("encodes");
         assert_eq!(bytes[25..], [[1, 2].as_slice(), &[4; 32], &[6, 1]].concat());
-        assert_eq!(Header::decode(&bytes), Ok(header));
+        assert_eq!(codec::decode::<Header>(&bytes), Ok(header));
     }
 
     #[test]

@@ -18,6 +18,7 @@ use authrai_core::{
     id::AgentId,
     token::{ClientAuth, SignedRequest},
 };
+use authrai_node::actors::KeySource;
 use authrai_protocol::oauth::{
     Jws,
     clients::{REGISTERED_PREFIX, Registration},
@@ -185,7 +186,8 @@ impl Request<'_> {
             ClientProof::None | ClientProof::Agent => Ok(Vec::new()),
             ClientProof::Keys(keys) => Ok(keys),
             ClientProof::KeysAt(url) => {
-                let fetched = self.app.trusted_keys.at(self.server.tenant.org, &url, key_id).await;
+                let source = KeySource::Url(self.server.tenant.org, &url);
+                let fetched = self.app.trusted_keys.of(source, key_id).await;
                 // Report a temporary failure, because any other error would make the host discard
                 // its tokens.
                 fetched.map(|set| Arc::unwrap_or_clone(set).keys).map_err(|error| {

@@ -127,20 +127,6 @@ impl TrustedKeys {
         }
     }
 
-    /// Like [`Self::of`], for the keys at a URL that `org` trusts.
-    ///
-    /// # Errors
-    ///
-    /// See [`Self::of`].
-    pub async fn at(
-        &self,
-        org: OrgId,
-        url: &str,
-        key_id: Option<&str>,
-    ) -> Result<Arc<KeySet>, CacheError> {
-        self.of(KeySource::Url(org, url), key_id).await
-    }
-
     /// Returns the error from a source's last fetch, even if older keys are still in use.
     pub fn last_failure(&self, source: KeySource<'_>) -> Option<FetchFailure> {
         match source {
