@@ -3,7 +3,7 @@
 use std::{cmp::Reverse, collections::BTreeMap};
 
 use authrai_api_base::{
-    extract::{FromQuery, Parameters, pagination::written_bytes},
+    extract::{pagination::written_bytes, query_parameters},
     objects::{Reader, names::Names},
 };
 use authrai_core::{
@@ -15,47 +15,29 @@ use authrai_core::{
 use authrai_node::limits::PAGE_MAX_BYTES;
 use authrai_policy::{BudgetMatcher, Calls, calendar::periods_at};
 use serde::Serialize;
-use utoipa::{IntoParams, ToSchema};
+use utoipa::ToSchema;
 
 use crate::{
-    A_PERSON_ID, A_POLICY_ID, AN_AGENT_ID,
-    audit::filter::one_tool,
-    limits::{BUDGETS_DEFAULT, BUDGETS_MAX},
-    schema, time,
+    A_PERSON_ID, A_POLICY_ID, AN_AGENT_ID, audit::filter::one_tool, limits::BUDGETS_MAX, schema,
+    time,
 };
 
-/// Budget filters. A budget must match all of them.
-#[derive(Debug, IntoParams)]
-#[into_params(parameter_in = Query)]
-pub struct BudgetFilter {
-    /// Only return the counters that this agent's calls may be charged to, including those of the
-    /// people who have connected it.
-    #[param(value_type = Option<schema::AgentId>)]
-    pub agent_id: Option<AgentId>,
-    /// Only return the counters that calls for this person may be charged to, including those of the
-    /// agents that they have connected.
-    #[param(value_type = Option<schema::PersonId>)]
-    pub person_id: Option<PersonId>,
-    /// Only return budgets that cover this tool.
-    #[param(value_type = Option<schema::ToolName>)]
-    pub tool: Option<String>,
-    /// Only return this policy's budgets, even if it is inactive.
-    #[param(value_type = Option<schema::PolicyId>)]
-    pub policy_id: Option<PolicyId>,
-    /// The maximum number of results to return.
-    #[param(minimum = 1, maximum = 1000, default = 100, required = false)]
-    pub limit: u64,
-}
-
-impl FromQuery for BudgetFilter {
-    fn read(parameters: &mut Parameters) -> Self {
-        Self {
-            agent_id: parameters.parsed("agent_id", AN_AGENT_ID),
-            person_id: parameters.parsed("person_id", A_PERSON_ID),
-            tool: parameters.read_with("tool", one_tool),
-            policy_id: parameters.parsed("policy_id", A_POLICY_ID),
-            limit: parameters.integer("limit", 1..=BUDGETS_MAX).unwrap_or(BUDGETS_DEFAULT),
-        }
+query_parameters! {
+    /// Budget filters. A budget must match all of them.
+    pub struct BudgetFilter {
+        /// Only return the counters that this agent's calls may be charged to, including those of the
+        /// people who have connected it.
+        agent_id: AgentId as schema::AgentId = parsed(AN_AGENT_ID),
+        /// Only return the counters that calls for this person may be charged to, including those of the
+        /// agents that they have connected.
+        person_id: PersonId as schema::PersonId = parsed(A_PERSON_ID),
+        /// Only return budgets that cover this tool.
+        tool: String as schema::ToolName = read_with(one_tool),
+        /// Only return this policy's budgets, even if it is inactive.
+        policy_id: PolicyId as schema::PolicyId = parsed(A_POLICY_ID),
+        /// The maximum number of results to return.
+        #[param(minimum = 1, maximum = 1000, default = 100)]
+        limit: u64 as u64 = integer(1..=BUDGETS_MAX),
     }
 }
 

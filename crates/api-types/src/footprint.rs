@@ -3,12 +3,12 @@
 use std::borrow::Cow;
 
 use authrai_api_base::{
-    extract::{FromQuery, Parameters, request_body, rules},
+    extract::{query_parameters, request_body, rules},
     objects::Object,
 };
 use authrai_core::{Millis, Party, id::Environment};
 use serde::Serialize;
-use utoipa::{IntoParams, ToSchema};
+use utoipa::ToSchema;
 
 use crate::{audit::time_in_query, person::Person, schema, timestamp};
 
@@ -64,20 +64,13 @@ request_body! {
     }
 }
 
-/// Parameters for previewing a containment.
-#[derive(Debug, IntoParams)]
-#[into_params(parameter_in = Query)]
-pub struct LeakedSince {
-    /// The earliest time the key may have leaked. Its earlier actions are trusted, except for
-    /// secrets that it could still retrieve by replaying an `Idempotency-Key`. By default, none are
-    /// trusted.
-    #[param(value_type = Option<schema::Timestamp>, nullable = false)]
-    pub since: Option<Millis>,
-}
-
-impl FromQuery for LeakedSince {
-    fn read(parameters: &mut Parameters) -> Self {
-        Self { since: parameters.read_with("since", time_in_query) }
+query_parameters! {
+    /// Parameters for previewing a containment.
+    pub struct LeakedSince {
+        /// The earliest time the key may have leaked. Its earlier actions are trusted, except for
+        /// secrets that it could still retrieve by replaying an `Idempotency-Key`. By default, none are
+        /// trusted.
+        since: Millis as schema::Timestamp = read_with(time_in_query),
     }
 }
 

@@ -3,7 +3,7 @@
 use std::ops::Deref;
 
 use authrai_api_base::{
-    extract::{FromQuery, List, Parameters},
+    extract::{List, query_parameters},
     objects::names::Names,
 };
 use authrai_core::{
@@ -13,7 +13,7 @@ use authrai_core::{
     id::{AgentId, GrantId, PersonId, ResourceId},
 };
 use serde::Serialize;
-use utoipa::{IntoParams, ToSchema};
+use utoipa::ToSchema;
 
 use super::{AN_AGENT_ID, resource::upstream::UpstreamAccount, schema, time};
 
@@ -97,29 +97,16 @@ pub fn page<G: Deref<Target = grant::Grant>>(
     List { names: names.collect(), ..List::of(span, grants, |grant| Grant::new(state, &grant)) }
 }
 
-/// Filters for listing grants.
-#[derive(Debug, IntoParams)]
-#[into_params(parameter_in = Query)]
-pub struct GrantFilter {
-    /// Only return this person's grants.
-    #[param(value_type = Option<schema::PersonId>, nullable = false)]
-    pub person_id: Option<PersonId>,
-    /// Only return grants whose tokens this agent holds.
-    #[param(value_type = Option<schema::AgentId>, nullable = false)]
-    pub agent_id: Option<AgentId>,
-    /// Only return grants for this resource.
-    #[param(value_type = Option<schema::ResourceId>, nullable = false)]
-    pub resource_id: Option<ResourceId>,
-}
-
-impl FromQuery for GrantFilter {
-    fn read(parameters: &mut Parameters) -> Self {
-        Self {
-            person_id: parameters
-                .parsed("person_id", "a person ID (usr_ followed by 26 characters)"),
-            agent_id: parameters.parsed("agent_id", AN_AGENT_ID),
-            resource_id: parameters
-                .parsed("resource_id", "a resource ID (res_ followed by 26 characters)"),
-        }
+query_parameters! {
+    /// Filters for listing grants.
+    pub struct GrantFilter {
+        /// Only return this person's grants.
+        person_id: PersonId as schema::PersonId =
+            parsed("a person ID (usr_ followed by 26 characters)"),
+        /// Only return grants whose tokens this agent holds.
+        agent_id: AgentId as schema::AgentId = parsed(AN_AGENT_ID),
+        /// Only return grants for this resource.
+        resource_id: ResourceId as schema::ResourceId =
+            parsed("a resource ID (res_ followed by 26 characters)"),
     }
 }

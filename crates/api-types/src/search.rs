@@ -3,14 +3,14 @@
 use std::fmt::Display;
 
 use authrai_api_base::{
-    extract::{Checked, FromQuery, Parameters, request_body, rules},
+    extract::{Checked, query_parameters, request_body, rules},
     limits::{PAGE_MAX, SEARCH_MAX_CHARS},
     objects::names::Names,
 };
 use authrai_core::{Permission, id::AgentId};
 use serde::Serialize;
 use serde_json::Value;
-use utoipa::{IntoParams, ToSchema};
+use utoipa::ToSchema;
 
 use super::schema;
 
@@ -55,31 +55,19 @@ kinds! {
     Organization "organization" None,
 }
 
-/// Search parameters.
-#[derive(Debug, Default, IntoParams)]
-#[into_params(parameter_in = Query)]
-pub struct SearchQuery {
-    /// Part of a name, email address, URL or ID (case-insensitive), or up to 100 comma-separated
-    /// IDs or resource URLs. Text around an ID is ignored. If omitted, the newest objects are
-    /// returned.
-    #[param(value_type = Option<schema::SearchText>, nullable = false)]
-    pub q: Option<String>,
-    /// Only return objects of this kind. Tokens can be found only by ID, and approvals also by
-    /// their agent's name.
-    #[param(nullable = false)]
-    pub kind: Option<SearchKind>,
-    /// The maximum number of results. Defaults to 20, and to 100 for IDs.
-    #[param(minimum = 1, maximum = 100, nullable = false)]
-    pub limit: Option<u64>,
-}
-
-impl FromQuery for SearchQuery {
-    fn read(parameters: &mut Parameters) -> Self {
-        Self {
-            q: parameters.text("q", 0..=SEARCH_MAX_CHARS),
-            kind: parameters.one_of("kind", SearchKind::ALL, SearchKind::as_str),
-            limit: parameters.integer("limit", 1..=PAGE_MAX),
-        }
+query_parameters! {
+    /// Search parameters.
+    pub struct SearchQuery {
+        /// Part of a name, email address, URL or ID (case-insensitive), or up to 100 comma-separated
+        /// IDs or resource URLs. Text around an ID is ignored. If omitted, the newest objects are
+        /// returned.
+        q: String as schema::SearchText = text(0..=SEARCH_MAX_CHARS),
+        /// Only return objects of this kind. Tokens can be found only by ID, and approvals also by
+        /// their agent's name.
+        kind: SearchKind as SearchKind = one_of(SearchKind::ALL, SearchKind::as_str),
+        /// The maximum number of results. Defaults to 20, and to 100 for IDs.
+        #[param(minimum = 1, maximum = 100)]
+        limit: u64 as u64 = integer(1..=PAGE_MAX),
     }
 }
 

@@ -15,5 +15,5 @@ pub mod unknown_parameters;
 pub use body::{Json, OptionalBody};
 pub use fields::{Checked, Fields, FromFields, request_body};
 pub use pagination::{List, Page};
-pub use query::{FromQuery, Parameters, Query};
+pub use query::{FromQuery, Parameters, Query, query_parameters};
 pub use reply::{Id, Ids, LOG_INDEX, PathId, Reply, WriteResult};

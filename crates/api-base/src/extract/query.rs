@@ -4,7 +4,11 @@
 //! Malformed percent-encoding and numbers return 400. Unknown enum values, unknown or duplicate
 //! parameters and out-of-range numbers return 422.
 
-use std::{borrow::Cow, collections::BTreeSet, ops::RangeInclusive};
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet},
+    ops::RangeInclusive,
+};
 
 use authrai_protocol::limits::PARAMETERS_MAX;
 use axum::{extract::FromRequestParts, http::request::Parts};
@@ -13,11 +17,44 @@ use percent_encoding::percent_decode_str;
 use super::{fields::shortened, rules};
 use crate::problem::{Code, FieldError, Problem};
 
-/// The query parameters of a route.
+/// The query parameters of a route. Most are declared with [`query_parameters!`].
 pub trait FromQuery: Sized {
     /// Reads the parameters. The result is discarded if `parameters` recorded an error.
     fn read(parameters: &mut Parameters) -> Self;
 }
+
+/// Declares optional query parameters: their struct, their description in the OpenAPI document, and
+/// their [`FromQuery`].
+///
+/// A parameter has the form `name: T as Schema = method(arguments),`. The [`Parameters`] method reads
+/// it into an `Option<T>`. A final `check = function` validates parameters that depend on each other.
+#[macro_export]
+macro_rules! query_parameters {
+    (
+        $(#[$meta:meta])*
+        pub struct $name:ident {$(
+            $(#[$field_meta:meta])*
+            $field:ident: $type:ty as $schema:ty = $method:ident($($argument:expr),+),
+        )+}
+        $(check = $check:expr)?
+    ) => {
+        #[derive(Debug, utoipa::IntoParams)]
+        #[into_params(parameter_in = Query)]
+        $(#[$meta])*
+        pub struct $name {
+            $( #[param(value_type = Option<$schema>)] $(#[$field_meta])* pub $field: Option<$type>, )+
+        }
+
+        impl $crate::extract::FromQuery for $name {
+            fn read(parameters: &mut $crate::extract::Parameters) -> Self {
+                let query = Self { $( $field: parameters.$method(stringify!($field), $($argument),+), )+ };
+                $( $check(&query, parameters); )?
+                query
+            }
+        }
+    };
+}
+pub use query_parameters;
 
 /// A valid query string.
 #[derive(Debug)]
@@ -174,8 +211,30 @@ impl<'a> Parameters<'a> {
         self.read_with(name, |text| rules::check_line(text, &chars).map(|()| text.to_owned()))
     }
 
+    /// Reads each `name.<key>=<value>` as one entry. Keys and values follow [`Self::text`].
+    pub fn map(
+        &mut self,
+        name: &str,
+        key_max_chars: usize,
+        value_max_chars: usize,
+    ) -> Option<BTreeMap<String, String>> {
+        let mut entries = BTreeMap::new();
+        for key in self.names_after(&format!("{name}.")) {
+            let name = format!("{name}.{key}");
+            let value = self.text(&name, 0..=value_max_chars);
+            if let Err(message) = rules::check_line(&key, &(1..=key_max_chars)) {
+                self.add_error(&name, format!("after the dot {message}"));
+            }
+            if let Some(value) = value {
+                entries.insert(key, value);
+            }
+        }
+
+        (!entries.is_empty()).then_some(entries)
+    }
+
     /// Returns the unread names that start with `prefix`, with the prefix stripped.
-    pub fn names_after(&self, prefix: &str) -> Vec<String> {
+    fn names_after(&self, prefix: &str) -> Vec<String> {
         let names = self.unread.iter().filter_map(|(name, _)| name.strip_prefix(prefix));
         names.collect::<BTreeSet<_>>().into_iter().map(str::to_owned).collect()
     }

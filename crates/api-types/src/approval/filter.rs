@@ -1,6 +1,6 @@
 //! Filters for listing approvals.
 
-use authrai_api_base::extract::{FromQuery, Parameters};
+use authrai_api_base::extract::query_parameters;
 use authrai_core::{
     Party, SearchTerms, State,
     approval::{Approval, ApprovalStatus},
@@ -9,41 +9,34 @@ use authrai_core::{
 };
 use authrai_node::{actors::Forecaster, audit::Order};
 use authrai_token::target::is_same;
-use utoipa::IntoParams;
 
 use super::Viewer;
 use crate::{A_PERSON_ID, AN_AGENT_ID, audit::filter::one_tool, bool_name, schema};
 
-/// Filters for listing approvals.
-#[derive(Debug, IntoParams)]
-#[into_params(parameter_in = Query)]
-pub struct ApprovalFilter {
-    /// Only return approvals with this status.
-    #[param(value_type = Option<schema::ApprovalStatus>, nullable = false)]
-    pub status: Option<ApprovalStatus>,
-    /// `true` returns only the pending approvals that you can approve now, and `false` only the
-    /// others.
-    #[param(nullable = false)]
-    pub decidable: Option<bool>,
-    /// Only return this agent's requests.
-    #[param(value_type = Option<schema::AgentId>, nullable = false)]
-    pub agent_id: Option<AgentId>,
-    /// Only return requests that an agent made for this person.
-    #[param(value_type = Option<schema::PersonId>, nullable = false)]
-    pub person_id: Option<PersonId>,
-    /// Only return requests with this target, whether or not it is a registered resource.
-    #[param(value_type = Option<schema::TargetService>, nullable = false)]
-    pub target_service: Option<String>,
-    /// Only return calls to this tool.
-    #[param(value_type = Option<schema::ToolName>, nullable = false)]
-    pub tool: Option<String>,
-    /// Only return requests that match all of these words. Searches the agent's name and owner, the
-    /// tool, the scopes, and the resource's name and URL. Case-insensitive.
-    #[param(value_type = Option<schema::Name>, nullable = false)]
-    pub q: Option<String>,
-    /// `asc` for oldest first. Defaults to `desc`, newest first.
-    #[param(value_type = Option<schema::OrderName>, nullable = false)]
-    pub order: Order,
+query_parameters! {
+    /// Filters for listing approvals.
+    pub struct ApprovalFilter {
+        /// Only return approvals with this status.
+        status: ApprovalStatus as schema::ApprovalStatus =
+            one_of(ApprovalStatus::ALL, ApprovalStatus::as_str),
+        /// `true` returns only the pending approvals that you can approve now, and `false` only the
+        /// others.
+        decidable: bool as bool = one_of([true, false], bool_name),
+        /// Only return this agent's requests.
+        agent_id: AgentId as schema::AgentId = parsed(AN_AGENT_ID),
+        /// Only return requests that an agent made for this person.
+        person_id: PersonId as schema::PersonId = parsed(A_PERSON_ID),
+        /// Only return requests with this target, whether or not it is a registered resource.
+        target_service: String as schema::TargetService =
+            text(1..=limits::TARGET_SERVICE_MAX_CHARS),
+        /// Only return calls to this tool.
+        tool: String as schema::ToolName = read_with(one_tool),
+        /// Only return requests that match all of these words. Searches the agent's name and owner, the
+        /// tool, the scopes, and the resource's name and URL. Case-insensitive.
+        q: String as schema::Name = text(1..=limits::NAME_MAX_CHARS),
+        /// `asc` for oldest first. Defaults to `desc`, newest first.
+        order: Order as schema::OrderName = one_of(Order::ALL, Order::as_str),
+    }
 }
 
 impl ApprovalFilter {
@@ -113,21 +106,4 @@ fn has_terms(state: &State, approval: &Approval, terms: &SearchTerms) -> bool {
         .chain(resource.map(|resource| &resource.name))
         .chain([&approval.target_service]);
     terms.are_in(texts)
-}
-
-impl FromQuery for ApprovalFilter {
-    fn read(parameters: &mut Parameters) -> Self {
-        Self {
-            status: parameters.one_of("status", ApprovalStatus::ALL, ApprovalStatus::as_str),
-            decidable: parameters.one_of("decidable", [true, false], bool_name),
-            agent_id: parameters.parsed("agent_id", AN_AGENT_ID),
-            person_id: parameters.parsed("person_id", A_PERSON_ID),
-            target_service: parameters.text("target_service", 1..=limits::TARGET_SERVICE_MAX_CHARS),
-            tool: parameters.read_with("tool", one_tool),
-            q: parameters.text("q", 1..=limits::NAME_MAX_CHARS),
-            order: parameters
-                .one_of("order", Order::ALL, Order::as_str)
-                .unwrap_or(Order::Descending),
-        }
-    }
 }

@@ -8,21 +8,24 @@ pub mod proof;
 pub mod stats;
 
 use authrai_api_base::{
-    extract::{FromQuery, Parameters},
+    extract::{Parameters, query_parameters},
     objects::{Reader, names::Names},
 };
 use authrai_audit::{Format, limits};
 use authrai_core::{
     State,
     collections::Span,
-    id::{AgentId, ApiKeyId, Environment, OperatorKeyId, OrgId, PersonId, ProviderId, TokenId},
+    id::{
+        AgentId, ApiKeyId, Environment, OperatorKeyId, OrgId, PersonId, ProviderId, ResourceId,
+        TokenId,
+    },
     limits::TARGET_SERVICE_MAX_CHARS,
     rfc3339,
 };
 use authrai_node::audit::{self, Filter, Order, Verdict};
 use serde::Serialize;
 use serde_json::value::RawValue;
-use utoipa::{IntoParams, ToSchema};
+use utoipa::ToSchema;
 
 use super::{A_TOKEN_ID, AN_AGENT_ID, AN_ORGANIZATION_ID, NOT_A_TIME, schema};
 use crate::audit::filter::{event_names, history_id, one_scope, one_tool, request_id};
@@ -203,90 +206,75 @@ impl From<Verdict> for AuditVerified {
     }
 }
 
-/// Audit log filters. An event must match all of them.
-#[derive(Debug, IntoParams)]
-#[into_params(parameter_in = Query)]
-#[allow(dead_code, reason = "describes the fields of Filter")]
-pub struct AuditFilter {
-    /// Only return events with one of these comma-separated names. `policy.*` matches all policy
-    /// events. Unknown names are rejected.
-    #[param(value_type = Option<schema::EventNames>)]
-    pub event: Option<String>,
-    /// Only return the history of the object with this ID, even if it was deleted: changes to it,
-    /// its own actions, and token requests it took part in. Tokens requested by an API key are not
-    /// part of its history; use `actor` to find them.
-    #[param(value_type = Option<schema::HistoryId>)]
-    pub about: Option<String>,
-    /// Only return events about this agent.
-    #[param(value_type = Option<schema::AgentId>)]
-    pub agent_id: Option<AgentId>,
-    /// Only return events about this token, including the calls made with it.
-    #[param(value_type = Option<schema::TokenId>)]
-    pub token_id: Option<TokenId>,
-    /// Only return events caused by this actor: the ID of an API key, operator key, agent, person,
-    /// identity provider or node, or `setup`.
-    #[param(value_type = Option<schema::ActorId>)]
-    pub actor: Option<String>,
-    /// Only return token requests, calls and approvals with this target, whether or not it is a
-    /// registered resource. Use `any` for tokens without a resource.
-    #[param(value_type = Option<schema::TargetService>)]
-    pub target_service: Option<String>,
-    /// Only return token requests, calls, approvals and grants whose scopes cover this one.
-    /// `db.read` also matches those with `db.*` or `*`, but `db.*` does not match those with only
-    /// `db.read`.
-    #[param(value_type = Option<schema::AnyScope>)]
-    pub scope: Option<String>,
-    /// Only return calls to this tool, and their token requests and approvals. Case-sensitive.
-    #[param(value_type = Option<schema::ToolName>)]
-    pub tool: Option<String>,
-    /// Only return events caused by the request with this `X-Request-Id`.
-    #[param(value_type = Option<schema::RequestId>)]
-    pub request_id: Option<String>,
-    /// Only return events at or after this time.
-    #[param(value_type = Option<schema::Timestamp>)]
-    pub from: Option<String>,
-    /// Only return events before this time.
-    #[param(value_type = Option<schema::Timestamp>)]
-    pub to: Option<String>,
-    /// Only return events with a larger `seq`. Fails with 410 if any of them was pruned.
-    #[param(minimum = 0, maximum = 9007199254740991_u64)]
-    pub after_seq: Option<u64>,
+query_parameters! {
+    /// Audit log filters. An event must match all of them.
+    pub struct AuditFilter {
+        /// Only return events with one of these comma-separated names. `policy.*` matches all policy
+        /// events. Unknown names are rejected.
+        event: Vec<&'static str> as schema::EventNames = read_with(event_names),
+        /// Only return the history of the object with this ID, even if it was deleted: changes to it,
+        /// its own actions, and token requests it took part in. Tokens requested by an API key are not
+        /// part of its history; use `actor` to find them.
+        about: String as schema::HistoryId = read_with(history_id),
+        /// Only return events about this agent.
+        agent_id: AgentId as schema::AgentId = parsed(AN_AGENT_ID),
+        /// Only return events about this token, including the calls made with it.
+        token_id: TokenId as schema::TokenId = parsed(A_TOKEN_ID),
+        /// Only return events caused by this actor: the ID of an API key, operator key, agent, person,
+        /// identity provider or node, or `setup`.
+        actor: String as schema::ActorId = read_with(actor_id),
+        /// Only return token requests, calls and approvals with this target, whether or not it is a
+        /// registered resource. Use `any` for tokens without a resource.
+        target_service: String as schema::TargetService = text(1..=TARGET_SERVICE_MAX_CHARS),
+        /// Only return token requests, calls, approvals and grants whose scopes cover this one.
+        /// `db.read` also matches those with `db.*` or `*`, but `db.*` does not match those with only
+        /// `db.read`.
+        scope: String as schema::AnyScope = read_with(one_scope),
+        /// Only return calls to this tool, and their token requests and approvals. Case-sensitive.
+        tool: String as schema::ToolName = read_with(one_tool),
+        /// Only return events caused by the request with this `X-Request-Id`.
+        request_id: String as schema::RequestId = read_with(request_id),
+        /// Only return events at or after this time.
+        from: u64 as schema::Timestamp = read_with(time_in_query),
+        /// Only return events before this time.
+        to: u64 as schema::Timestamp = read_with(time_in_query),
+        /// Only return events with a larger `seq`. Fails with 410 if any of them was pruned.
+        #[param(minimum = 0, maximum = 9007199254740991_u64)]
+        after_seq: u64 as u64 = integer(0..=limits::SEQ_MAX),
+    }
+    check = Self::check
 }
 
-/// A parsed [`AuditFilter`].
-#[derive(Debug)]
-pub struct FilterQuery(pub Filter);
-
-impl FromQuery for FilterQuery {
-    fn read(parameters: &mut Parameters) -> Self {
-        let mut token = parameters.parsed("token_id", A_TOKEN_ID);
-        let mut about = parameters.read_with("about", history_id);
-        if let Some(id) = about.as_ref().and_then(|id| id.parse().ok()) {
-            if token.is_some_and(|other| other != id) {
-                parameters.add_error(
-                    "about",
-                    "refers to a different token than token_id; send only one of them",
-                );
-            }
-            token = Some(id);
-            about = None;
+impl AuditFilter {
+    /// Converts the parameters. A token ID in `about` means the same as `token_id`.
+    pub fn into_filter(self, resource: Option<ResourceId>) -> Filter {
+        let about_token = self.about_token();
+        Filter {
+            events: self.event.unwrap_or_default(),
+            about: if about_token.is_some() { None } else { self.about },
+            agent: self.agent_id,
+            token: self.token_id.or(about_token),
+            actor: self.actor,
+            resource,
+            target: self.target_service,
+            scope: self.scope,
+            tool: self.tool,
+            request_id: self.request_id,
+            from_ms: self.from,
+            to_ms: self.to,
+            after_seq: self.after_seq,
         }
+    }
 
-        Self(Filter {
-            events: parameters.read_with("event", event_names).unwrap_or_default(),
-            about,
-            agent: parameters.parsed("agent_id", AN_AGENT_ID),
-            token,
-            actor: parameters.read_with("actor", actor_id),
-            resource: None,
-            target: parameters.text("target_service", 1..=TARGET_SERVICE_MAX_CHARS),
-            scope: parameters.read_with("scope", one_scope),
-            tool: parameters.read_with("tool", one_tool),
-            request_id: parameters.read_with("request_id", request_id),
-            from_ms: parameters.read_with("from", time_in_query),
-            to_ms: parameters.read_with("to", time_in_query),
-            after_seq: parameters.integer("after_seq", 0..=limits::SEQ_MAX),
-        })
+    fn about_token(&self) -> Option<TokenId> {
+        self.about.as_ref()?.parse().ok()
+    }
+
+    fn check(&self, parameters: &mut Parameters) {
+        if self.about_token().zip(self.token_id).is_some_and(|(about, token)| about != token) {
+            let message = "refers to a different token than token_id; send only one of them";
+            parameters.add_error("about", message);
+        }
     }
 }
 
@@ -296,24 +284,12 @@ pub(super) fn time_in_query(text: &str) -> Result<u64, String> {
     rfc3339::parse_ms(&text.replace(' ', "+")).ok_or_else(|| NOT_A_TIME.to_owned())
 }
 
-/// The sort order for events.
-#[derive(Debug, IntoParams)]
-#[into_params(parameter_in = Query)]
-#[allow(dead_code, reason = "describes Order")]
-pub struct AuditOrder {
-    /// `asc` for oldest first, or `desc` for newest first. The API defaults to `asc`, and the CLI
-    /// to `desc`.
-    #[param(value_type = Option<schema::OrderName>)]
-    pub order: Option<String>,
-}
-
-/// A parsed [`AuditOrder`].
-#[derive(Debug)]
-pub struct OrderQuery(pub Order);
-
-impl FromQuery for OrderQuery {
-    fn read(parameters: &mut Parameters) -> Self {
-        Self(parameters.one_of("order", Order::ALL, Order::as_str).unwrap_or(Order::Ascending))
+query_parameters! {
+    /// The sort order for events.
+    pub struct AuditOrder {
+        /// `asc` for oldest first, or `desc` for newest first. The API defaults to `asc`, and the CLI
+        /// to `desc`.
+        order: Order as schema::OrderName = one_of(Order::ALL, Order::as_str),
     }
 }
 
@@ -334,66 +310,42 @@ fn actor_id(text: &str) -> Result<String, String> {
         .into())
 }
 
-/// Selects the organization whose events an operator reads.
-#[derive(Debug, IntoParams)]
-#[into_params(parameter_in = Query)]
-pub struct ChainQuery {
-    /// Return this organization's events instead of the cluster's, even if it was deleted. Requires
-    /// an operator key.
-    #[param(value_type = Option<schema::OrganizationId>)]
-    pub organization_id: Option<OrgId>,
-    /// That organization's environment. Defaults to `live`.
-    #[param(value_type = Option<schema::Environment>)]
-    pub environment: Option<Environment>,
+query_parameters! {
+    /// Selects the organization whose events an operator reads.
+    pub struct ChainQuery {
+        /// Return this organization's events instead of the cluster's, even if it was deleted. Requires
+        /// an operator key.
+        organization_id: OrgId as schema::OrganizationId = parsed(AN_ORGANIZATION_ID),
+        /// That organization's environment. Defaults to `live`.
+        environment: Environment as schema::Environment =
+            one_of(Environment::ALL, Environment::as_str),
+    }
+    check = Self::check
 }
 
-impl FromQuery for ChainQuery {
-    fn read(parameters: &mut Parameters) -> Self {
-        let chain = Self {
-            organization_id: parameters.parsed("organization_id", AN_ORGANIZATION_ID),
-            environment: parameters.one_of("environment", Environment::ALL, Environment::as_str),
-        };
-
-        if chain.environment.is_some() && chain.organization_id.is_none() {
+impl ChainQuery {
+    fn check(&self, parameters: &mut Parameters) {
+        if self.environment.is_some() && self.organization_id.is_none() {
             parameters.add_error("environment", "requires an organization_id");
         }
-        chain
     }
 }
 
-/// The export format parameter.
-#[derive(Debug, IntoParams)]
-#[into_params(parameter_in = Query)]
-#[allow(dead_code, reason = "describes Format")]
-pub struct ExportFormat {
-    /// `json` (the default) is a single array. `jsonl` has one event per line, `csv` adds a header
-    /// row, and `ocsf` has one OCSF 1.8 object per line, for SIEMs.
-    #[param(value_type = Option<schema::ExportFormatName>)]
-    pub format: Option<String>,
-}
-
-/// A parsed [`ExportFormat`].
-#[derive(Debug)]
-pub struct FormatQuery(pub Format);
-
-impl FromQuery for FormatQuery {
-    fn read(parameters: &mut Parameters) -> Self {
-        Self(parameters.one_of("format", Format::ALL, Format::as_str).unwrap_or(Format::Json))
+query_parameters! {
+    /// The export format parameter.
+    pub struct ExportFormat {
+        /// `json` (the default) is a single array. `jsonl` has one event per line, `csv` adds a header
+        /// row, and `ocsf` has one OCSF 1.8 object per line, for SIEMs.
+        format: Format as schema::ExportFormatName = one_of(Format::ALL, Format::as_str),
     }
 }
 
-/// Where a stream starts.
-#[derive(Debug, IntoParams)]
-#[into_params(parameter_in = Query)]
-pub struct StreamQuery {
-    /// Start after the event with this `seq`. By default, the stream starts at the next event.
-    #[param(minimum = 0, maximum = 9007199254740991_u64)]
-    pub after_seq: Option<u64>,
-}
-
-impl FromQuery for StreamQuery {
-    fn read(parameters: &mut Parameters) -> Self {
-        Self { after_seq: parameters.integer("after_seq", 0..=limits::SEQ_MAX) }
+query_parameters! {
+    /// Where a stream starts.
+    pub struct StreamQuery {
+        /// Start after the event with this `seq`. By default, the stream starts at the next event.
+        #[param(minimum = 0, maximum = 9007199254740991_u64)]
+        after_seq: u64 as u64 = integer(0..=limits::SEQ_MAX),
     }
 }
 

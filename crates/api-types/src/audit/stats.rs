@@ -1,7 +1,7 @@
 //! DTOs for statistics.
 
 use authrai_api_base::{
-    extract::{FromQuery, Parameters},
+    extract::query_parameters,
     limits::{STATS_INTERVAL_MAX_S, STATS_MAX_GROUPS},
     objects::names::Names,
     problem::{ApiResult, Problem},
@@ -14,7 +14,7 @@ use authrai_core::{
 };
 use authrai_node::audit::stats::{self, Dimension, Ranking, Statistics, StatsQuery};
 use serde::Serialize;
-use utoipa::{IntoParams, ToSchema};
+use utoipa::ToSchema;
 
 use crate::{
     A_POLICY_ID, AN_AGENT_ID,
@@ -29,58 +29,31 @@ const DAY_S: Seconds = 86_400;
 /// Candidate default intervals shorter than a day.
 const ROUND_INTERVALS_S: [Seconds; 9] = [1, 10, 60, 300, 900, 1_800, 3_600, 10_800, 21_600];
 
-/// Parameters for statistics.
-#[derive(Debug, IntoParams)]
-#[into_params(parameter_in = Query)]
-pub struct StatsParameters {
-    /// Count events at or after this time. Defaults to 24 hours before `to`.
-    #[param(value_type = Option<schema::Timestamp>)]
-    pub from: Option<Millis>,
-    /// Count events before this time. Defaults to now.
-    #[param(value_type = Option<schema::Timestamp>)]
-    pub to: Option<Millis>,
-    /// The length of each bucket in `series`, in seconds. The period can have at most 2,500
-    /// buckets. Defaults to a round length that gives at most 100.
-    #[param(value_type = Option<schema::IntervalSeconds>)]
-    pub interval: Option<Seconds>,
-    /// Also group the counts by this property, in `groups`.
-    #[param(value_type = Option<schema::StatsDimension>)]
-    pub group_by: Option<Dimension>,
-    /// Only count this agent's events.
-    #[param(value_type = Option<schema::AgentId>)]
-    pub agent_id: Option<AgentId>,
-    /// Only count token requests and calls with this target, exactly as they spelled it.
-    #[param(value_type = Option<schema::TargetService>)]
-    pub target_service: Option<String>,
-    /// Only count requests that this policy denied, and calls that it held for approval.
-    #[param(value_type = Option<schema::PolicyId>)]
-    pub policy_id: Option<PolicyId>,
-    /// Only count calls to this tool. Case-sensitive.
-    #[param(value_type = Option<schema::ToolName>)]
-    pub tool: Option<String>,
-    /// The number of groups to return. Defaults to 20.
-    #[param(value_type = Option<schema::StatsLimit>)]
-    pub limit: Option<u64>,
-    /// The count to sort groups by, largest first. `calls` is the sum of the four call counts.
-    /// Defaults to `issued`.
-    #[param(value_type = Option<schema::StatsRanking>)]
-    pub order_by: Option<Ranking>,
-}
-
-impl FromQuery for StatsParameters {
-    fn read(parameters: &mut Parameters) -> Self {
-        Self {
-            from: parameters.read_with("from", time_in_query),
-            to: parameters.read_with("to", time_in_query),
-            interval: parameters.integer("interval", 1..=STATS_INTERVAL_MAX_S),
-            group_by: parameters.one_of("group_by", Dimension::ALL, Dimension::as_str),
-            agent_id: parameters.parsed("agent_id", AN_AGENT_ID),
-            target_service: parameters.text("target_service", 1..=TARGET_SERVICE_MAX_CHARS),
-            policy_id: parameters.parsed("policy_id", A_POLICY_ID),
-            tool: parameters.read_with("tool", one_tool),
-            limit: parameters.integer("limit", 1..=STATS_MAX_GROUPS),
-            order_by: parameters.one_of("order_by", Ranking::ALL, Ranking::as_str),
-        }
+query_parameters! {
+    /// Parameters for statistics.
+    pub struct StatsParameters {
+        /// Count events at or after this time. Defaults to 24 hours before `to`.
+        from: Millis as schema::Timestamp = read_with(time_in_query),
+        /// Count events before this time. Defaults to now.
+        to: Millis as schema::Timestamp = read_with(time_in_query),
+        /// The length of each bucket in `series`, in seconds. The period can have at most 2,500
+        /// buckets. Defaults to a round length that gives at most 100.
+        interval: Seconds as schema::IntervalSeconds = integer(1..=STATS_INTERVAL_MAX_S),
+        /// Also group the counts by this property, in `groups`.
+        group_by: Dimension as schema::StatsDimension = one_of(Dimension::ALL, Dimension::as_str),
+        /// Only count this agent's events.
+        agent_id: AgentId as schema::AgentId = parsed(AN_AGENT_ID),
+        /// Only count token requests and calls with this target, exactly as they spelled it.
+        target_service: String as schema::TargetService = text(1..=TARGET_SERVICE_MAX_CHARS),
+        /// Only count requests that this policy denied, and calls that it held for approval.
+        policy_id: PolicyId as schema::PolicyId = parsed(A_POLICY_ID),
+        /// Only count calls to this tool. Case-sensitive.
+        tool: String as schema::ToolName = read_with(one_tool),
+        /// The number of groups to return. Defaults to 20.
+        limit: u64 as schema::StatsLimit = integer(1..=STATS_MAX_GROUPS),
+        /// The count to sort groups by, largest first. `calls` is the sum of the four call counts.
+        /// Defaults to `issued`.
+        order_by: Ranking as schema::StatsRanking = one_of(Ranking::ALL, Ranking::as_str),
     }
 }
 

@@ -2,7 +2,7 @@
 
 pub mod session;
 
-use authrai_api_base::extract::{Checked, FromQuery, Parameters, request_body, rules};
+use authrai_api_base::extract::{Checked, query_parameters, request_body, rules};
 use authrai_core::{
     Role, Roles, SearchTerms, State,
     id::{OrgId, PersonId},
@@ -12,7 +12,7 @@ use authrai_core::{
 use authrai_node::requests::{NewPerson, WithSecret, sign_in_url};
 use serde::Serialize;
 use serde_json::Value;
-use utoipa::{IntoParams, ToSchema};
+use utoipa::ToSchema;
 
 use super::{name, schema, time};
 
@@ -76,29 +76,17 @@ impl PatchPerson {
     }
 }
 
-/// Filters for listing people.
-#[derive(Debug, IntoParams)]
-#[into_params(parameter_in = Query)]
-pub struct PersonFilter {
-    /// Only return people with this status.
-    #[param(value_type = Option<schema::PersonStatus>, nullable = false)]
-    pub status: Option<PersonStatus>,
-    /// Only return people with this role, whether assigned or from the identity provider.
-    #[param(value_type = Option<schema::Role>, nullable = false)]
-    pub role: Option<Role>,
-    /// Only return people whose name or email address contains all of these words
-    /// (case-insensitive), or who have this subject.
-    #[param(value_type = Option<schema::PersonQuery>, nullable = false)]
-    pub q: Option<String>,
-}
-
-impl FromQuery for PersonFilter {
-    fn read(parameters: &mut Parameters) -> Self {
-        Self {
-            status: parameters.one_of("status", PersonStatus::ALL, PersonStatus::as_str),
-            role: parameters.one_of("role", Role::ALL, Role::as_str),
-            q: parameters.text("q", 1..=limits::EMAIL_MAX_CHARS),
-        }
+query_parameters! {
+    /// Filters for listing people.
+    pub struct PersonFilter {
+        /// Only return people with this status.
+        status: PersonStatus as schema::PersonStatus =
+            one_of(PersonStatus::ALL, PersonStatus::as_str),
+        /// Only return people with this role, whether assigned or from the identity provider.
+        role: Role as schema::Role = one_of(Role::ALL, Role::as_str),
+        /// Only return people whose name or email address contains all of these words
+        /// (case-insensitive), or who have this subject.
+        q: String as schema::PersonQuery = text(1..=limits::EMAIL_MAX_CHARS),
     }
 }
 

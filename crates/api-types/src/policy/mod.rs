@@ -10,7 +10,7 @@ pub mod replay;
 pub mod simulation;
 pub mod warning;
 
-use authrai_api_base::extract::{Checked, FromQuery, Parameters, request_body, rules};
+use authrai_api_base::extract::{Checked, query_parameters, request_body, rules};
 use authrai_core::{
     State,
     id::{PolicyId, ResourceId, Tenant},
@@ -20,7 +20,7 @@ use authrai_core::{
 use authrai_policy::{Finding, RuleDraft, RuleError, ValidationCost};
 use serde::{Serialize, Serializer};
 use serde_json::Value;
-use utoipa::{IntoParams, ToSchema};
+use utoipa::ToSchema;
 
 use self::{
     approvers::{Approvers, approvers},
@@ -416,18 +416,11 @@ impl Policy {
     }
 }
 
-/// Filters for listing policies.
-#[derive(Debug, IntoParams)]
-#[into_params(parameter_in = Query)]
-pub struct PolicyFilter {
-    /// Only return active policies, or only inactive ones.
-    #[param(nullable = false)]
-    pub is_active: Option<bool>,
-}
-
-impl FromQuery for PolicyFilter {
-    fn read(parameters: &mut Parameters) -> Self {
-        Self { is_active: parameters.one_of("is_active", [true, false], bool_name) }
+query_parameters! {
+    /// Filters for listing policies.
+    pub struct PolicyFilter {
+        /// Only return active policies, or only inactive ones.
+        is_active: bool as bool = one_of([true, false], bool_name),
     }
 }
 

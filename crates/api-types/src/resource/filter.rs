@@ -1,29 +1,21 @@
 //! The `resource` filter, which all lists share.
 
 use authrai_api_base::{
-    extract::{FromQuery, Parameters},
+    extract::query_parameters,
     objects::{Object, Reader},
     problem::{ApiResult, Code, unknown_resource::similar},
 };
 use authrai_core::{State, id::ResourceId, limits::TARGET_SERVICE_MAX_CHARS};
 use authrai_text::untrusted::quoted;
-use utoipa::IntoParams;
 
 use crate::schema;
 
-/// Selects one resource.
-#[derive(Debug, IntoParams)]
-#[into_params(parameter_in = Query)]
-pub struct ResourceFilter {
-    /// Only include this resource, given by ID, name or current identifier. A deleted resource
-    /// needs its ID. Fails with 404 `not_found` if no resource has the name or identifier.
-    #[param(value_type = Option<schema::TargetService>, nullable = false)]
-    pub resource: Option<String>,
-}
-
-impl FromQuery for ResourceFilter {
-    fn read(parameters: &mut Parameters) -> Self {
-        Self { resource: parameters.text("resource", 1..=TARGET_SERVICE_MAX_CHARS) }
+query_parameters! {
+    /// Selects one resource.
+    pub struct ResourceFilter {
+        /// Only include this resource, given by ID, name or current identifier. A deleted resource
+        /// needs its ID. Fails with 404 `not_found` if no resource has the name or identifier.
+        resource: String as schema::TargetService = text(1..=TARGET_SERVICE_MAX_CHARS),
     }
 }
 

@@ -6,7 +6,7 @@ pub mod verification;
 
 use std::borrow::Cow;
 
-use authrai_api_base::extract::{Checked, FromQuery, Parameters, request_body, rules};
+use authrai_api_base::extract::{Checked, query_parameters, request_body, rules};
 use authrai_core::{
     State,
     id::{AgentId, ApprovalId, GrantId, ResourceId, TokenId},
@@ -20,7 +20,7 @@ use authrai_node::actors::SignedToken;
 use authrai_token::{Actor, scope};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use utoipa::{IntoParams, ToSchema};
+use utoipa::ToSchema;
 
 use super::{A_TOKEN_ID, AN_AGENT_ID, schema, time_s};
 
@@ -220,32 +220,27 @@ struct IssuerClaim<'a> {
     iss: Cow<'a, str>,
 }
 
-/// Filters for listing tokens.
-#[derive(Debug, IntoParams)]
-#[into_params(parameter_in = Query)]
-pub struct TokenFilter {
-    /// Only return this agent's tokens.
-    #[param(value_type = Option<schema::AgentId>, nullable = false)]
-    pub agent_id: Option<AgentId>,
-    /// Only return tokens derived directly from the token with this ID.
-    #[param(value_type = Option<schema::TokenId>, nullable = false)]
-    pub parent_id: Option<TokenId>,
-    /// Only return tokens in delegation chains that start with the token with this ID.
-    #[param(value_type = Option<schema::TokenId>, nullable = false)]
-    pub root_id: Option<TokenId>,
-    /// Only return tokens that act on behalf of this agent or person.
-    #[param(value_type = Option<schema::SubjectId>, nullable = false)]
-    pub subject: Option<TokenSubject>,
-    /// Only return tokens derived from the grant with this ID.
-    #[param(value_type = Option<schema::GrantId>, nullable = false)]
-    pub grant_id: Option<GrantId>,
-    /// Only return tokens with this target, whether or not it is a registered resource. Tokens that
-    /// are valid anywhere match only `any`.
-    #[param(value_type = Option<schema::TargetService>, nullable = false)]
-    pub target_service: Option<String>,
-    /// Only return tokens whose scopes cover this one. `db.read` also matches those with `db.*` or `*`.
-    #[param(value_type = Option<schema::AnyScope>, nullable = false)]
-    pub scope: Option<String>,
+query_parameters! {
+    /// Filters for listing tokens.
+    pub struct TokenFilter {
+        /// Only return this agent's tokens.
+        agent_id: AgentId as schema::AgentId = parsed(AN_AGENT_ID),
+        /// Only return tokens derived directly from the token with this ID.
+        parent_id: TokenId as schema::TokenId = parsed(A_TOKEN_ID),
+        /// Only return tokens in delegation chains that start with the token with this ID.
+        root_id: TokenId as schema::TokenId = parsed(A_TOKEN_ID),
+        /// Only return tokens that act on behalf of this agent or person.
+        subject: TokenSubject as schema::SubjectId = parsed("an agent ID or a person ID"),
+        /// Only return tokens derived from the grant with this ID.
+        grant_id: GrantId as schema::GrantId =
+            parsed("a grant ID (grt_ followed by 26 characters)"),
+        /// Only return tokens with this target, whether or not it is a registered resource. Tokens that
+        /// are valid anywhere match only `any`.
+        target_service: String as schema::TargetService =
+            text(1..=limits::TARGET_SERVICE_MAX_CHARS),
+        /// Only return tokens whose scopes cover this one. `db.read` also matches those with `db.*` or `*`.
+        scope: String as schema::AnyScope = read_with(super::audit::filter::one_scope),
+    }
 }
 
 impl TokenFilter {
@@ -260,20 +255,6 @@ impl TokenFilter {
             resource,
             target: self.target_service,
             scope: self.scope,
-        }
-    }
-}
-
-impl FromQuery for TokenFilter {
-    fn read(parameters: &mut Parameters) -> Self {
-        Self {
-            agent_id: parameters.parsed("agent_id", AN_AGENT_ID),
-            parent_id: parameters.parsed("parent_id", A_TOKEN_ID),
-            root_id: parameters.parsed("root_id", A_TOKEN_ID),
-            subject: parameters.parsed("subject", "an agent ID or a person ID"),
-            grant_id: parameters.parsed("grant_id", "a grant ID (grt_ followed by 26 characters)"),
-            target_service: parameters.text("target_service", 1..=limits::TARGET_SERVICE_MAX_CHARS),
-            scope: parameters.read_with("scope", super::audit::filter::one_scope),
         }
     }
 }

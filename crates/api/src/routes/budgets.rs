@@ -9,6 +9,7 @@ use authrai_api_base::{
 };
 use authrai_api_types::{
     budget::{BudgetFilter, BudgetList},
+    limits::BUDGETS_DEFAULT,
     resource::ResourceFilter,
 };
 use authrai_core::{Millis, State, id::ResourceId};
@@ -73,5 +74,6 @@ fn budgets(
         None => state.policies.list(&tenant).filter(|policy| policy.is_active).collect(),
     };
     let policies = policies.into_iter().map(AsRef::as_ref);
-    Some(BudgetList::new(state, reader, policies, calls, filter.limit as usize, at))
+    let limit = filter.limit.unwrap_or(BUDGETS_DEFAULT) as usize;
+    Some(BudgetList::new(state, reader, policies, calls, limit, at))
 }

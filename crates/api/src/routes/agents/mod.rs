@@ -10,8 +10,7 @@ use authrai_api_base::{
 };
 use authrai_api_types::agent::{
     Agent, AgentRevoked, AgentWithSecret, CreateAgent, PatchAgent, TokensRevoked,
-    failures::AgentAuthFailures,
-    filter::{AgentFilter, AgentQuery},
+    failures::AgentAuthFailures, filter::AgentFilter,
 };
 use authrai_core::{agent, collections::Span, id::AgentId};
 use axum::response::Response;
@@ -67,9 +66,10 @@ async fn create(
 )]
 async fn list(
     caller: Caller<perm::AgentsRead>,
-    Query(query): Query<(AgentQuery, Span<agent::AgentCursor>)>,
+    Query((filter, span)): Query<(AgentFilter, Span<agent::AgentCursor>)>,
 ) -> ApiResult<Response> {
-    let (AgentQuery { conditions, sort }, span) = query;
+    let sort = filter.sort_order();
+    let conditions = filter.into_conditions();
     let tenant = caller.tenant();
     let permit = caller.app.pages.permit(caller.org()).await?;
     let view = caller.view();

@@ -25,7 +25,6 @@ use authrai_api_base::{
 use authrai_api_types::{
     audit::{
         AuditEvent, AuditFilter, AuditOrder, AuditPage, AuditVerified, ChainQuery, ExportFormat,
-        FilterQuery, FormatQuery, OrderQuery,
     },
     resource::ResourceFilter,
 };
@@ -122,15 +121,15 @@ impl Auditor {
     }
 
     /// Resolves the filters in the selected chain's tenant.
-    fn filter(&self, (FilterQuery(filter), resource): Filters) -> ApiResult<Filter> {
+    fn filter(&self, (filter, resource): Filters) -> ApiResult<Filter> {
         let reader = Reader { tenant: self.tenant, ..self.reader };
-        Ok(Filter { resource: resource.resolve(&self.view().state, &reader)?, ..filter })
+        Ok(filter.into_filter(resource.resolve(&self.view().state, &reader)?))
     }
 }
 
-type Filters = (FilterQuery, ResourceFilter);
+type Filters = (AuditFilter, ResourceFilter);
 /// A request for a page of events.
-type PageQuery = (Span<u64>, (OrderQuery, Filters));
+type PageQuery = (Span<u64>, (AuditOrder, Filters));
 
 /// Query the audit log
 ///
@@ -161,7 +160,8 @@ async fn query(
     auditor: Auditor,
     Query((chain, query)): Query<(ChainQuery, PageQuery)>,
 ) -> ApiResult<Response> {
-    let (span, (OrderQuery(order), filters)) = query;
+    let (span, (AuditOrder { order }, filters)) = query;
+    let order = order.unwrap_or(Order::Ascending);
     let auditor = auditor.of(&chain)?;
     let filter = auditor.filter(filters)?;
     let Auditor { ref app, tenant, reader, .. } = auditor;
@@ -274,9 +274,10 @@ pub(super) async fn name_of_deleted_key(
 )]
 async fn export(
     auditor: Auditor,
-    Query(query): Query<(ChainQuery, (FormatQuery, Filters))>,
+    Query(query): Query<(ChainQuery, (ExportFormat, Filters))>,
 ) -> ApiResult<Response> {
-    let (chain, (FormatQuery(format), filters)) = query;
+    let (chain, (ExportFormat { format }, filters)) = query;
+    let format = format.unwrap_or(authrai_audit::Format::Json);
     let auditor = auditor.of(&chain)?;
     let filter = auditor.filter(filters)?;
     let app = &auditor.app;

@@ -85,7 +85,7 @@ async fn list(
 
             let matcher = filter.matcher(&viewer, &forecaster, resource, limited_to);
             let is_match = |approval: &_| matcher.as_ref().is_none_or(|matcher| matcher(approval));
-            let results = match filter.order {
+            let results = match filter.order.unwrap_or(Order::Descending) {
                 Order::Descending if matcher.is_none() => state.approvals.page(&lists, span),
                 Order::Descending => state.approvals.search(&lists, span, is_match),
                 Order::Ascending => state.approvals.search_from_oldest(&lists, span, is_match),
