@@ -5,7 +5,6 @@ use std::sync::Arc;
 use authrai_api_base::{
     admission::rate::{AddressRates, limit_address},
     app::App,
-    extract::unknown_parameters::Parameterless,
     metrics, problem,
     request::route::{self, Route},
 };
@@ -25,15 +24,14 @@ pub fn of(app: &App) -> Api {
     document::remove_oauth(&mut document);
 
     let (routes, mut endpoints) = routes(app.address_rates.as_ref()).into_parts();
-    endpoints.fit_body_limits(&document);
-    let table = route::all(&document);
-    metrics::register(&table);
+    endpoints.fit_to_document(&document);
+    metrics::register(&route::all(&document));
 
     let router = routes
         .merge(explorer)
         .merge(pages::dashboard::router())
         .fallback(|| async { problem::no_such_route() });
-    Api::new(app, router, Parameterless::of(table), endpoints)
+    Api::new(app, router, endpoints)
 }
 
 /// Returns every route in the OpenAPI document, except the OAuth endpoints.

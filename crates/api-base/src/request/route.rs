@@ -36,8 +36,6 @@ pub struct Route {
     pub path: String,
     /// The keys that the route accepts.
     pub access: Access,
-    /// Whether the route has query parameters.
-    pub has_query: bool,
     /// Whether the route takes a body.
     pub has_body: bool,
     /// The response statuses that are documented for the route.
@@ -53,7 +51,6 @@ pub fn all(document: &Value) -> Vec<Route> {
                 method: method.to_uppercase(),
                 path: path.clone(),
                 access: access(operation),
-                has_query: has_query(operation),
                 has_body: !operation["requestBody"].is_null(),
                 statuses: statuses(operation),
             });

@@ -18,6 +18,10 @@ pub struct Endpoint {
     pub forwarding: Forwarding,
     /// The largest request body.
     pub body_limit: BodyLimit,
+    /// False for a route under `/v1` that has no query parameters in the OpenAPI document.
+    pub takes_query: bool,
+    /// False for a route under `/v1` that has no body in the OpenAPI document.
+    pub takes_body: bool,
     /// The share of the organization's capacity that requests consume.
     pub share: Share,
     /// Whether clients may retry a request whose outcome is unknown.
@@ -65,6 +69,8 @@ impl Endpoint {
         purpose: Purpose::Ordinary,
         forwarding: Forwarding::IfKeyCookie,
         body_limit: BodyLimit::DEFAULT,
+        takes_query: true,
+        takes_body: true,
         share: Share::Common,
         retry: Retry::Safe,
         writes_log: false,

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 
+use authrai_api_base::request::route::has_query;
 use axum::http::Method;
 use serde_json::Value;
 
@@ -40,13 +41,17 @@ impl Endpoints {
         Some(&entry.endpoint)
     }
 
-    /// Completes each body limit from the route's schema in the OpenAPI `document`.
-    pub(crate) fn fit_body_limits(&mut self, document: &Value) {
+    /// Completes each declaration with the input that the OpenAPI `document` describes.
+    pub(crate) fn fit_to_document(&mut self, document: &Value) {
         for (path, entries) in &mut self.by_path {
             for Entry { method, endpoint } in entries {
                 let Some(method) = method else { continue };
                 let operation = &document["paths"][path][method.as_str().to_lowercase()];
                 endpoint.body_limit.fit_to_schema(document, operation);
+                if path.starts_with("/v1/") && !operation.is_null() {
+                    endpoint.takes_query = has_query(operation);
+                    endpoint.takes_body = !operation["requestBody"].is_null();
+                }
             }
         }
     }

@@ -10,10 +10,7 @@ mod trace;
 
 use std::{convert::Infallible, sync::Arc};
 
-use authrai_api_base::{
-    admission::tarpit, app::App, extract::unknown_parameters::Parameterless,
-    request::client::Client,
-};
+use authrai_api_base::{admission::tarpit, app::App, request::client::Client};
 use axum::{Router, extract::Request, middleware::from_fn_with_state, response::Response};
 use futures_util::FutureExt;
 use tower::{Service, service_fn};
@@ -22,7 +19,6 @@ use self::{
     fast_path::{FastPath, FastRoute},
     forwarding::forward_writes,
     forwarding_limits::ForwardingLimits,
-    request::Checks,
 };
 use super::endpoint::Endpoints;
 
@@ -44,18 +40,12 @@ impl Api {
     ///
     /// A new layer that must see verifications belongs in `around`, or needs a condition in
     /// `FastRoute::needs_layers`.
-    pub(super) fn new(
-        app: &App,
-        routes: Router<App>,
-        parameterless: Parameterless,
-        endpoints: Endpoints,
-    ) -> Self {
+    pub(super) fn new(app: &App, routes: Router<App>, endpoints: Endpoints) -> Self {
         let endpoints = Arc::new(endpoints);
         let fast_path = FastPath::new(&endpoints);
-        let checks = Checks { app: app.clone(), parameterless, endpoints: Arc::clone(&endpoints) };
 
         // Each layer wraps the ones added before it.
-        let mut router = request::wrap(routes, checks);
+        let mut router = request::wrap(routes, app.clone(), Arc::clone(&endpoints));
         if !app.voter {
             let state = (app.clone(), endpoints, ForwardingLimits::default());
             router = router.layer(from_fn_with_state(state, forward_writes));

@@ -21,7 +21,7 @@ use authrai_api_base::{
     },
     app::App,
     auth::caller::client_of,
-    extract::{body::LargeBody, unknown_parameters::Parameterless},
+    extract::{body::LargeBody, unknown_parameters},
     limits, metrics,
     problem::{Code, Problem, error::shutting_down, internal_error},
     request::{
@@ -50,34 +50,25 @@ use crate::{
     routes::people::session,
 };
 
-/// The state of the middleware.
-pub struct Checks {
-    pub app: App,
-    pub parameterless: Parameterless,
-    pub endpoints: Arc<Endpoints>,
-}
-
 /// Adds the middleware to every route.
 ///
 /// `axum::middleware::from_fn` would clone and box the route several more times per request, which
 /// measurably slows down issuing.
-pub fn wrap(routes: Router<App>, checks: Checks) -> Router<App> {
-    let checks = Arc::new(checks);
+pub fn wrap(routes: Router<App>, app: App, endpoints: Arc<Endpoints>) -> Router<App> {
     routes.layer(layer_fn(move |route: Route| {
-        let shared = Arc::new((Arc::clone(&checks), route));
+        let shared = Arc::new((app.clone(), Arc::clone(&endpoints), route));
         service_fn(move |request| {
             let shared = Arc::clone(&shared);
             async move {
-                let (checks, route) = &*shared;
-                Ok::<_, Infallible>(handle(checks, route, request).await)
+                let (app, endpoints, route) = &*shared;
+                Ok::<_, Infallible>(handle(app, endpoints, route, request).await)
             }
         })
     }))
 }
 
 /// Runs [`around`] plus the steps that only some requests need.
-async fn handle(checks: &Checks, next: &Route, mut request: Request) -> Response {
-    let Checks { app, parameterless, endpoints } = checks;
+async fn handle(app: &App, endpoints: &Endpoints, next: &Route, mut request: Request) -> Response {
     let session = session::authorize(app, &mut request);
     let id = RequestId::from_headers(request.headers());
     request.extensions_mut().insert(id.clone());
@@ -93,8 +84,9 @@ async fn handle(checks: &Checks, next: &Route, mut request: Request) -> Response
     let response = around(app, route, endpoint.share, id, request, |request| {
         let work = async {
             session?;
-            parameterless.check(&request)?;
-            let request = parameterless.check_body(request).await?;
+            let request =
+                unknown_parameters::check(request, endpoint.takes_query, endpoint.takes_body)
+                    .await?;
             let request = purpose::mark(request, endpoint.urgency, endpoint.purpose).await?;
             let Ok(response) = next.clone().oneshot(request).await;
             Ok::<_, Problem>(response)
