@@ -3,24 +3,26 @@
 //! The process has one recorder. Routes are labeled by pattern, never by request path, so clients
 //! cannot create series. Gauges are sampled at scrape time.
 
-mod archive;
-pub mod capacity;
 mod per_thread;
 mod requests;
 
-use std::{sync::LazyLock, time::Duration};
+use std::{collections::BTreeMap, sync::LazyLock, time::Duration};
 
 use authrai_cluster::{
     Handle, LEASE_REJECTIONS_METRIC, NotReady, REVOKE_WAIT_SECONDS_METRIC, Role,
     SNAPSHOTS_REJECTED_METRIC,
 };
+use authrai_core::capacity::{LimitUsage, ShareOwner};
 use authrai_net::server::shed::{CONNECTIONS_SHED, ShedReason};
 use authrai_node::{
-    actors::{ATTEMPT_SECONDS_METRIC, ATTEMPTS_METRIC, OPEN_RETRIES_METRIC},
+    actors::{
+        ARCHIVE_FAILURES_METRIC, ATTEMPT_SECONDS_METRIC, ATTEMPTS_METRIC, OPEN_RETRIES_METRIC,
+    },
     audit::Gap,
-    host::HostStatus,
+    host::{CAPACITY_REJECTIONS_METRIC, HostStatus},
     machine::AuthMachine,
 };
+use authrai_sys::clock;
 use axum::{
     Router,
     extract::{Request, State},
@@ -29,7 +31,7 @@ use axum::{
     response::{IntoResponse, Response},
     routing::get,
 };
-use metrics::{counter, describe_counter, describe_gauge, describe_histogram, gauge};
+use metrics::{counter, describe_gauge, gauge};
 use metrics_exporter_prometheus::{BuildError, Matcher, PrometheusBuilder, PrometheusHandle};
 
 use super::{
@@ -58,6 +60,53 @@ const MESSAGES: &str = "authrai_peer_messages_total";
 const DISK_FREE: &str = "authrai_disk_free_bytes";
 const DISK_TOTAL: &str = "authrai_disk_total_bytes";
 const CERTIFICATE_END: &str = "authrai_certificate_expiry_timestamp_seconds";
+const ARCHIVE_FAILING: &str = "authrai_archive_failing";
+const ARCHIVE_BACKLOG: &str = "authrai_archive_backlog_events";
+const BACKLOG_AGE: &str = "authrai_archive_backlog_age_seconds";
+const HELD_AGE: &str = "authrai_retention_held_age_seconds";
+const LIMIT_USED: &str = "authrai_limit_used_ratio";
+
+/// The help text of each metric, except those that [`requests`] renders itself.
+const DESCRIPTIONS: &[(&str, &str)] = &[
+    (CONNECTIONS_SHED, "Connections rejected or closed by the node, by reason."),
+    (ATTEMPTS_METRIC, "Webhook delivery attempts, by outcome: delivered, or the kind of failure."),
+    (ATTEMPT_SECONDS_METRIC, "Duration of webhook delivery attempts, in seconds."),
+    (OPEN_RETRIES_METRIC, "Webhook deliveries waiting for a retry."),
+    (
+        REVOKE_WAIT_SECONDS_METRIC,
+        "Time from committing a revocation until no node can serve an older view, in seconds. \
+         Leader only.",
+    ),
+    (LEASE_REJECTIONS_METRIC, "This node's rejected lease requests, by reason."),
+    (
+        SNAPSHOTS_REJECTED_METRIC,
+        "Snapshots that failed read-back verification, so the previous one was kept.",
+    ),
+    (UNAVAILABLE, "Responses with 503 verification_unavailable."),
+    (MAY_SERVE, "1 while this node holds a lease and can verify."),
+    (LEASE_LEFT, "Time remaining on this node's lease, in seconds."),
+    (AUDIT_LOST, "Audit events that this node lost to disk damage."),
+    (AUDIT_REPAIRING, "1 while this node is repairing damaged audit events."),
+    (READY, "1 while this node verifies and accepts writes."),
+    (NOT_READY, "1 for the reason why this node is not ready."),
+    (LEADS, "1 while this node is the leader."),
+    (APPLIED, "Index of the last log entry that this node has applied."),
+    (LOG_END, "Index of the last entry in this node's log."),
+    (MESSAGES, "Messages sent to other nodes, by kind."),
+    (DISK_FREE, "Free space on the data directory's disk, in bytes."),
+    (DISK_TOTAL, "Size of the data directory's disk, in bytes."),
+    (CERTIFICATE_END, "Expiry of the API or peer certificate in use, as Unix time."),
+    (ARCHIVE_FAILURES_METRIC, "Failed archive checks, uploads and pruning runs."),
+    (ARCHIVE_FAILING, "1 while this node cannot archive or prune audit events."),
+    (ARCHIVE_BACKLOG, "Audit events waiting to be archived."),
+    (BACKLOG_AGE, "Age of the oldest unarchived audit event, in seconds. Leader only."),
+    (
+        HELD_AGE,
+        "Age of the oldest event that a webhook holds past its retention, in seconds. Leader only.",
+    ),
+    (LIMIT_USED, "The highest fraction of each limit that anyone uses."),
+    (CAPACITY_REJECTIONS_METRIC, "Writes that did not fit, by whose limit it was."),
+];
 
 /// Buckets for revocation latency, in seconds. A revocation may wait for a single message, for a
 /// failed round to be retried, or for a lease to expire, and the buckets cover all three.
@@ -86,19 +135,10 @@ fn install_recorder() -> Option<PrometheusHandle> {
         .inspect_err(|error| tracing::warn!(%error, "no metrics: another recorder is installed"))
         .ok()?;
 
-    describe_counter!(CONNECTIONS_SHED, "Connections rejected or closed by the node, by reason.");
-    describe_counter!(
-        ATTEMPTS_METRIC,
-        "Webhook delivery attempts, by outcome: delivered, or the kind of failure."
-    );
-    describe_histogram!(
-        ATTEMPT_SECONDS_METRIC,
-        "Duration of webhook delivery attempts, in seconds."
-    );
-    describe_gauge!(OPEN_RETRIES_METRIC, "Webhook deliveries waiting for a retry.");
-    describe_cluster();
-    archive::describe();
-    capacity::describe();
+    for &(name, help) in DESCRIPTIONS {
+        // The exporter stores descriptions by name alone, whatever the metric's kind.
+        describe_gauge!(name, help);
+    }
 
     start_upkeep(handle.clone());
     Some(handle)
@@ -122,35 +162,6 @@ fn start_upkeep(recorder: PrometheusHandle) {
              often, or restart the node"
         );
     }
-}
-
-fn describe_cluster() {
-    describe_histogram!(
-        REVOKE_WAIT_SECONDS_METRIC,
-        "Time from committing a revocation until no node can serve an older view, in seconds. \
-         Leader only."
-    );
-    describe_counter!(LEASE_REJECTIONS_METRIC, "This node's rejected lease requests, by reason.");
-    describe_counter!(
-        SNAPSHOTS_REJECTED_METRIC,
-        "Snapshots that failed read-back verification, so the previous one was kept."
-    );
-    describe_counter!(UNAVAILABLE, "Responses with 503 verification_unavailable.");
-
-    describe_gauge!(MAY_SERVE, "1 while this node holds a lease and can verify.");
-    describe_gauge!(LEASE_LEFT, "Time remaining on this node's lease, in seconds.");
-    describe_gauge!(AUDIT_LOST, "Audit events that this node lost to disk damage.");
-    describe_gauge!(AUDIT_REPAIRING, "1 while this node is repairing damaged audit events.");
-    describe_gauge!(READY, "1 while this node verifies and accepts writes.");
-    describe_gauge!(NOT_READY, "1 for the reason why this node is not ready.");
-    describe_gauge!(LEADS, "1 while this node is the leader.");
-    describe_gauge!(APPLIED, "Index of the last log entry that this node has applied.");
-    describe_gauge!(LOG_END, "Index of the last entry in this node's log.");
-    describe_counter!(MESSAGES, "Messages sent to other nodes, by kind.");
-
-    describe_gauge!(DISK_FREE, "Free space on the data directory's disk, in bytes.");
-    describe_gauge!(DISK_TOTAL, "Size of the data directory's disk, in bytes.");
-    describe_gauge!(CERTIFICATE_END, "Expiry of the API or peer certificate in use, as Unix time.");
 }
 
 /// Installs the recorder. Nothing is recorded before this.
@@ -219,10 +230,33 @@ fn measure_host(host: &HostStatus) {
     }
 }
 
+/// Updates the archive gauges from this node's latest report.
+fn measure_archive(app: &App) {
+    let report = app.archive.newest();
+    gauge!(ARCHIVE_FAILING).set(u8::from(report.failure.is_some()));
+    gauge!(ARCHIVE_BACKLOG).set(app.views.without_lease().state.archive_backlog() as f64);
+    gauge!(BACKLOG_AGE).set(age_s(report.backlog_since) as f64);
+    gauge!(HELD_AGE).set(age_s(report.holds.first().map(|hold| hold.oldest_at)) as f64);
+}
+
+/// Returns the seconds since `at_ms`, or 0 if there is no such time.
+fn age_s(at_ms: Option<u64>) -> u64 {
+    at_ms.map_or(0, |at_ms| clock::now_ms().saturating_sub(at_ms) / 1_000)
+}
+
+/// Returns the highest usage of each limit, by name. Empty if the node is shutting down.
+pub async fn fullest_limits(app: &App) -> BTreeMap<&'static str, LimitUsage> {
+    let state = app.views.without_lease().state.clone();
+    let measure = move || state.fullest_limits(clock::now_ms());
+    tokio::task::spawn_blocking(measure).await.unwrap_or_default()
+}
+
 async fn render(State(app): State<App>) -> impl IntoResponse {
     measure(&app.handle);
-    archive::measure(&app);
-    capacity::measure(&app).await;
+    measure_archive(&app);
+    for (limit, usage) in fullest_limits(&app).await {
+        gauge!(LIMIT_USED, "limit" => limit).set(usage.percent as f64 / 100.0);
+    }
     measure_host(&app.host.status());
 
     let mut text = RECORDER.as_ref().map(PrometheusHandle::render).unwrap_or_default();
@@ -237,6 +271,10 @@ pub fn register(routes: &[Route]) {
     for reason in ShedReason::ALL {
         counter!(CONNECTIONS_SHED, "reason" => reason.as_str()).increment(0);
     }
+    for owner in ShareOwner::ALL {
+        counter!(CAPACITY_REJECTIONS_METRIC, "limit" => owner.as_str()).increment(0);
+    }
+    counter!(ARCHIVE_FAILURES_METRIC).increment(0);
     counter!(UNAVAILABLE).increment(0);
 }
 
@@ -262,33 +300,8 @@ mod tests {
         let page = include_str!("../../../../docs/observability.md");
         let named: std::collections::BTreeSet<_> =
             page.split('`').filter(|word| word.starts_with("authrai_")).collect();
-        let counted = [
-            requests::REQUESTS,
-            requests::REQUEST_SECONDS,
-            CONNECTIONS_SHED,
-            requests::VERDICTS,
-            UNAVAILABLE,
-            REVOKE_WAIT_SECONDS_METRIC,
-            LEASE_REJECTIONS_METRIC,
-            SNAPSHOTS_REJECTED_METRIC,
-            MAY_SERVE,
-            LEASE_LEFT,
-            AUDIT_LOST,
-            AUDIT_REPAIRING,
-            READY,
-            NOT_READY,
-            LEADS,
-            APPLIED,
-            LOG_END,
-            MESSAGES,
-            DISK_FREE,
-            DISK_TOTAL,
-            CERTIFICATE_END,
-            ATTEMPTS_METRIC,
-            ATTEMPT_SECONDS_METRIC,
-            OPEN_RETRIES_METRIC,
-        ];
-        assert_eq!(named, counted.into_iter().chain(archive::ALL).chain(capacity::ALL).collect());
+        let per_request = [requests::REQUESTS, requests::REQUEST_SECONDS, requests::VERDICTS];
+        assert_eq!(named, DESCRIPTIONS.iter().map(|(name, _)| *name).chain(per_request).collect());
     }
 
     #[tokio::test]

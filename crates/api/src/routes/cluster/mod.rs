@@ -13,7 +13,7 @@ use authrai_api_base::{
     auth::{Operator, caller::recheck, observer::Observer},
     extract::{Id, Json, List, Page, Query, Reply, WriteResult},
     freshness::last_known::Stale,
-    metrics::capacity::fullest_limits,
+    metrics::fullest_limits,
     problem::{ApiResult, Code, Problem, error::shutting_down},
     schema,
 };
