@@ -39,7 +39,7 @@ impl<A: FromFields, B: FromFields> FromFields for (A, B) {
 /// | --- | --- | --- | --- |
 /// | `required` | `T` | no | no |
 /// | `optional` | `Option<T>` | yes | yes, same as omitting it |
-/// | `omittable` | `Option<T>` | yes | no |
+/// | `omittable` | `Option<T>` | yes | no, so responses omit `None` too |
 /// | `changeable` | `Option<T>` | yes, keeps the value | no |
 /// | `clearable` | `Option<Option<T>>` | yes | yes, clears the value |
 ///
@@ -74,8 +74,9 @@ macro_rules! request_body {
     (@type optional_verbatim $($rest:tt)+) => {
         request_body!(@type optional $($rest)+);
     };
-    (@type omittable $($rest:tt)+) => {
-        request_body!(@type changeable $($rest)+);
+    (@type omittable $type:ty, $schema:ty, $head:tt $done:tt [$($field:tt)+] $($rest:tt)*) => {
+        request_body!(@type changeable $type, $schema, $head $done
+            [#[serde(skip_serializing_if = "Option::is_none")] $($field)+] $($rest)*);
     };
     (@type changeable $type:ty, $schema:ty, $($rest:tt)+) => {
         request_body!(@add [Option<$type>, (value_type = $schema, required = false)] $($rest)+);

@@ -18,18 +18,14 @@ request_body! {
     pub struct Approvers {
         /// Requires approval by the person the agent is acting for. If there is no such person, the
         /// rule denies the request.
-        #[serde(skip_serializing_if = "Option::is_none")]
         omittable subject: bool as schema::True = only_true,
         /// Each reviewer must be a person in one of these groups, and needs no role if their identity
         /// provider has `groups_can_approve`. By default, any person or key with `approvals:write` can review.
-        #[serde(skip_serializing_if = "Option::is_none")]
         omittable groups: Vec<String> as schema::GroupNames = groups,
         /// The number of reviewers required. Defaults to 1.
-        #[serde(skip_serializing_if = "Option::is_none")]
         omittable count: u64 as schema::ReviewerCount = rules::integer(1..=limits::REVIEWERS_MAX.into(), ""),
         /// Whether a local person counts as independent of whoever issued their sign-in link.
         /// Defaults to false, because the issuer could have used the link to sign in as them.
-        #[serde(skip_serializing_if = "Option::is_none")]
         omittable allow_local: bool,
     }
 }

@@ -39,90 +39,69 @@ request_body! {
         required effect: String as schema::Effect = rules::string,
         /// The tools to match, ignoring case. Makes this a call rule. Call rules only restrict, so
         /// they cannot `allow`, and priority does not apply to them.
-        #[serde(skip_serializing_if = "Option::is_none")]
         omittable tools: Vec<String> as schema::ToolPatterns = patterns,
         /// Only for call rules: the tools to exempt. Case-sensitive.
-        #[serde(skip_serializing_if = "Option::is_none")]
         omittable except_tools: Vec<String> as schema::ToolPatterns = patterns,
         /// Only for call rules: exempts tools whose `scope` matches one of these. With
         /// `tools: ["*"]`, the rule also covers new or reclassified tools in any other scope.
-        #[serde(skip_serializing_if = "Option::is_none")]
         omittable except_scopes: Vec<String> as schema::ScopePatterns = patterns,
         /// The registered resources to match, by name or ID, without wildcards. The rule follows
         /// them when they are renamed or moved, and responses show their current names. A token
         /// request for `any` overlaps every resource, but no list covers it.
-        #[serde(skip_serializing_if = "Option::is_none")]
         omittable resources: Vec<String> as schema::Patterns = patterns,
         /// Only for token rules: the scopes to match. An `allow` rule must cover every requested
         /// scope. Other rules match if they overlap any requested scope.
-        #[serde(skip_serializing_if = "Option::is_none")]
         omittable scopes: Vec<String> as schema::ScopePatterns = patterns,
         /// The agent IDs or names to match.
-        #[serde(skip_serializing_if = "Option::is_none")]
         omittable agents: Vec<String> as schema::Patterns = patterns,
         /// The agent owners to match.
-        #[serde(skip_serializing_if = "Option::is_none")]
         omittable owners: Vec<String> as schema::Patterns = patterns,
         /// Only for token rules: patterns for the requested `target_service`. For a registered
         /// resource, use `resources`. A request for `any` overlaps every resource, but only `any` or
         /// `*` covers it. URLs are normalized before comparison.
-        #[serde(skip_serializing_if = "Option::is_none")]
         omittable target_services: Vec<String> as schema::Patterns = patterns,
         /// The groups to match for the person the agent is acting for. A request without a person
         /// never matches. If the person's groups are unknown, the rule matches unless it is an
         /// `allow`.
-        #[serde(skip_serializing_if = "Option::is_none")]
         omittable groups: Vec<String> as schema::Patterns = patterns,
         /// Only for `allow`: the maximum token lifetime, in seconds.
-        #[serde(skip_serializing_if = "Option::is_none")]
         omittable max_ttl: u64 as schema::TtlSeconds = seconds(limits::TTL_MAX_S),
         /// If true, matches only requests signed by the agent. If false, matches only unsigned
         /// requests.
-        #[serde(skip_serializing_if = "Option::is_none")]
         omittable signed: bool,
         /// A CEL expression over `agent`, `person`, `request` and `now` that returns a boolean. In a
         /// call rule, it also sees `call.tool` and `call.arguments`.
-        #[serde(skip_serializing_if = "Option::is_none")]
         omittable condition: String as schema::Condition = rules::string,
         /// Shown to a caller whom the rule denies or throttles.
-        #[serde(skip_serializing_if = "Option::is_none")]
         omittable message: String as schema::RuleMessage = rules::string,
         /// Only for `throttle`: the budget's name, which preserves its spending across edits.
         /// Required in a call rule.
-        #[serde(skip_serializing_if = "Option::is_none")]
         omittable name: String as schema::Name = rules::string,
         /// Only for `throttle` in a call rule: what a call costs, as a CEL expression. A call is
         /// denied unless it yields a non-negative integer. Defaults to 1.
-        #[serde(skip_serializing_if = "Option::is_none")]
         omittable cost: String as schema::Cost = rules::string,
         /// Only for `throttle`: the maximum number of tokens, or total cost of calls, per window.
-        #[serde(skip_serializing_if = "Option::is_none")]
         omittable limit: u64 as schema::ThrottleLimit =
             rules::integer(1..=limits::THROTTLE_LIMIT_MAX, ""),
         /// Only for `throttle`: resets the budget at the start of each day, week (on Monday) or month.
         /// A budget needs either this or `window_seconds`.
-        #[serde(skip_serializing_if = "Option::is_none", serialize_with = "period_name")]
+        #[serde(serialize_with = "period_name")]
         omittable period: Period as schema::Period = rules::one_of(Period::ALL, Period::as_str),
         /// Only with `period`: the time zone whose midnight starts a period. Defaults to `UTC`.
-        #[serde(skip_serializing_if = "Option::is_none")]
         omittable time_zone: String as schema::TimeZone = rules::string,
         /// Only for `throttle`, instead of `period`: the length of a window that starts with its
         /// first request, in seconds.
-        #[serde(skip_serializing_if = "Option::is_none")]
         omittable window_seconds: u64 as schema::WindowSeconds =
             seconds(limits::THROTTLE_WINDOW_MAX_S),
         /// Only for `throttle`: whether tokens are counted per agent, per person, per owner, or
         /// across all agents. With `person`, requests without a person are counted per agent.
         /// Defaults to `agent`, but is required in a call rule.
-        #[serde(skip_serializing_if = "Option::is_none")]
         omittable per: String as schema::Per = rules::string,
         /// Only for `require_approval`: how long until an approval expires, in seconds. Defaults to
         /// 3600.
-        #[serde(skip_serializing_if = "Option::is_none")]
         omittable approval_ttl: u64 as schema::ApprovalTtlSeconds =
             seconds(limits::APPROVAL_TTL_MAX_S),
         /// Only for `require_approval`: who must approve. Defaults to one reviewer.
-        #[serde(skip_serializing_if = "Option::is_none")]
         omittable approvers: Approvers as Approvers = approvers,
     }
 }
