@@ -3,7 +3,7 @@
 use std::{cmp::Reverse, collections::BTreeMap};
 
 use authrai_api_base::{
-    extract::{pagination::written_bytes, query_parameters},
+    extract::{pagination::fill_page, query_parameters},
     objects::{Reader, names::Names},
 };
 use authrai_core::{
@@ -12,7 +12,6 @@ use authrai_core::{
     policy::{Counted, Policy, Rule, RuleRef, Throttle, Window},
     protected_resource::Unit,
 };
-use authrai_node::limits::PAGE_MAX_BYTES;
 use authrai_policy::{BudgetMatcher, Calls, calendar::periods_at};
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -122,19 +121,12 @@ impl BudgetList {
         all.sort_by_cached_key(|counter| Reverse(counter.spent_per_million()));
 
         let mut units = BTreeMap::new();
-        let mut data = Vec::new();
-        let mut bytes = 0;
-        for counter in all.iter().take(limit) {
+        let data = fill_page(all.iter().take(limit).map(|counter| {
             let unit = units
                 .entry(counter.rule_ref)
                 .or_insert_with(|| state.budget_unit(counter.rule_ref));
-            let budget = Budget::new(counter, *unit);
-            bytes += written_bytes(&budget);
-            if bytes > PAGE_MAX_BYTES {
-                break;
-            }
-            data.push(budget);
-        }
+            Budget::new(counter, *unit)
+        }));
 
         Self { names: Names::of(state, reader, &data), data, total: all.len() as u64 }
     }

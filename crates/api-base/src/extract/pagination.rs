@@ -80,24 +80,17 @@ impl<T: Serialize> List<T> {
     pub fn of<Id: Display, R>(
         span: &Span<Id>,
         found: Found<Id, R>,
-        mut convert: impl FnMut(R) -> T,
+        convert: impl FnMut(R) -> T,
     ) -> Self {
         let Found { page, mut next, total } = found;
-        let mut data = Vec::new();
-        let mut limit = span.limit;
-        let mut bytes = 0;
-        let mut last = None;
+        let (mut ids, items): (Vec<Id>, Vec<R>) = page.into_iter().unzip();
+        let data = fill_page(items.into_iter().map(convert));
 
-        for (id, item) in page {
-            let result = convert(item);
-            bytes += written_bytes(&result);
-            if bytes > authrai_node::limits::PAGE_MAX_BYTES && !data.is_empty() {
-                limit = data.len();
-                next = last;
-                break;
-            }
-            data.push(result);
-            last = Some(id);
+        let mut limit = span.limit;
+        if data.len() < ids.len() {
+            limit = data.len();
+            ids.truncate(limit);
+            next = ids.pop();
         }
 
         Self {
@@ -116,6 +109,20 @@ impl<T: Serialize> List<T> {
         let readable = Names::of(state, reader, &self.data);
         Self { names: [self.names, readable].into_iter().collect(), ..self }
     }
+}
+
+/// Collects `results` up to a page's size limit. The first is always kept, so that paging advances.
+pub fn fill_page<T: Serialize>(results: impl Iterator<Item = T>) -> Vec<T> {
+    let mut page = Vec::new();
+    let mut bytes = 0;
+    for result in results {
+        bytes += written_bytes(&result);
+        if bytes > authrai_node::limits::PAGE_MAX_BYTES && !page.is_empty() {
+            break;
+        }
+        page.push(result);
+    }
+    page
 }
 
 /// Returns the size of `result` as JSON.

@@ -6,7 +6,7 @@ mod reason;
 use std::{collections::BTreeSet, slice};
 
 use authrai_api_base::{
-    extract::pagination::written_bytes,
+    extract::pagination::fill_page,
     objects::{Reader, names::Names},
 };
 use authrai_core::{
@@ -15,7 +15,6 @@ use authrai_core::{
 use authrai_node::{
     audit::activity::{self, Activity, ApprovalEnd, ApprovalOutcome, CallData, RecordedCall},
     call_details::string_argument,
-    limits::PAGE_MAX_BYTES,
 };
 use authrai_text::untrusted::{line, word};
 use serde::Serialize;
@@ -169,16 +168,7 @@ impl CallList {
         span: Span<EventId>,
         page: &Activity,
     ) -> Self {
-        let mut data = Vec::new();
-        let mut bytes = 0;
-        for recorded in &page.calls {
-            let call = Call::new(state, audience, recorded);
-            bytes += written_bytes(&call);
-            if bytes > PAGE_MAX_BYTES && !data.is_empty() {
-                break;
-            }
-            data.push(call);
-        }
+        let data = fill_page(page.calls.iter().map(|call| Call::new(state, audience, call)));
 
         let is_full = data.len() < page.calls.len();
         let has_more = page.has_more || is_full;

@@ -1,11 +1,10 @@
 //! DTOs for the rules that may apply to an agent.
 
 use authrai_api_base::{
-    extract::pagination::written_bytes,
+    extract::pagination::fill_page,
     objects::{Reader, names::Names},
 };
 use authrai_core::{State, agent::Agent};
-use authrai_node::limits::PAGE_MAX_BYTES;
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -41,20 +40,11 @@ impl AgentRules {
         let policies = state.policies.list(&agent.tenant).map(AsRef::as_ref);
         let rules = authrai_policy::rules_for(agent, policies);
 
-        let mut data = Vec::new();
-        let mut bytes = 0;
-        for (at, rule) in &rules {
-            let entry = AgentRule {
-                policy_id: schema::PolicyId(at.policy.to_string()),
-                rule_index: at.rule,
-                rule: Rule::new(rule, state, agent.tenant),
-            };
-            bytes += written_bytes(&entry);
-            if bytes > PAGE_MAX_BYTES {
-                break;
-            }
-            data.push(entry);
-        }
+        let data = fill_page(rules.iter().map(|(at, rule)| AgentRule {
+            policy_id: schema::PolicyId(at.policy.to_string()),
+            rule_index: at.rule,
+            rule: Rule::new(rule, state, agent.tenant),
+        }));
 
         Self { names: Names::of(state, reader, &data), data, total: rules.len() as u64 }
     }

@@ -6,7 +6,7 @@ use authrai_api_base::{
     extract::{
         Checked,
         fields::{self, FieldErrors},
-        pagination::written_bytes,
+        pagination::fill_page,
         request_body, rules,
     },
     problem::{ApiResult, Problem, denial, unknown_resource},
@@ -25,7 +25,7 @@ use authrai_core::{
         TokenRequest,
     },
 };
-use authrai_node::{actors::Explained, limits};
+use authrai_node::actors::Explained;
 use authrai_policy::{Matched, RequestSource};
 use authrai_protocol::oauth::resource_key;
 use authrai_token::scope;
@@ -347,16 +347,7 @@ impl Simulation {
         let (decision, rule, message) = outcome(explained, at, request, parties);
         let all = &explained.explanation.matched;
 
-        let mut matched = Vec::new();
-        let mut bytes = 0;
-        for rule in all {
-            let rule = MatchedRule::new(rule, explained);
-            bytes += written_bytes(&rule);
-            if bytes > limits::PAGE_MAX_BYTES {
-                break;
-            }
-            matched.push(rule);
-        }
+        let matched = fill_page(all.iter().map(|rule| MatchedRule::new(rule, explained)));
         let more = explained.explanation.more + (all.len() - matched.len()) as u64;
 
         Self {
