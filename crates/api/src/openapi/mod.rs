@@ -346,6 +346,7 @@ fn complete_operation(path: &str, endpoint: &Endpoint, operation: &mut Value) {
     }
 
     add_parameters(operation, &parameters);
+    add_path_id(path, operation);
 
     operation["x-repeatable"] = (endpoint.retry == Retry::Safe).into();
     mark_optional_body(operation);
@@ -372,6 +373,37 @@ fn add_parameters(operation: &mut Value, names: &[&str]) {
     match operation["parameters"].as_array_mut() {
         Some(parameters) => parameters.extend(references),
         None => operation["parameters"] = references.collect(),
+    }
+}
+
+/// The collections with several routes: how a path names a member, its ID's schema, and its noun.
+const COLLECTIONS: [(&str, &str, &str); 12] = [
+    ("/agents/{id}", "AgentId", "agent"),
+    ("/api-keys/{id}", "ApiKeyId", "key"),
+    ("/approvals/{id}", "ApprovalId", "approval"),
+    ("/domains/{id}", "DomainId", "domain"),
+    ("/grants/{id}", "GrantId", "grant"),
+    ("/identity-providers/{id}", "ProviderId", "identity provider"),
+    ("/organizations/{id}", "OrganizationId", "organization"),
+    ("/people/{id}", "PersonId", "person"),
+    ("/policies/{id}", "PolicyId", "policy"),
+    ("/resources/{id}", "ResourceId", "resource"),
+    ("/trusted-issuers/{id}", "TrustedIssuerId", "trusted issuer"),
+    ("/webhooks/{id}", "WebhookId", "webhook"),
+];
+
+/// Describes the `{id}` in a collection's path, unless the route describes it itself.
+fn add_path_id(path: &str, operation: &mut Value) {
+    if let Some((_, schema, noun)) = COLLECTIONS.iter().find(|(member, ..)| path.contains(*member))
+        && let Some(parameters) = operation["parameters"].as_array_mut()
+        && parameters.iter().all(|parameter| parameter["name"] != "id")
+    {
+        let id = json!({
+            "name": "id", "in": "path", "required": true,
+            "description": format!("The {noun}'s ID."),
+            "schema": {"$ref": format!("#/components/schemas/{schema}")},
+        });
+        parameters.insert(0, id);
     }
 }
 

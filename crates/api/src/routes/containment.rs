@@ -38,7 +38,7 @@ pub(crate) fn router() -> Routes {
 /// suspend. Changes nothing. It also works for a deleted key, and shows what is left to rotate.
 #[utoipa::path(
     get, path = "/v1/api-keys/{id}/contain", tag = "API Keys", operation_id = "previewContainment",
-    params(("id" = schema::ApiKeyId, Path, description = "The key's ID."), LeakedSince),
+    params(LeakedSince),
     responses((status = 200, description = "The preview.", body = Containment)),
     security(("api_key" = ["api_keys:write"])),
 )]
@@ -76,7 +76,6 @@ async fn preview(
 /// Fails with 403 `forbidden` if your own access came from the key.
 #[utoipa::path(
     post, path = "/v1/api-keys/{id}/contain", tag = "API Keys", operation_id = "containApiKey",
-    params(("id" = schema::ApiKeyId, Path, description = "The key's ID.")),
     request_body = Option<ContainApiKey>,
     responses((status = 200, description = "The key was contained.", body = Containment)),
     security(("api_key" = ["*"])),
@@ -100,7 +99,6 @@ async fn contain_key(
 /// request.
 #[utoipa::path(
     post, path = "/v1/organizations/{id}/contain", tag = "Organizations", operation_id = "containActor",
-    params(("id" = schema::OrganizationId, Path, description = "The organization's ID.")),
     responses((status = 200, description = "The key or person was contained.", body = Containment)),
     security(("operator_key" = [])),
 )]

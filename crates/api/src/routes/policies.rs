@@ -10,7 +10,6 @@ use authrai_api_base::{
     freshness::catch_up::catch_up,
     problem::{ApiResult, Problem, internal_error},
     request::client::Client,
-    schema,
 };
 use authrai_api_types::{
     Deleted,
@@ -171,7 +170,6 @@ async fn list(
 /// `condition`; run a simulation to find out.
 #[utoipa::path(
     get, path = "/v1/agents/{id}/rules", tag = "Agents", operation_id = "listAgentRules",
-    params(("id" = schema::AgentId, Path, description = "The agent's ID.")),
     responses((status = 200, description = "The rules that may apply.", body = AgentRules)),
     security(("api_key" = ["agents:read", "policies:read"])),
 )]
@@ -195,7 +193,6 @@ async fn of_agent(
 /// policy.
 #[utoipa::path(
     get, path = "/v1/policies/{id}", tag = "Policies", operation_id = "getPolicy",
-    params(("id" = schema::PolicyId, Path, description = "The policy's ID.")),
     responses((status = 200, description = "The policy.", body = Policy)),
     security(("api_key" = ["policies:read"])),
 )]
@@ -215,7 +212,6 @@ async fn get(caller: Caller<perm::PoliciesRead>, Id(id): Id<PolicyId>) -> ApiRes
 /// Fails with 409 `policy_changed` if the policy is no longer at the given `revision`.
 #[utoipa::path(
     patch, path = "/v1/policies/{id}", tag = "Policies", operation_id = "updatePolicy",
-    params(("id" = schema::PolicyId, Path, description = "The policy's ID.")),
     responses((status = 200, description = "The updated policy.", body = Policy)),
     security(("api_key" = ["policies:write"])),
 )]
@@ -249,7 +245,6 @@ async fn update(
 /// succeeded, its rules no longer apply to new tokens.
 #[utoipa::path(
     delete, path = "/v1/policies/{id}", tag = "Policies", operation_id = "deletePolicy",
-    params(("id" = schema::PolicyId, Path, description = "The policy's ID.")),
     responses((status = 200, description = "The policy was deleted.", body = Deleted)),
     security(("api_key" = ["policies:write"])),
 )]

@@ -9,7 +9,6 @@ use authrai_api_base::{
         last_known::Stale,
     },
     problem::{ApiResult, Problem, error::not_found},
-    schema,
 };
 use authrai_api_types::{
     Deleted,
@@ -129,7 +128,6 @@ async fn list(
 /// Returns the resource. Fails with 404 `not_found` if the environment has no such resource.
 #[utoipa::path(
     get, path = "/v1/resources/{id}", tag = "Resources", operation_id = "getResource",
-    params(("id" = schema::ResourceId, Path, description = "The resource's ID.")),
     responses((status = 200, description = "The resource.", body = Resource)),
     security(("api_key" = ["resources:read"])),
 )]
@@ -155,7 +153,6 @@ async fn get(
 /// Changing `upstream` requires all permissions in the live environment.
 #[utoipa::path(
     patch, path = "/v1/resources/{id}", tag = "Resources", operation_id = "updateResource",
-    params(("id" = schema::ResourceId, Path, description = "The resource's ID.")),
     responses((status = 200, description = "The updated resource.", body = UpdatedResource)),
     security(("api_key" = ["resources:write"])),
 )]
@@ -187,7 +184,6 @@ async fn update(
 /// `validation_failed` if an active rule or a webhook's filter names it.
 #[utoipa::path(
     delete, path = "/v1/resources/{id}", tag = "Resources", operation_id = "deleteResource",
-    params(("id" = schema::ResourceId, Path, description = "The resource's ID.")),
     responses((status = 200, description = "The resource was deleted.", body = Deleted)),
     security(("api_key" = ["resources:write", "policies:write"])),
 )]
@@ -221,7 +217,6 @@ fn blocks_deletion<P>(caller: &Caller<P>, id: ResourceId) -> Option<String> {
 #[utoipa::path(
     get, path = "/v1/resources/{id}/metadata", tag = "Resources",
     operation_id = "getResourceMetadata",
-    params(("id" = schema::ResourceId, Path, description = "The resource's ID.")),
     responses((status = 200, description = "The metadata.", body = ResourceMetadata)),
     security(()),
 )]

@@ -7,7 +7,6 @@ use authrai_api_base::{
     extract::{Id, Json, List, Page, PathId, Query, Reply, WriteResult},
     problem::{ApiResult, Problem},
     request::client::Client,
-    schema,
 };
 use authrai_api_types::{
     Deleted,
@@ -166,7 +165,6 @@ async fn list(
 #[utoipa::path(
     get, path = "/v1/trusted-issuers/{id}", tag = "Trusted Issuers",
     operation_id = "getTrustedIssuer",
-    params(("id" = schema::TrustedIssuerId, Path, description = "The trusted issuer's ID.")),
     responses((status = 200, description = "The trusted issuer.", body = TrustedIssuer)),
     security(("api_key" = ["trusted_issuers:read"])),
 )]
@@ -188,7 +186,6 @@ async fn get(
 #[utoipa::path(
     patch, path = "/v1/trusted-issuers/{id}", tag = "Trusted Issuers",
     operation_id = "updateTrustedIssuer",
-    params(("id" = schema::TrustedIssuerId, Path, description = "The trusted issuer's ID.")),
     responses((status = 200, description = "The updated trusted issuer.", body = TrustedIssuer)),
     security(("api_key" = ["trusted_issuers:write"])),
 )]
@@ -228,7 +225,6 @@ async fn update(
 #[utoipa::path(
     delete, path = "/v1/trusted-issuers/{id}", tag = "Trusted Issuers",
     operation_id = "deleteTrustedIssuer",
-    params(("id" = schema::TrustedIssuerId, Path, description = "The trusted issuer's ID.")),
     responses((status = 200, description = "The issuer is no longer trusted.", body = Deleted)),
     security(("api_key" = ["trusted_issuers:write"])),
 )]
@@ -246,7 +242,6 @@ async fn delete(
 #[utoipa::path(
     post, path = "/v1/trusted-issuers/{id}/check", tag = "Trusted Issuers",
     operation_id = "checkTrustedIssuer",
-    params(("id" = schema::TrustedIssuerId, Path, description = "The trusted issuer's ID.")),
     responses((status = 200, description = "The result.", body = CheckedToken)),
     security(("api_key" = ["trusted_issuers:read"])),
 )]

@@ -7,7 +7,6 @@ use authrai_api_base::{
     auth::{Caller, perm},
     extract::{Id, Reply, WriteResult, body_limits::BodyLimit},
     problem::{ApiResult, Problem},
-    schema,
 };
 use authrai_api_types::{
     Deleted,
@@ -114,7 +113,6 @@ fn check_endpoint(name: &str, url: &str, allowed: &PrivateHosts) -> ApiResult<()
 #[utoipa::path(
     post, path = "/v1/resources/{id}/gateway-secret", tag = "Resources",
     operation_id = "createGatewaySecret",
-    params(("id" = schema::ResourceId, Path, description = "The resource's ID.")),
     responses((status = 201, description = "The new secret.", body = GatewaySecret)),
     security(("api_key" = ["*"])),
 )]
@@ -139,7 +137,6 @@ async fn create_secret(
 #[utoipa::path(
     delete, path = "/v1/resources/{id}/gateway-secret", tag = "Resources",
     operation_id = "deleteGatewaySecret",
-    params(("id" = schema::ResourceId, Path, description = "The resource's ID.")),
     responses((status = 200, description = "The gateway secret was deleted.", body = Deleted)),
     security(("api_key" = ["*"])),
 )]

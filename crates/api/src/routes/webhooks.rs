@@ -131,7 +131,6 @@ async fn list(
 /// has no such webhook.
 #[utoipa::path(
     get, path = "/v1/webhooks/{id}", tag = "Webhooks", operation_id = "getWebhook",
-    params(("id" = schema::WebhookId, Path, description = "The webhook's ID.")),
     responses((status = 200, description = "The webhook.", body = Webhook)),
     security(("api_key" = ["webhooks:read"])),
 )]
@@ -157,7 +156,6 @@ async fn find_webhook<P>(
 /// set `enabled`. Events that occur while a webhook is disabled are never sent to it.
 #[utoipa::path(
     patch, path = "/v1/webhooks/{id}", tag = "Webhooks", operation_id = "updateWebhook",
-    params(("id" = schema::WebhookId, Path, description = "The webhook's ID.")),
     responses((status = 200, description = "The updated webhook.", body = Webhook)),
     security(("api_key" = ["webhooks:write", "audit:read"])),
 )]
@@ -204,7 +202,6 @@ async fn update(
 /// Permanently deletes a webhook. Events still waiting for delivery are not sent.
 #[utoipa::path(
     delete, path = "/v1/webhooks/{id}", tag = "Webhooks", operation_id = "deleteWebhook",
-    params(("id" = schema::WebhookId, Path, description = "The webhook's ID.")),
     responses((status = 200, description = "The webhook was deleted.", body = Deleted)),
     security(("api_key" = ["webhooks:write"])),
 )]
@@ -225,7 +222,6 @@ async fn delete(
 /// contains its response, and `detail` quotes the error in it.
 #[utoipa::path(
     post, path = "/v1/webhooks/{id}/test", tag = "Webhooks", operation_id = "testWebhook",
-    params(("id" = schema::WebhookId, Path, description = "The webhook's ID.")),
     responses((status = 200, description = "The endpoint's response.", body = TestResult)),
     security(("api_key" = ["webhooks:write"])),
 )]
@@ -263,7 +259,6 @@ async fn test(
 #[utoipa::path(
     post, path = "/v1/webhooks/{id}/rotate-secret", tag = "Webhooks",
     operation_id = "rotateWebhookSecret",
-    params(("id" = schema::WebhookId, Path, description = "The webhook's ID.")),
     request_body = Option<RotateSecret>,
     responses((status = 200, description = "The webhook and its new secret.", body = Webhook)),
     security(("api_key" = ["webhooks:write"])),
@@ -288,7 +283,7 @@ async fn rotate_secret(
 /// attempted deliveries.
 #[utoipa::path(
     get, path = "/v1/webhooks/{id}/deliveries", tag = "Webhooks", operation_id = "listDeliveries",
-    params(("id" = schema::WebhookId, Path, description = "The webhook's ID."), Page),
+    params(Page),
     responses((status = 200, description = "A page of deliveries.", body = List<Delivery>)),
     security(("api_key" = ["webhooks:write"])),
 )]
@@ -322,10 +317,7 @@ async fn deliveries(
 #[utoipa::path(
     post, path = "/v1/webhooks/{id}/deliveries/{dlv}/retry", tag = "Webhooks",
     operation_id = "retryDelivery",
-    params(
-        ("id" = schema::WebhookId, Path, description = "The webhook's ID."),
-        ("dlv" = schema::DeliveryId, Path, description = "The delivery's ID."),
-    ),
+    params(("dlv" = schema::DeliveryId, Path, description = "The delivery's ID.")),
     responses(
         (status = 200, description = "The delivery, now scheduled.", body = Delivery),
         (status = 410, description = "The event was pruned from the audit log.",

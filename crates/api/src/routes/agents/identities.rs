@@ -37,7 +37,6 @@ pub(crate) fn router() -> Routes {
 /// `agent_revoked` if the agent is revoked.
 #[utoipa::path(
     post, path = "/v1/agents/{id}/identities", tag = "Agents", operation_id = "addAgentIdentity",
-    params(("id" = schema::AgentId, Path, description = "The agent's ID.")),
     responses((status = 201, description = "The new identity.", body = AgentIdentity)),
     security(("api_key" = ["agents:write"])),
 )]
@@ -67,7 +66,7 @@ async fn add(
 /// Returns the agent's identities, newest first.
 #[utoipa::path(
     get, path = "/v1/agents/{id}/identities", tag = "Agents", operation_id = "listAgentIdentities",
-    params(("id" = schema::AgentId, Path, description = "The agent's ID."), Page),
+    params(Page),
     responses((status = 200, description = "A page of identities.", body = List<AgentIdentity>)),
     security(("api_key" = ["agents:read"])),
 )]
@@ -88,10 +87,7 @@ async fn list(
 #[utoipa::path(
     delete, path = "/v1/agents/{id}/identities/{identity_id}", tag = "Agents",
     operation_id = "removeAgentIdentity",
-    params(
-        ("id" = schema::AgentId, Path, description = "The agent's ID."),
-        ("identity_id" = schema::IdentityId, Path, description = "The identity's ID."),
-    ),
+    params(("identity_id" = schema::IdentityId, Path, description = "The identity's ID.")),
     responses((status = 200, description = "The identity was removed.", body = Deleted)),
     security(("api_key" = ["agents:write"])),
 )]

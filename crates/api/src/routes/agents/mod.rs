@@ -6,7 +6,6 @@ use authrai_api_base::{
     auth::{Caller, perm},
     extract::{Id, Json, List, Page, Query, Reply, WriteResult},
     problem::{ApiResult, Problem},
-    schema,
 };
 use authrai_api_types::agent::{
     Agent, AgentRevoked, AgentWithSecret, CreateAgent, PatchAgent, TokensRevoked,
@@ -113,7 +112,6 @@ async fn auth_failures(caller: Caller<perm::AgentsRead>) -> ApiResult<Response> 
 /// such agent.
 #[utoipa::path(
     get, path = "/v1/agents/{id}", tag = "Agents", operation_id = "getAgent",
-    params(("id" = schema::AgentId, Path, description = "The agent's ID.")),
     responses((status = 200, description = "The agent.", body = Agent)),
     security(("api_key" = ["agents:read"])),
 )]
@@ -133,7 +131,6 @@ async fn get(caller: Caller<perm::AgentsRead>, Id(id): Id<AgentId>) -> ApiResult
 /// changing the `jwks` of an agent that must sign, also requires the `api_keys:write` permission.
 #[utoipa::path(
     patch, path = "/v1/agents/{id}", tag = "Agents", operation_id = "updateAgent",
-    params(("id" = schema::AgentId, Path, description = "The agent's ID.")),
     responses((status = 200, description = "The updated agent.", body = Agent)),
     security(("api_key" = ["agents:write"])),
 )]
@@ -175,7 +172,6 @@ fn sets_attributes(update: &agent::UpdateAgent) -> bool {
 /// also requires the `api_keys:write` permission.
 #[utoipa::path(
     post, path = "/v1/agents/{id}/rotate-key", tag = "Agents", operation_id = "rotateAgentKey",
-    params(("id" = schema::AgentId, Path, description = "The agent's ID.")),
     responses(
         (status = 200, description = "The agent and its new secret key.", body = AgentWithSecret),
     ),
@@ -199,7 +195,6 @@ async fn rotate_key(
 #[utoipa::path(
     post, path = "/v1/agents/{id}/revoke-tokens", tag = "Agents",
     operation_id = "revokeAgentTokens",
-    params(("id" = schema::AgentId, Path, description = "The agent's ID.")),
     responses((status = 200, description = "The number of revoked tokens.", body = TokensRevoked)),
     security(("api_key" = ["agents:write"])),
 )]
@@ -220,7 +215,6 @@ async fn revoke_tokens(
 /// an agent with the same `client_metadata_url`. Revoking an agent again has no further effect.
 #[utoipa::path(
     delete, path = "/v1/agents/{id}", tag = "Agents", operation_id = "revokeAgent",
-    params(("id" = schema::AgentId, Path, description = "The agent's ID.")),
     responses((status = 200, description = "The agent was revoked.", body = AgentRevoked)),
     security(("api_key" = ["agents:write"])),
 )]

@@ -7,7 +7,6 @@ use authrai_api_base::{
     freshness::catch_up::catch_up,
     problem::{ApiResult, Problem},
     request::client::Client,
-    schema,
 };
 use authrai_api_types::{
     Deleted,
@@ -83,7 +82,6 @@ async fn list(operator: Operator, Query(span): Query<Span<OrgId>>) -> ApiResult<
 /// Returns an organization. Fails with 404 `not_found` if it does not exist.
 #[utoipa::path(
     get, path = "/v1/organizations/{id}", tag = "Organizations", operation_id = "getOrganization",
-    params(("id" = schema::OrganizationId, Path, description = "The organization's ID.")),
     responses((status = 200, description = "The organization.", body = Organization)),
     security(("operator_key" = [])),
 )]
@@ -113,7 +111,6 @@ async fn find(operator: &Operator, id: OrgId) -> ApiResult<Organization> {
 #[utoipa::path(
     patch, path = "/v1/organizations/{id}", tag = "Organizations",
     operation_id = "updateOrganization",
-    params(("id" = schema::OrganizationId, Path, description = "The organization's ID.")),
     responses((status = 200, description = "The updated organization.", body = Organization)),
     security(("operator_key" = [])),
 )]
@@ -161,7 +158,6 @@ async fn update(
 #[utoipa::path(
     delete, path = "/v1/organizations/{id}", tag = "Organizations",
     operation_id = "deleteOrganization",
-    params(("id" = schema::OrganizationId, Path, description = "The organization's ID.")),
     responses((status = 200, description = "The organization was deleted.", body = Deleted)),
     security(("operator_key" = [])),
 )]
@@ -179,7 +175,6 @@ async fn delete(operator: Operator, Id(id): Id<OrgId>) -> WriteResult<Deleted> {
 #[utoipa::path(
     post, path = "/v1/organizations/{id}/api-keys", tag = "Organizations",
     operation_id = "createOrganizationApiKey",
-    params(("id" = schema::OrganizationId, Path, description = "The organization's ID.")),
     responses((status = 201, description = "The new API key.", body = ApiKey)),
     security(("operator_key" = [])),
 )]

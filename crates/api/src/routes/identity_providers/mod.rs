@@ -10,7 +10,6 @@ use authrai_api_base::{
     caller_rate::count_write,
     extract::{Id, Json, List, Page, PathId, Query, Reply, WriteResult},
     problem::{ApiResult, Code, Problem},
-    schema,
 };
 use authrai_api_types::{
     Deleted,
@@ -149,7 +148,6 @@ async fn list(
 #[utoipa::path(
     get, path = "/v1/identity-providers/{id}", tag = "Identity Providers",
     operation_id = "getIdentityProvider",
-    params(("id" = schema::ProviderId, Path, description = "The identity provider's ID.")),
     responses((status = 200, description = "The identity provider.", body = IdentityProvider)),
     security(("api_key" = ["identity_providers:read"])),
 )]
@@ -170,7 +168,6 @@ async fn get(
 #[utoipa::path(
     patch, path = "/v1/identity-providers/{id}", tag = "Identity Providers",
     operation_id = "updateIdentityProvider",
-    params(("id" = schema::ProviderId, Path, description = "The identity provider's ID.")),
     responses((status = 200, description = "The updated identity provider.", body = IdentityProvider)),
     security(("api_key" = ["*"])),
 )]
@@ -207,7 +204,6 @@ async fn update(
 #[utoipa::path(
     delete, path = "/v1/identity-providers/{id}", tag = "Identity Providers",
     operation_id = "deleteIdentityProvider",
-    params(("id" = schema::ProviderId, Path, description = "The identity provider's ID.")),
     responses((status = 200, description = "The identity provider was deleted.", body = Deleted)),
     security(("api_key" = ["*"])),
 )]
@@ -223,7 +219,6 @@ async fn delete(caller: Caller<perm::All>, Id(id): Id<ProviderId>) -> WriteResul
 #[utoipa::path(
     post, path = "/v1/identity-providers/{id}/check", tag = "Identity Providers",
     operation_id = "checkIdentityProvider",
-    params(("id" = schema::ProviderId, Path, description = "The identity provider's ID.")),
     responses((status = 200, description = "The result.", body = CheckedProvider)),
     security(("api_key" = ["identity_providers:read"])),
 )]

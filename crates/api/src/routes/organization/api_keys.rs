@@ -8,7 +8,6 @@ use authrai_api_base::{
     extract::{Id, Json, List, OptionalBody, Page, PathId, Query, Reply, WriteResult},
     freshness::serving::now_ms,
     problem::ApiResult,
-    schema,
 };
 use authrai_api_types::{
     Deleted,
@@ -85,7 +84,6 @@ async fn list(
 /// or if a test key requests a live key.
 #[utoipa::path(
     get, path = "/v1/api-keys/{id}", tag = "API Keys", operation_id = "getApiKey",
-    params(("id" = schema::ApiKeyId, Path, description = "The key's ID.")),
     responses((status = 200, description = "The API key.", body = ApiKey)),
     security(("api_key" = ["api_keys:read"])),
 )]
@@ -117,7 +115,6 @@ async fn find_key<P>(caller: &Caller<P>, id: ApiKeyId) -> ApiResult<Arc<api_key:
 /// Fails with 403 `forbidden` unless your key has every permission of the key being updated.
 #[utoipa::path(
     patch, path = "/v1/api-keys/{id}", tag = "API Keys", operation_id = "updateApiKey",
-    params(("id" = schema::ApiKeyId, Path, description = "The key's ID.")),
     responses((status = 200, description = "The updated API key.", body = ApiKey)),
     security(("api_key" = ["api_keys:write"])),
 )]
@@ -138,7 +135,6 @@ async fn update(
 /// Fails with 403 `forbidden` unless your key has every permission of the key being deleted.
 #[utoipa::path(
     delete, path = "/v1/api-keys/{id}", tag = "API Keys", operation_id = "deleteApiKey",
-    params(("id" = schema::ApiKeyId, Path, description = "The key's ID.")),
     responses((status = 200, description = "The API key was deleted.", body = Deleted)),
     security(("api_key" = ["api_keys:write"])),
 )]
@@ -161,7 +157,6 @@ async fn delete(caller: Caller<perm::ApiKeysWrite>, Id(id): Id<ApiKeyId>) -> Wri
 /// key.
 #[utoipa::path(
     post, path = "/v1/api-keys/{id}/rotate", tag = "API Keys", operation_id = "rotateApiKey",
-    params(("id" = schema::ApiKeyId, Path, description = "The key's ID.")),
     request_body = Option<RotateKey>,
     responses((status = 200, description = "The API key with its new value.", body = ApiKey)),
     security(("api_key" = ["api_keys:write"])),
@@ -192,7 +187,6 @@ async fn rotate(
 /// expiry that you can extend, or if it is the calling key or one of its descendants.
 #[utoipa::path(
     post, path = "/v1/api-keys/{id}/adopt", tag = "API Keys", operation_id = "adoptApiKey",
-    params(("id" = schema::ApiKeyId, Path, description = "The key's ID.")),
     responses((status = 200, description = "The adopted API key.", body = ApiKey)),
     security(("api_key" = ["*"])),
 )]

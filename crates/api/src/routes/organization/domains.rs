@@ -6,7 +6,6 @@ use authrai_api_base::{
     auth::{Caller, perm},
     extract::{Id, Json, List, Page, PathId, Query, Reply, WriteResult},
     problem::{ApiResult, Code, Problem},
-    schema,
 };
 use authrai_api_types::{
     Deleted,
@@ -74,7 +73,6 @@ async fn list(
 /// organization has no such domain.
 #[utoipa::path(
     get, path = "/v1/domains/{id}", tag = "Verified Domains", operation_id = "getDomain",
-    params(("id" = schema::DomainId, Path, description = "The domain's ID.")),
     responses((status = 200, description = "The domain.", body = Domain)),
     security(("api_key" = ["domains:read"])),
 )]
@@ -93,7 +91,6 @@ async fn find_domain<P>(caller: &Caller<P>, id: DomainId) -> ApiResult<Arc<dns_d
 /// organization can verify it.
 #[utoipa::path(
     delete, path = "/v1/domains/{id}", tag = "Verified Domains", operation_id = "deleteDomain",
-    params(("id" = schema::DomainId, Path, description = "The domain's ID.")),
     responses((status = 200, description = "The domain was deleted.", body = Deleted)),
     security(("api_key" = ["domains:write"])),
 )]
@@ -111,7 +108,6 @@ async fn delete(caller: Caller<perm::DomainsWrite>, Id(id): Id<DomainId>) -> Wri
 /// `dns_failed` if the DNS query fails. Neither changes the status.
 #[utoipa::path(
     post, path = "/v1/domains/{id}/verify", tag = "Verified Domains", operation_id = "verifyDomain",
-    params(("id" = schema::DomainId, Path, description = "The domain's ID.")),
     responses((status = 200, description = "The domain with its new status.", body = Domain)),
     security(("api_key" = ["domains:write"])),
 )]

@@ -156,7 +156,6 @@ async fn grants(
 /// grant.
 #[utoipa::path(
     delete, path = "/v1/me/grants/{id}", tag = "Sessions", operation_id = "deleteMyGrant",
-    params(("id" = schema::GrantId, Path, description = "The grant's ID.")),
     responses((status = 200, description = "The grant was revoked.", body = Deleted)),
     security(("session" = [])),
 )]

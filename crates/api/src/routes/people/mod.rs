@@ -108,7 +108,6 @@ async fn list(
 /// Returns a person. Fails with 404 `not_found` if the person does not exist or was erased.
 #[utoipa::path(
     get, path = "/v1/people/{id}", tag = "People", operation_id = "getPerson",
-    params(("id" = schema::PersonId, Path, description = "The person's ID.")),
     responses((status = 200, description = "The person.", body = Person)),
     security(("api_key" = ["people:read"])),
 )]
@@ -133,7 +132,6 @@ async fn get(caller: Caller<perm::PeopleRead>, Id(id): Id<PersonId>) -> ApiResul
 /// Fails with 403 `forbidden` if a role has permissions that you do not hold yourself.
 #[utoipa::path(
     patch, path = "/v1/people/{id}", tag = "People", operation_id = "updatePerson",
-    params(("id" = schema::PersonId, Path, description = "The person's ID.")),
     responses((status = 200, description = "The updated person.", body = UpdatedPerson)),
     security(("api_key" = ["people:write"])),
 )]
@@ -161,7 +159,6 @@ async fn update(
 /// nothing. After offboarding, it shows what is left to do.
 #[utoipa::path(
     get, path = "/v1/people/{id}/offboard", tag = "People", operation_id = "previewOffboarding",
-    params(("id" = schema::PersonId, Path, description = "The person's ID.")),
     responses((status = 200, description = "The preview.", body = Offboarding)),
     security(("api_key" = ["people:write"])),
 )]
@@ -189,7 +186,6 @@ async fn preview_offboarding(
 /// With `contain`, they are suspended meanwhile, as for a leaked key. That also works after the person was erased.
 #[utoipa::path(
     post, path = "/v1/people/{id}/offboard", tag = "People", operation_id = "offboardPerson",
-    params(("id" = schema::PersonId, Path, description = "The person's ID.")),
     request_body = Option<OffboardPerson>,
     responses((status = 200, description = "The person was offboarded.", body = Offboarding)),
     security(("api_key" = ["people:write"])),
@@ -257,7 +253,6 @@ const fn scope_of(org: OrgId, person: PersonId) -> Scope {
 /// The person keeps their API keys and can sign in again. When someone leaves, offboard them instead.
 #[utoipa::path(
     post, path = "/v1/people/{id}/revoke-tokens", tag = "People", operation_id = "revokePersonTokens",
-    params(("id" = schema::PersonId, Path, description = "The person's ID.")),
     responses((status = 200, description = "The sessions, grants and tokens were revoked.", body = PersonTokensRevoked)),
     security(("api_key" = ["tokens:revoke"])),
 )]
@@ -279,7 +274,6 @@ async fn revoke_tokens(
 /// account from signing in again.
 #[utoipa::path(
     delete, path = "/v1/people/{id}", tag = "People", operation_id = "deletePerson",
-    params(("id" = schema::PersonId, Path, description = "The person's ID.")),
     responses((status = 200, description = "The person was erased.", body = Deleted)),
     security(("api_key" = ["people:write"])),
 )]
@@ -310,7 +304,6 @@ async fn unblock(caller: Caller<perm::All>, Id(id): Id<PersonId>) -> WriteResult
 /// Fails with 403 `forbidden` if the person signs in through an identity provider.
 #[utoipa::path(
     post, path = "/v1/people/{id}/sign-in-link", tag = "People", operation_id = "createSignInLink",
-    params(("id" = schema::PersonId, Path, description = "The person's ID.")),
     responses((status = 201, description = "The person, with a new sign-in link.", body = PersonWithLink)),
     security(("api_key" = ["*"])),
 )]

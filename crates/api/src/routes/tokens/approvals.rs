@@ -7,7 +7,6 @@ use authrai_api_base::{
     extract::{Id, Json, List, OptionalBody, Page, PathId, Query, Reply, WriteResult},
     freshness::serving::now_ms,
     problem::ApiResult,
-    schema,
 };
 use authrai_api_types::{
     approval::{Approval, ApprovalFilter, Viewer, names_of},
@@ -108,7 +107,6 @@ async fn list(
 /// subject or through a group, needs no permission.
 #[utoipa::path(
     get, path = "/v1/approvals/{id}", tag = "Approvals", operation_id = "getApproval",
-    params(("id" = schema::ApprovalId, Path, description = "The approval's ID.")),
     responses((status = 200, description = "The approval.", body = Approval)),
     security(("api_key" = ["approvals:read"])),
 )]
@@ -139,7 +137,6 @@ async fn get(
 #[utoipa::path(
     post, path = "/v1/approvals/{id}/approve", tag = "Approvals", operation_id = "approveApproval",
     request_body = Option<ApproveApproval>,
-    params(("id" = schema::ApprovalId, Path, description = "The approval's ID.")),
     responses((status = 200, description = "The approval with its new status.", body = Approval)),
     security(("api_key" = ["approvals:write"])),
 )]
@@ -161,7 +158,6 @@ async fn approve(
 #[utoipa::path(
     post, path = "/v1/approvals/{id}/deny", tag = "Approvals", operation_id = "denyApproval",
     request_body = Option<DenyApproval>,
-    params(("id" = schema::ApprovalId, Path, description = "The approval's ID.")),
     responses((status = 200, description = "The approval with its new status.", body = Approval)),
     security(("api_key" = ["approvals:write"])),
 )]

@@ -7,7 +7,6 @@ use authrai_api_base::{
     extract::{Id, Json, List, Page, PathId, Query, WriteResult},
     freshness::serving::now_ms,
     problem::ApiResult,
-    schema,
 };
 use authrai_api_types::{
     Deleted,
@@ -74,7 +73,6 @@ async fn list(
 /// longer active.
 #[utoipa::path(
     get, path = "/v1/grants/{id}", tag = "Grants", operation_id = "getGrant",
-    params(("id" = schema::GrantId, Path, description = "The grant's ID.")),
     responses((status = 200, description = "The grant.", body = Grant)),
     security(("api_key" = ["grants:read"])),
 )]
@@ -94,7 +92,6 @@ async fn get(caller: Caller<perm::GrantsRead>, Id(id): Id<GrantId>) -> ApiResult
 /// this request has succeeded, every node rejects them. The person can consent again.
 #[utoipa::path(
     delete, path = "/v1/grants/{id}", tag = "Grants", operation_id = "deleteGrant",
-    params(("id" = schema::GrantId, Path, description = "The grant's ID.")),
     responses((status = 200, description = "The grant was revoked.", body = Deleted)),
     security(("api_key" = ["grants:write"])),
 )]
