@@ -199,17 +199,22 @@ impl<P, K> Caller<P, K> {
             .ok_or_else(|| error::not_found(kind))
     }
 
+    /// Renders the large response that `make` builds from the latest view, in the queue for pages.
+    pub async fn render<T: Serialize>(
+        &self,
+        make: impl FnOnce(&State, &Reader) -> T + Send + 'static,
+    ) -> ApiResult<Response> {
+        let view = self.view();
+        let reader = self.reader();
+        self.app.pages.render(self.org(), move || make(&view.state, &reader)).await
+    }
+
     /// Renders the page that `make` builds, adding the display names that the caller may see.
     pub async fn list<T: Serialize>(
         &self,
         make: impl FnOnce(&State) -> List<T> + Send + 'static,
     ) -> ApiResult<Response> {
-        let view = self.view();
-        let reader = self.reader();
-        self.app
-            .pages
-            .render(self.org(), move || make(&view.state).named(&view.state, &reader))
-            .await
+        self.render(move |state, reader| make(state).named(state, reader)).await
     }
 
     /// Renders the records that `find` selects for `span`, each as a `T`.

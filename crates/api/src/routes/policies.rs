@@ -8,7 +8,7 @@ use authrai_api_base::{
     auth::{Caller, perm},
     extract::{Id, Json, List, Page, PathId, Query, Reply, WriteResult},
     freshness::catch_up::catch_up,
-    problem::{ApiResult, Problem, internal_error},
+    problem::{ApiResult, Problem},
     request::client::Client,
 };
 use authrai_api_types::{
@@ -31,10 +31,9 @@ use authrai_core::{
 };
 use authrai_node::actors::{CheckError, Completed, Explained};
 use authrai_policy::{Checker, Duty, RuleError, ValidationCost};
-use authrai_sys::{clock, log_limit::log_limited, mint};
+use authrai_sys::{clock, mint};
 use axum::{
     Extension,
-    http::header,
     response::{IntoResponse, Response},
 };
 
@@ -178,13 +177,7 @@ async fn of_agent(
     Id(id): Id<AgentId>,
 ) -> ApiResult<Response> {
     let agent = caller.find_agent(id).await?;
-    let view = caller.view();
-    let reader = caller.reader();
-    caller
-        .app
-        .pages
-        .render(caller.org(), move || AgentRules::new(&view.state, &reader, &agent))
-        .await
+    caller.render(move |state, reader| AgentRules::new(state, reader, &agent)).await
 }
 
 /// Get a policy
@@ -338,20 +331,10 @@ async fn simulate(
         changes,
         move |explained: &Explained| {
             let at = clock::now_ms().max(explained.view.state.clock);
-            serde_json::to_vec(&Simulation::new(explained, at, request.to_ref(), &parties))
+            Json(Simulation::new(explained, at, request.to_ref(), &parties)).into_response()
         },
     );
-    let json = simulation.await?.map_err(|error| {
-        log_limited!(
-            error, &error,
-            "cannot serialize a simulation to JSON: this is a bug in AuthRAI",
-            %error
-        );
-        internal_error()
-    })?;
-
-    let headers = [(header::CONTENT_TYPE, "application/json")];
-    Ok((Extension(ChangesNothing), headers, json).into_response())
+    Ok((Extension(ChangesNothing), simulation.await?).into_response())
 }
 
 /// Replay past requests

@@ -99,11 +99,7 @@ async fn list(
 async fn auth_failures(caller: Caller<perm::AgentsRead>) -> ApiResult<Response> {
     let app = &caller.app;
     let report = app.wrong_secrets.report(&app.handle, caller.tenant()).await;
-    let view = caller.view();
-    let reader = caller.reader();
-    app.pages
-        .render(caller.org(), move || AgentAuthFailures::new(&view.state, &reader, &report))
-        .await
+    caller.render(move |state, reader| AgentAuthFailures::new(state, reader, &report)).await
 }
 
 /// Get an agent

@@ -136,11 +136,7 @@ async fn render_page<P>(
         Ok(Err(ActivityError::TooManyHeldCalls)) | Err(_) => return Err(too_long()),
     };
 
-    let view = caller.view();
-    let reader = caller.reader();
-    app.pages
-        .render(caller.org(), move || CallList::new(&view.state, &reader, audience, span, &calls))
-        .await
+    caller.render(move |state, reader| CallList::new(state, reader, audience, span, &calls)).await
 }
 
 /// Renders a call. If `person` is set, only a call made on their behalf is found.
@@ -160,9 +156,7 @@ async fn render_call<P>(
         .ok_or_else(no_such_call)?;
 
     let audience = if person.is_some() { Audience::Caller } else { Audience::Auditor };
-    let view = caller.view();
-    let reader = caller.reader();
-    app.pages.render(caller.org(), move || Call::named(&view.state, &reader, audience, &call)).await
+    caller.render(move |state, reader| Call::named(state, reader, audience, &call)).await
 }
 
 async fn status_of<P>(caller: &Caller<P>) -> StatusOf {
