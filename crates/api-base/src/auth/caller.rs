@@ -469,7 +469,8 @@ pub fn identify(app: &App, parts: &Parts) -> ApiResult<Principal> {
 /// Authenticates the caller again and returns their current read access. Returns `None` if the
 /// credential is no longer valid or lacks the permissions `P`. Operator keys need no permissions.
 pub fn still_permitted<P: Requires>(app: &App, headers: &HeaderMap) -> Option<Reader> {
-    principal_in(app, headers).filter(permits::<P>).map(|principal| principal.reader())
+    let principal = principal_in(app, headers)?;
+    require_unless_operator::<P>(&principal).is_ok().then(|| principal.reader())
 }
 
 /// Rechecks permissions during a slow upload or long download. Unlike [`still_permitted`], this
@@ -480,19 +481,7 @@ pub fn still_permitted<P: Requires>(app: &App, headers: &HeaderMap) -> Option<Re
 /// If this node knows that the credential is no longer valid, or that a person has lost the
 /// permission.
 pub fn recheck_permitted<P: Requires>(app: &App, headers: &HeaderMap) -> ApiResult<()> {
-    match last_known(app, headers)? {
-        Principal::Operator(_) => Ok(()),
-        other => require_permissions::<P>(&other).map(drop),
-    }
-}
-
-/// Rechecks an operator key, like [`recheck_permitted`].
-///
-/// # Errors
-///
-/// If this node knows that the key is no longer valid.
-pub fn recheck(app: &App, headers: &HeaderMap) -> ApiResult<()> {
-    last_known(app, headers).map(drop)
+    require_unless_operator::<P>(&last_known(app, &Credential::read(app, headers)?)?)
 }
 
 /// Rechecks the key of a [`BackupOperator`].
@@ -501,15 +490,12 @@ pub fn recheck(app: &App, headers: &HeaderMap) -> ApiResult<()> {
 ///
 /// If this node knows that the key is no longer valid.
 pub fn recheck_backup(app: &App, headers: &HeaderMap) -> ApiResult<()> {
-    let credential = Credential::read(app, headers)?.for_backup();
-    Principal::look_up(&app.views.without_lease().state, 0, &credential).map(drop)
+    last_known(app, &Credential::read(app, headers)?.for_backup()).map(drop)
 }
 
 /// Checks an operator key against local state without a lease, then applies its rate limit.
 pub fn admit_known_operator(app: &App, parts: &Parts) -> ApiResult<()> {
-    let credential = Credential::of_key(&parts.headers)?;
-    // There is no cluster time without a lease. Passing 0 makes `look_up` use the state's clock.
-    match Principal::look_up(&app.views.without_lease().state, 0, &credential) {
+    match last_known(app, &Credential::of_key(&parts.headers)?) {
         Ok(operator @ Principal::Operator(_)) => {
             operator.count(app, Permissions::default(), &parts.extensions)
         }
@@ -517,13 +503,17 @@ pub fn admit_known_operator(app: &App, parts: &Parts) -> ApiResult<()> {
     }
 }
 
-/// Authenticates without a lease, checking expiry against the state's own clock.
-fn last_known(app: &App, headers: &HeaderMap) -> ApiResult<Principal> {
-    Principal::look_up(&app.views.without_lease().state, 0, &Credential::read(app, headers)?)
+/// Authenticates without a lease. There is no cluster time then, and passing 0 makes `look_up` check
+/// expiry against the state's own clock.
+fn last_known(app: &App, credential: &Credential<'_>) -> ApiResult<Principal> {
+    Principal::look_up(&app.views.without_lease().state, 0, credential)
 }
 
-fn permits<P: Requires>(principal: &Principal) -> bool {
-    matches!(principal, Principal::Operator(_)) || require_permissions::<P>(principal).is_ok()
+fn require_unless_operator<P: Requires>(principal: &Principal) -> ApiResult<()> {
+    match principal {
+        Principal::Operator(_) => Ok(()),
+        other => require_permissions::<P>(other).map(drop),
+    }
 }
 
 const fn kind_of(principal: &Principal) -> &'static str {

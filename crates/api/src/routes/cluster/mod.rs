@@ -10,7 +10,7 @@ pub mod settings;
 use std::{fmt::Display, time::Duration};
 
 use authrai_api_base::{
-    auth::{Operator, caller::recheck, observer::Observer},
+    auth::{Operator, caller::recheck_permitted, observer::Observer, perm},
     extract::{Id, Json, List, Page, Query, Reply, WriteResult},
     freshness::last_known::Stale,
     metrics::fullest_limits,
@@ -135,7 +135,7 @@ async fn admit_node(
 
     // The operator key may have been deleted while the body was arriving. For other changes, the
     // state machine checks the key when it records them.
-    recheck(&operator.app, &presented)?;
+    recheck_permitted::<perm::All>(&operator.app, &presented)?;
     let by = operator.id().to_string();
     tracing::warn!(operator = by, node_id, "an operator is admitting a node");
 
