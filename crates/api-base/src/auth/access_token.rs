@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use authrai_core::{
     Actor,
-    id::{AgentId, Environment, OrgId, PersonId, Tenant},
+    id::{AgentId, Environment, OrgId, Tenant},
     verify::{Reason, Valid, Verdict, VerifyRequest, View, decide_hit},
 };
 use authrai_node::actors::{Lane, RequestContext};
@@ -32,9 +32,8 @@ use crate::{
 pub struct AccessToken {
     pub text: String,
     pub tenant: Tenant,
-    pub agent: AgentId,
-    /// The person on whose behalf the agent acts.
-    pub person: Option<PersonId>,
+    /// The ID that the call is charged to: the person's, or else the agent's.
+    pub caller: [u8; 16],
     context: RequestContext,
 }
 
@@ -63,9 +62,9 @@ impl FromRequestParts<App> for AccessToken {
 
 impl AccessToken {
     fn new(text: String, holder: Holder, extensions: &Extensions) -> Self {
-        let Holder { tenant, agent, person } = holder;
+        let Holder { tenant, agent, caller } = holder;
         let context = context_of(Actor::Agent(agent), tenant.org, extensions);
-        Self { text, tenant, agent, person, context }
+        Self { text, tenant, caller, context }
     }
 
     /// Verifies the token of a batched call. Returns `None` if a single lookup is not enough to
@@ -86,14 +85,9 @@ impl AccessToken {
     ///
     /// [`Code::RATE_LIMITED`].
     pub fn count(&self, app: &App, extensions: &Extensions) -> ApiResult<()> {
-        let caller = RatedCaller::ToolCaller(self.caller(), self.tenant);
+        let caller = RatedCaller::ToolCaller(self.caller, self.tenant);
         let is_permitted = true;
         caller_rate::count(app, caller, is_permitted, extensions)
-    }
-
-    /// Returns the ID that the call is charged to: the person's, or else the agent's.
-    pub fn caller(&self) -> [u8; 16] {
-        caller_id(self.agent, self.person)
     }
 
     /// Returns the latest view. The view is new enough to contain the token, but may be missing a
@@ -156,23 +150,19 @@ impl CallShare {
 struct Holder {
     tenant: Tenant,
     agent: AgentId,
-    person: Option<PersonId>,
+    caller: [u8; 16],
 }
 
 impl Holder {
     fn of(token: &Valid<'_>) -> Self {
         let subject = token.delegation_chain.as_ref().and_then(|chain| chain.on_behalf_of);
-        let person = subject.map(|subject| subject.person);
-        Self { tenant: token.agent.tenant, agent: token.agent.id, person }
+        let caller = subject.map_or(token.agent.id.0, |subject| subject.person.0);
+        Self { tenant: token.agent.tenant, agent: token.agent.id, caller }
     }
 
     fn share(self) -> CallShare {
-        CallShare { org: self.tenant.org, caller: caller_id(self.agent, self.person) }
+        CallShare { org: self.tenant.org, caller: self.caller }
     }
-}
-
-fn caller_id(agent: AgentId, person: Option<PersonId>) -> [u8; 16] {
-    person.map_or(agent.0, |person| person.0)
 }
 
 fn holder_in(VerifyOutcome { verdict, .. }: VerifyOutcome<'_>) -> ApiResult<Holder> {

@@ -151,7 +151,7 @@ fn enqueue<'a>(
     }
 
     let permit = batch
-        .admit(token.tenant.org, token.caller())
+        .admit(token.tenant.org, token.caller)
         .ok_or_else(|| send_alone("its caller or this node has too many concurrent calls"))?;
     token.count(app, extensions)?;
 

@@ -95,7 +95,7 @@ async fn decide(
 ) -> ApiResult<Response> {
     let view = token.view(&app);
     let context = token.context();
-    let caller = token.caller();
+    let caller = token.caller;
     let call = CheckedCall::new(&view, token, body)?;
 
     let outcome = app.requests.agents().decide_call(context, caller, call.request()).await;
