@@ -1,7 +1,7 @@
 //! The DTO for a resource's `allowed_people`.
 
 use authrai_api_base::extract::{Checked, fields, request_body, rules};
-use authrai_core::{limits, protected_resource};
+use authrai_core::{limits, protected_resource::AllowedPeople as StoredPeople};
 use serde::Serialize;
 use serde_json::Value;
 use utoipa::ToSchema;
@@ -31,35 +31,22 @@ pub enum AllowedPeople {
 
 impl AllowedPeople {
     /// Converts the stored value. Returns `None` if the resource is closed to people.
-    pub fn of(stored: &protected_resource::AllowedPeople) -> Option<Self> {
+    pub fn of(stored: &StoredPeople) -> Option<Self> {
         match stored {
-            protected_resource::AllowedPeople::Nobody => None,
-            protected_resource::AllowedPeople::Everyone => {
-                Some(Self::Everyone(schema::Everyone("everyone")))
-            }
-            protected_resource::AllowedPeople::Groups(groups) => {
+            StoredPeople::Nobody => None,
+            StoredPeople::Everyone => Some(Self::Everyone(schema::Everyone("everyone"))),
+            StoredPeople::Groups(groups) => {
                 Some(Self::Groups(AllowedGroups { groups: groups.clone() }))
             }
         }
     }
 
-    /// Converts a request's value. `None` closes the resource to people.
-    pub fn stored(value: Option<Self>) -> protected_resource::AllowedPeople {
-        match value {
-            None => protected_resource::AllowedPeople::Nobody,
-            Some(Self::Everyone(_)) => protected_resource::AllowedPeople::Everyone,
-            Some(Self::Groups(allowed)) => {
-                protected_resource::AllowedPeople::Groups(allowed.groups)
-            }
-        }
-    }
-
     /// Validates the field in a request.
-    pub(super) fn read(value: Value) -> Checked<Self> {
+    pub(super) fn read(value: Value) -> Checked<StoredPeople> {
         if value == "everyone" {
-            Ok(Self::Everyone(schema::Everyone("everyone")))
+            Ok(StoredPeople::Everyone)
         } else if value.is_object() {
-            fields::object(value).map(Self::Groups)
+            fields::object(value).map(|AllowedGroups { groups }| StoredPeople::Groups(groups))
         } else {
             Err(r#"must be "everyone", {"groups": ["NAME"]}, or null for nobody"#.into())
         }

@@ -12,7 +12,10 @@ use authrai_api_base::extract::{Checked, fields::object, request_body, rules};
 use authrai_core::{
     id::AgentId,
     limits,
-    protected_resource::{Identifier, PersonClaim, ProtectedResource, TokenFormat, UpdateResource},
+    protected_resource::{
+        AllowedPeople as StoredPeople, Identifier, PersonClaim, ProtectedResource, TokenFormat,
+        UpdateResource,
+    },
     upstream::Upstream as StoredUpstream,
 };
 use authrai_protocol::oauth::resource_key;
@@ -122,7 +125,7 @@ request_body! {
         #[schema(max_items = 500)]
         optional tools: Vec<authrai_core::protected_resource::Tool> as Vec<Tool> = tools,
         /// The people on whose behalf agents can get its tokens: `everyone`, or `{"groups":["NAME"]}`. By default, nobody.
-        optional allowed_people: AllowedPeople as AllowedPeople = AllowedPeople::read,
+        optional allowed_people: StoredPeople as AllowedPeople = AllowedPeople::read,
         /// The API behind the resource, which each person accesses with their own account.
         optional upstream: NewUpstream as Upstream = object::<NewUpstream>,
     }
@@ -149,7 +152,7 @@ impl CreateResource {
             token_ttl_s: self.token_ttl.unwrap_or(limits::GRANT_TOKEN_TTL_DEFAULT_S),
             person_claims: self.person_claims.unwrap_or_default(),
             tools: self.tools,
-            allowed_people: AllowedPeople::stored(self.allowed_people),
+            allowed_people: self.allowed_people.unwrap_or(StoredPeople::Nobody),
             upstream,
         }
     }
@@ -184,7 +187,7 @@ request_body! {
         #[schema(max_items = 500)]
         clearable tools: Vec<authrai_core::protected_resource::Tool> as Vec<Tool> = tools,
         /// The people on whose behalf agents can get its tokens: `everyone`, or `{"groups":["NAME"]}`. Null allows nobody.
-        clearable allowed_people: AllowedPeople as AllowedPeople = AllowedPeople::read,
+        clearable allowed_people: StoredPeople as AllowedPeople = AllowedPeople::read,
         /// The API that each person accesses with their own account. Replaces the existing
         /// upstream, and revokes the resource's tokens, grants and approvals unless only
         /// `client_secret` changes.
@@ -215,7 +218,9 @@ impl PatchResource {
             token_ttl_s: self.token_ttl,
             person_claims: self.person_claims,
             tools: self.tools,
-            allowed_people: self.allowed_people.map(AllowedPeople::stored),
+            allowed_people: self
+                .allowed_people
+                .map(|people| people.unwrap_or(StoredPeople::Nobody)),
             upstream: self.upstream.is_some().then_some(upstream),
         }
     }
