@@ -107,14 +107,6 @@ impl<K: Ord + Clone> Drop for Permit<K> {
     }
 }
 
-#[cfg(any(test, feature = "testing"))]
-impl<K: Ord + Clone> Limiter<K> {
-    /// Returns the number of units held.
-    pub fn held(&self) -> usize {
-        self.usage().total
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -141,9 +133,9 @@ mod tests {
         assert_eq!([61, 60].map(|units| second.grow(units)), [Err(Full::Node), Ok(())]);
         assert_eq!([1, 3].map(|key| limiter.is_exhausted_by(&key)), [true, false]);
         second.force(500);
-        assert_eq!(limiter.held(), 540);
+        assert_eq!(limiter.used(), 540);
         drop((first, second));
-        assert_eq!((limiter.held(), limiter.usage().by_key.len()), (0, 0));
+        assert_eq!((limiter.used(), limiter.usage().by_key.len()), (0, 0));
     }
 
     #[test]

@@ -55,7 +55,7 @@ fn client_and_node_limits_are_enforced() {
     let asked = charged(&budgets, TWO, &Method::POST, verdict).map_err(|problem| problem.code);
     assert_eq!(asked.err(), Some(Code::OVERLOADED), "no changes were made");
     drop((held, done));
-    assert_eq!(budgets.responses.held(), 0);
+    assert_eq!(budgets.responses.used(), 0);
 }
 
 #[test]
@@ -93,7 +93,7 @@ fn unauthenticated_clients_do_not_starve_others() {
         bodies.push(body);
     }
     assert!(responses.len() > 100);
-    assert_eq!(budgets.responses.held(), 0);
+    assert_eq!(budgets.responses.used(), 0);
     let organization = Client::Organization(OrgId::from_ulid(1));
     assert_eq!(
         BodyCharge::new(&budgets, organization).add(authrai_node::limits::BODY_MAX_BYTES),

@@ -94,5 +94,5 @@ fn one_client_cannot_fill_a_queue() {
     assert_eq!(held.len(), limits::ROUND_WAITERS.per_key);
     assert!(rounds.enter(two).is_ok(), "another organization");
     drop((anonymous, held));
-    assert_eq!(rounds.organizations.waiting.held() + rounds.anonymous.waiting.held(), 0);
+    assert_eq!(rounds.organizations.waiting.used() + rounds.anonymous.waiting.used(), 0);
 }
