@@ -17,7 +17,7 @@ use axum::{
 };
 use serde_json::{Value, json};
 
-use super::{error::as_error, server::Server};
+use super::{error::as_error, request::check_restrictions, server::Server};
 use crate::limits::{REGISTRATION_JSON, REGISTRATION_MAX_BYTES};
 
 /// `POST …/oauth/register`
@@ -28,6 +28,12 @@ pub async fn register(
 ) -> ApiResult<(StatusCode, Json<Value>)> {
     let (parts, body) = request.into_parts();
     let metadata = read_metadata(&receive(&parts, body).await?)?;
+    let query = url::form_urlencoded::parse(parts.uri.query().unwrap_or_default().as_bytes());
+    let in_query: Vec<_> = query.map(|(name, _)| name).collect();
+    check_restrictions(|name| {
+        metadata.get(name).is_some() || in_query.iter().any(|key| key == name)
+    })
+    .map_err(|problem| as_error(problem, 400, "invalid_client_metadata"))?;
 
     // The allowlists are rechecked at each consent, so no lease is needed.
     let view = app.views.without_lease();

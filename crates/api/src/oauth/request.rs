@@ -6,7 +6,7 @@ use authrai_api_base::{
     problem::{Code, Problem},
     request::client::{Client, RateLimitKey},
 };
-use authrai_protocol::oauth::Form;
+use authrai_protocol::oauth::{Form, unsupported_restriction};
 use axum::http::{Extensions, HeaderMap, header, request::Parts};
 
 use super::{error::invalid_request, server::Server};
@@ -148,12 +148,16 @@ pub fn read_form(parts: &Parts, body: &[u8]) -> Result<Form, Problem> {
         _ => invalid_request("A parameter occurs more than once."),
     })?;
 
-    for name in ["authorization_details", "single_use"] {
-        if form.get(name).is_some() {
-            return Err(Problem::invalid_field(name, NOT_SUPPORTED));
-        }
-    }
+    check_restrictions(|name| form.get(name).is_some())?;
     Ok(form)
+}
+
+/// Rejects a request that `carries` an unsupported restriction.
+pub(super) fn check_restrictions(carries: impl Fn(&str) -> bool) -> Result<(), Problem> {
+    match unsupported_restriction(carries) {
+        Some(name) => Err(Problem::invalid_field(name, NOT_SUPPORTED)),
+        None => Ok(()),
+    }
 }
 
 /// Detects a body in another format, which would otherwise parse as a form with missing parameters.

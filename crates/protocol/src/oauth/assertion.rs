@@ -6,6 +6,8 @@
 
 use authrai_token::{Jws, NamedKey, PublicKey, thumbprint};
 
+use super::unsupported_restriction;
+
 /// The `client_assertion_type` for JWT assertions.
 pub const CLIENT_ASSERTION: &str = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";
 
@@ -15,9 +17,9 @@ const SKEW_S: u64 = 60;
 /// Why an assertion is invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum AssertionError {
-    /// The string is not a JWT, or is too long.
-    #[error("it is not a signed JWT")]
-    Malformed,
+    /// This claim asks for a restriction that tokens cannot express.
+    #[error("{0} is not supported")]
+    Restriction(&'static str),
     /// The header has an unsupported `typ`.
     #[error("its typ must be JWT or client-authentication+jwt")]
     Header,
@@ -61,6 +63,9 @@ impl<'a> Assertion<'a> {
     ) -> Result<Self, AssertionError> {
         if !matches!(jws.typ.as_deref(), None | Some("jwt" | "client-authentication+jwt")) {
             return Err(AssertionError::Header);
+        }
+        if let Some(name) = unsupported_restriction(|name| jws.claims.contains_key(name)) {
+            return Err(AssertionError::Restriction(name));
         }
 
         let subject = jws.text("sub").ok_or(AssertionError::Claims)?;
@@ -137,7 +142,7 @@ mod tests {
     fn outcome(header: &Value, claims: &Value) -> Result<u64, AssertionError> {
         let audiences = ["I".to_owned(), "I/token".to_owned()];
         let text = sign(header, claims);
-        let jws = Jws::read(&text, 10_000).ok_or(AssertionError::Malformed)?;
+        let jws = Jws::read(&text, 10_000).ok_or(AssertionError::Header)?;
         Assertion::read(jws, &audiences, NOW, 600).map(|it| it.expires_s)
     }
 
@@ -146,6 +151,7 @@ mod tests {
         let header = json!({"alg": "EdDSA"});
         assert_eq!(outcome(&header, &claims()), Ok(NOW + 300));
         for (member, value, expected) in [
+            ("single_use", json!(true), Err(AssertionError::Restriction("single_use"))),
             ("aud", json!(["I", "I/token"]), Ok(NOW + 300)),
             ("aud", json!(["I", "https://other.example"]), Err(AssertionError::Audience)),
             ("aud", json!([]), Err(AssertionError::Audience)),

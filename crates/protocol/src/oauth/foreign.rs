@@ -8,7 +8,7 @@ use authrai_core::{
 use authrai_token::Algorithm;
 use serde_json::Value;
 
-use super::{Jws, read_scope_list};
+use super::{Jws, read_scope_list, unsupported_restriction};
 
 /// The `typ` of an Identity Assertion JWT Authorization Grant
 /// (draft-ietf-oauth-identity-assertion-authz-grant), which identifies a person.
@@ -208,9 +208,6 @@ impl Bounds {
     /// Fails on a claim that is not understood, since ignoring it would grant more access than the
     /// issuer intended. The error is a sentence with no final period.
     pub fn read(jws: &Jws<'_>) -> Result<Self, String> {
-        if jws.claims.contains_key("authorization_details") {
-            return Err("authorization_details is not supported".into());
-        }
         check_bearer(jws)?;
 
         let scope = match jws.claims.get("scope") {
@@ -238,9 +235,12 @@ fn read_resources(claim: &Value) -> Result<Vec<String>, &'static str> {
         .collect()
 }
 
-/// Rejects proof-of-possession tokens (RFC 7800). Exchanging one for a bearer token would drop its
-/// key binding.
+/// Rejects a token that is bound to a key (RFC 7800) or to one action. Exchanging it for a bearer
+/// token would drop that binding.
 fn check_bearer(jws: &Jws<'_>) -> Result<(), String> {
+    if let Some(name) = unsupported_restriction(|name| jws.claims.contains_key(name)) {
+        return Err(format!("{name} is not supported"));
+    }
     if jws.claims.contains_key("cnf") {
         return Err("cnf binds it to a key, and this server issues only bearer tokens".into());
     }
@@ -379,6 +379,7 @@ mod tests {
             ("scope", json!(["a"])),
             ("resource", json!(["https://mcp.example", 1])),
             ("authorization_details", json!([])),
+            ("single_use", json!(true)),
         ] {
             let mut claims = good.clone();
             claims[member] = value;

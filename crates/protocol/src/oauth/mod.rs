@@ -20,7 +20,7 @@ mod specificity;
 pub use crate::oauth::specificity::IssuerTenancy;
 pub use assertion::{Assertion, AssertionError, CLIENT_ASSERTION};
 pub use foreign::{Bounds, ID_JAG, is_trust_domain, is_workload_grant, problems};
-pub use form::Form;
+pub use form::{Form, unsupported_restriction};
 pub use groups_claim::GroupsClaim;
 pub use identity::{matches, type_mismatch};
 pub use person_token::{Profile, assertion_problems, id_token_problems, missing_claims, subject};

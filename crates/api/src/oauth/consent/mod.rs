@@ -41,7 +41,7 @@ use maud::html;
 use serde::Serialize;
 use sha2::{Digest, Sha256};
 
-use super::server::Server;
+use super::{request::check_restrictions, server::Server};
 use crate::{
     oauth::consent::error::ConsentError,
     pages::layout::{read_form, see_other, sign_in_first},
@@ -70,11 +70,16 @@ pub async fn authorize(
     request: Request,
 ) -> ApiResult<Response> {
     let (parts, body) = request.into_parts();
+    let posted = if parts.method.is_safe() { None } else { Some(read_form(&parts, body).await?) };
+    // Check the body first, because a redirect to the sign-in page would drop it.
+    if let Some(form) = &posted {
+        check_restrictions(|name| form.get(name).is_some())?;
+    }
+
     let org = server.tenant.org;
     let Some(signed_in) = SignedIn::find(&app, &parts, org)? else {
         return Ok(sign_in_first(&app, org, target(&parts)));
     };
-    let posted = if parts.method.is_safe() { None } else { Some(read_form(&parts, body).await?) };
 
     // The client or resource may have just been created through another node.
     catch_up(&app, Waiter::Organization(org)).await?;
