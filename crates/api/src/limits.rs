@@ -69,8 +69,6 @@ pub const RETURN_TO_PACKED_MAX_BYTES: usize = 2_100;
 pub const LOCATION_MAX_BYTES: usize = 3_400;
 /// Longest ID token.
 pub const ID_TOKEN_MAX_BYTES: usize = 64 * 1024;
-/// Maximum size of an identity provider's authorization code.
-pub const CODE_MAX_BYTES: usize = 8 * 1024;
 
 /// Maximum failed authorization code exchanges per second for one address, per node.
 pub const WRONG_CODES_PER_ADDRESS_PER_SECOND: u64 = 10;

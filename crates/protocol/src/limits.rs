@@ -27,6 +27,8 @@ pub const FILTER_MAX_BYTES: usize = 4 * 1024;
 
 /// How long a person has to return from the identity provider.
 pub const ATTEMPT_TTL_S: u64 = 600;
+/// Maximum size of another server's authorization code.
+pub const CODE_MAX_BYTES: usize = 8 * 1024;
 
 /// JSON limits for a call's arguments on the command line.
 pub const ARGUMENTS_JSON: Limits = Limits { values: 8_192, depth: 32 };

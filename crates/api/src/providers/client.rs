@@ -5,24 +5,22 @@ use std::sync::Arc;
 
 use authrai_api_base::{app::App, problem::Problem};
 use authrai_api_types::identity_provider::redirect_uri;
-use authrai_core::{
-    id::ProviderId, identity_provider::IdentityProvider, key_file::SecretOwner,
-    upstream::AuthMethod,
-};
+use authrai_core::{id::ProviderId, identity_provider::IdentityProvider, key_file::SecretOwner};
 use authrai_net::{
     limits::FETCHED_QUOTE_MAX_CHARS,
-    outbound::{FetchError, check_url},
+    outbound::{FetchError, check_url, with_form},
 };
 use authrai_node::actors::FetchFailure;
-use authrai_protocol::oauth::ProviderMetadata;
+use authrai_protocol::oauth::{
+    ProviderMetadata,
+    code_flow::{ClientCredentials, CodeFlow},
+};
 use authrai_scheduling::Full;
 use authrai_secrets::Key;
 use authrai_text::untrusted::shortened;
-use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
-use reqwest::{Method, RequestBuilder, StatusCode, header};
+use reqwest::{Method, RequestBuilder, StatusCode};
 use serde_json::{Map, Value};
-use sha2::{Digest, Sha256};
-use url::{Url, form_urlencoded};
+use url::Url;
 use zeroize::Zeroizing;
 
 /// Encrypts a provider's client secret.
@@ -118,20 +116,16 @@ impl ProviderClient<'_> {
         nonce: &str,
         verifier: &str,
     ) -> Result<Url, FetchFailure> {
-        let mut url = self
+        let url = self
             .endpoint("authorization_endpoint", self.metadata.authorization_endpoint.as_deref())?;
 
-        url.query_pairs_mut().extend_pairs([
-            ("response_type", "code"),
-            ("client_id", self.client_id),
-            ("redirect_uri", &redirect_uri(&self.app.public_url, self.provider)),
-            ("scope", &self.provider.settings.scopes.join(" ")),
-            ("state", state),
-            ("nonce", nonce),
-            ("code_challenge", &URL_SAFE_NO_PAD.encode(Sha256::digest(verifier))),
-            ("code_challenge_method", "S256"),
-        ]);
-        Ok(url)
+        let parameters = [("nonce".to_owned(), nonce.to_owned())].into();
+        Ok(self.flow().authorization_url(&url, self.client_id, state, verifier, parameters))
+    }
+
+    fn flow(&self) -> CodeFlow<'_> {
+        let redirect_uri = redirect_uri(&self.app.public_url, self.provider);
+        CodeFlow { redirect_uri, scopes: &self.provider.settings.scopes, resource: None }
     }
 
     /// Exchanges a code. Discovery does not say which authentication method this client was
@@ -146,20 +140,12 @@ impl ProviderClient<'_> {
             "it offers no client authentication method that this server supports",
             "the token endpoint offers neither client_secret_basic nor client_secret_post".into(),
         )));
-        let redirect_uri = redirect_uri(&self.app.public_url, self.provider);
-        let fields = [
-            ("grant_type", "authorization_code"),
-            ("code", code),
-            ("code_verifier", verifier),
-            ("redirect_uri", redirect_uri.as_str()),
-        ];
-
         for method in self.metadata.client_methods(secret.is_some()) {
-            let secret = secret.as_deref().map_or("", String::as_str);
+            let secret = secret.as_deref().map(String::as_str);
+            let client = ClientCredentials::new(self.client_id, secret, Some(method));
+            let form = client.form(&self.flow().redemption(code, verifier));
             let response = self
-                .call(Method::POST, &url, |request| {
-                    token_request(request, method, self.client_id, secret, &fields)
-                })
+                .call(Method::POST, &url, |request| with_form(request, form, client.basic()))
                 .await;
             result = read_tokens(response);
             if !matches!(result, Err(RedeemError::WrongClient(_))) {
@@ -215,35 +201,6 @@ impl ProviderClient<'_> {
             )),
         }
     }
-}
-
-/// Adds a token request's form and client authentication (RFC 6749, section 2.3.1).
-pub fn token_request(
-    mut request: RequestBuilder,
-    method: AuthMethod,
-    client_id: &str,
-    secret: &str,
-    fields: &[(&str, &str)],
-) -> RequestBuilder {
-    let mut form = form_urlencoded::Serializer::new(String::new());
-    form.extend_pairs(fields);
-
-    match method {
-        AuthMethod::ClientSecretBasic => {
-            request = request.basic_auth(form_encoded(client_id), Some(form_encoded(secret)));
-        }
-        AuthMethod::ClientSecretPost => {
-            form.extend_pairs([("client_id", client_id), ("client_secret", secret)]);
-        }
-        AuthMethod::None => {
-            form.append_pair("client_id", client_id);
-        }
-    }
-    request.header(header::CONTENT_TYPE, "application/x-www-form-urlencoded").body(form.finish())
-}
-
-fn form_encoded(text: &str) -> String {
-    form_urlencoded::byte_serialize(text.as_bytes()).collect()
 }
 
 fn read_tokens(response: Result<(StatusCode, Value), FetchError>) -> Result<Tokens, RedeemError> {

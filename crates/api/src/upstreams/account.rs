@@ -10,21 +10,14 @@ use authrai_core::{
     id::GrantId,
     key_file::{Sealed, SecretOwner},
     protected_resource::ProtectedResource,
-    upstream::{AccountTokens, AuthMethod},
+    upstream::AccountTokens,
 };
+use authrai_protocol::oauth::code_flow::ClientCredentials;
 use authrai_sys::log_limit::log_limited;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use zeroize::Zeroizing;
 
 use crate::limits::UPSTREAM_TOKEN_MAX_BYTES;
-
-/// A client at an upstream's authorization server.
-#[derive(Clone, Serialize, Deserialize)]
-pub struct ClientCredentials {
-    pub id: String,
-    pub secret: Option<String>,
-    pub method: AuthMethod,
-}
 
 /// A linked account.
 #[derive(Default, Serialize, Deserialize)]

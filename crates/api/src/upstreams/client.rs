@@ -13,30 +13,25 @@ use authrai_core::{
 };
 use authrai_net::{
     limits::FETCHED_MAX_BYTES,
-    outbound::{FetchError, TransportError, check_url, fault},
+    outbound::{TransportError, check_url, fault, read_body, with_form},
 };
-use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
+use authrai_protocol::oauth::code_flow::{ClientCredentials, CodeFlow};
 use reqwest::{Method, RequestBuilder, Response, StatusCode, header};
-use serde_json::json;
-use sha2::{Digest, Sha256};
 use tokio::time::timeout;
 use url::Url;
 use zeroize::Zeroizing;
 
 use super::{
-    account::{ClientCredentials, Credentials, Issued, decrypt},
+    account::{Credentials, Issued, decrypt},
     response::{UpstreamError, UpstreamResponse},
 };
-use crate::providers::client::token_request;
 
 /// An OAuth client for one resource's upstream.
 pub struct UpstreamClient<'a> {
     app: &'a App,
     pub settings: &'a OAuthSettings,
     pub host: String,
-    /// The resource indicator.
-    target: &'a str,
-    redirect_uri: String,
+    flow: CodeFlow<'a>,
     preregistered: Option<ClientCredentials>,
 }
 
@@ -53,22 +48,18 @@ impl<'a> UpstreamClient<'a> {
             }
             None => None,
         };
-        let default =
-            if secret.is_some() { AuthMethod::ClientSecretBasic } else { AuthMethod::None };
-        let method = settings.token_endpoint_auth_method.unwrap_or(default);
+        let method = settings.token_endpoint_auth_method;
+        let preregistered = settings
+            .client_id
+            .as_ref()
+            .map(|id| ClientCredentials::new(id, secret.as_deref(), method));
 
-        Ok(Some(Self {
-            app,
-            settings,
-            host: upstream.settings.host(),
-            target: settings.resource.as_deref().unwrap_or(&upstream.settings.url),
+        let flow = CodeFlow {
             redirect_uri: redirect_uri(&app.public_url, resource.id),
-            preregistered: settings.client_id.clone().map(|id| ClientCredentials {
-                id,
-                secret,
-                method,
-            }),
-        }))
+            scopes: &settings.scopes,
+            resource: Some(settings.resource.as_deref().unwrap_or(&upstream.settings.url)),
+        };
+        Ok(Some(Self { app, settings, host: upstream.settings.host(), flow, preregistered }))
     }
 
     /// Registers a client for one grant. At some servers, a second authorization with the same
@@ -78,17 +69,7 @@ impl<'a> UpstreamClient<'a> {
         let url = self.endpoint("registration_endpoint", url)?;
 
         let method = self.settings.token_endpoint_auth_method.unwrap_or(AuthMethod::None);
-        let mut metadata = json!({
-            "client_name": "AuthRAI",
-            "redirect_uris": [self.redirect_uri],
-            "grant_types": ["authorization_code", "refresh_token"],
-            "response_types": ["code"],
-            "token_endpoint_auth_method": method.as_str(),
-        });
-        if let Some(scope) = self.scope() {
-            metadata["scope"] = scope.into();
-        }
-
+        let metadata = self.flow.registration("AuthRAI", method.as_str());
         self.post(&url, |request| request.json(&metadata)).await?.client(method)
     }
 
@@ -102,20 +83,10 @@ impl<'a> UpstreamClient<'a> {
         // Fail before the person signs in, rather than after.
         self.endpoint("token_endpoint", &self.settings.token_endpoint)?;
 
-        let challenge = URL_SAFE_NO_PAD.encode(Sha256::digest(verifier));
-        let mut url =
-            self.endpoint("authorization_endpoint", &self.settings.authorization_endpoint)?;
-        url.query_pairs_mut()
-            .append_pair("response_type", "code")
-            .append_pair("client_id", &self.credentials(registered)?.id)
-            .append_pair("redirect_uri", &self.redirect_uri)
-            .append_pair("state", state)
-            .append_pair("code_challenge", &challenge)
-            .append_pair("code_challenge_method", "S256")
-            .append_pair("resource", self.target)
-            .extend_pairs(self.scope().map(|scope| ("scope", scope)))
-            .extend_pairs(&self.settings.parameters);
-        Ok(url)
+        let url = self.endpoint("authorization_endpoint", &self.settings.authorization_endpoint)?;
+        let client = self.credentials(registered)?;
+        let parameters = self.settings.parameters.clone();
+        Ok(self.flow.authorization_url(&url, &client.id, state, verifier, parameters))
     }
 
     /// Exchanges an authorization code.
@@ -125,27 +96,19 @@ impl<'a> UpstreamClient<'a> {
         code: &str,
         verifier: &str,
     ) -> Result<Issued, UpstreamError> {
-        let fields = [
-            ("grant_type", "authorization_code"),
-            ("code", code),
-            ("code_verifier", verifier),
-            ("redirect_uri", self.redirect_uri.as_str()),
-            ("resource", self.target),
-        ];
+        let fields = self.flow.redemption(code, verifier);
         self.exchange(&fields, Credentials { client: registered, ..Credentials::default() }).await
     }
 
     /// Exchanges the refresh token in `previous`. Fails with `InvalidGrant` if there is none.
     pub(super) async fn refresh(&self, previous: Credentials) -> Result<Issued, UpstreamError> {
         let refresh_token = previous.refresh_token.clone().ok_or(UpstreamError::InvalidGrant)?;
-        let scope = previous.scope.clone().or_else(|| self.scope());
+        let scope = previous.scope.clone().unwrap_or_else(|| self.settings.scopes.join(" "));
 
-        let mut fields = vec![
-            ("grant_type", "refresh_token"),
-            ("refresh_token", refresh_token.as_str()),
-            ("resource", self.target),
-        ];
-        if let Some(scope) = &scope {
+        let mut fields =
+            vec![("grant_type", "refresh_token"), ("refresh_token", refresh_token.as_str())];
+        fields.extend(self.flow.resource.map(|resource| ("resource", resource)));
+        if !scope.is_empty() {
             fields.push(("scope", scope.as_str()));
         }
         self.exchange(&fields, previous).await
@@ -158,12 +121,10 @@ impl<'a> UpstreamClient<'a> {
     ) -> Result<Issued, UpstreamError> {
         let url = self.endpoint("token_endpoint", &self.settings.token_endpoint)?;
         let client = self.credentials(previous.client.as_ref())?;
-        let secret = client.secret.as_deref().unwrap_or_default();
+        let form = client.form(fields);
 
         let requested_at = now_ms(self.app, &self.app.views.without_lease().state);
-        let response = self
-            .post(&url, |request| token_request(request, client.method, &client.id, secret, fields))
-            .await?;
+        let response = self.post(&url, |request| with_form(request, form, client.basic())).await?;
         response.tokens(previous, requested_at)
     }
 
@@ -188,10 +149,6 @@ impl<'a> UpstreamClient<'a> {
         registered.or(self.preregistered.as_ref()).cloned().ok_or(UpstreamError::InvalidClient)
     }
 
-    fn scope(&self) -> Option<String> {
-        (!self.settings.scopes.is_empty()).then(|| self.settings.scopes.join(" "))
-    }
-
     fn endpoint(&self, name: &str, url: &str) -> Result<Url, UpstreamError> {
         check_url(url, self.app.trusted_keys.private_hosts())
             .map_err(|why| UpstreamError::Unreachable(format!("the {name} {why}")))
@@ -207,18 +164,10 @@ async fn receive(mut response: Response) -> Result<UpstreamResponse, UpstreamErr
         return Err(UpstreamError::Busy { status, retry_after_s });
     }
 
-    let mut body = Zeroizing::new(Vec::<u8>::new());
-    while let Some(chunk) =
-        response.chunk().await.map_err(|error| no_response(fault::of(&error)))?
-    {
-        body.extend_from_slice(&chunk);
-        if body.len() > FETCHED_MAX_BYTES {
-            return Err(UpstreamError::Unreachable(
-                FetchError::TooLarge(FETCHED_MAX_BYTES).to_string(),
-            ));
-        }
-    }
-    Ok(UpstreamResponse::parse(status, &body))
+    let body = read_body(&mut response, FETCHED_MAX_BYTES)
+        .await
+        .map_err(|error| UpstreamError::Unreachable(error.to_string()))?;
+    Ok(UpstreamResponse::parse(status, &Zeroizing::new(body)))
 }
 
 fn no_response(error: TransportError) -> UpstreamError {

@@ -2,11 +2,12 @@
 
 use authrai_core::{Millis, limits::GRANT_TTL_MAX_S, upstream::AuthMethod};
 use authrai_net::limits::FETCHED_JSON;
+use authrai_protocol::oauth::code_flow::{ClientCredentials, auth_method};
 use reqwest::StatusCode;
 use serde_json::Value;
 use url::form_urlencoded;
 
-use super::account::{ClientCredentials, Credentials, Issued, is_header_safe};
+use super::account::{Credentials, Issued, is_header_safe};
 use crate::{
     limits::{REFRESH_MARGIN_MS, UPSTREAM_FIELD_MAX_BYTES, UPSTREAM_TOKEN_MAX_BYTES},
     providers::client::{CLIENT_ERRORS, quote},
@@ -85,10 +86,9 @@ impl UpstreamResponse {
             .ok_or(UpstreamError::Unusable("client_id"))?;
         let secret = self.bounded("client_secret", UPSTREAM_FIELD_MAX_BYTES)?;
         let method = match self.text("token_endpoint_auth_method") {
-            Some(name) => AuthMethod::ALL
-                .into_iter()
-                .find(|method| method.as_str() == name)
-                .ok_or(UpstreamError::Unusable("token_endpoint_auth_method"))?,
+            Some(name) => {
+                auth_method(name).ok_or(UpstreamError::Unusable("token_endpoint_auth_method"))?
+            }
             None if secret.is_none() => AuthMethod::None,
             None if requested == AuthMethod::None => AuthMethod::ClientSecretBasic,
             None => requested,

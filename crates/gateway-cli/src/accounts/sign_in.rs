@@ -5,14 +5,17 @@ use std::{collections::BTreeMap, time::Duration};
 
 use authrai_cli::{Failure, output};
 use authrai_gateway::config::SecretSource;
-use authrai_protocol::oauth::Form;
-use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
-use reqwest::{Method, StatusCode, header::CONTENT_TYPE};
+use authrai_net::outbound::with_form;
+use authrai_protocol::oauth::{
+    Form,
+    code_flow::{
+        CallbackError, ClientCredentials, CodeFlow, auth_method, random_string, read_code,
+    },
+};
+use reqwest::{Method, StatusCode};
 use secrecy::{ExposeSecret, SecretString};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use sha2::{Digest, Sha256};
-use url::form_urlencoded::{Serializer, byte_serialize};
 
 use super::{
     callback::{Callback, open_browser},
@@ -41,12 +44,6 @@ struct Pinned {
     token_endpoint_auth_method: Option<String>,
 }
 
-struct Client {
-    id: String,
-    secret: Option<SecretString>,
-    method: Option<String>,
-}
-
 struct Attempt<'a> {
     remote: &'a Remote<'a>,
     pinned: Pinned,
@@ -64,7 +61,7 @@ pub async fn sign_in(
     let pinned = serde_json::from_value(accounts)
         .map_err(|error| failed(format!("upstreams.{}.accounts: {error}", remote.name)))?;
     let callback = Callback::listen(port).await?;
-    let attempt = Attempt { remote, pinned, callback, verifier: random() };
+    let attempt = Attempt { remote, pinned, callback, verifier: random_string() };
 
     let client = attempt.client().await?;
     let redirect = attempt.authorize(&client).await?;
@@ -72,11 +69,12 @@ pub async fn sign_in(
 }
 
 impl Attempt<'_> {
-    fn resource(&self) -> &str {
-        self.pinned.resource.as_deref().or(self.remote.upstream.plain_url()).unwrap_or_default()
+    fn flow(&self) -> CodeFlow<'_> {
+        let resource = self.pinned.resource.as_deref().or(self.remote.upstream.plain_url());
+        CodeFlow { redirect_uri: self.callback.uri.clone(), scopes: &self.pinned.scopes, resource }
     }
 
-    async fn client(&self) -> Result<Client, Failure> {
+    async fn client(&self) -> Result<ClientCredentials, Failure> {
         let Some(id) = &self.pinned.client_id else { return self.register().await };
 
         let variable = self.pinned.client_secret_env.as_deref();
@@ -86,42 +84,26 @@ impl Attempt<'_> {
             "note: the client must allow the redirect URI {}. --callback-port sets its port",
             self.callback.uri
         ));
-        Ok(Client {
-            id: id.clone(),
-            secret,
-            method: self.pinned.token_endpoint_auth_method.clone(),
-        })
+        let method = self.pinned.token_endpoint_auth_method.as_deref().and_then(auth_method);
+        Ok(ClientCredentials::new(id, secret.as_ref().map(ExposeSecret::expose_secret), method))
     }
 
-    async fn register(&self) -> Result<Client, Failure> {
+    async fn register(&self) -> Result<ClientCredentials, Failure> {
         let endpoint = self.pinned.registration_endpoint.as_deref().unwrap_or_default();
         let url = self.remote.endpoint("registration_endpoint", endpoint)?;
         let requested = self.pinned.token_endpoint_auth_method.as_deref();
-        let mut metadata = json!({
-            "client_name": "AuthRAI gateway setup",
-            "application_type": "native",
-            "redirect_uris": [self.callback.uri],
-            "grant_types": ["authorization_code", "refresh_token"],
-            "response_types": ["code"],
-            "token_endpoint_auth_method": requested.unwrap_or("none"),
-        });
-        if !self.pinned.scopes.is_empty() {
-            metadata["scope"] = json!(self.pinned.scopes.join(" "));
-        }
+        let mut metadata =
+            self.flow().registration("AuthRAI gateway setup", requested.unwrap_or("none"));
+        metadata["application_type"] = json!("native");
 
         let request = self.remote.request(Method::POST, &url)?.json(&metadata);
         let (status, body) = exchange(&url, request).await?;
         if status.is_success()
             && let Some(id) = body["client_id"].as_str()
         {
-            return Ok(Client {
-                id: id.to_owned(),
-                secret: body["client_secret"].as_str().map(SecretString::from),
-                method: body["token_endpoint_auth_method"]
-                    .as_str()
-                    .or(requested)
-                    .map(str::to_owned),
-            });
+            let method = body["token_endpoint_auth_method"].as_str().or(requested);
+            let secret = body["client_secret"].as_str();
+            return Ok(ClientCredentials::new(id, secret, method.and_then(auth_method)));
         }
 
         let fix = if status == StatusCode::TOO_MANY_REQUESTS {
@@ -138,30 +120,19 @@ impl Attempt<'_> {
     }
 
     /// Opens the authorization request in the browser, and returns the redirect's parameters.
-    async fn authorize(&self, client: &Client) -> Result<Form, Failure> {
+    async fn authorize(&self, client: &ClientCredentials) -> Result<Form, Failure> {
         let name = self.remote.name;
-        let state = random();
-        let challenge = URL_SAFE_NO_PAD.encode(Sha256::digest(self.verifier.as_bytes()));
-        let scope = self.pinned.scopes.join(" ");
-        let required = [
-            ("response_type", "code"),
-            ("client_id", client.id.as_str()),
-            ("redirect_uri", self.callback.uri.as_str()),
-            ("state", state.as_str()),
-            ("code_challenge", challenge.as_str()),
-            ("code_challenge_method", "S256"),
-            ("resource", self.resource()),
-            ("scope", scope.as_str()),
-        ];
-
-        // Neither the endpoint's own query nor a configured parameter may override ours.
-        let mut url =
+        let state = random_string();
+        let endpoint =
             self.remote.endpoint("authorization_endpoint", &self.pinned.authorization_endpoint)?;
-        let mut query: BTreeMap<String, String> = url.query_pairs().into_owned().collect();
-        query.extend(self.pinned.parameters.clone());
-        query.extend(required.map(|(key, value)| (key.to_owned(), value.to_owned())));
-        query.retain(|_, value| !value.is_empty());
-        url.query_pairs_mut().clear().extend_pairs(&query);
+        let parameters = self.pinned.parameters.clone();
+        let url = self.flow().authorization_url(
+            &endpoint,
+            &client.id,
+            &state,
+            &self.verifier,
+            parameters,
+        );
 
         output::note(&format!(
             "sign in to {name} to list its tools. Your token is not stored. If no browser opens, \
@@ -181,23 +152,18 @@ impl Attempt<'_> {
 
     fn code<'r>(&self, redirect: &'r Form) -> Result<&'r str, Failure> {
         let name = self.remote.name;
-        let error = redirect.get("error");
-        let code = if error.is_none() { redirect.get("code") } else { None };
-        let is_from_issuer = match redirect.get("iss") {
-            Some(issuer) => issuer == self.pinned.issuer,
-            None => !self.pinned.iss_parameter || code.is_none(),
+        let error = match read_code(redirect, &self.pinned.issuer, self.pinned.iss_parameter) {
+            Ok(code) => return Ok(code),
+            Err(CallbackError::Denied(error, _)) => Some(error),
+            Err(CallbackError::NoCode) => None,
+            Err(CallbackError::Issuer(_)) => {
+                return Err(failed(format!(
+                    "the sign-in's `iss` is missing or is not the issuer {}, so its code was not \
+                     used. Check the URL of {name}, which may be impersonating another server",
+                    quote(&self.pinned.issuer)
+                )));
+            }
         };
-        if !is_from_issuer {
-            return Err(failed(format!(
-                "the sign-in's `iss` is missing or is not the issuer {}, so its code was not used. \
-                 Check the URL of {name}, which may be impersonating another server",
-                quote(&self.pinned.issuer)
-            )));
-        }
-
-        if let Some(code) = code {
-            return Ok(code);
-        }
 
         let body = json!({"error": error, "error_description": redirect.get("error_description")});
         let (outcome, fix) = match error {
@@ -207,31 +173,14 @@ impl Attempt<'_> {
         Err(failed(format!("the sign-in to {name} {outcome}: {}. {fix}", quote(&reason(&body)))))
     }
 
-    async fn redeem(&self, client: &Client, code: &str) -> Result<SecretString, Failure> {
+    async fn redeem(
+        &self,
+        client: &ClientCredentials,
+        code: &str,
+    ) -> Result<SecretString, Failure> {
         let url = self.remote.endpoint("token_endpoint", &self.pinned.token_endpoint)?;
-        let mut request = self.remote.request(Method::POST, &url)?;
-        let mut form = vec![
-            ("grant_type", "authorization_code"),
-            ("code", code),
-            ("redirect_uri", self.callback.uri.as_str()),
-            ("code_verifier", self.verifier.as_str()),
-            ("resource", self.resource()),
-        ];
-
-        let id = client.id.as_str();
-        let secret: Option<&str> = client.secret.as_ref().map(ExposeSecret::expose_secret);
-        match (secret, client.method.as_deref()) {
-            (None, _) | (_, Some("none")) => form.push(("client_id", id)),
-            (Some(secret), Some("client_secret_post")) => {
-                form.extend([("client_id", id), ("client_secret", secret)]);
-            }
-            (Some(secret), _) => {
-                request = request.basic_auth(form_encode(id), Some(form_encode(secret)));
-            }
-        }
-
-        let form = Serializer::new(String::new()).extend_pairs(form).finish();
-        let request = request.header(CONTENT_TYPE, "application/x-www-form-urlencoded").body(form);
+        let form = client.form(&self.flow().redemption(code, &self.verifier));
+        let request = with_form(self.remote.request(Method::POST, &url)?, form, client.basic());
         let (status, body) = exchange(&url, request).await?;
         if status.is_success()
             && let Some(token) = body["access_token"].as_str()
@@ -240,8 +189,8 @@ impl Attempt<'_> {
         }
 
         let mut redacted = reason(&body);
-        for sent in secret.into_iter().chain([self.verifier.as_str()]) {
-            redacted = redacted.replace(sent, "***");
+        for sent in client.secret.iter().chain([&self.verifier]) {
+            redacted = redacted.replace(sent.as_str(), "***");
         }
         Err(failed(format!(
             "the token endpoint of {} issued no token ({status}): {}. Check the client's ID and \
@@ -256,12 +205,4 @@ impl Attempt<'_> {
 /// key that named the variable, and appears in errors.
 pub fn secret_in(source: &str, variable: &str) -> Result<SecretString, Failure> {
     SecretSource::Variable(variable).read().map_err(|why| failed(format!("{source}: {why}")))
-}
-
-fn random() -> String {
-    URL_SAFE_NO_PAD.encode(authrai_secrets::random::<32>().as_slice())
-}
-
-fn form_encode(text: &str) -> String {
-    byte_serialize(text.as_bytes()).collect()
 }

@@ -178,14 +178,28 @@ async fn read_json(
     deadline: Instant,
     max_bytes: usize,
 ) -> Result<Value, FetchError> {
-    let body = timeout_at(deadline, read(&mut response, max_bytes))
+    let body = timeout_at(deadline, read_body(&mut response, max_bytes))
         .await
         .map_err(|_| FetchError::Request(TransportError::Timeout))??;
     authrai_json::parse(&body, limits::FETCHED_JSON)
         .map_err(|error| FetchError::of_body(response.headers(), error.to_string()))
 }
 
-async fn read(response: &mut Response, max_bytes: usize) -> Result<Vec<u8>, FetchError> {
+/// Adds a form body and optional HTTP Basic credentials to a request.
+pub fn with_form(
+    request: RequestBuilder,
+    form: String,
+    basic: Option<[String; 2]>,
+) -> RequestBuilder {
+    let request = request.header(header::CONTENT_TYPE, "application/x-www-form-urlencoded");
+    match basic {
+        Some([name, password]) => request.basic_auth(name, Some(password)).body(form),
+        None => request.body(form),
+    }
+}
+
+/// Reads a response body of at most `max_bytes`. The caller must bound the time.
+pub async fn read_body(response: &mut Response, max_bytes: usize) -> Result<Vec<u8>, FetchError> {
     let mut body = Vec::new();
     while let Some(chunk) =
         response.chunk().await.map_err(|error| FetchError::Request(fault::of(&error)))?

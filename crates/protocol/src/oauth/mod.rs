@@ -4,6 +4,7 @@
 
 mod assertion;
 pub mod clients;
+pub mod code_flow;
 mod foreign;
 mod form;
 pub mod grant_secrets;

@@ -18,11 +18,12 @@ use authrai_core::{
     grant::{EndGrant, Grant},
     id::{GrantId, PersonId, ResourceId},
     protected_resource::ProtectedResource,
-    upstream::{ClaimCallback, LinkAccount, OAuthSettings},
+    upstream::{ClaimCallback, LinkAccount},
 };
 use authrai_node::actors::{CommandError, RequestContext};
 use authrai_protocol::oauth::{
     Form,
+    code_flow::{CallbackError, ClientCredentials, random_string, read_code},
     grant_secrets::{Binding, GrantSecret},
 };
 use axum::{
@@ -30,21 +31,15 @@ use axum::{
     http::request::Parts,
     response::{IntoResponse, Response},
 };
-use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use url::Url;
 
 use super::link_error::{LinkError, not_pending};
 use crate::{
-    limits::CODE_MAX_BYTES,
     pages::layout::see_other,
     providers::client::quote,
-    upstreams::{
-        account::{self, ClientCredentials},
-        client::UpstreamClient,
-        response::UpstreamError,
-    },
+    upstreams::{account, client::UpstreamClient, response::UpstreamError},
 };
 
 /// The parts of the host's authorization request that are needed to issue its code later.
@@ -105,10 +100,6 @@ impl Attempt {
 /// Generates the `state` parameter that identifies `grant` in the callback.
 pub fn new_state(grant: GrantId) -> String {
     format!("{grant}.{}", random_string())
-}
-
-fn random_string() -> String {
-    URL_SAFE_NO_PAD.encode(authrai_secrets::random::<32>().as_slice())
 }
 
 fn claim_of(query: &Form, resource: ResourceId) -> Option<ClaimCallback> {
@@ -202,7 +193,13 @@ impl PendingGrant<'_> {
         let Self { app, resource, grant, attempt } = *self;
         let Attempt { host, verifier, client } = attempt;
 
-        let upstream_code = read_code(query, upstream.settings)?;
+        let received = read_code(query, &upstream.settings.issuer, upstream.settings.iss_parameter);
+        let upstream_code = received.map_err(|error| match error {
+            CallbackError::Issuer(_) => LinkError::WrongIssuer,
+            CallbackError::Denied("access_denied", _) => LinkError::Declined,
+            CallbackError::Denied(error, detail) => LinkError::Authorization(quote(error, detail)),
+            CallbackError::NoCode => LinkError::SignIn(UpstreamError::Unusable("code")),
+        })?;
         let issued = upstream
             .redeem(client.clone(), upstream_code, verifier)
             .await
@@ -220,27 +217,5 @@ impl PendingGrant<'_> {
         let command = LinkAccount { grant: grant.id, tokens, code_hash: code.hash() };
         app.requests.propose(context, command).await.map_err(Problem::from)?;
         Ok(code)
-    }
-}
-
-/// Returns the code, after checking who sent it (RFC 9207, section 2.4). Some servers omit `iss` from
-/// errors, which carry no code.
-fn read_code<'a>(query: &'a Form, settings: &OAuthSettings) -> Result<&'a str, LinkError> {
-    let issuer = query.get("iss");
-    if issuer.is_some_and(|issuer| issuer != settings.issuer) {
-        return Err(LinkError::WrongIssuer);
-    }
-
-    match query.get("error") {
-        Some("access_denied") => Err(LinkError::Declined),
-        Some(error) => {
-            let description = query.get("error_description").unwrap_or_default();
-            Err(LinkError::Authorization(quote(error, description)))
-        }
-        None if settings.iss_parameter && issuer.is_none() => Err(LinkError::WrongIssuer),
-        None => {
-            let code = query.get("code").filter(|code| code.len() <= CODE_MAX_BYTES);
-            code.ok_or(LinkError::SignIn(UpstreamError::Unusable("code")))
-        }
     }
 }

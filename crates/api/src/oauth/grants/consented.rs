@@ -27,10 +27,9 @@ use authrai_policy::Baseline;
 use authrai_protocol::oauth::{
     Bounds,
     clients::{AllowedClients, REGISTERED_PREFIX, blocked_host},
+    code_flow::challenge_of,
     grant_secrets::{Binding, GrantSecret},
 };
-use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
-use sha2::{Digest, Sha256};
 
 use super::{parameters, rejections};
 use crate::oauth::{
@@ -267,7 +266,7 @@ async fn read_code(request: &Request<'_>) -> ApiResult<GrantSecret> {
         _ => return Err(unknown_code()),
     };
 
-    let challenge = &URL_SAFE_NO_PAD.encode(Sha256::digest(verifier));
+    let challenge = &challenge_of(verifier);
     let binding = Binding { issuer: &request.server.issuer, client_id, challenge };
     if !has_valid_mac(request, &code, binding).await? {
         return Err(unknown_code());

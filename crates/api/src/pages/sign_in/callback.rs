@@ -16,7 +16,10 @@ use authrai_core::{
     session::SignIn,
 };
 use authrai_node::actors::CommandError;
-use authrai_protocol::oauth::{Form, GroupsClaim, Profile};
+use authrai_protocol::oauth::{
+    Form, GroupsClaim, Profile,
+    code_flow::{CallbackError, read_code},
+};
 use axum::{
     Extension,
     extract::State,
@@ -31,13 +34,10 @@ use super::{
     return_to::ReturnTo,
     session::{self, SIGN_INS},
 };
-use crate::{
-    limits,
-    providers::{
-        account::{account_of, id_of},
-        client::{ProviderClient, RedeemError, client_rejection, too_many_fetches},
-        wrong_codes::CodeExchangeLimiter,
-    },
+use crate::providers::{
+    account::{account_of, id_of},
+    client::{ProviderClient, RedeemError, client_rejection, too_many_fetches},
+    wrong_codes::CodeExchangeLimiter,
 };
 
 pub(super) async fn finish(
@@ -133,7 +133,12 @@ impl Callback<'_> {
             _ => return Err(Failure::Rejected(PersonRejection::ProviderChanged)),
         };
         let metadata = app.trusted_keys.metadata(provider).await?;
-        let code = read_code(query, &provider.issuer, metadata.sends_issuer)?;
+        let received = read_code(query, &provider.issuer, metadata.sends_issuer);
+        let code = received.map_err(|error| match error {
+            CallbackError::Issuer(why) => not_valid(why),
+            CallbackError::Denied(error, detail) => Failure::Denied(error.into(), detail.into()),
+            CallbackError::NoCode => not_valid("code is missing or too long"),
+        })?;
 
         let address = Client::anonymous(&self.parts.extensions);
         let charge =
@@ -198,27 +203,4 @@ impl Callback<'_> {
             .await;
         Ok(result)
     }
-}
-
-/// Returns the code, after checking that the response comes from `issuer` (RFC 9207, section 2.4).
-fn read_code<'a>(query: &'a Form, issuer: &str, sends_issuer: bool) -> Result<&'a str, Failure> {
-    match query.get("iss") {
-        Some(claimed) if claimed != issuer => return Err(not_valid("iss names another provider")),
-        // Some providers omit `iss` from error responses, which is harmless because those carry no
-        // code.
-        None if sends_issuer && query.get("error").is_none() => {
-            return Err(not_valid("iss is missing, although the provider sends it"));
-        }
-        Some(_) | None => {}
-    }
-
-    if let Some(error) = query.get("error") {
-        let description = query.get("error_description").unwrap_or_default();
-        return Err(Failure::Denied(error.into(), description.into()));
-    }
-
-    query
-        .get("code")
-        .filter(|code| code.len() <= limits::CODE_MAX_BYTES)
-        .ok_or_else(|| not_valid("code is missing or too long"))
 }
