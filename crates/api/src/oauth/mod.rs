@@ -20,7 +20,6 @@ mod metadata;
 mod register;
 mod request;
 mod revoke;
-mod scope_decisions;
 mod server;
 mod token;
 mod try_token;

@@ -18,7 +18,7 @@ use authrai_protocol::oauth::{
 use authrai_scheduling::Full;
 use authrai_secrets::Key;
 use authrai_text::untrusted::shortened;
-use reqwest::{Method, RequestBuilder, StatusCode};
+use reqwest::{Method, StatusCode};
 use serde_json::{Map, Value};
 use url::Url;
 use zeroize::Zeroizing;
@@ -140,14 +140,15 @@ impl ProviderClient<'_> {
             "it offers no client authentication method that this server supports",
             "the token endpoint offers neither client_secret_basic nor client_secret_post".into(),
         )));
+        let fetcher = self.app.trusted_keys.fetcher();
         for method in self.metadata.client_methods(secret.is_some()) {
             let secret = secret.as_deref().map(String::as_str);
             let client = ClientCredentials::new(self.client_id, secret, Some(method));
             let form = client.form(&self.flow().redemption(code, verifier));
-            let response = self
-                .call(Method::POST, &url, |request| with_form(request, form, client.basic()))
-                .await;
-            result = read_tokens(response);
+            let sent = fetcher.call(Method::POST, url.as_str(), |request| {
+                with_form(request, form, client.basic())
+            });
+            result = read_tokens(sent.await);
             if !matches!(result, Err(RedeemError::WrongClient(_))) {
                 break;
             }
@@ -158,25 +159,17 @@ impl ProviderClient<'_> {
     /// Fetches the access token's claims from the UserInfo endpoint.
     pub async fn user_info(&self, access_token: &str) -> Result<Map<String, Value>, FetchFailure> {
         let url = self.endpoint("userinfo_endpoint", self.metadata.userinfo_endpoint.as_deref())?;
-        let response =
-            self.call(Method::GET, &url, |request| request.bearer_auth(access_token)).await;
+        let fetcher = self.app.trusted_keys.fetcher();
+        let sent =
+            fetcher.call(Method::GET, url.as_str(), |request| request.bearer_auth(access_token));
 
-        let error = match response {
+        let error = match sent.await {
             Ok((StatusCode::OK, Value::Object(claims))) => return Ok(claims),
             Ok((StatusCode::OK, _)) => FetchError::NotJson("it is not an object".into()),
             Ok((status, _)) => FetchError::Status(status),
             Err(error) => error,
         };
         Err(FetchFailure::of("the UserInfo response", &error))
-    }
-
-    async fn call(
-        &self,
-        method: Method,
-        url: &Url,
-        fill: impl FnOnce(RequestBuilder) -> RequestBuilder,
-    ) -> Result<(StatusCode, Value), FetchError> {
-        self.app.trusted_keys.fetcher().call(method, url.as_str(), fill).await
     }
 
     fn endpoint(&self, name: &str, url: Option<&str>) -> Result<Url, FetchFailure> {

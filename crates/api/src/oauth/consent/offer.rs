@@ -21,7 +21,6 @@ use super::{client::Client, parameters::Parameters};
 use crate::{
     oauth::{
         consent::error::{ConsentError, shell_word},
-        scope_decisions::decide_scopes,
         server::Server,
     },
     pages::layout::untrusted,
@@ -95,8 +94,9 @@ pub async fn scopes(
         .await
         .map_err(Problem::from)?;
 
+    let decisions = Box::pin(app.policies.decide_each_scope(&token, &parties)).await;
     let mut offered = Vec::new();
-    for (name, result) in decide_scopes(app, &token, &parties).await? {
+    for (name, result) in decisions.map_err(Problem::from)? {
         let rule = result.decision.rule().and_then(|rule| state.policies.rule_at(rule));
         let terms = ScopeAvailability::of(state, result.decision);
         let may_need_groups =

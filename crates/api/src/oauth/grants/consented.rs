@@ -36,7 +36,6 @@ use crate::oauth::{
     client_auth::{AgentClient, inactive},
     error::{invalid_grant, invalid_request},
     request::Request,
-    scope_decisions::decide_scopes,
 };
 
 /// An active grant and the secret that the client presented for it.
@@ -206,7 +205,8 @@ impl Consented {
     }
 }
 
-/// Drops scopes that policies deny or that require approval.
+/// Drops scopes that policies deny or that require approval. Policies normally decide a request as
+/// a whole, but a person's client gets the allowed subset of its scopes.
 async fn keep_allowed_scopes(
     request: &Request<'_>,
     client: &AgentClient,
@@ -221,7 +221,7 @@ async fn keep_allowed_scopes(
         return Ok(token);
     }
 
-    let results = decide_scopes(request.app, &token, &parties).await?;
+    let results = Box::pin(request.app.policies.decide_each_scope(&token, &parties)).await?;
     let rule = results.first().and_then(|(_, result)| result.decision.rule());
     let mut scope: Vec<String> = results
         .iter()

@@ -1,6 +1,5 @@
 //! The token endpoint's grant types. Each submodule converts a form to a [`TokenRequest`].
 
-mod client_credentials;
 pub(super) mod consented;
 mod jwt_bearer;
 mod parameters;
@@ -21,6 +20,7 @@ use super::{
 
 /// The grant presented in a form.
 pub(super) enum PresentedGrant<'a> {
+    /// Needs no proof beyond client authentication (RFC 6749, section 4.4).
     ClientCredentials,
     TokenExchange,
     /// Holds the unverified assertion.
@@ -67,7 +67,10 @@ impl<'a> PresentedGrant<'a> {
         client: &AgentClient,
     ) -> ApiResult<TokenRequest> {
         match self {
-            Self::ClientCredentials => client_credentials::read(request, client).await,
+            Self::ClientCredentials => {
+                let source = parameters::source(request, client, GrantType::ClientCredentials);
+                rejections::read_or_record(request, client, source, None).await
+            }
             Self::TokenExchange => token_exchange::read(request, client).await,
             Self::JwtBearer(jws) => jwt_bearer::read(request, client, jws).await,
             Self::Consented(consented) => Box::pin(consented.read(request, client)).await,
