@@ -38,7 +38,8 @@ use authrai_core::{
 use authrai_node::actors::{CommandError, RequestContext};
 use authrai_protocol::oauth::Form;
 use axum::{
-    extract::{Path, Request, State as Node},
+    body::Body,
+    extract::{FromRequestParts, Path},
     http::request::Parts,
     response::{IntoResponse, Response},
 };
@@ -63,20 +64,23 @@ pub(super) fn router() -> Routes {
 }
 
 /// A person viewing an approval.
-struct ApprovalViewer<'a> {
-    app: &'a App,
-    parts: &'a Parts,
+struct ApprovalViewer {
+    app: App,
+    parts: Parts,
     signed_in: SignedIn,
     approval: Arc<Approval>,
     /// The person's permissions in the approval's environment.
     permissions: Permissions,
 }
 
-/// The result of opening the link.
-enum PageAccess<'a> {
-    ApprovalViewer(ApprovalViewer<'a>),
-    /// A redirect to the sign-in page.
-    SignInRequired(Response),
+impl FromRequestParts<App> for ApprovalViewer {
+    type Rejection = Response;
+
+    async fn from_request_parts(parts: &mut Parts, app: &App) -> Result<Self, Response> {
+        let path = Path::<String>::from_request_parts(parts, app).await;
+        let Path(id) = path.map_err(IntoResponse::into_response)?;
+        Self::open(app, parts, &id).await.map_err(IntoResponse::into_response)?
+    }
 }
 
 fn not_shown() -> Problem {
@@ -88,8 +92,9 @@ fn not_shown() -> Problem {
     )
 }
 
-impl<'a> ApprovalViewer<'a> {
-    async fn open(app: &'a App, parts: &'a Parts, id: &str) -> ApiResult<PageAccess<'a>> {
+impl ApprovalViewer {
+    /// Opens the link. The inner error is a redirect to the sign-in page.
+    async fn open(app: &App, parts: &Parts, id: &str) -> ApiResult<Result<Self, Response>> {
         let id: ApprovalId = id.parse().map_err(|_| not_shown())?;
         let tenant = find(app, Client::anonymous(&parts.extensions), || {
             let state = &app.views.without_lease().state;
@@ -103,20 +108,21 @@ impl<'a> ApprovalViewer<'a> {
             .or_else(|| app.root.tenant(&app.views.without_lease().state))
             .ok_or_else(not_shown)?;
         let Some(signed_in) = SignedIn::find(app, parts, tenant.org)? else {
-            return Ok(PageAccess::SignInRequired(sign_in_first(app, tenant.org, &path_of(id))));
+            return Ok(Err(sign_in_first(app, tenant.org, &path_of(id))));
         };
 
         // Someone may have decided through another node.
         catch_up(app, Client::Organization(tenant.org)).await?;
         let state = &app.views.without_lease().state;
         let permissions = state.permissions_of(&signed_in.person, tenant.environment);
-        let approval = state.approvals.find(tenant, id).ok_or_else(not_shown)?;
+        let approval = state.approvals.find(tenant, id).cloned().ok_or_else(not_shown)?;
 
-        let viewer = Self { app, parts, signed_in, approval: Arc::clone(approval), permissions };
-        if !viewer.can_see(state, approval) {
+        let viewer =
+            Self { app: app.clone(), parts: parts.clone(), signed_in, approval, permissions };
+        if !viewer.can_see(state, &viewer.approval) {
             return Err(not_shown());
         }
-        Ok(PageAccess::ApprovalViewer(viewer))
+        Ok(Ok(viewer))
     }
 
     fn party(&self) -> Party {
@@ -153,7 +159,7 @@ impl<'a> ApprovalViewer<'a> {
     /// it waits in the same queue as the API's list requests.
     async fn queue(&self) -> ApiResult<Queue> {
         let view = self.view();
-        let at = now_ms(self.app, &view.state);
+        let at = now_ms(&self.app, &view.state);
         let context = self.context();
         let permissions = self.permissions;
         let party = self.party();
@@ -175,7 +181,7 @@ impl<'a> ApprovalViewer<'a> {
     }
 
     fn context(&self) -> RequestContext {
-        self.signed_in.context(self.parts, self.approval.tenant.environment)
+        self.signed_in.context(&self.parts, self.approval.tenant.environment)
     }
 
     /// Dry-runs a command. Returns whether it would change anything, or why the core would reject
@@ -193,13 +199,13 @@ impl<'a> ApprovalViewer<'a> {
         };
 
         let decision =
-            state.decide(now_ms(self.app, state), &command).map_err(CommandError::Rejected)?;
+            state.decide(now_ms(&self.app, state), &command).map_err(CommandError::Rejected)?;
         decision.reply.map_err(CommandError::Rejected)?;
         Ok(!decision.events.is_empty())
     }
 
     fn form_token(&self, purpose: &str) -> ApiResult<String> {
-        self.signed_in.form_token(self.app, purpose, &self.approval.id.0)
+        self.signed_in.form_token(&self.app, purpose, &self.approval.id.0)
     }
 
     /// Returns a form token if the person could deny the request now.
@@ -216,9 +222,9 @@ impl<'a> ApprovalViewer<'a> {
     where
         C: Decide + Into<Action> + Clone,
     {
-        let app = self.app;
+        let app = &self.app;
         let id = self.approval.id;
-        self.signed_in.check_form(app, self.parts, purpose, &id.0, form)?;
+        self.signed_in.check_form(app, &self.parts, purpose, &id.0, form)?;
         if self.rehearse(&self.view().state, command.clone())? {
             app.requests.propose(self.context(), command).await?;
         }
@@ -232,13 +238,8 @@ impl<'a> ApprovalViewer<'a> {
 }
 
 /// `GET /approvals/{id}`
-async fn show(Node(app): Node<App>, Path(id): Path<String>, parts: Parts) -> ApiResult<Response> {
-    let viewer = match ApprovalViewer::open(&app, &parts, &id).await? {
-        PageAccess::ApprovalViewer(viewer) => viewer,
-        PageAccess::SignInRequired(sign_in) => return Ok(sign_in),
-    };
-
-    let at = now_ms(&app, &viewer.view().state);
+async fn show(viewer: ApprovalViewer) -> ApiResult<Response> {
+    let at = now_ms(&viewer.app, &viewer.view().state);
     let queue = viewer.queue().await.ok();
     let viewed = viewer.describe(Arc::clone(&viewer.approval), at).await;
     let previous = match viewer.previous() {
@@ -255,60 +256,31 @@ async fn show(Node(app): Node<App>, Path(id): Path<String>, parts: Parts) -> Api
     };
 
     let page = view::request(state, at, &viewed, previous.as_ref(), &choices);
-    Ok(page.with_session_proof(&app, &parts).into_response())
+    Ok(page.with_session_proof(&viewer.app, &viewer.parts).into_response())
 }
 
 /// `GET /approvals/{id}/deny`
-async fn ask_for_reason(
-    Node(app): Node<App>,
-    Path(id): Path<String>,
-    parts: Parts,
-) -> ApiResult<Response> {
-    let viewer = match ApprovalViewer::open(&app, &parts, &id).await? {
-        PageAccess::ApprovalViewer(viewer) => viewer,
-        PageAccess::SignInRequired(sign_in) => return Ok(sign_in),
-    };
-
+async fn ask_for_reason(viewer: ApprovalViewer) -> ApiResult<Response> {
     let state = &viewer.view().state;
     let path = path_of(viewer.approval.id);
     Ok(match viewer.offer_denial(state)? {
         Some(token) => view::denial(state, &viewer.approval, &path, &token)
-            .with_session_proof(&app, &parts)
+            .with_session_proof(&viewer.app, &viewer.parts)
             .into_response(),
         None => see_other(&path),
     })
 }
 
 /// `POST /approvals/{id}/approve`
-async fn approve(
-    Node(app): Node<App>,
-    Path(id): Path<String>,
-    request: Request,
-) -> ApiResult<Response> {
-    let (parts, body) = request.into_parts();
-    let viewer = match ApprovalViewer::open(&app, &parts, &id).await? {
-        PageAccess::ApprovalViewer(viewer) => viewer,
-        PageAccess::SignInRequired(sign_in) => return Ok(sign_in),
-    };
-
-    let form = read_form(&parts, body).await?;
+async fn approve(viewer: ApprovalViewer, body: Body) -> ApiResult<Response> {
+    let form = read_form(&viewer.parts, body).await?;
     let comment = optional_text(&form, "comment")?;
     viewer.decide(APPROVE, &form, Approve { id: viewer.approval.id, comment }).await
 }
 
 /// `POST /approvals/{id}/deny`
-async fn deny(
-    Node(app): Node<App>,
-    Path(id): Path<String>,
-    request: Request,
-) -> ApiResult<Response> {
-    let (parts, body) = request.into_parts();
-    let viewer = match ApprovalViewer::open(&app, &parts, &id).await? {
-        PageAccess::ApprovalViewer(viewer) => viewer,
-        PageAccess::SignInRequired(sign_in) => return Ok(sign_in),
-    };
-
-    let form = read_form(&parts, body).await?;
+async fn deny(viewer: ApprovalViewer, body: Body) -> ApiResult<Response> {
+    let form = read_form(&viewer.parts, body).await?;
     let reason = optional_text(&form, "reason")?;
     viewer.decide(DENY, &form, DenyApproval { id: viewer.approval.id, reason }).await
 }
