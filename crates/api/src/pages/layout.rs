@@ -35,6 +35,7 @@ const ICON: &str = "data:image/svg+xml,%3Csvg xmlns='http://www.w3.org/2000/svg'
 static STYLE_SOURCE: LazyLock<String> = LazyLock::new(|| hash_source(STYLE));
 
 /// A server-rendered page.
+#[derive(Default)]
 #[must_use]
 pub struct Page {
     title: String,
@@ -49,15 +50,7 @@ pub struct Page {
 impl Page {
     /// Creates a page. The title is also the heading above `body`.
     pub fn new(title: impl Into<String>, body: Markup) -> Self {
-        Self {
-            title: title.into(),
-            body,
-            place: None,
-            aside: None,
-            banner: None,
-            scripts: Vec::new(),
-            status: StatusCode::OK,
-        }
+        Self { title: title.into(), body, ..Self::default() }
     }
 
     /// Creates an error page for `problem`.
