@@ -2,6 +2,9 @@
 //!
 //! The rule: no path that a server is given may be a protected path, contain one, or be inside one.
 //! It catches configurations that serve those files to callers. It does not confine the process.
+//!
+//! Patterns are not evaluated. One stands for every existing path that starts with its literal
+//! prefix, or for `/` if it could escape that prefix.
 
 use std::{
     env,
@@ -23,6 +26,8 @@ pub const SECRETS: &str = "secrets";
 const SEPARATORS: [char; 9] = ['=', ',', ':', ';', '?', '"', '\'', '[', ']'];
 /// What ends a word in a shell command, but may also be part of a directory's name.
 const SHELL_OPERATORS: [char; 7] = ['&', '|', '<', '>', '(', ')', '`'];
+/// What starts a pattern, which a shell or the server may expand.
+const PATTERNS: [char; 4] = ['*', '?', '[', '{'];
 /// How many links Linux follows in one path.
 const LINKS_MAX: usize = 40;
 
@@ -129,8 +134,15 @@ fn paths_in(text: &str, cwd: &Path) -> Vec<PathBuf> {
     let text = text.replace("file://localhost/", "=/").replace(":///", "=/").replace("://", "=");
     let text = with_variables(text);
 
+    let ends_word = |c: char| c.is_whitespace() || "=:;\"'".contains(c);
+    if text.split(SHELL_OPERATORS).flat_map(|part| part.split(ends_word)).any(can_escape_prefix) {
+        return vec!["/".into()];
+    }
+
+    // `?` and `[` may be separators or patterns, so try both readings.
+    let as_patterns = text.replace(PATTERNS, "*");
     let mut paths = vec![whole];
-    for item in text.split(SEPARATORS) {
+    for item in text.split(SEPARATORS).chain(as_patterns.split(SEPARATORS)) {
         let shell_words = item.split(SHELL_OPERATORS).flat_map(str::split_whitespace);
         for word in item.split_whitespace().chain(shell_words).chain([item]) {
             let word = word.strip_prefix('-').and_then(|flag| flag.get(1..)).unwrap_or(word);
@@ -138,6 +150,19 @@ fn paths_in(text: &str, cwd: &Path) -> Vec<PathBuf> {
         }
     }
     paths
+}
+
+/// Returns whether `word` has a pattern that could expand to `..`, or into an absolute path.
+fn can_escape_prefix(word: &str) -> bool {
+    let Some((prefix, _)) = word.split_once(PATTERNS) else { return false };
+    let directory = prefix.trim_end_matches(|c| c != '/');
+
+    // No wildcard matches a leading dot, so `..` needs a literal one.
+    let can_climb = word[directory.len()..]
+        .split(['/', '{', ',', '}'])
+        .filter_map(|name| name.strip_prefix('.'))
+        .any(|rest| !rest.starts_with(char::is_alphanumeric));
+    can_climb || (word.starts_with('{') && word.contains(['/', '~']))
 }
 
 /// Expands the variables that a server inherits, as a shell would.

@@ -68,6 +68,10 @@ def test_no_spelling_of_a_path_leads_to_the_gateways_files(gateway, tmp_path):
     arguments += [f"--root={own}", f"-r{own}", f"file://{own}/gateway%2Eyaml", f"serve {own}", f'["/usr","{own}/*"]']
     arguments += ["serve $HOME/..", "${HOME}/.config", f"cd {own}&& serve", f"{own}/**/*.yaml"]
     arguments += [f"--root={tmp_path}/R&D (old)", f"{str(own)[:-1]}*/gateway.yaml", "serve $TMPDIR"]
+    stem, last = str(own)[:-1], str(own)[-1]
+    patterns = [f"{stem}?", f"{stem}[{last}]", f"{stem}{{{last},x}}", f"{tmp_path}/R?D*", f"{{{stem},x}}{last}"]
+    patterns += ["/usr/*/../..", "/usr/.?", "/usr/{..,x}", "/usr/.{.,x}", "{~,x}"]
+    arguments += [f"serve {pattern}" for pattern in patterns]
     cases = [{"args": [argument]} for argument in arguments]
     cases += [{"cwd": "."}, {"cwd": "secrets/a"}, {"cwd": "work", "args": ["../gateway.yaml"]}]
     cases += [{"env": {"PATH": f"/usr/bin:{own}"}}, {"env": {"ROOT": {"secret_file": str(tmp_path / "value")}}}]
@@ -83,6 +87,7 @@ def test_no_spelling_of_a_path_leads_to_the_gateways_files(gateway, tmp_path):
 def test_ordinary_arguments_are_not_mistaken_for_the_gateways_files(gateway):
     words = [".", "secrets", "/mcp", "@acme/server@1.2.3", "https://example.com/", f"mysql:/{gateway.folder}"]
     words += ["**/*.md", f"{gateway.folder}/notes", "~/shared", 'serve "$HOME"/shared', "/dev/stderr"]
+    words += ["./*.{js,ts}", "**/.git/**", '{"a":["/usr/share",1.5]}', f"file:{gateway.folder}/notes.db?mode=ro"]
     env = {"HOME": gateway.env["HOME"], "PATH": "/usr/bin:/bin:"}
     gateway.configure(args=[*server_command(gateway.records)[1:], *words], env=env)
     gateway.configure("other", command="docker", args=["run", "-v", "/usr:/", "-w", "/", "image", "/"])
