@@ -23,7 +23,14 @@ enum Node {
     Number(String),
     String(String),
     Sequence(Vec<Yaml>),
-    Mapping(Vec<(Spanned<String>, Yaml)>),
+    Mapping(Vec<(Key, Yaml)>),
+}
+
+/// YAML reads an unquoted `null` as no value, even if it is a key.
+type Key = Spanned<Option<String>>;
+
+fn name_of(key: &Key) -> &str {
+    key.value.as_deref().unwrap_or("null")
 }
 
 impl Yaml {
@@ -44,7 +51,7 @@ impl Yaml {
             Node::Mapping(members) => Verbatim::Object(
                 members
                     .iter()
-                    .map(|(name, value)| (name.value.as_str().into(), value.to_json(source)))
+                    .map(|(key, value)| (name_of(key).into(), value.to_json(source)))
                     .collect(),
             ),
         }
@@ -59,10 +66,10 @@ impl Yaml {
                 let item @ Self(spanned) = items.get(index.parse::<usize>().ok()?)?;
                 (&spanned.referenced, item, rest)
             }
-            Node::Mapping(members) => members.iter().find_map(|(name, member)| {
-                let rest = path.strip_prefix(&name.value)?;
+            Node::Mapping(members) => members.iter().find_map(|(key, member)| {
+                let rest = path.strip_prefix(name_of(key))?;
                 let is_whole_name = rest.is_empty() || rest.starts_with(['.', '[']);
-                is_whole_name.then_some((&name.referenced, member, rest))
+                is_whole_name.then_some((&key.referenced, member, rest))
             })?,
             Node::Null | Node::Bool(_) | Node::Number(_) | Node::String(_) => return None,
         };

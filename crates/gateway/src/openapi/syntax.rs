@@ -1,9 +1,9 @@
 //! Parses JSON or YAML as leniently as the tools that vendors check their documents with.
 
-use std::fmt;
+use std::error::Error;
 
-use serde::de::{DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
-use serde_json::{Map, Value};
+use authrai_yaml::Yaml;
+use serde_json::Value;
 
 /// Maximum number of YAML nodes. This is several times as many as GitHub's OpenAPI document has.
 const YAML_NODES_MAX: usize = 4_000_000;
@@ -18,7 +18,7 @@ pub fn parse(text: &str) -> Result<Value, String> {
         .or_else(|error| parse_yaml(text).map_err(|_| format!("invalid JSON: {error}")))
 }
 
-fn parse_yaml(text: &str) -> Result<Value, serde_saphyr::Error> {
+fn parse_yaml(text: &str) -> Result<Value, Box<dyn Error>> {
     let options = serde_saphyr::options! {
         budget: serde_saphyr::budget! {
             max_nodes: YAML_NODES_MAX,
@@ -43,61 +43,6 @@ fn parse_yaml(text: &str) -> Result<Value, serde_saphyr::Error> {
     // The parser rejects both, which occur in badly encoded descriptions and in examples.
     let is_unprintable = |c: char| c.is_control() && !c.is_whitespace();
     let text = text.replace(is_unprintable, "\u{fffd}").replace("!!timestamp ", "!!str ");
-    serde_saphyr::with_deserializer_from_str_with_options(&text, options, |yaml| {
-        AnyValue.deserialize(yaml)
-    })
-}
-
-/// Builds a [`Value`]. Unlike its own visitor, this one accepts `null` as a key, and rounds
-/// integers beyond 64 bits as a JSON parser does.
-struct AnyValue;
-
-impl<'de> DeserializeSeed<'de> for AnyValue {
-    type Value = Value;
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Value, D::Error> {
-        deserializer.deserialize_any(self)
-    }
-}
-
-macro_rules! visit_scalars {
-    ($($method:ident($from:ty) $(as $to:ty)?),*) => {$(
-        fn $method<E>(self, scalar: $from) -> Result<Value, E> {
-            Ok(Value::from(scalar $(as $to)?))
-        }
-    )*};
-}
-
-impl<'de> Visitor<'de> for AnyValue {
-    type Value = Value;
-
-    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str("a JSON value")
-    }
-
-    visit_scalars!(
-        visit_bool(bool),
-        visit_i64(i64),
-        visit_u64(u64),
-        visit_f64(f64),
-        visit_str(&str),
-        visit_i128(i128) as f64,
-        visit_u128(u128) as f64
-    );
-
-    fn visit_unit<E>(self) -> Result<Value, E> {
-        Ok(Value::Null)
-    }
-
-    fn visit_seq<A: SeqAccess<'de>>(self, mut sequence: A) -> Result<Value, A::Error> {
-        std::iter::from_fn(|| sequence.next_element_seed(Self).transpose()).collect()
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Value, A::Error> {
-        let mut members = Map::new();
-        while let Some(key) = map.next_key::<Option<String>>()? {
-            members.insert(key.unwrap_or_else(|| "null".to_owned()), map.next_value_seed(Self)?);
-        }
-        Ok(Value::Object(members))
-    }
+    let yaml: Yaml = serde_saphyr::from_str_with_options(&text, options)?;
+    Ok(serde_json::to_value(yaml.to_json(&text))?)
 }
