@@ -57,7 +57,12 @@ impl<'a> Arguments<'a> {
     ///
     /// Describes the first invalid value. Its path starts with `arguments`.
     pub fn parse(json: &'a str) -> Result<Self, CallError> {
-        let Some(object @ Verbatim::Object(_)) = Verbatim::parse(json) else {
+        Self::new(Verbatim::parse(json))
+    }
+
+    /// Like [`Self::parse`], given the result of parsing.
+    pub fn new(parsed: Option<Verbatim<'a>>) -> Result<Self, CallError> {
+        let Some(object @ Verbatim::Object(_)) = parsed else {
             return Err(CallError::new("arguments", "must be an object"));
         };
 

@@ -2,6 +2,7 @@
 
 use authrai_call::arguments;
 use authrai_client::Call;
+use authrai_json::verbatim::Verbatim;
 use serde_json::{Value, value::RawValue};
 
 use crate::{limits, rejection::Rejection};
@@ -9,16 +10,18 @@ use crate::{limits, rejection::Rejection};
 /// Unambiguous JSON arguments, with their member order and number literals preserved.
 pub struct Arguments {
     json: Box<RawValue>,
-    order_id: Option<String>,
+    /// Encodes the order of nested members, so that an approval does not carry over to a call that
+    /// reorders them. A resumed call keeps the ID that it was held with.
+    pub call_id: Option<String>,
 }
 
 impl Arguments {
     /// Validates a JSON object whose parts have passed [`parse_json`].
     pub fn new(json: String) -> Result<Self, Rejection> {
-        let order_id =
-            arguments::Arguments::parse(&json).map_err(|error| invalid(&error))?.order_id();
         let json = RawValue::from_string(json).map_err(|error| invalid(&error))?;
-        Ok(Self { json, order_id })
+        let checked = arguments::Arguments::new(Verbatim::from_raw(&json));
+        let call_id = checked.map_err(|error| invalid(&error))?.order_id();
+        Ok(Self { json, call_id })
     }
 
     pub fn json(&self) -> &str {
@@ -30,16 +33,10 @@ impl Arguments {
         check_free_of_token(self.json(), token)
     }
 
-    /// Describes a call to `tool`. The call's ID encodes the order of nested members, so an
-    /// approval does not carry over to a call that reorders them.
+    /// Describes a call to `tool`.
     pub fn call<'a>(&'a self, tool: &'a str) -> Call<'a> {
-        self.call_with_id(tool, self.order_id.as_deref())
-    }
-
-    /// Describes a call that was held with this `call_id`.
-    pub fn call_with_id<'a>(&'a self, tool: &'a str, call_id: Option<&'a str>) -> Call<'a> {
         let call = Call::raw(tool, &self.json);
-        call_id.map_or(call, |id| call.call_id(id))
+        self.call_id.as_deref().map_or(call, |id| call.call_id(id))
     }
 }
 

@@ -19,7 +19,7 @@ use crate::{
     rejection::{CREDENTIAL_REJECTED, Rejection, UNREACHABLE, UPSTREAM_INVALID, quote},
     remote::Remote,
     secrets::Secrets,
-    stdio::{self, Owner, Pool, Program, SendError},
+    stdio::{self, Owner, Pool, Program},
     target::Target,
 };
 
@@ -161,12 +161,9 @@ impl Endpoint {
             Transport::Stdio(client) => client,
         };
 
-        let body = outgoing.body.unwrap_or_default();
-        let response = client.send(&outgoing.method, &outgoing.headers, &body, self.timeout);
-        Box::pin(response).await.map_err(|error| match error {
-            SendError::Silent => self.timeout_error(),
-            SendError::Rejected(rejection) => rejection,
-        })
+        let Outgoing { method, headers, body, .. } = outgoing;
+        let body = body.unwrap_or_default();
+        Box::pin(client.send(&method, &headers, &body, self.timeout, || self.timeout_error())).await
     }
 
     async fn send_to(

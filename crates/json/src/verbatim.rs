@@ -32,7 +32,11 @@ impl<'a> Verbatim<'a> {
     /// Neither limits the number of values nor rejects duplicate names, so untrusted input must
     /// pass [`crate::parse`] first.
     pub fn parse(json: &'a str) -> Option<Self> {
-        let valid: &RawValue = serde_json::from_str(json).ok()?;
+        Self::from_raw(serde_json::from_str(json).ok()?)
+    }
+
+    /// Like [`Self::parse`], but does not check the syntax again.
+    pub fn from_raw(valid: &'a RawValue) -> Option<Self> {
         Self::read(&mut Tokens(valid.get()).peekable(), 0)
     }
 

@@ -155,7 +155,7 @@ impl BodyShape {
         let text = as_text(bytes)?;
         let mut body = match (declared.format, &self.schema) {
             (Format::Form, Some(schema)) => read_form(schema, styles, text, token)?,
-            (Format::Json | Format::Form, _) => self.read_json(text, compact)?,
+            (Format::Json | Format::Form, _) => self.read_json(text, str::to_owned)?,
             (Format::Lines, _) => self.read_lines(text)?,
             (Format::Text, _) => self.read_json(&json!(text).to_string(), |_| text.to_owned())?,
         };
@@ -213,7 +213,8 @@ impl BodyShape {
         )))
     }
 
-    /// Validates a body that rules see as `json`. `forwarded` returns the text for the upstream.
+    /// Validates a body that rules see as `json`. `forwarded` turns its compact form into the
+    /// text for the upstream.
     fn read_json(
         &self,
         json: &str,
@@ -225,12 +226,8 @@ impl BodyShape {
         }
 
         let names = value.as_object().into_iter().flat_map(|members| members.keys().cloned());
-        Ok(Body {
-            text: forwarded(json),
-            json: compact(json),
-            names: names.collect(),
-            ..Body::default()
-        })
+        let json = compact(json);
+        Ok(Body { text: forwarded(&json), json, names: names.collect(), ..Body::default() })
     }
 
     fn read_lines(&self, text: &str) -> Result<Body, Rejection> {

@@ -380,7 +380,7 @@ async fn admit_call(
         arguments.check_free_of(exchange.caller.expose_token())?;
         Ok(arguments)
     });
-    let arguments = validation.await?;
+    let mut arguments = validation.await?;
     let process = channel.reserve_process().await?;
 
     let Channel { exchange, sessions, peer, .. } = channel;
@@ -390,9 +390,10 @@ async fn admit_call(
     }
 
     let call = match &resumed {
-        Some(held) => arguments
-            .call_with_id(&tool.name, held.call_id.as_deref())
-            .approval_id(&held.approval_id),
+        Some(held) => {
+            arguments.call_id.clone_from(&held.call_id);
+            arguments.call(&tool.name).approval_id(&held.approval_id)
+        }
         None => arguments.call(&tool.name),
     };
     let decision = exchange.decide(&tool.name, &tool.scope, call).await?;

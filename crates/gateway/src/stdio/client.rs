@@ -9,7 +9,7 @@ use axum::{
 };
 use futures_util::{Stream, StreamExt, stream};
 use reqwest::{Body, Response};
-use serde::{Deserialize, de::IgnoredAny};
+use serde::Deserialize;
 use serde_json::{Value, json, value::RawValue};
 use tokio::time::timeout;
 
@@ -33,28 +33,15 @@ pub struct Client {
     pub owner: Owner,
 }
 
-/// Why a request has no response.
-#[derive(Debug, thiserror::Error)]
-pub enum SendError {
-    #[error("the process did not respond in time")]
-    Silent,
-    #[error(transparent)]
-    Rejected(#[from] Rejection),
-}
-
-/// Tells a response, which has no method, from other messages.
-#[derive(Deserialize)]
-struct Head {
-    method: Option<IgnoredAny>,
-}
-
-/// A message that the gateway has already validated.
+/// A message that the gateway has already validated. A response has only an ID.
 #[derive(Deserialize)]
 struct Message<'a> {
     #[serde(default)]
     id: Value,
-    method: &'a str,
-    params: &'a RawValue,
+    #[serde(borrow)]
+    method: Option<&'a str>,
+    #[serde(borrow)]
+    params: Option<&'a RawValue>,
 }
 
 /// The parameters that refer to a request.
@@ -117,7 +104,8 @@ impl Client {
         headers: &HeaderMap,
         body: &str,
         response_timeout: Duration,
-    ) -> Result<Response, SendError> {
+        timeout_error: impl FnOnce() -> Rejection,
+    ) -> Result<Response, Rejection> {
         if method == Method::DELETE {
             self.pool.close(&self.owner, Session::of(headers))?;
             return Ok(empty_response(StatusCode::OK));
@@ -128,24 +116,22 @@ impl Client {
             return Ok(self.listen(Session::of(headers)));
         }
 
-        if parse::<Head>(body)?.method.is_none() {
+        let Message { id, method: Some(method), params: Some(params) } = parse(body)? else {
             let Some(in_use) = running else { return Ok(empty_response(StatusCode::GONE)) };
             in_use.process.notify(parse(body)?);
             return Ok(empty_response(StatusCode::ACCEPTED));
-        }
+        };
 
-        let message: Message<'_> = parse(body)?;
-        let references: References = parse(message.params.get())?;
-
-        let in_use = match (message.method, running) {
-            ("initialize", _) => return Ok(self.initialize(message.params.get()).await?),
+        let references: References = parse(params.get())?;
+        let in_use = match (method, running) {
+            ("initialize", _) => return self.initialize(params.get()).await,
             ("notifications/cancelled", Some(in_use)) => {
                 cancel(&in_use.process, &references);
                 return Ok(empty_response(StatusCode::ACCEPTED));
             }
             // The only other notification is `notifications/initialized`, which the supervisor has
             // already sent.
-            _ if message.id.is_null() => return Ok(empty_response(StatusCode::ACCEPTED)),
+            _ if id.is_null() => return Ok(empty_response(StatusCode::ACCEPTED)),
             (_, Some(in_use)) => in_use,
             // Starting a process just for a ping could evict another session's process.
             ("ping", None) if headers.contains_key(SESSION) => {
@@ -153,16 +139,21 @@ impl Client {
             }
             ("server/discover", None) => match self.start(headers).await {
                 Err(rejection) if rejection.code == UNREACHABLE => {
-                    return Ok(not_modern(&message.id, &rejection));
+                    return Ok(not_modern(&id, &rejection));
                 }
                 started => started?,
             },
             (_, None) => self.start(headers).await?,
         };
 
-        let response =
-            timeout(response_timeout, self.request(&in_use.process, message, &references)).await;
-        Ok(response.map_err(|_| SendError::Silent)??)
+        let labels = Labels {
+            id,
+            progress_token: references.meta["progressToken"].clone(),
+            is_subscription: method == "subscriptions/listen",
+            is_admitted: matches!(method, "tools/call" | "resources/read" | "prompts/get"),
+        };
+        let response = self.request(&in_use.process, method, params.get(), labels);
+        timeout(response_timeout, response).await.map_err(|_| timeout_error())?
     }
 
     async fn initialize(&self, params: &str) -> Result<Response, Rejection> {
@@ -188,16 +179,14 @@ impl Client {
     async fn request(
         &self,
         process: &Arc<Process>,
-        message: Message<'_>,
-        references: &References,
+        method: &str,
+        params: &str,
+        labels: Labels,
     ) -> Result<Response, Rejection> {
-        let is_subscription = message.method == "subscriptions/listen";
-        let is_admitted = matches!(message.method, "tools/call" | "resources/read" | "prompts/get");
-        let progress_token = references.meta["progressToken"].clone();
-        let labels = Labels { id: message.id, progress_token, is_subscription, is_admitted };
+        let is_subscription = labels.is_subscription;
 
         let mut events = process
-            .request(message.method, message.params.get(), labels)
+            .request(method, params, labels)
             .await
             .ok_or_else(|| self.unreachable("its process has just ended. Try again"))?;
 

@@ -21,7 +21,7 @@ mod session;
 mod supervisor;
 mod unread;
 
-pub use client::{Client, SendError};
+pub use client::Client;
 pub use directory::{TEMPORARY_PREFIX, temporary_parent};
 pub use inherited::is_inherited;
 pub use owner::Owner;
