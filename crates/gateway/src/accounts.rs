@@ -4,14 +4,10 @@
 //! of a grant's tokens may use its account. A cache hit authorizes nothing: every request is still
 //! checked.
 
-use std::{
-    collections::HashMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use authrai_client::{Caller, Error, ErrorKind, Request, Transport};
-use authrai_sys::log_limit::log_limited;
+use authrai_sys::{log_limit::log_limited, mutex::Mutex};
 use axum::http::{StatusCode, header};
 use secrecy::{ExposeSecret, SecretString};
 use serde::Deserialize;
@@ -125,7 +121,7 @@ impl Accounts {
     }
 
     fn slot(&self, caller: &Caller) -> Slot {
-        let mut slots = self.lock();
+        let mut slots = self.by_token_id.lock();
         if let Some(slot) = slots.get(&caller.token_id) {
             return Arc::clone(slot);
         }
@@ -139,14 +135,10 @@ impl Accounts {
 
     /// Evicts expired account tokens.
     pub fn sweep(&self) {
-        self.lock().retain(|_, slot| {
+        self.by_token_id.lock().retain(|_, slot| {
             let Ok(slot) = slot.try_lock() else { return true };
             slot.as_ref().is_some_and(|account| Instant::now() < account.expires_at)
         });
-    }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<String, Slot>> {
-        self.by_token_id.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -6,8 +6,7 @@
 //! the node verifies the token while it decides the call. Verdicts are never cached.
 
 use std::{
-    collections::HashMap,
-    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
+    sync::{Arc, OnceLock},
     time::Instant,
 };
 
@@ -16,32 +15,10 @@ use axum::http::HeaderMap;
 
 use crate::{limits, rejection::Rejection, upstream::Upstream};
 
-/// Each token's caller, and when a node last confirmed it.
-type ByHash = HashMap<[u8; 32], (Arc<Caller>, Instant)>;
-
-/// The callers of one upstream's recent tokens, by the token's hash.
-#[derive(Default)]
-pub struct Callers(Mutex<ByHash>);
-
-impl Callers {
-    fn lock(&self) -> MutexGuard<'_, ByHash> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn remember(&self, hash: [u8; 32], caller: Arc<Caller>) {
-        let mut callers = self.lock();
-        if callers.len() >= limits::CALLERS_MAX {
-            callers.clear();
-        }
-        callers.insert(hash, (caller, Instant::now()));
-    }
-}
-
 /// A token whose caller is known, but which may have been revoked since.
 pub struct Credential {
     pub upstream: Arc<Upstream>,
     pub caller: Arc<Caller>,
-    callers: Arc<Callers>,
     hash: [u8; 32],
     /// The node's verdict on the token during this request.
     verdict: OnceLock<Result<(), Rejection>>,
@@ -52,18 +29,17 @@ impl Credential {
     /// and asks a node otherwise.
     pub async fn identify(
         upstream: &Arc<Upstream>,
-        callers: &Arc<Callers>,
         headers: &HeaderMap,
     ) -> Result<Arc<Self>, Rejection> {
         let token = &*upstream.token(headers)?;
         let hash = authrai_token::hash(token);
 
-        let cached = callers.lock().get(&hash).cloned();
+        let cached = upstream.callers.lock().get(&hash).cloned();
         let caller = match cached {
             Some((caller, confirmed_at)) if confirmed_at.elapsed() < limits::CALLER_TTL => caller,
             Some(_) => {
                 upstream.authenticate(&upstream.verifier, token).await.inspect_err(|_| {
-                    callers.lock().remove(&hash);
+                    upstream.callers.lock().remove(&hash);
                 })?
             }
             None => upstream.authenticate(&upstream.first_verifier, token).await?,
@@ -72,7 +48,6 @@ impl Credential {
         Ok(Arc::new(Self {
             upstream: Arc::clone(upstream),
             caller,
-            callers: Arc::clone(callers),
             hash,
             verdict: OnceLock::new(),
         }))
@@ -101,12 +76,12 @@ impl Credential {
     ) -> Result<T, Rejection> {
         match response.as_ref().map(caller) {
             Ok(Some(caller)) if caller.on_approval == self.caller.on_approval => {
-                self.callers.remember(self.hash, Arc::clone(&self.caller));
+                self.remember(Arc::clone(&self.caller));
             }
             // A person's consent can change which scopes are available on approval.
-            Ok(Some(caller)) => self.callers.remember(self.hash, Arc::new(caller.clone())),
+            Ok(Some(caller)) => self.remember(Arc::new(caller.clone())),
             Err(error) if error.kind() == ErrorKind::InvalidToken => {
-                self.callers.lock().remove(&self.hash);
+                self.upstream.callers.lock().remove(&self.hash);
             }
             Ok(None) | Err(_) => {}
         }
@@ -114,5 +89,13 @@ impl Credential {
         let response = response.map_err(|error| self.upstream.rejection(&error));
         let _ = self.verdict.set(response.as_ref().map(drop).map_err(Rejection::clone));
         response
+    }
+
+    fn remember(&self, caller: Arc<Caller>) {
+        let mut callers = self.upstream.callers.lock();
+        if callers.len() >= limits::CALLERS_MAX {
+            callers.clear();
+        }
+        callers.insert(self.hash, (caller, Instant::now()));
     }
 }

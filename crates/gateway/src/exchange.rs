@@ -88,7 +88,7 @@ impl Exchange {
     /// Makes this request part of a call that a node allowed earlier, as its event `seq` records.
     pub fn continue_call(&mut self, seq: Option<u64>) {
         self.is_allowed = true;
-        self.report.facts().seq = seq;
+        self.report.facts.lock().seq = seq;
     }
 
     /// Checks that the caller has `scope`, or can use it with an approval.
@@ -152,7 +152,7 @@ impl Exchange {
             }
         }
 
-        self.report.facts().request_bytes = received;
+        self.report.facts.lock().request_bytes = received;
         if received > limit.bytes {
             let detail = format!(
                 "The body exceeds the limit of {} bytes. The gateway's operator can raise it up to \
@@ -204,7 +204,7 @@ impl Exchange {
 
         if let Ok(Decision::Allowed { seq, .. }) = decision {
             self.is_allowed = true;
-            self.report.facts().seq = Some(seq);
+            self.report.facts.lock().seq = Some(seq);
         }
         decision.map_err(|rejection| match rejection.code {
             UNAVAILABLE => rejection.with_note(MAYBE_CHARGED),
@@ -304,7 +304,7 @@ impl Exchange {
             outgoing.headers.insert("traceparent", traceparent);
         }
 
-        self.report.facts().outcome = Outcome::Unknown;
+        self.report.facts.lock().outcome = Outcome::Unknown;
         let response = admission.guard(endpoint.send(outgoing).instrument(span)).await;
 
         // Reconnecting makes a node refresh the person's token, or revoke the grant if that fails.

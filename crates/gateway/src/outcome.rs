@@ -1,13 +1,10 @@
 //! Records each request's outcome in the log and metrics, without the call's content.
 
-use std::{
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Instant,
-};
+use std::{sync::Arc, time::Instant};
 
 use authrai_call::check_tool_name;
 use authrai_client::Caller;
-use authrai_sys::log_limit::log_limited;
+use authrai_sys::{log_limit::log_limited, mutex::Mutex};
 use axum::response::Response;
 use tracing::Span;
 
@@ -74,7 +71,7 @@ pub struct Report {
     upstream: Arc<Upstream>,
     span: Span,
     start: Instant,
-    facts: Mutex<Facts>,
+    pub facts: Mutex<Facts>,
 }
 
 impl Report {
@@ -83,15 +80,11 @@ impl Report {
         Arc::new(Self { upstream, span, start: Instant::now(), facts: Mutex::default() })
     }
 
-    pub fn facts(&self) -> MutexGuard<'_, Facts> {
-        self.facts.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Records the caller's response, whose body may still be on its way from the upstream.
     pub fn record_response(&self, response: &Response) {
         telemetry::record_latency(&self.upstream.name, self.start.elapsed());
 
-        let mut facts = self.facts();
+        let mut facts = self.facts.lock();
         if let Some(Rejected(code)) = response.extensions().get() {
             facts.outcome = Outcome::Rejected(code);
         } else if facts.outcome == Outcome::NotSent {
@@ -103,7 +96,7 @@ impl Report {
 
 impl Drop for Report {
     fn drop(&mut self) {
-        let facts = std::mem::take(&mut *self.facts());
+        let facts = std::mem::take(&mut *self.facts.lock());
         let upstream = self.upstream.name.as_str();
         let outcome = facts.outcome.as_str();
         self.span.record("outcome", outcome);

@@ -135,7 +135,7 @@ impl Reply {
     /// Records that the response is complete. `is_error` is set if its body reports an error.
     pub fn complete(&self, is_error: bool) {
         let has_failed = is_error || self.status() >= StatusCode::BAD_REQUEST;
-        self.admission.report.facts().outcome =
+        self.admission.report.facts.lock().outcome =
             if has_failed { Outcome::ToolError } else { Outcome::Ok };
     }
 
@@ -188,7 +188,7 @@ impl Reply {
 
         match &chunk {
             Some(chunk) => {
-                admission.report.facts().response_bytes += chunk.len();
+                admission.report.facts.lock().response_bytes += chunk.len();
                 *remaining = remaining.map(|bytes| bytes.saturating_sub(chunk.len() as u64));
             }
             None => *remaining = Some(0),

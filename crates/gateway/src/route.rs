@@ -7,7 +7,7 @@ use axum::{extract::Request, http::StatusCode, response::Response};
 use crate::{
     config::{Config, ConfigError, ProtocolName, read},
     connector::Connector,
-    credential::{Callers, Credential},
+    credential::Credential,
     declared::{DeclaredTool, ToolsFileError},
     endpoint::Endpoint,
     exchange::Exchange,
@@ -86,7 +86,6 @@ pub struct Route {
     pub upstream: Arc<Upstream>,
     pub connector: Arc<Connector>,
     protocol: Protocol,
-    callers: Arc<Callers>,
 }
 
 impl Route {
@@ -107,12 +106,7 @@ impl Route {
         let connector = Connector::new(config, endpoint, previous.map(|route| &*route.connector))?;
         let upstream =
             Upstream::new(config, nodes, name, protocol.scopes().into_values().collect())?;
-        Ok(Self {
-            upstream: Arc::new(upstream),
-            connector: Arc::new(connector),
-            protocol,
-            callers: Arc::default(),
-        })
+        Ok(Self { upstream: Arc::new(upstream), connector: Arc::new(connector), protocol })
     }
 
     pub async fn serve(
@@ -129,8 +123,8 @@ impl Route {
             return Err(Rejection::new(StatusCode::NOT_FOUND, "not_found", detail));
         }
 
-        let credential = Credential::identify(upstream, &self.callers, request.headers()).await?;
-        report.facts().caller = Some(Arc::clone(&credential.caller));
+        let credential = Credential::identify(upstream, request.headers()).await?;
+        report.facts.lock().caller = Some(Arc::clone(&credential.caller));
         let response = match Exchange::new(shared, &self.connector, &credential, report) {
             Ok(exchange) => self.exchange(exchange, sessions, request).await,
             Err(rejection) => Err(rejection),

@@ -1,10 +1,15 @@
 //! An upstream as an OAuth resource: its metadata, its challenges and the verification of its
 //! tokens.
 
-use std::{borrow::Cow, collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    borrow::Cow,
+    collections::{BTreeSet, HashMap},
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use authrai_client::{Caller, Error, ErrorKind, Options, Request, Transport, Verifier};
-use authrai_sys::log_limit::log_limited;
+use authrai_sys::{log_limit::log_limited, mutex::Mutex};
 use axum::http::{HeaderMap, HeaderName, Method, StatusCode, header};
 use serde_json::{Value, json};
 
@@ -43,6 +48,9 @@ fn verifier(config: &Config, transport: &Transport, url: &str) -> Result<Verifie
     Ok(verifier.environment(config.authrai.environment))
 }
 
+/// Each recent token's caller, and when a node last confirmed it, by the token's hash.
+type Callers = HashMap<[u8; 32], (Arc<Caller>, Instant)>;
+
 /// A protected server.
 pub struct Upstream {
     pub name: String,
@@ -57,6 +65,7 @@ pub struct Upstream {
     /// Verifies tokens that are not in the caller cache. Anyone can send such tokens, so they are
     /// batched separately from those of known callers.
     pub first_verifier: Verifier,
+    pub callers: Mutex<Callers>,
     /// The RFC 9728 document, without its `authorization_servers`.
     pub metadata: Value,
     pub max_body: BodyLimit,
@@ -89,6 +98,7 @@ impl Upstream {
             verifier: verifier(config, &nodes.requests, &url)?,
             stream_verifier: verifier(config, &nodes.background, &url)?,
             first_verifier: verifier(config, &nodes.requests, &url)?,
+            callers: Mutex::default(),
             metadata: json!({
                 "resource": url,
                 "resource_name": name,

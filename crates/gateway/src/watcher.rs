@@ -3,10 +3,11 @@
 
 use std::{
     collections::HashMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
+    sync::{Arc, Weak},
 };
 
 use authrai_client::{Caller, ErrorKind, Verifier};
+use authrai_sys::mutex::Mutex;
 use futures_util::future::join_all;
 use tokio::sync::watch;
 
@@ -37,7 +38,7 @@ pub enum Status {
 impl Watcher {
     /// Watches a token that a node has just confirmed.
     pub fn watch(&self, verifier: &Verifier, caller: &Arc<Caller>) -> Arc<Watch> {
-        let mut watches = self.watches();
+        let mut watches = self.0.lock();
         if let Some(watch) = watches.get(&caller.token_id).and_then(Weak::upgrade)
             && !watch.has_ended()
         {
@@ -65,13 +66,9 @@ impl Watcher {
     }
 
     fn in_use(&self) -> Vec<Arc<Watch>> {
-        let mut watches = self.watches();
+        let mut watches = self.0.lock();
         watches.retain(|_, watch| watch.strong_count() > 0);
         watches.values().filter_map(Weak::upgrade).filter(|watch| !watch.has_ended()).collect()
-    }
-
-    fn watches(&self) -> MutexGuard<'_, HashMap<String, Weak<Watch>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

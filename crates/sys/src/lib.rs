@@ -7,6 +7,7 @@ pub mod descriptors;
 pub mod limits;
 pub mod log_limit;
 pub mod mint;
+pub mod mutex;
 pub mod platform;
 pub mod reload;
 pub mod variables;

@@ -78,13 +78,13 @@ impl Api {
         let path = parts.uri.path().strip_prefix(&exchange.upstream.path).unwrap_or_default();
         let query = parts.uri.query().unwrap_or_default();
         exchange.is_long = query.len() > limits::SHORT_BODY_MAX_BYTES;
-        exchange.report.facts().tool = Some(ToolName::Unlisted(String::new()));
+        exchange.report.facts.lock().tool = Some(ToolName::Unlisted(String::new()));
 
         let target = Target::parse(path, query).map_err(Rejection::bad_request)?;
         let Some((operation, values)) = self.find(&parts.method, &target.segments)? else {
             return Err(unlisted(&exchange.upstream.name, &parts.method, path));
         };
-        exchange.report.facts().tool = Some(ToolName::Listed(operation.name.clone()));
+        exchange.report.facts.lock().tool = Some(ToolName::Listed(operation.name.clone()));
         if operation.settings.hidden {
             let rejection = unlisted(&exchange.upstream.name, &parts.method, path);
             return Err(exchange.reject(&operation.name, rejection).await);

@@ -59,7 +59,7 @@ impl Admitted {
     /// Records the call to `tool` that a node has just allowed.
     pub fn new(exchange: &Exchange, peer: &Peer, tool: &str) -> Arc<Self> {
         let Exchange { shared, upstream, caller, .. } = exchange;
-        let seq = exchange.report.facts().seq;
+        let seq = exchange.report.facts.lock().seq;
         Arc::new(Self {
             party: Party::of(exchange, peer),
             tool: tool.to_owned(),

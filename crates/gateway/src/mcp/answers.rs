@@ -75,7 +75,7 @@ pub async fn continue_call(
     let party = Party::of(&channel.exchange, &channel.peer);
     let Waiting { mut call, round, process: _process, .. } =
         channel.sessions.waiting.take(&party, &message).ok_or_else(unknown_question)?;
-    channel.exchange.report.facts().tool = Some(ToolName::Listed(call.admitted.tool.clone()));
+    channel.exchange.report.facts.lock().tool = Some(ToolName::Listed(call.admitted.tool.clone()));
     call.admitted.continue_with(&mut channel.exchange, scopes).await?;
 
     channel.adopt_capabilities(&call.message);

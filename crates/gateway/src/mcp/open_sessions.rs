@@ -4,13 +4,10 @@
 //! a caller reaches the cap, its least recently used session is evicted, provided that the session
 //! is idle or has already ended at the upstream.
 
-use std::{
-    collections::HashMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use authrai_scheduling::{Limiter, Permit};
+use authrai_sys::mutex::Mutex;
 use axum::http::{HeaderValue, StatusCode, header};
 use tokio::time::Instant;
 
@@ -40,12 +37,6 @@ struct Times {
     queued: Instant,
 }
 
-impl Session {
-    fn times(&self) -> MutexGuard<'_, Times> {
-        self.times.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
 impl Times {
     fn now() -> Self {
         Self { used: Instant::now(), queued: Instant::now() }
@@ -57,7 +48,7 @@ pub struct InUse(Arc<Session>);
 
 impl Drop for InUse {
     fn drop(&mut self) {
-        *self.0.times() = Times::now();
+        *self.0.times.lock() = Times::now();
     }
 }
 
@@ -103,7 +94,7 @@ impl OpenSessions {
     async fn make_room(&self, caller: &CallerKey, peer: &Peer) {
         let Some((id, session)) = self.oldest(caller) else { return };
         let peer = peer.in_session(id.clone());
-        let idle = session.times().used.elapsed();
+        let idle = session.times.lock().used.elapsed();
 
         let mut has_ended = idle >= self.idle_min && peer.clone().close().await;
         if !has_ended && let Err(ProbeError::SessionEnded(status, _)) = peer.probe().await {
@@ -114,15 +105,15 @@ impl OpenSessions {
         if has_ended || idle >= limits::UNCLOSABLE_SESSION_IDLE_MAX {
             self.remove(caller, &id);
         } else {
-            session.times().queued = Instant::now();
+            session.times.lock().queued = Instant::now();
         }
     }
 
     fn oldest(&self, caller: &CallerKey) -> Option<(HeaderValue, Arc<Session>)> {
-        let by_caller = self.lock();
+        let by_caller = self.by_caller.lock();
         let unused = by_caller.get(caller)?.iter().filter(|(_, session)| !is_in_use(session));
         let (id, session) = unused.min_by_key(|(_, session)| {
-            let times = session.times();
+            let times = session.times.lock();
             (times.used.elapsed() < self.idle_min, times.queued)
         })?;
         Some((id.clone(), Arc::clone(session)))
@@ -131,31 +122,27 @@ impl OpenSessions {
     pub fn insert(&self, id: HeaderValue, permit: Permit<CallerKey>) {
         let caller = Arc::clone(permit.key());
         let session = Session { _permit: permit, times: Mutex::new(Times::now()) };
-        self.lock().entry(caller).or_default().insert(id, Arc::new(session));
+        self.by_caller.lock().entry(caller).or_default().insert(id, Arc::new(session));
     }
 
     pub fn touch(&self, caller: &CallerKey, id: &HeaderValue) -> Option<InUse> {
-        self.lock().get(caller)?.get(id).cloned().map(InUse)
+        self.by_caller.lock().get(caller)?.get(id).cloned().map(InUse)
     }
 
     pub fn remove(&self, caller: &CallerKey, id: &HeaderValue) {
-        if let Some(sessions) = self.lock().get_mut(caller) {
+        if let Some(sessions) = self.by_caller.lock().get_mut(caller) {
             sessions.remove(id);
         }
     }
 
     /// Stops tracking long-idle sessions.
     pub fn sweep(&self) {
-        self.lock().retain(|_, sessions| {
+        self.by_caller.lock().retain(|_, sessions| {
             sessions.retain(|_, session| {
-                is_in_use(session) || session.times().used.elapsed() < limits::SESSION_IDLE_MAX
+                is_in_use(session) || session.times.lock().used.elapsed() < limits::SESSION_IDLE_MAX
             });
             !sessions.is_empty()
         });
-    }
-
-    fn lock(&self) -> MutexGuard<'_, ByCaller> {
-        self.by_caller.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -5,8 +5,10 @@
 use std::{
     collections::{BTreeMap, HashMap},
     hash::{BuildHasher, RandomState},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
 };
+
+use authrai_sys::mutex::Mutex;
 
 use super::message::Message;
 use crate::{limits, shared::CallerKey};
@@ -28,22 +30,22 @@ struct Index {
 impl PendingCalls {
     pub fn contains(&self, caller: &CallerKey, call: &Message) -> bool {
         // Skip hashing the arguments in the common case, where the caller has no held calls.
-        if !self.lock().by_caller.contains_key(caller) {
+        if !self.index.lock().by_caller.contains_key(caller) {
             return false;
         }
 
         let hash = self.hash(call);
-        self.lock().position(caller, hash).is_some()
+        self.index.lock().position(caller, hash).is_some()
     }
 
     pub fn insert(&self, caller: &CallerKey, call: &Message) {
         let hash = self.hash(call);
-        self.lock().insert(caller, hash);
+        self.index.lock().insert(caller, hash);
     }
 
     pub fn remove(&self, caller: &CallerKey, call: &Message) {
         let hash = self.hash(call);
-        let mut index = self.lock();
+        let mut index = self.index.lock();
         if let Some(position) = index.position(caller, hash) {
             index.remove(position);
         }
@@ -51,10 +53,6 @@ impl PendingCalls {
 
     fn hash(&self, call: &Message) -> u64 {
         self.hasher.hash_one((&call.params["name"], &call.params["arguments"]))
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Index> {
-        self.index.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

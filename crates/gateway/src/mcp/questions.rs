@@ -5,12 +5,10 @@
 //! of the session's running calls: it stays open until the last of them ends, and its answer must
 //! be able to continue each.
 
-use std::{
-    collections::HashMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::{collections::HashMap, sync::Arc};
 
 use authrai_scheduling::Permit;
+use authrai_sys::mutex::Mutex;
 use serde_json::{Value, json, value::RawValue};
 use tokio::runtime::Handle;
 
@@ -65,11 +63,7 @@ pub struct Questions {
 impl RunningCalls {
     /// Removes the open question with this handle.
     pub fn take(&self, party: &Party, handle: &Value) -> Option<Question> {
-        self.lock().get_mut(party)?.questions.remove(handle)
-    }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<Party, Running>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().get_mut(party)?.questions.remove(handle)
     }
 }
 
@@ -82,7 +76,7 @@ impl Questions {
         is_host_ready: bool,
     ) -> Self {
         if let Some(call) = &call {
-            running.lock().entry(party.clone()).or_default().calls.push(Arc::clone(call));
+            running.0.lock().entry(party.clone()).or_default().calls.push(Arc::clone(call));
         }
         Self { running, party, call, is_host_ready }
     }
@@ -107,7 +101,7 @@ impl Questions {
         let mut memory = calls.last().ok_or(NO_CALL)?.memory();
         memory.grow(id.get().len() + parsed_size(params.as_bytes())).map_err(|_| TOO_MANY)?;
 
-        let mut table = self.running.lock();
+        let mut table = self.running.0.lock();
         let running = table.get_mut(&self.party).ok_or(NO_CALL)?;
         if running.questions.len() >= limits::QUESTIONS_MAX.max(running.calls.len()) {
             return Err(TOO_MANY);
@@ -129,14 +123,14 @@ impl Questions {
         {
             return vec![Arc::clone(call)];
         }
-        self.running.lock().get(&self.party).map_or(Vec::new(), |running| running.calls.clone())
+        self.running.0.lock().get(&self.party).map_or(Vec::new(), |running| running.calls.clone())
     }
 }
 
 impl Drop for Questions {
     fn drop(&mut self) {
         let Some(call) = &self.call else { return };
-        let mut table = self.running.lock();
+        let mut table = self.running.0.lock();
         let Some(Running { calls, questions }) = table.get_mut(&self.party) else { return };
 
         // A call is listed twice if its next round has already started.

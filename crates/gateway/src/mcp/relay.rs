@@ -298,7 +298,7 @@ impl Relay {
                  Answer some, or raise requests_per_caller",
             )
         })?;
-        self.reply.admission.report.facts().outcome = Outcome::InputRequired;
+        self.reply.admission.report.facts.lock().outcome = Outcome::InputRequired;
 
         let mut result = json!({"resultType": "input_required", "requestState": handle});
         if !requests.is_empty() {

@@ -6,10 +6,11 @@
 
 use std::{
     collections::{BTreeMap, HashMap},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
 };
 
 use authrai_scheduling::Permit;
+use authrai_sys::mutex::Mutex;
 use axum::http::{HeaderMap, Method};
 use serde_json::{Map, Value, json};
 use tokio::time::timeout_at;
@@ -161,7 +162,7 @@ impl StoredCall {
 
         let handle = random_id();
         let waiting = self.waiting.clone();
-        let mut calls = waiting.lock();
+        let mut calls = waiting.0.lock();
         let expiry =
             tokio::spawn(waiting.clone().expire(handle.clone(), Arc::clone(&self.admitted)));
         let entry = Waiting {
@@ -181,7 +182,7 @@ impl WaitingCalls {
     /// Consumes a handle, unless it is another caller's or belongs to another method.
     pub fn take(&self, party: &Party, message: &Message) -> Option<Waiting> {
         let handle = &message.params["requestState"];
-        let mut calls = self.lock();
+        let mut calls = self.0.lock();
         let call = &calls.get(handle)?.call;
 
         let is_own = call.admitted.party == *party && call.message.method == message.method;
@@ -194,10 +195,6 @@ impl WaitingCalls {
 
     async fn expire(self, handle: Value, admitted: Arc<Admitted>) {
         let _ = timeout_at(admitted.expires_at, admitted.watch.revoked()).await;
-        self.lock().remove(&handle);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<Value, Waiting>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().remove(&handle);
     }
 }

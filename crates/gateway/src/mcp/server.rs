@@ -188,7 +188,7 @@ impl Server {
             || name == RESUME
             || self.pinned.iter().any(|pinned| pinned == name);
         let name = name.to_owned();
-        exchange.report.facts().tool =
+        exchange.report.facts.lock().tool =
             Some(if is_listed { ToolName::Listed(name) } else { ToolName::Unlisted(name) });
     }
 
@@ -320,7 +320,7 @@ impl Server {
         message: &Message,
     ) -> Result<Option<InUse>, Rejection> {
         let exchange = &channel.exchange;
-        exchange.report.facts().tool = Some(ToolName::Listed(feature.tool().to_owned()));
+        exchange.report.facts.lock().tool = Some(ToolName::Listed(feature.tool().to_owned()));
         let scope = self.enabled_scope(feature, message)?;
         exchange.require(scope)?;
 

@@ -4,13 +4,9 @@
 //! expires, the caller's stream ends, but the upstream's is *parked*: the gateway keeps reading it
 //! until the caller returns with a new token.
 
-use std::{
-    collections::HashMap,
-    convert::Infallible,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::{collections::HashMap, convert::Infallible, sync::Arc};
 
-use authrai_sys::log_limit::log_limited;
+use authrai_sys::{log_limit::log_limited, mutex::Mutex};
 use axum::{
     body::{Body, Bytes},
     http::HeaderValue,
@@ -132,7 +128,7 @@ impl Stream {
 impl ParkedStreams {
     fn park(self, session: HeaderValue, mut stream: Stream) {
         let (claim, claimed) = oneshot::channel();
-        self.lock().insert(session.clone(), claim);
+        self.0.lock().insert(session.clone(), claim);
 
         tokio::spawn(async move {
             let claimant = tokio::select! {
@@ -143,7 +139,7 @@ impl ParkedStreams {
                 let _ = claimant.send(stream);
             }
 
-            let mut parked = self.lock();
+            let mut parked = self.0.lock();
             if parked.get(&session).is_some_and(Claim::is_closed) {
                 parked.remove(&session);
             }
@@ -153,11 +149,7 @@ impl ParkedStreams {
     /// Takes over the session's parked stream, if it has one.
     pub async fn claim(&self, session: &HeaderValue) -> Option<Stream> {
         let (claimant, stream) = oneshot::channel();
-        self.lock().remove(session)?.send(claimant).ok()?;
+        self.0.lock().remove(session)?.send(claimant).ok()?;
         stream.await.ok()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<HeaderValue, Claim>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -247,7 +247,7 @@ fn parse<'a, T: Deserialize<'a>>(json: &'a str) -> Result<T, Rejection> {
 }
 
 fn cancel(process: &Process, references: &References) {
-    let state = process.state();
+    let state = process.state.lock();
     let request = state.pending.iter().find(|(_, call)| call.labels.id == references.request_id);
     let Some((&id, _)) = request else { return };
     drop(state);

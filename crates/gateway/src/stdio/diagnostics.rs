@@ -1,11 +1,8 @@
 //! Logs what a process writes besides its messages, and keeps the last lines to explain a failure.
 
-use std::{
-    collections::VecDeque,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::{collections::VecDeque, sync::Arc};
 
-use authrai_sys::log_limit::log_limited;
+use authrai_sys::{log_limit::log_limited, mutex::Mutex};
 use authrai_text::untrusted;
 use governor::DefaultDirectRateLimiter;
 use tokio::process::ChildStderr;
@@ -55,7 +52,7 @@ impl Diagnostics {
             log_limited!(warn, upstream, "dropping excess output of a process", %upstream);
         }
 
-        let mut last_lines = self.lock();
+        let mut last_lines = self.last_lines.lock();
         if last_lines.len() == limits::QUOTED_LINES_MAX {
             last_lines.pop_front();
         }
@@ -63,10 +60,6 @@ impl Diagnostics {
     }
 
     pub fn last_lines(&self) -> Vec<String> {
-        self.lock().iter().cloned().collect()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, VecDeque<String>> {
-        self.last_lines.lock().unwrap_or_else(PoisonError::into_inner)
+        self.last_lines.lock().iter().cloned().collect()
     }
 }

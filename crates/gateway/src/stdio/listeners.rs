@@ -1,11 +1,8 @@
 //! Each session's own stream of notifications, which outlasts the session's processes.
 
-use std::{
-    collections::HashMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::{collections::HashMap, sync::Arc};
 
-use authrai_sys::log_limit::log_limited;
+use authrai_sys::{log_limit::log_limited, mutex::Mutex};
 use axum::body::Bytes;
 use tokio::sync::{
     Semaphore,
@@ -32,24 +29,24 @@ impl Listeners {
         let (sender, receiver) = mpsc::unbounded_channel();
         let room = Arc::new(Semaphore::new(limits::UNREAD_NOTIFICATIONS_MAX_BYTES));
 
-        let mut streams = self.lock();
+        let mut streams = self.0.lock();
         streams.retain(|_, queue| !queue.sender.is_closed());
         streams.insert(session, Queue { sender, room });
         receiver
     }
 
     pub fn is_open(&self, session: &Session) -> bool {
-        self.lock().get(session).is_some_and(|queue| !queue.sender.is_closed())
+        self.0.lock().get(session).is_some_and(|queue| !queue.sender.is_closed())
     }
 
     pub fn close(&self, session: &Session) {
-        self.lock().remove(session);
+        self.0.lock().remove(session);
     }
 
     /// Queues a notification, or discards it if the session has no listener or the listener is too
     /// far behind.
     pub fn send(&self, session: &Session, notification: &[u8]) {
-        let streams = self.lock();
+        let streams = self.0.lock();
         let Some(queue) = streams.get(session) else { return };
 
         let charge = unread::charge(notification);
@@ -58,10 +55,6 @@ impl Listeners {
             return;
         };
         let _ = queue.sender.send(unread::hold(Bytes::copy_from_slice(notification), permit));
-    }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<Session, Queue>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -86,7 +86,7 @@ impl Output<'_> {
             let id: u64 = id?.get().trim_matches('"').trim_end_matches(".0").parse().ok()?;
             let response = Event::Response(self.mask_and_hold(line.clone(), permit));
 
-            let mut state = self.process.state();
+            let mut state = self.process.state.lock();
             state.active_at = Instant::now();
             if let Some(pending) = state.pending.remove(&id) {
                 let _ = pending.events.send(response);
@@ -110,7 +110,7 @@ impl Output<'_> {
     /// Passes a server's request to the most recent admitted call, whose relay checks it. Responds
     /// itself to a ping, and if no such call is running.
     fn request(&self, method: &str, id: &Value, line: &Bytes, permit: OwnedSemaphorePermit) {
-        let state = self.process.state();
+        let state = self.process.state.lock();
         let call = state.pending.values().rfind(|pending| pending.labels.is_admitted);
         if let Some(call) = call.filter(|_| method != "ping") {
             let _ = call.events.send(Event::Notification(self.mask_and_hold(line.clone(), permit)));
@@ -122,7 +122,7 @@ impl Output<'_> {
     }
 
     fn relay(&self, method: &str, mut message: Value, line: &Bytes, permit: OwnedSemaphorePermit) {
-        let state = self.process.state();
+        let state = self.process.state.lock();
         let mut calls = state.pending.values().filter(|pending| !pending.labels.is_subscription);
         let mut line = line.clone();
 

@@ -2,12 +2,9 @@
 //!
 //! A crash delays only its own caller, who may have provoked it.
 
-use std::{
-    collections::HashMap,
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::HashMap, time::Duration};
 
+use authrai_sys::mutex::Mutex;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::{owner::Share, session::Session};
@@ -44,7 +41,7 @@ struct History {
 impl Pacing {
     /// Returns how long the caller must back off, if that is too long for a request to wait.
     pub fn retry_after(&self, starter: &Starter) -> Option<Duration> {
-        let callers = self.lock();
+        let callers = self.callers.lock();
         let history = callers.get(starter).filter(|history| !history.backoff.is_zero())?;
         let wait = history.next_start.saturating_duration_since(Instant::now());
         (wait > limits::START_WAIT_MAX).then_some(wait)
@@ -73,7 +70,7 @@ impl Pacing {
 
     fn update<T>(&self, starter: &Starter, change: impl FnOnce(&mut History, Instant) -> T) -> T {
         let now = Instant::now();
-        let mut callers = self.lock();
+        let mut callers = self.callers.lock();
         callers.retain(|_, history| now < history.expires_at);
 
         let new = History {
@@ -82,10 +79,6 @@ impl Pacing {
             expires_at: now + limits::BACKOFF_MAX,
         };
         change(callers.entry(starter.clone()).or_insert(new), now)
-    }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<Starter, History>> {
-        self.callers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -1,12 +1,8 @@
 //! An upstream's processes, and the limits on their number.
 
-use std::{
-    collections::VecDeque,
-    path::PathBuf,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::VecDeque, path::PathBuf, sync::Arc, time::Duration};
 
+use authrai_sys::mutex::Mutex;
 use axum::http::{StatusCode, header};
 use governor::{DefaultDirectRateLimiter, RateLimiter};
 use tokio_util::sync::CancellationToken;
@@ -60,12 +56,12 @@ impl Pool {
     /// # Errors
     /// If the session was closed.
     pub fn find(&self, owner: &Owner, session: &Session) -> Result<Option<InUse>, Rejection> {
-        self.table().find(owner, session)
+        self.table.lock().find(owner, session)
     }
 
     /// Like [`Pool::find`], but starts a process if there is none.
     pub fn acquire(&self, owner: &Owner, session: &Session) -> Result<InUse, Rejection> {
-        let mut table = self.table();
+        let mut table = self.table.lock();
         match table.find(owner, session)? {
             Some(in_use) => Ok(in_use),
             None => self.start(&mut table, owner, session, Vec::new()),
@@ -75,7 +71,7 @@ impl Pool {
     /// Starts a new session's process. By default it replaces the caller's processes that have no
     /// open request or stream, because a host that restarts rarely ends its old session.
     pub fn open(&self, owner: &Owner, session: &Session) -> Result<InUse, Rejection> {
-        let mut table = self.table();
+        let mut table = self.table.lock();
         let share = owner.share();
         let mut replaced = Vec::new();
         if self.program.replaces_processes {
@@ -127,7 +123,7 @@ impl Pool {
 
     /// Ends a session, and stops its process.
     pub fn close(&self, owner: &Owner, session: Session) -> Result<(), Rejection> {
-        let mut table = self.table();
+        let mut table = self.table.lock();
         if let Some(in_use) = table.find(owner, &session)? {
             in_use.process.stopping.cancel();
         }
@@ -142,13 +138,13 @@ impl Pool {
 
     /// Keeps a reload from reviving the sessions that were closed in the pool it replaces.
     pub fn inherit_closed_sessions(&self, previous: &Self) {
-        let closed = previous.table().closed.clone();
-        self.table().closed = closed;
+        let closed = previous.table.lock().closed.clone();
+        self.table.lock().closed = closed;
     }
 
     /// Stops every process, whether or not it is in use, and waits until all are gone.
     pub async fn stop(&self) {
-        let processes = self.table().processes.clone();
+        let processes = self.table.lock().processes.clone();
         for process in &processes {
             process.stopping.cancel();
         }
@@ -159,7 +155,8 @@ impl Pool {
 
     /// Returns the temporary directories in which the latest processes left files.
     pub fn leftovers(&self) -> Vec<PathBuf> {
-        self.table()
+        self.table
+            .lock()
             .processes
             .iter()
             .filter_map(|process| process.leftovers.get().cloned())
@@ -168,7 +165,7 @@ impl Pool {
 
     /// Returns whether any process has yet to exit.
     pub fn has_processes(&self) -> bool {
-        self.table().processes.iter().any(|process| !process.exited.is_cancelled())
+        self.table.lock().processes.iter().any(|process| !process.exited.is_cancelled())
     }
 
     fn backing_off(&self, wait: Duration) -> Rejection {
@@ -181,15 +178,11 @@ impl Pool {
         Rejection::new(StatusCode::BAD_GATEWAY, UNREACHABLE, detail)
             .with_header(header::RETRY_AFTER, seconds)
     }
-
-    fn table(&self) -> MutexGuard<'_, Table> {
-        self.table.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl Drop for Pool {
     fn drop(&mut self) {
-        for process in &self.table().processes {
+        for process in &self.table.lock().processes {
             process.stopping.cancel();
         }
     }

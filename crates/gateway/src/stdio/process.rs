@@ -3,10 +3,11 @@
 use std::{
     collections::BTreeMap,
     path::PathBuf,
-    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
+    sync::{Arc, OnceLock},
     time::Duration,
 };
 
+use authrai_sys::mutex::Mutex;
 use axum::body::Bytes;
 use serde_json::{Value, json};
 use tokio::{
@@ -88,7 +89,7 @@ pub struct Process {
     /// Its temporary directory, if it left files there.
     pub leftovers: OnceLock<PathBuf>,
     input: mpsc::Sender<Input>,
-    state: Mutex<State>,
+    pub state: Mutex<State>,
 }
 
 /// Protects a process from idle shutdown and eviction.
@@ -126,7 +127,7 @@ impl Process {
 
     /// Marks the process as in use. Returns `None` if it is stopping.
     pub fn try_use(self: &Arc<Self>) -> Option<InUse> {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         if self.stopping.is_cancelled() {
             return None;
         }
@@ -137,12 +138,12 @@ impl Process {
 
     /// Returns how long the process has been idle, or `None` if it is in use.
     pub fn idle_time(&self) -> Option<Duration> {
-        let state = self.state();
+        let state = self.state.lock();
         (state.users == 0).then(|| state.active_at.elapsed())
     }
 
     pub fn stop_if_idle_for(&self, duration: Duration) {
-        let state = self.state();
+        let state = self.state.lock();
         if state.users == 0 && state.active_at.elapsed() >= duration {
             self.stopping.cancel();
         }
@@ -159,7 +160,7 @@ impl Process {
         let permit = self.input.reserve().await.ok()?;
         let (events, receiver) = mpsc::unbounded_channel();
 
-        let mut state = self.state();
+        let mut state = self.state.lock();
         if self.stopping.is_cancelled() {
             return None;
         }
@@ -180,7 +181,7 @@ impl Process {
 
     /// Cancels a request, given the ID that was sent to the process.
     pub fn cancel(&self, id: u64, reason: &str) {
-        let Some(pending) = self.state().pending.remove(&id) else { return };
+        let Some(pending) = self.state.lock().pending.remove(&id) else { return };
         let _ = pending.events.send(Event::Lost("it was then canceled".to_owned()));
 
         // Notify the process only if the request was already written. MCP does not allow canceling
@@ -195,7 +196,7 @@ impl Process {
 
     /// Ends every pending request.
     pub fn fail_all(&self, cause: &str) {
-        for pending in std::mem::take(&mut self.state().pending).into_values() {
+        for pending in std::mem::take(&mut self.state.lock().pending).into_values() {
             let _ = pending.events.send(Event::Lost(cause.to_owned()));
         }
     }
@@ -205,9 +206,12 @@ impl Process {
         while let Some(input) = queue.recv().await {
             let json = match input {
                 Input::Message(message) => Some(message.to_string()),
-                Input::Request(id) => {
-                    self.state().pending.get_mut(&id).and_then(|pending| pending.unwritten.take())
-                }
+                Input::Request(id) => self
+                    .state
+                    .lock()
+                    .pending
+                    .get_mut(&id)
+                    .and_then(|pending| pending.unwritten.take()),
             };
 
             if let Some(json) = json
@@ -216,10 +220,6 @@ impl Process {
                 return;
             }
         }
-    }
-
-    pub fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -237,6 +237,6 @@ impl Drop for Events {
 
 impl Drop for InUse {
     fn drop(&mut self) {
-        self.process.state().users -= 1;
+        self.process.state.lock().users -= 1;
     }
 }
