@@ -1,6 +1,6 @@
 //! An upstream together with its protocol, as loaded from the configuration.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeSet, sync::Arc};
 
 use axum::{extract::Request, http::StatusCode, response::Response};
 
@@ -38,9 +38,9 @@ impl Protocol {
     }
 
     /// Returns the scope of each tool that can be called.
-    fn scopes(&self) -> BTreeMap<String, String> {
+    fn scopes(&self) -> BTreeSet<String> {
         match self {
-            Self::Mcp(server) => server.scopes(),
+            Self::Mcp(server) => server.scopes.values().cloned().collect(),
             Self::Http(api) => api.scopes(),
         }
     }
@@ -104,8 +104,7 @@ impl Route {
 
         let endpoint = Endpoint::new(config, name)?.for_calls(&config.upstreams[name]);
         let connector = Connector::new(config, endpoint, previous.map(|route| &*route.connector))?;
-        let upstream =
-            Upstream::new(config, nodes, name, protocol.scopes().into_values().collect())?;
+        let upstream = Upstream::new(config, nodes, name, protocol.scopes())?;
         Ok(Self { upstream: Arc::new(upstream), connector: Arc::new(connector), protocol })
     }
 

@@ -1,6 +1,6 @@
 //! Serves an HTTP upstream: matches a request to an operation, authorizes it, and forwards it.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeSet, sync::Arc};
 
 use authrai_client::Decision;
 use axum::{
@@ -54,12 +54,9 @@ impl Api {
         Ok(Self { operations: file.compile(&headers)? })
     }
 
-    pub(crate) fn scopes(&self) -> BTreeMap<String, String> {
-        self.operations
-            .iter()
-            .filter(|operation| !operation.settings.hidden)
-            .map(|operation| (operation.name.clone(), operation.settings.scope.clone()))
-            .collect()
+    pub(crate) fn scopes(&self) -> BTreeSet<String> {
+        let callable = self.operations.iter().filter(|operation| !operation.settings.hidden);
+        callable.map(|operation| operation.settings.scope.clone()).collect()
     }
 
     /// Returns the tools of the upstream's resource, sorted by name.

@@ -167,7 +167,7 @@ impl Pins {
         Ok(tools)
     }
 
-    fn features(&self) -> [(Feature, Option<&ToolSettings>); 2] {
+    pub(super) fn features(&self) -> [(Feature, Option<&ToolSettings>); 2] {
         [(Feature::Resources, self.resources.as_ref()), (Feature::Prompts, self.prompts.as_ref())]
     }
 

@@ -29,7 +29,7 @@ use super::{
 use crate::{
     arguments::{Arguments, as_text, check_free_of_token, parse_json},
     config::check_scope,
-    declared::{ToolSettings, ToolsFileError},
+    declared::ToolsFileError,
     exchange::Exchange,
     mcp_names::{MODERN, VERSION},
     media_type::{JSON, MediaType, unsupported},
@@ -46,15 +46,15 @@ pub struct Server {
     tools: BTreeMap<String, Tool>,
     /// The names of all pinned tools, in the order of their definitions.
     pinned: Vec<String>,
-    /// The scopes for resources and prompts, or `None` if disabled.
-    resources: Option<String>,
-    prompts: Option<String>,
+    /// The scope of each callable tool and enabled feature, by the name that decisions use.
+    pub(crate) scopes: BTreeMap<String, String>,
     handshake: Handshake,
 }
 
 impl Server {
     pub(crate) fn new(pins: &Pins) -> Result<Self, ToolsFileError> {
         let mut tools = BTreeMap::new();
+        let mut scopes = BTreeMap::new();
         let mut pinned = Vec::new();
         let mut seen = BTreeSet::new();
         for definition in &pins.definitions {
@@ -69,35 +69,27 @@ impl Server {
                 ToolsFileError::Entry { path: format!("tools.{name}"), message }
             })?;
             tools.insert(name.to_owned(), tool);
+            scopes.insert(name.to_owned(), settings.scope.clone());
         }
 
-        let resources = open_scope(Feature::Resources, pins.resources.as_ref())?;
-        let prompts = open_scope(Feature::Prompts, pins.prompts.as_ref())?;
         let mut capabilities = vec!["logging"];
-        if resources.is_some() {
-            capabilities.extend(["resources", "completions"]);
-        }
-        if prompts.is_some() {
-            capabilities.extend(["prompts", "completions"]);
+        for (feature, settings) in pins.features() {
+            let Some(settings) = settings.filter(|settings| !settings.hidden) else { continue };
+            let key = feature.key();
+            check_scope(&settings.scope).map_err(|why| ToolsFileError::Entry {
+                path: key.to_owned(),
+                message: format!("{key}: {why}"),
+            })?;
+            scopes.insert(feature.tool().to_owned(), settings.scope.clone());
+            capabilities.extend([key, "completions"]);
         }
 
         let handshake = Handshake { instructions: pins.instructions.clone(), capabilities };
-        Ok(Self { tools, pinned, resources, prompts, handshake })
-    }
-
-    pub(crate) fn scopes(&self) -> BTreeMap<String, String> {
-        let features = [Feature::Resources, Feature::Prompts]
-            .into_iter()
-            .filter_map(|feature| Some((feature.tool(), self.scope_of(feature)?)));
-        let tools = self.tools.values().map(|tool| (tool.name.as_str(), tool.scope.as_str()));
-        tools.chain(features).map(|(tool, scope)| (tool.to_owned(), scope.to_owned())).collect()
+        Ok(Self { tools, pinned, scopes, handshake })
     }
 
     fn scope_of(&self, feature: Feature) -> Option<&str> {
-        match feature {
-            Feature::Resources => self.resources.as_deref(),
-            Feature::Prompts => self.prompts.as_deref(),
-        }
+        self.scopes.get(feature.tool()).map(String::as_str)
     }
 
     pub(crate) async fn serve(
@@ -136,7 +128,7 @@ impl Server {
                 self.handle(channel, message, envelope).await?
             }
             (Some(Incoming::Response { id, result }), _) => {
-                Box::pin(answers::forward_response(channel, &self.scopes(), &id, result)).await?
+                Box::pin(answers::forward_response(channel, &self.scopes, &id, result)).await?
             }
             (Some(Incoming::Ignored), _) => StatusCode::ACCEPTED.into_response(),
             // Without a session, the stream could carry other callers' messages.
@@ -205,7 +197,7 @@ impl Server {
         )?;
 
         if message.is_answer() {
-            return Box::pin(answers::continue_call(channel, &self.scopes(), message, envelope))
+            return Box::pin(answers::continue_call(channel, &self.scopes, message, envelope))
                 .await;
         }
 
@@ -406,21 +398,6 @@ async fn admit_call(
     let is_tool_call = true;
     results::admit(decision, is_tool_call)?;
     Ok(process)
-}
-
-/// Validates and returns a feature's scope, or `None` if it is disabled or hidden.
-fn open_scope(
-    feature: Feature,
-    settings: Option<&ToolSettings>,
-) -> Result<Option<String>, ToolsFileError> {
-    let Some(settings) = settings.filter(|settings| !settings.hidden) else { return Ok(None) };
-
-    let key = feature.key();
-    check_scope(&settings.scope).map_err(|why| ToolsFileError::Entry {
-        path: key.to_owned(),
-        message: format!("{key}: {why}"),
-    })?;
-    Ok(Some(settings.scope.clone()))
 }
 
 fn approval_id(arguments: &Value) -> Result<String, Rejection> {
