@@ -33,6 +33,20 @@ pub fn capabilities(has_forms: bool) -> Value {
     if has_forms { json!({"elicitation": {"form": {}}}) } else { json!({}) }
 }
 
+/// Returns the parameters of the gateway's own `initialize`.
+pub fn legacy_handshake(capabilities: &Value) -> Value {
+    json!({"protocolVersion": VERSIONS[1], "capabilities": capabilities, "clientInfo": client()})
+}
+
+/// Returns the parameters with which the gateway introduces itself in a modern version.
+pub fn modern_handshake(capabilities: &Value) -> Value {
+    json!({"_meta": {VERSION_KEY: MODERN, CAPABILITIES_KEY: capabilities, CLIENT_KEY: client()}})
+}
+
+fn client() -> Value {
+    json!({"name": "authrai-gateway", "version": env!("CARGO_PKG_VERSION")})
+}
+
 /// Returns the answer of a person who has dismissed a question.
 pub fn canceled() -> Value {
     json!({"action": "cancel"})

@@ -2,6 +2,7 @@
 
 use std::{
     path::{Path, PathBuf},
+    sync::Arc,
     time::Duration,
 };
 
@@ -11,10 +12,7 @@ use secrecy::SecretString;
 use serde_json::{Value, json};
 
 use super::{
-    definition::Definition,
-    diagnosis,
-    headers::{self, ACCEPT},
-    message::Message,
+    definition::Definition, diagnosis, headers::ACCEPT, message::Message, peer::Peer,
     scanner::Scanner,
 };
 use crate::{
@@ -23,8 +21,7 @@ use crate::{
     endpoint::{Endpoint, Outgoing},
     limits,
     mcp_names::{
-        CAPABILITIES_KEY, CLIENT_KEY, MODERN, SESSION, VERSION, VERSION_KEY, VERSIONS,
-        capabilities, is_modern_only,
+        MODERN, SESSION, VERSION, capabilities, is_modern_only, legacy_handshake, modern_handshake,
     },
     rejection::Rejection,
 };
@@ -74,14 +71,15 @@ impl Offer {
 
     async fn fetch_from(endpoint: Endpoint) -> Result<Self, ConfigError> {
         let headers = HeaderMap::from_iter([(header::ACCEPT, ACCEPT)]);
-        let mut client = Client { endpoint, headers, meta: None, bytes: 0 };
+        let mut client = Client { peer: Peer { endpoint: Arc::new(endpoint), headers }, bytes: 0 };
         let mut offer = client.offer().await;
 
-        if client.headers.contains_key(SESSION) {
+        let peer = client.peer;
+        if peer.session().is_some() {
             // Ignore a failure, since the server will eventually expire the session anyway.
-            let _ = client.send(Method::DELETE, None).await;
+            let _ = peer.endpoint.send(peer.outgoing(Method::DELETE, None)).await;
         }
-        if let Some(stdio) = client.endpoint.stdio() {
+        if let Some(stdio) = peer.endpoint.stdio() {
             stdio.pool.stop().await;
             if let Ok(offer) = &mut offer {
                 offer.leftovers = stdio.pool.leftovers();
@@ -89,8 +87,8 @@ impl Offer {
         }
 
         offer.map_err(|rejection| {
-            let ConfigError(message) = client.endpoint.setup_error(rejection);
-            ConfigError(detector::mask(&client.endpoint.url, &message))
+            let ConfigError(message) = peer.endpoint.setup_error(rejection);
+            ConfigError(detector::mask(&peer.endpoint.url, &message))
         })
     }
 }
@@ -119,17 +117,14 @@ impl Received {
 }
 
 struct Client {
-    endpoint: Endpoint,
-    headers: HeaderMap,
-    /// The `_meta` of each request, in a modern version.
-    meta: Option<Value>,
+    peer: Peer,
     /// The size of the responses so far.
     bytes: usize,
 }
 
 impl Client {
     async fn offer(&mut self) -> Result<Offer, Rejection> {
-        let handshake = self.connect().await?;
+        let (handshake, mut params) = self.connect().await?;
         let mut offer = Offer {
             instructions: handshake["instructions"].as_str().map(str::to_owned),
             tools: Vec::new(),
@@ -140,14 +135,13 @@ impl Client {
             return Ok(offer);
         }
 
-        let mut params = json!({});
         for _ in 0..limits::TOOL_LIST_PAGES_MAX {
-            let page = self.request("tools/list", params).await?;
+            let page = self.request("tools/list", &params).await?;
             let result = page.result().ok_or_else(|| self.explain("tools/list", &page))?;
             offer.tools.extend(page.tools().unwrap_or_default());
 
             match result["nextCursor"].as_str().filter(|cursor| !cursor.is_empty()) {
-                Some(cursor) => params = json!({"cursor": cursor}),
+                Some(cursor) => params["cursor"] = json!(cursor),
                 None => return Ok(offer),
             }
         }
@@ -155,32 +149,30 @@ impl Client {
         Err(self.upstream_error("has a tool list that does not end"))
     }
 
-    /// Performs the legacy handshake, which most servers support, or else the modern one.
-    async fn connect(&mut self) -> Result<Value, Rejection> {
-        let info = json!({"name": "authrai-gateway", "version": env!("CARGO_PKG_VERSION")});
+    /// Performs the legacy handshake, which most servers support, or else the modern one. Returns
+    /// its result, and the parameters that every further request needs.
+    async fn connect(&mut self) -> Result<(Value, Value), Rejection> {
         // A server may list some tools only for hosts with forms.
         let has_forms = true;
         let forms = capabilities(has_forms);
-        let params =
-            json!({"protocolVersion": VERSIONS[1], "capabilities": forms, "clientInfo": info});
-        let legacy = self.request("initialize", params).await?;
+        let legacy = self.request("initialize", &legacy_handshake(&forms)).await?;
 
         if let Some(result) = legacy.result() {
             let version = result["protocolVersion"].as_str().and_then(|text| text.parse().ok());
             if let Some(version) = version {
-                self.headers.append(VERSION, version);
+                self.peer.headers.append(VERSION, version);
             }
 
-            let initialized = self.message(Value::Null, "notifications/initialized", json!({}));
-            self.send(Method::POST, Some(&initialized)).await?;
-            return Ok(result.clone());
+            let initialized = Message::own(Value::Null, "notifications/initialized", json!({}));
+            self.peer.endpoint.send(self.peer.post(&initialized, &[])).await?;
+            return Ok((result.clone(), json!({})));
         }
 
-        self.headers.insert(VERSION, HeaderValue::from_static(MODERN));
-        self.meta = Some(json!({VERSION_KEY: MODERN, CAPABILITIES_KEY: forms, CLIENT_KEY: info}));
-        let modern = self.request("server/discover", json!({})).await;
+        self.peer.headers.insert(VERSION, HeaderValue::from_static(MODERN));
+        let params = modern_handshake(&forms);
+        let modern = self.request("server/discover", &params).await;
         if let Some(result) = modern.as_ref().ok().and_then(Received::result) {
-            return Ok(result.clone());
+            return Ok((result.clone(), params));
         }
 
         if is_modern_only(&legacy.message) {
@@ -201,54 +193,29 @@ impl Client {
             return diagnosis::is_legacy_sse(&rejected.body);
         }
 
-        let probe = tokio::time::timeout(SSE_PROBE_TIMEOUT, self.exchange(Method::GET, None)).await;
+        let get = self.peer.outgoing(Method::GET, None);
+        let probe = tokio::time::timeout(SSE_PROBE_TIMEOUT, self.exchange(get)).await;
         matches!(probe, Ok(Ok(stream)) if diagnosis::is_legacy_sse(&stream.body))
-    }
-
-    fn message(&self, id: Value, method: &'static str, mut params: Value) -> Message {
-        if let Some(meta) = &self.meta {
-            params["_meta"] = meta.clone();
-        }
-        Message::own(id, method, params)
     }
 
     async fn request(
         &mut self,
         method: &'static str,
-        params: Value,
+        params: &Value,
     ) -> Result<Received, Rejection> {
         // The byte count grows with each response, so it doubles as a request ID.
-        let message = self.message(self.bytes.into(), method, params);
-        self.exchange(Method::POST, Some(&message)).await
+        let message = Message::own(self.bytes.into(), method, params.clone());
+        self.exchange(self.peer.post(&message, &[])).await
     }
 
-    async fn exchange(
-        &mut self,
-        method: Method,
-        message: Option<&Message>,
-    ) -> Result<Received, Rejection> {
-        let response = self.send(method, message).await?;
+    async fn exchange(&mut self, outgoing: Outgoing) -> Result<Received, Rejection> {
+        let response = self.peer.endpoint.send(outgoing).await?;
         if let Some(id) = response.headers().get(SESSION) {
-            self.headers.insert(SESSION, id.clone());
+            self.peer.headers.insert(SESSION, id.clone());
         }
 
-        let read = tokio::time::timeout(self.endpoint.timeout, self.read(response)).await;
-        read.map_err(|_| self.endpoint.timeout_error())?
-    }
-
-    async fn send(
-        &self,
-        method: Method,
-        message: Option<&Message>,
-    ) -> Result<reqwest::Response, Rejection> {
-        let mut headers = self.headers.clone();
-        if let Some(message) = message {
-            headers.extend(headers::mirror(message, &[]));
-        }
-
-        let url = self.endpoint.url.clone();
-        let body = message.map(Message::to_json);
-        self.endpoint.send(Outgoing { method, url, headers, body }).await
+        let read = tokio::time::timeout(self.peer.endpoint.timeout, self.read(response)).await;
+        read.map_err(|_| self.peer.endpoint.timeout_error())?
     }
 
     async fn read(&mut self, mut response: reqwest::Response) -> Result<Received, Rejection> {
@@ -256,8 +223,10 @@ impl Client {
         let mut body = Vec::<u8>::new();
         while !scanner.is_done()
             && !diagnosis::is_legacy_sse(&body)
-            && let Some(chunk) =
-                response.chunk().await.map_err(|error| self.endpoint.connection_error(&error))?
+            && let Some(chunk) = response
+                .chunk()
+                .await
+                .map_err(|error| self.peer.endpoint.connection_error(&error))?
         {
             self.bytes += chunk.len();
             if self.bytes > limits::TOOL_LIST_MAX_BYTES {
@@ -286,7 +255,7 @@ impl Client {
         if status.is_redirection()
             && let Some(location) = received.headers.get(header::LOCATION)
         {
-            let location = self.endpoint.quote_text(&self.mask_text(location.as_bytes()));
+            let location = self.peer.endpoint.quote_text(&self.mask_text(location.as_bytes()));
             return self.upstream_error(&format!(
                 "redirects to {location}. Use that URL. If it is a sign-in page, check the secret \
                  (--secret-env)"
@@ -294,7 +263,7 @@ impl Client {
         }
 
         // A stdio server has no HTTP status of its own.
-        let is_stdio = self.endpoint.stdio().is_some();
+        let is_stdio = self.peer.endpoint.stdio().is_some();
         let status_note = if is_stdio && status == StatusCode::OK {
             String::new()
         } else {
@@ -311,7 +280,7 @@ impl Client {
         let body = if is_rpc_error { received.json.as_bytes() } else { received.body.as_slice() };
         let gist = diagnosis::gist(&self.mask_text(body));
         if !gist.is_empty() {
-            why = format!("{why}: {}", self.endpoint.quote_text(&gist));
+            why = format!("{why}: {}", self.peer.endpoint.quote_text(&gist));
         }
 
         if is_stdio {
@@ -321,10 +290,10 @@ impl Client {
     }
 
     fn mask_text(&self, bytes: &[u8]) -> String {
-        String::from_utf8_lossy(&self.endpoint.mask(bytes.to_vec().into())).into_owned()
+        String::from_utf8_lossy(&self.peer.endpoint.mask(bytes.to_vec().into())).into_owned()
     }
 
     fn upstream_error(&self, why: &str) -> Rejection {
-        self.endpoint.bad_gateway("upstream_invalid", why)
+        self.peer.endpoint.bad_gateway("upstream_invalid", why)
     }
 }

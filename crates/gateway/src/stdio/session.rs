@@ -10,8 +10,7 @@ use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use serde_json::{Value, json};
 
 use crate::mcp_names::{
-    CAPABILITIES_KEY, CLIENT_KEY, HAS_FORMS, MODERN, SESSION, VERSION, VERSION_KEY, VERSIONS,
-    capabilities,
+    HAS_FORMS, MODERN, SESSION, VERSION, capabilities, legacy_handshake, modern_handshake,
 };
 
 /// The session that a request belongs to.
@@ -50,20 +49,13 @@ impl Session {
     /// Returns the parameters of a process's first request, or `None` if the ID is from an HTTP
     /// server that this upstream has replaced.
     pub fn handshake(&self) -> Option<Value> {
-        let client = json!({"name": "authrai-gateway", "version": env!("CARGO_PKG_VERSION")});
         Some(match self {
             Self::Id(id) => {
                 let (_, params) = id.split_once('.')?;
                 serde_json::from_slice(&URL_SAFE_NO_PAD.decode(params).ok()?).ok()?
             }
-            Self::Implicit => {
-                json!({"protocolVersion": VERSIONS[1], "capabilities": {}, "clientInfo": client})
-            }
-            Self::Modern { has_forms } => {
-                let mut meta = json!({VERSION_KEY: MODERN, CLIENT_KEY: client});
-                meta[CAPABILITIES_KEY] = capabilities(*has_forms);
-                json!({"_meta": meta})
-            }
+            Self::Implicit => legacy_handshake(&json!({})),
+            Self::Modern { has_forms } => modern_handshake(&capabilities(*has_forms)),
         })
     }
 }
