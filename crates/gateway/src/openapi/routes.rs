@@ -14,18 +14,14 @@ const SERVER_VARIABLES_MAX: usize = 16;
 /// accepts any path without validating it.
 pub struct Route {
     method: String,
-    segments: Vec<Segment>,
-}
-
-enum Segment {
-    Literal(String),
-    Variable { prefix: String, name: String, suffix: String },
+    /// Each has at most one variable.
+    segments: Vec<String>,
 }
 
 impl Route {
     pub fn new(method: &str, path: &str) -> Self {
         let path = path.split(['?', '#']).next().unwrap_or_default();
-        let segments = path.trim_start_matches('/').split('/').map(Segment::new).collect();
+        let segments = path.trim_start_matches('/').split('/').map(normalize).collect();
         Self { method: method.to_owned(), segments }
     }
 
@@ -38,16 +34,12 @@ impl Route {
     pub fn overlaps_start_of(&self, other: &Self) -> bool {
         self.method == other.method
             && self.segments.len() <= other.segments.len()
-            && self
-                .segments
-                .iter()
-                .zip(&other.segments)
-                .all(|(segment, other)| segment.overlaps(other))
+            && self.segments.iter().zip(&other.segments).all(|(left, right)| overlap(left, right))
     }
 
     /// Returns the route's rank. If two routes overlap, the gateway prefers the higher one.
     pub fn specificity(&self) -> Vec<usize> {
-        self.segments.iter().map(Segment::specificity).collect()
+        self.segments.iter().map(|segment| affixes(segment).map_or(usize::MAX, length)).collect()
     }
 
     /// Returns whether the routes overlap, and neither is more specific.
@@ -58,61 +50,40 @@ impl Route {
 
 impl fmt::Display for Route {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{} ", self.method)?;
-        for segment in &self.segments {
-            match segment {
-                Segment::Literal(literal) => write!(formatter, "/{literal}")?,
-                Segment::Variable { prefix, name, suffix } => {
-                    write!(formatter, "/{prefix}{{{name}}}{suffix}")?;
-                }
-            }
-        }
-        Ok(())
+        write!(formatter, "{} /{}", self.method, self.segments.join("/"))
     }
 }
 
-impl Segment {
-    /// `{base}...{head}` becomes `{base_head}`, and `{*path}` becomes `{path}`.
-    fn new(segment: &str) -> Self {
-        let (prefix, rest) = segment.split_once('{').unwrap_or_default();
-        let Some((inner, suffix)) = rest.rsplit_once('}') else {
-            return Self::Literal(segment.to_owned());
-        };
+/// Returns the text before and after a segment's variables, or `None` if it has none.
+fn affixes(segment: &str) -> Option<(&str, &str)> {
+    let (prefix, rest) = segment.split_once('{')?;
+    let (_, suffix) = rest.rsplit_once('}')?;
+    Some((prefix, suffix))
+}
 
-        let words: Vec<_> = inner
-            .split(|c: char| !c.is_ascii_alphanumeric() && !"_-".contains(c))
-            .filter(|word| !word.is_empty())
-            .collect();
-        Self::Variable {
-            prefix: prefix.to_owned(),
-            name: words.join("_"),
-            suffix: suffix.to_owned(),
-        }
-    }
+fn length((prefix, suffix): (&str, &str)) -> usize {
+    prefix.len() + suffix.len()
+}
 
-    fn overlaps(&self, other: &Self) -> bool {
-        match (self, other) {
-            (Self::Literal(left), Self::Literal(right)) => left.eq_ignore_ascii_case(right),
-            (Self::Literal(_), Self::Variable { .. }) => other.overlaps(self),
-            (Self::Variable { prefix, suffix, .. }, Self::Literal(literal)) => {
-                literal.len() > prefix.len() + suffix.len()
-                    && agree(prefix.bytes(), literal.bytes())
-                    && agree(suffix.bytes().rev(), literal.bytes().rev())
-            }
-            (
-                Self::Variable { prefix, suffix, .. },
-                Self::Variable { prefix: start, suffix: end, .. },
-            ) => {
-                agree(prefix.bytes(), start.bytes())
-                    && agree(suffix.bytes().rev(), end.bytes().rev())
-            }
-        }
-    }
+/// `{base}...{head}` becomes `{base_head}`, and `{*path}` becomes `{path}`.
+fn normalize(segment: &str) -> String {
+    let Some((prefix, suffix)) = affixes(segment) else { return segment.to_owned() };
+    let words: Vec<_> = segment[prefix.len()..segment.len() - suffix.len()]
+        .split(|c: char| !c.is_ascii_alphanumeric() && !"_-".contains(c))
+        .filter(|word| !word.is_empty())
+        .collect();
+    format!("{prefix}{{{}}}{suffix}", words.join("_"))
+}
 
-    fn specificity(&self) -> usize {
-        match self {
-            Self::Literal(_) => usize::MAX,
-            Self::Variable { prefix, suffix, .. } => prefix.len() + suffix.len(),
+/// Returns whether some text matches both segments.
+fn overlap(left: &str, right: &str) -> bool {
+    match (affixes(left), affixes(right)) {
+        (None, None) => left.eq_ignore_ascii_case(right),
+        (None, Some(_)) => overlap(right, left),
+        (Some(fixed), None) if length(fixed) >= right.len() => false,
+        (Some((prefix, suffix)), other) => {
+            let (start, end) = other.unwrap_or((right, right));
+            agree(prefix.bytes(), start.bytes()) && agree(suffix.bytes().rev(), end.bytes().rev())
         }
     }
 }
