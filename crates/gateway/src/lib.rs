@@ -24,6 +24,7 @@ pub mod fuzz;
 pub mod http;
 mod issuer;
 mod limits;
+mod line_breaks;
 mod loading;
 pub mod mcp;
 mod mcp_names;

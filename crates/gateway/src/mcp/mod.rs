@@ -12,7 +12,6 @@ mod form;
 mod handshake;
 mod headers;
 mod inspector;
-mod line_breaks;
 pub(crate) mod message;
 mod offer;
 mod open_sessions;

@@ -16,7 +16,6 @@ use tokio::task::JoinHandle;
 use super::{
     admitted::record_canceled,
     inspector::INPUT_REQUESTED,
-    line_breaks::move_escaped,
     peer::Peer,
     questions::{NO_CALL, Questions, parsed_size},
     results::Envelope,
@@ -25,6 +24,7 @@ use super::{
 };
 use crate::{
     limits,
+    line_breaks::move_escaped,
     mcp_names::own_response,
     outcome::Outcome,
     rejection::{OUTCOME_UNKNOWN, Rejection, UPSTREAM_INVALID},

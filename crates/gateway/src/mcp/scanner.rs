@@ -8,11 +8,8 @@
 use axum::http::HeaderMap;
 use serde_json::{Value, json};
 
-use super::{
-    inspector::{INPUT_REQUESTED, Inspector},
-    line_breaks::move_escaped,
-};
-use crate::{limits, media_type::has_type};
+use super::inspector::{INPUT_REQUESTED, Inspector};
+use crate::{limits, line_breaks::move_escaped, media_type::has_type};
 
 const DATA: &[u8] = b"data:";
 /// The members that make a message a response.

@@ -1,24 +1,17 @@
 //! The framing of the stdio transport: one message per line.
 
-use std::fmt::Write;
-
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader};
 
+use crate::line_breaks::move_escaped;
+
 /// Frames JSON as a single line. An embedded line break could smuggle in a second message.
-pub fn frame(json: &str) -> String {
-    let mut line = String::with_capacity(json.len() + 1);
-    for character in json.chars() {
-        match character {
-            // JSON allows these only between tokens.
-            '\r' | '\n' => line.push(' '),
-            // These can occur only inside strings, where some readers treat them as line breaks.
-            '\u{85}' | '\u{2028}' | '\u{2029}' => {
-                let _ = write!(line, "\\u{:04x}", u32::from(character));
-            }
-            _ => line.push(character),
-        }
-    }
-    line + "\n"
+pub fn frame(json: &str) -> Vec<u8> {
+    // JSON allows these only between tokens.
+    let mut json = json.replace(['\r', '\n'], " ").into_bytes();
+    let mut line = Vec::with_capacity(json.len() + 1);
+    move_escaped(&mut json, &mut line);
+    line.push(b'\n');
+    line
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -69,7 +62,7 @@ mod tests {
     #[test]
     fn a_message_has_no_line_break_but_its_last() {
         let line = frame("[\r\n\"\u{85}\u{2028}\u{2029}\\n\"]");
-        assert_eq!(line, "[  \"\\u0085\\u2028\\u2029\\n\"]\n");
+        assert_eq!(line, b"[  \"\\u0085\\u2028\\u2029\\n\"]\n");
     }
 
     #[tokio::test]

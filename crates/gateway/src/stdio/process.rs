@@ -215,7 +215,7 @@ impl Process {
             };
 
             if let Some(json) = json
-                && stdin.write_all(frame(&json).as_bytes()).await.is_err()
+                && stdin.write_all(&frame(&json)).await.is_err()
             {
                 return;
             }

@@ -1,4 +1,4 @@
-//! Escapes the nonstandard line breaks at which some clients split an event stream.
+//! Escapes the nonstandard line breaks at which some readers split an event stream or a pipe.
 //!
 //! Clients built on Python's `splitlines` would otherwise read part of a result as an event of its
 //! own, which could ask for input or pose as the tool list.
