@@ -139,7 +139,7 @@ mod tests {
             (Store::Damaged { what, place, detail }, Exit::Data),
         ];
         for (error, expected) in cases {
-            let Failure { exit, message } = StartError::Store(error).into();
+            let Failure { exit, message, .. } = StartError::Store(error).into();
             assert_eq!(exit, expected, "{message}");
             assert!(!message.contains("node again") || is_restarted(exit), "{message}");
         }

@@ -252,7 +252,7 @@ fn report_unparsed(error: clap::Error, arguments: &[String]) -> ExitCode {
 fn report(result: Result<(), Failure>) -> ExitCode {
     match result {
         Ok(()) => ExitCode::SUCCESS,
-        Err(Failure { exit, message }) => {
+        Err(Failure { exit, message, .. }) => {
             output::within_timeout(move || output::note(&message));
             ExitCode::from(exit as u8)
         }

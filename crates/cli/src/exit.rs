@@ -6,6 +6,7 @@
 //! intervention.
 
 use authrai_sys::variables::InvalidVariables;
+use serde_json::Value;
 
 /// Nonzero exit codes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -46,12 +47,19 @@ pub struct Failure {
     pub exit: Exit,
     /// The problem, its cause and the fix. Never contains a secret.
     pub message: String,
+    /// The response body, if a server rejected an API request.
+    pub rejection: Option<Box<Value>>,
 }
 
 impl Failure {
     /// Creates a failure.
     pub fn new(exit: Exit, message: impl Into<String>) -> Self {
-        Self { exit, message: message.into() }
+        Self { exit, message: message.into(), rejection: None }
+    }
+
+    /// Appends a line to the message.
+    pub fn with_hint(self, hint: &str) -> Self {
+        Self { message: format!("{}\n{hint}", self.message), ..self }
     }
 }
 

@@ -52,6 +52,13 @@ macro_rules! string_enum {
 
 include!(concat!(env!("OUT_DIR"), "/model.rs"));
 
+impl Problem {
+    /// Returns the problem document behind `failure`, if a node rejected the request.
+    pub fn of(failure: &Failure) -> Option<Self> {
+        parse(failure.rejection.as_deref()?).ok()
+    }
+}
+
 /// The items of a list, from one page or from several merged pages.
 #[derive(Deserialize)]
 pub struct Items<T> {

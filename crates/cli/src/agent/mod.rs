@@ -90,7 +90,7 @@ fn with_request(command: Command) -> Command {
 ///
 /// If no token is issued.
 pub async fn token(flags: &ArgMatches) -> Result<(), Failure> {
-    let (transport, issuer) = connect(flags).map_err(add_api_key_hint)?;
+    let (transport, issuer) = connect(flags).map_err(|failure| failure.with_hint(WITH_API_KEY))?;
     let identity = read_identity()?;
     let helper = resolve_may_act(flags).await?;
     let resource = resource(flags).await?;
@@ -136,11 +136,7 @@ fn read_identity() -> Result<Identity, Failure> {
         return Err(Failure::new(Exit::Usage, message));
     }
 
-    Identity::from_env().map_err(|error| add_api_key_hint(error.into()))
-}
-
-fn add_api_key_hint(Failure { exit, message }: Failure) -> Failure {
-    Failure::new(exit, format!("{message}\n{WITH_API_KEY}"))
+    Identity::from_env().map_err(|error| Failure::from(error).with_hint(WITH_API_KEY))
 }
 
 /// Resolves `--may-act` to an agent ID.
@@ -197,7 +193,7 @@ fn token_failure(error: authrai_client::Error) -> Failure {
         return Failure::new(Exit::TryAgain, message);
     }
 
-    let Failure { exit, message } = error.into();
+    let Failure { exit, message, .. } = error.into();
     Failure::new(exit, remote::translated(message))
 }
 

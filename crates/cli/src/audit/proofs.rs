@@ -53,8 +53,8 @@ impl Source {
     }
 }
 
-fn with_offline_hint(Failure { exit, message }: Failure) -> Failure {
-    Failure::new(exit, format!("{message}\nPass --origin and --key to work without a node."))
+fn with_offline_hint(failure: Failure) -> Failure {
+    failure.with_hint("Pass --origin and --key to work without a node.")
 }
 
 /// Returns a client and `request`, both targeting the log selected by the flags.

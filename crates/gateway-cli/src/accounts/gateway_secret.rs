@@ -2,7 +2,7 @@
 
 use authrai_cli::{
     Failure, invocation,
-    model::{self, GatewaySecret, Problem, Resource},
+    model::{GatewaySecret, Problem, Resource},
     output::{self, print},
     remote::{Client, Key, Request},
 };
@@ -78,10 +78,10 @@ pub async fn check_gateway_secret(config: &Config, name: &str) -> Result<(), Fai
     let client = Client::with(&config.authrai.urls.join(","), key, ca_file.as_deref())?;
 
     let body = json!({"token": "status", "upstream_url": config.upstreams[name].plain_url()});
-    let response = client.send_or_problem(&Request::post("/v1/upstream-tokens", body)).await?;
-    let Err((problem, failure)) = response else { return Ok(()) };
+    let response = client.send(&Request::post("/v1/upstream-tokens", body)).await;
+    let Err(failure) = response else { return Ok(()) };
 
-    let Ok(problem) = model::parse::<Problem>(&problem) else { return Err(failure) };
+    let Some(problem) = Problem::of(&failure) else { return Err(failure) };
     if problem.code == "account_disconnected" {
         Ok(())
     } else if problem.code == "upstream_mismatch" {

@@ -82,13 +82,13 @@ impl Demo {
         }
 
         for (index, step) in self.script.steps.iter().enumerate().skip(done) {
-            self.cast.call(step, 0, Some(index)).await.map_err(|Failure { exit, message }| {
+            self.cast.call(step, 0, Some(index)).await.map_err(|failure| {
                 let message = format!(
-                    "cannot create the demo: at {} {}, {message}. Start it with the default \
+                    "cannot create the demo: at {} {}, {}. Start it with the default \
                      settings, or in a new data directory",
-                    step.method, step.path
+                    step.method, step.path, failure.message
                 );
-                Failure::new(exit, message)
+                Failure::new(failure.exit, message)
             })?;
             memory.notes.borrow_mut().steps = index + 1;
             memory.save()?;

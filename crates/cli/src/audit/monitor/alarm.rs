@@ -44,7 +44,7 @@ impl Alarm {
 
     /// Converts an archive read error into an alarm.
     pub fn of_archive(failure: impl Into<Failure>) -> Self {
-        let Failure { exit, message } = failure.into();
+        let Failure { exit, message, .. } = failure.into();
         match exit {
             Exit::Unavailable => Self::Unreachable(message),
             _ => {

@@ -1,7 +1,6 @@
 //! The CLI's HTTP client, which calls one cluster's API with one key.
 
 use authrai_client::Transport;
-use authrai_text::untrusted::word;
 use clap::ArgMatches;
 use reqwest::{Method, Response, StatusCode};
 use secrecy::ExposeSecret;
@@ -27,22 +26,12 @@ const PAGE_MAX: usize = 100;
 /// The API's default page size.
 const PAGE_DEFAULT: usize = 20;
 
-/// The result of a request that may require confirmation.
-pub enum Outcome {
-    /// The body of a successful response.
-    Done(Value),
-    /// No changes were made. The string describes what the request would do.
-    NeedsConfirmation(String),
-}
-
 /// An API client for one cluster and one key.
 pub struct Client {
     transport: Transport,
     /// Comma-separated node URLs, without trailing slashes.
     pub url: String,
     key: Option<Key>,
-    /// Appended to `missing_permission` errors.
-    permission_hint: &'static str,
     terms: Terms,
 }
 
@@ -72,7 +61,7 @@ impl Client {
             return Err(Failure::new(Exit::Usage, message));
         }
 
-        Ok(Self { transport, url, key: Some(key), permission_hint: "", terms: Terms::default() })
+        Ok(Self { transport, url, key: Some(key), terms: Terms::default() })
     }
 
     /// Creates a client without a key, for public routes.
@@ -81,18 +70,7 @@ impl Client {
     /// As [`Client::with`].
     pub fn anonymous(access: Access) -> Result<Self, Failure> {
         let transport = http::transport(&access.url, access.ca_file.as_deref())?;
-        Ok(Self {
-            transport,
-            url: access.url,
-            key: None,
-            permission_hint: "",
-            terms: Terms::default(),
-        })
-    }
-
-    /// Sets the hint that is appended to `missing_permission` errors.
-    pub fn with_permission_hint(self, hint: &'static str) -> Self {
-        Self { permission_hint: hint, ..self }
+        Ok(Self { transport, url: access.url, key: None, terms: Terms::default() })
     }
 
     /// Makes error messages refer to a command's flags and objects.
@@ -108,7 +86,7 @@ impl Client {
     /// Sends a request and returns the successful response with its body unread.
     ///
     /// # Errors
-    /// If no node responds or the request is rejected.
+    /// If no node responds or the request is rejected. [`Problem::of`] gives the reason.
     pub async fn open(&self, request: &Request) -> Result<Response, Failure> {
         self.send_expecting_success(
             &request.path,
@@ -140,43 +118,6 @@ impl Client {
     /// As [`Client::fetch`].
     pub async fn identity(&self) -> Result<Identity, Failure> {
         self.fetch(&Request::get("/v1/session")).await
-    }
-
-    /// Like [`Client::send`], but does not treat `confirmation_required` as a failure.
-    ///
-    /// # Errors
-    /// As [`Client::open`].
-    pub async fn send_unconfirmed(&self, request: &Request) -> Result<Outcome, Failure> {
-        let (body, failure) = match self.send_or_problem(request).await? {
-            Ok(body) => return Ok(Outcome::Done(body)),
-            Err(rejection) => rejection,
-        };
-
-        match model::parse::<Problem>(&body) {
-            Ok(problem) if problem.code == "confirmation_required" => {
-                Ok(Outcome::NeedsConfirmation(word(&problem.detail)))
-            }
-            _ => Err(failure),
-        }
-    }
-
-    /// Like [`Client::send`], but returns a rejection's body along with its failure.
-    ///
-    /// # Errors
-    /// If no node responds.
-    pub async fn send_or_problem(
-        &self,
-        request: &Request,
-    ) -> Result<Result<Value, (Value, Failure)>, Failure> {
-        let response = self.exchange(self.prepare(request)).await?;
-        let status = response.status();
-        let body = http::json_of(&self.url, response).await?;
-        if status.is_success() {
-            return Ok(Ok(body));
-        }
-
-        let failure = self.rejection(status, &request.path, &body);
-        Ok(Err((body, failure)))
     }
 
     /// Sends a request, and returns the text of a successful response.
@@ -211,21 +152,18 @@ impl Client {
         path: &str,
         request: authrai_client::Request,
     ) -> Result<Response, Failure> {
-        let response = self.exchange(request).await?;
+        let response = self.transport.send(request).await.map_err(|error| {
+            let Failure { exit, message, .. } = error.into();
+            Failure::new(exit, message + &access::misnamed(access::URL))
+        })?;
         let status = response.status();
         if status.is_success() {
             return Ok(response);
         }
 
         let body = http::json_of(&self.url, response).await?;
-        Err(self.rejection(status, path, &body))
-    }
-
-    async fn exchange(&self, request: authrai_client::Request) -> Result<Response, Failure> {
-        self.transport.send(request).await.map_err(|error| {
-            let Failure { exit, message } = error.into();
-            Failure::new(exit, message + &access::misnamed(access::URL))
-        })
+        let failure = self.rejection(status, path, &body);
+        Err(Failure { rejection: Some(Box::new(body)), ..failure })
     }
 
     fn rejection(&self, status: StatusCode, path: &str, body: &Value) -> Failure {
@@ -245,11 +183,7 @@ impl Client {
             key_source: self.source(),
             terms: &self.terms,
         };
-        let mut message = rejection::message(&problem, &context);
-        if problem.code == "missing_permission" {
-            message += self.permission_hint;
-        }
-        Failure::new(exit, message)
+        Failure::new(exit, rejection::message(&problem, &context))
     }
 
     /// Fetches a page and advances `request` to the next one, or to `None` after the last. An item

@@ -20,7 +20,7 @@ use super::{
 };
 use crate::{
     Exit, Failure, flag,
-    model::{Agent, Identity, SearchResults},
+    model::{Agent, Identity, Problem, SearchResults},
     pasted,
 };
 
@@ -34,7 +34,7 @@ const STEM_CHARS: usize = 3;
 /// Terminal statuses. The name of such an object may be reused.
 const TERMINAL_STATUSES: [&str; 3] = ["revoked", "erased", "deleted"];
 
-const PERMISSION_HINT: &str = "\nLooking up a name requires this permission. If you pass an ID, only \
+const PERMISSION_HINT: &str = "Looking up a name requires this permission. If you pass an ID, only \
                                the command's own permission is needed.";
 
 /// How closely a name must match.
@@ -277,7 +277,10 @@ async fn fetch_candidates(
 
 async fn list_all(flags: &ArgMatches, noun: &Noun, part: &str) -> Result<Value, Failure> {
     let client = Client::new(flags, noun.is_of_operators())?;
-    client.with_permission_hint(PERMISSION_HINT).all(list_request(noun, part)).await
+    client.all(list_request(noun, part)).await.map_err(|failure| match Problem::of(&failure) {
+        Some(problem) if problem.code == "missing_permission" => failure.with_hint(PERMISSION_HINT),
+        _ => failure,
+    })
 }
 
 /// Builds the list request. Lists that may be long are filtered by the node.

@@ -173,12 +173,12 @@ async fn send(
 
 /// Requests a token. If a policy denies it, the error names that policy.
 async fn issue_token(client: &Client, request: &Request) -> Result<Value, Failure> {
-    let (body, mut failure) = match client.send_or_problem(request).await? {
+    let mut failure = match client.send(request).await {
         Ok(token) => return Ok(token),
-        Err(rejection) => rejection,
+        Err(failure) => failure,
     };
 
-    if let Ok(Problem { policy_id: Some(id), .. }) = model::parse(&body) {
+    if let Some(id) = Problem::of(&failure).and_then(|problem| problem.policy_id) {
         let policy = show::names::with_name(client, &id).await;
         failure.message = failure.message.replace(&id, &policy);
     }

@@ -1,5 +1,6 @@
 //! The API operations that cannot be undone, and what the user confirms before each.
 
+use authrai_text::untrusted::word;
 use clap::ArgMatches;
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
@@ -7,11 +8,11 @@ use serde_json::Value;
 use crate::{
     Failure,
     confirm::Confirm,
-    model::Resource,
+    model::{Problem, Resource},
     output,
     remote::{
         api::{
-            client::{Client, Outcome},
+            client::Client,
             nouns,
             operations::{self, Operation},
             render::{self, Format},
@@ -148,9 +149,10 @@ pub async fn send(
     flags: &ArgMatches,
 ) -> Result<Value, Failure> {
     let Some(mut body) = request.body.clone() else { return client.send(request).await };
-    let effect = match client.send_unconfirmed(request).await? {
-        Outcome::Done(response) => return Ok(response),
-        Outcome::NeedsConfirmation(effect) => effect,
+    let result = client.send(request).await;
+    let effect = match result.as_ref().err().and_then(Problem::of) {
+        Some(problem) if problem.code == "confirmation_required" => word(&problem.detail),
+        _ => return result,
     };
 
     let confirm = Confirm::of(flags);

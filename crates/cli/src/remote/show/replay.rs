@@ -11,8 +11,8 @@ use super::units::{duration, number};
 use crate::{
     Failure, flag,
     model::{
-        self, ConfigurationPlan, ConfiguredKind, Effect, PlannedAction, Problem, Replay,
-        ReplayGroup, ReplayOutcome, ReplayStopReason, ReplayVerdict, SkipReason,
+        ConfigurationPlan, ConfiguredKind, Effect, PlannedAction, Problem, Replay, ReplayGroup,
+        ReplayOutcome, ReplayStopReason, ReplayVerdict, SkipReason,
     },
     output::counted,
     remote::api::{client::Client, render::joined, request::Request},
@@ -28,6 +28,8 @@ const COUNT_COLUMNS: usize = 7;
 /// The kinds of objects besides policies whose changes can affect decisions.
 const DECIDING_KINDS: &[ConfiguredKind] =
     &[ConfiguredKind::Agent, ConfiguredKind::Resource, ConfiguredKind::Settings];
+const NEEDS_AUDIT_READ: &str =
+    "this key lacks the permission audit:read. Use a key that has it, or omit --replay.";
 
 /// Returns the flag `--replay`.
 pub fn flag() -> Arg {
@@ -56,7 +58,11 @@ pub async fn show(client: &Client, period_s: u64, plan: &ConfigurationPlan) -> V
     match fetch(client, plan, period_s).await {
         Ok(replay) => lines.extend(format_replay(&replay, &period(period_s), changes_more, room)),
         Err(failure) => {
-            let why: String = failure.message.lines().collect();
+            let why: String = match Problem::of(&failure) {
+                // The route also needs policies:read, but the key has used that to fetch the plan.
+                Some(problem) if problem.code == "missing_permission" => NEEDS_AUDIT_READ.into(),
+                _ => failure.message.lines().collect(),
+            };
             lines.extend(
                 Text::from(format!("Past requests were not replayed: {why}")).wrapped(room),
             );
@@ -83,20 +89,7 @@ async fn fetch(
         "from": rfc3339::seconds(now_s.saturating_sub(period_s)),
     });
 
-    let request = Request::post("/v1/policies/replay", body);
-    let (problem, failure) = match client.send_or_problem(&request).await? {
-        Ok(replay) => return model::parse(&replay),
-        Err(rejection) => rejection,
-    };
-
-    // The missing permission must be audit:read. The route also needs policies:read, but the key
-    // has already used that to fetch the plan.
-    if model::parse::<Problem>(&problem).is_ok_and(|problem| problem.code == "missing_permission") {
-        let message =
-            "this key lacks the permission audit:read. Use a key that has it, or omit --replay.";
-        return Err(Failure::new(failure.exit, message));
-    }
-    Err(failure)
+    client.fetch(&Request::post("/v1/policies/replay", body)).await
 }
 
 /// Formats a replay in at most `room` columns. `period` is worded to follow "requests from".
@@ -320,6 +313,7 @@ fn gaps(replay: &Replay) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::model;
 
     #[test]
     fn a_summary_blames_one_agent_only_if_the_groups_have_every_request() {

@@ -195,15 +195,15 @@ async fn send(
     let request = Request::post(&format!("/v1/configuration/{action}"), body);
 
     let spinner = progress::waiting(if action == "plan" { "Planning" } else { "Applying" });
-    let sent = client.send_or_problem(&request).await;
+    let sent = client.send(&request).await;
     spinner.finish_and_clear();
 
-    let (problem, failure) = match sent.map_err(not_drift)? {
-        Ok(plan) => return Ok(plan),
-        Err(rejected) => rejected,
+    let failure = match sent {
+        Err(failure) if failure.rejection.is_some() => failure,
+        result => return result.map_err(not_drift),
     };
 
-    let Ok(problem) = model::parse::<Problem>(&problem) else {
+    let Some(problem) = Problem::of(&failure) else {
         return Err(Failure::new(Exit::Unavailable, failure.message));
     };
     let errors = problem.errors.unwrap_or_default();
