@@ -38,13 +38,6 @@ pub fn command() -> Command {
         .arg(limit.value_parser(value_parser!(u8).range(1..=100)).default_value("10"))
 }
 
-/// The tokens of several delegations.
-#[derive(Default)]
-struct Forest {
-    tokens: Vec<Value>,
-    names: Map<String, Value>,
-}
-
 /// Runs `authrai token tree`.
 ///
 /// # Errors
@@ -68,20 +61,23 @@ pub async fn run(flags: &ArgMatches) -> Result<(), Failure> {
         fetched.insert(token.token_id, json);
     }
 
-    let mut forest = Forest::default();
+    let mut tokens = Vec::new();
+    let mut names = Map::new();
     let mut root_tokens = Vec::new();
     for root in roots.iter().take(limit) {
         let token = match fetched.remove(root) {
             Some(token) => token,
             None => client.send(&Request::get(&format!("/v1/tokens/{root}"))).await?,
         };
-        forest.add(&client, root).await?;
-        forest.tokens.push(token.clone());
+        let derived = client.all(list_request("root_id", root)).await?;
+        names.extend(derived["names"].as_object().cloned().unwrap_or_default());
+        tokens.extend_from_slice(items(&derived["data"]));
+        tokens.push(token.clone());
         root_tokens.push(token);
     }
-    forest.names.extend(names::of(&client, &root_tokens.into()).await);
+    names.extend(names::of(&client, &root_tokens.into()).await);
 
-    let page = json!({"data": forest.tokens, "names": forest.names});
+    let page = json!({"data": tokens, "names": names});
     match Format::of(flags) {
         Format::Table => styled::show(&draw_tree(&model::parse(&page)?, &id, styled::columns()))?,
         format => render::print_response(&page, true, format)?,
@@ -111,18 +107,6 @@ async fn starting_tokens(client: &Client, id: &str) -> Result<(Vec<Value>, bool)
     let page = client.send(&list_request("agent_id", id)).await?;
     let TokenList { has_more, .. } = model::parse(&page)?;
     Ok((items(&page["data"]).to_vec(), has_more))
-}
-
-impl Forest {
-    /// Fetches the tokens derived from `root`.
-    async fn add(&mut self, client: &Client, root: &str) -> Result<(), Failure> {
-        let mut request = Some(list_request("root_id", root));
-        while let Some(page) = client.next_page(&mut request).await? {
-            self.tokens.extend_from_slice(items(&page["data"]));
-            self.names.extend(page["names"].as_object().cloned().unwrap_or_default());
-        }
-        Ok(())
-    }
 }
 
 /// Renders a page of tokens as a table, highlighting `marked`.
