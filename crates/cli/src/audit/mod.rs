@@ -20,7 +20,7 @@ pub enum Command {
     /// Verify a receipt, export or archive offline
     Verify(verify::Verify),
     /// Verify that the audit log has only been appended to since the last run
-    Monitor(monitor::Monitor),
+    Monitor(monitor::Options),
     /// Print the latest checkpoint: the log's signed size and root hash
     Checkpoint,
     /// Print an event's receipt, which anyone can verify
@@ -77,7 +77,7 @@ pub async fn run(command: Command, matches: &ArgMatches) -> Result<(), Failure> 
 
     match command {
         Command::Verify(verify) => verify.run().await,
-        Command::Monitor(monitor) => Box::pin(monitor.run(flags)).await,
+        Command::Monitor(options) => Box::pin(monitor::run(options, flags)).await,
         Command::Checkpoint => proofs::checkpoint(flags).await,
         Command::Proof { seq, source } => proofs::receipt(seq, source, flags).await,
         Command::Consistency { from, to, source } => {

@@ -19,7 +19,6 @@ use super::{
     events::{self, IfPruned},
     memory::{Copied, Signed},
     node::Node,
-    prover::Prover,
 };
 use crate::{
     Exit, Failure,
@@ -78,7 +77,6 @@ impl EventCopy {
     pub async fn extend(
         &self,
         position: &mut Copied,
-        prover: &Prover,
         node: &Node,
         Signed { note, tree }: &Signed,
     ) -> Result<Option<Alarm>, Failure> {
@@ -88,7 +86,7 @@ impl EventCopy {
 
         let mut head = position.head.clone();
         let mut written = Ok(());
-        let followed = events::follow(&mut head, prover, node, tree, IfPruned::Fail, &mut |line| {
+        let followed = events::follow(&mut head, node, tree, IfPruned::Fail, &mut |line| {
             if written.is_ok() {
                 written = staged.write_all(line);
             }

@@ -8,7 +8,7 @@ use authrai_core::Head;
 use authrai_tlog::Checkpoint;
 use reqwest::Response;
 
-use super::{alarm::Alarm, node::Node, prover::Prover};
+use super::{alarm::Alarm, node::Node, prover};
 use crate::limits::MONITOR_ATTEMPTS_MAX;
 
 /// What to do when no events have been fetched yet and the log's first event has been pruned.
@@ -28,13 +28,12 @@ type Sink<'a> = &'a mut dyn FnMut(&[u8]);
 /// eventually read. After any other error, `head` must be discarded.
 pub async fn follow(
     head: &mut Head,
-    prover: &Prover,
     node: &Node,
     tree: &Checkpoint,
     if_pruned: IfPruned,
     keep: Sink<'_>,
 ) -> Result<(), Alarm> {
-    fetch_all(head, prover, node, tree, if_pruned, keep).await?;
+    fetch_all(head, node, tree, if_pruned, keep).await?;
     if head.seq == tree.size && head.root() == tree.root {
         return Ok(());
     }
@@ -45,7 +44,6 @@ pub async fn follow(
 
 async fn fetch_all(
     head: &mut Head,
-    prover: &Prover,
     node: &Node,
     tree: &Checkpoint,
     if_pruned: IfPruned,
@@ -63,7 +61,7 @@ async fn fetch_all(
                 }
             }
             Err(pruned @ Alarm::Pruned(_)) => {
-                let chain = prover.archived(node, &tree.origin).await?.ok_or(pruned)?;
+                let chain = prover::archived(node, &tree.origin).await?.ok_or(pruned)?;
                 let end = chain.end().clamp(head.seq + 1, tree.size);
                 chain.advance(head, end, &mut *keep).await.map_err(Alarm::of_archive)?;
             }

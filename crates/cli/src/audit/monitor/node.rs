@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use authrai_audit::archive::Archive;
 use authrai_text::untrusted;
 use authrai_tlog::{NOTE_MAX_BYTES, RECEIPT_MAX_BYTES, Receipt, VerifierKey};
 use clap::ArgMatches;
@@ -26,6 +27,8 @@ use crate::{
 pub struct Node {
     /// The URL, without a trailing slash.
     pub url: String,
+    /// Where to find the events that the node has pruned.
+    pub archive: Option<Archive>,
     http: reqwest::Client,
     key: SecretString,
     /// The query parameters that select the log when using an operator key.
@@ -34,7 +37,7 @@ pub struct Node {
 
 impl Node {
     /// Returns the nodes given by the flags.
-    pub async fn all(flags: &ArgMatches) -> Result<Vec<Self>, Failure> {
+    pub async fn all(flags: &ArgMatches, archive: Option<&Archive>) -> Result<Vec<Self>, Failure> {
         let chain = chain_query(flags).await?;
         let access = Access::of(flags, !chain.is_empty())?;
 
@@ -42,6 +45,7 @@ impl Node {
         for url in access.url.split(',') {
             nodes.push(Self {
                 url: url.to_owned(),
+                archive: archive.cloned(),
                 http: http::client(url, access.ca_file.as_deref())?,
                 key: access.key()?.secret.clone(),
                 chain: chain.clone(),

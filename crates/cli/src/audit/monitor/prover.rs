@@ -2,7 +2,7 @@
 //! end of the smaller tree, the archive bridges the gap. Neither source is trusted: only the hashes
 //! count.
 
-use authrai_audit::{archive::Archive, offline::archived::ArchivedChain};
+use authrai_audit::offline::archived::ArchivedChain;
 use authrai_core::{Hash, audit::tree::proves_consistency};
 use authrai_tlog::{Checkpoint, hash_from_base64};
 use base64::{Engine, engine::general_purpose::STANDARD};
@@ -19,62 +19,50 @@ pub enum Verdict {
     Refuted(Option<String>),
 }
 
-/// Checks proofs, falling back to the archive if there is one.
-pub struct Prover {
-    pub archive: Option<Archive>,
-}
+/// Requires `node` to prove that `older` is a prefix of `newer`, which must not be smaller.
+pub async fn extends(
+    node: &Node,
+    older: &Checkpoint,
+    newer: &Checkpoint,
+) -> Result<Verdict, Alarm> {
+    let mut size = older.size;
+    let mut root = older.root;
 
-impl Prover {
-    /// Requires `node` to prove that `older` is a prefix of `newer`, which must not be smaller.
-    pub async fn extends(
-        &self,
-        node: &Node,
-        older: &Checkpoint,
-        newer: &Checkpoint,
-    ) -> Result<Verdict, Alarm> {
-        let mut size = older.size;
-        let mut root = older.root;
+    // The node may prune again while the archive is being read.
+    for _ in 0..MONITOR_ATTEMPTS_MAX {
+        let pruned = match prove_with_node(node, size, &root, newer).await {
+            Err(pruned @ Alarm::Pruned(_)) => pruned,
+            result => return result,
+        };
 
-        // The node may prune again while the archive is being read.
-        for _ in 0..MONITOR_ATTEMPTS_MAX {
-            let pruned = match prove_with_node(node, size, &root, newer).await {
-                Err(pruned @ Alarm::Pruned(_)) => pruned,
-                result => return result,
-            };
-
-            let mut chain = self.archived(node, &newer.origin).await?.ok_or(pruned)?;
-            if older.origin != newer.origin {
-                chain.restored_from(&older.origin).await.map_err(Alarm::of_archive)?;
-            }
-
-            let to = chain.end().clamp(size + 1, newer.size);
-            let (hashes, reached) = chain.consistency(size, to).await.map_err(Alarm::of_archive)?;
-            if !proves_consistency((size, &root), (to, &reached), &hashes) {
-                let hashes: Vec<_> = hashes.iter().map(|hash| STANDARD.encode(hash)).collect();
-                let root = STANDARD.encode(reached);
-                let proof = json!({"from": size, "to": to, "hashes": hashes, "root": root});
-                return Ok(Verdict::Refuted(Some(proof.to_string())));
-            }
-
-            size = to;
-            root = reached;
+        let mut chain = archived(node, &newer.origin).await?.ok_or(pruned)?;
+        if older.origin != newer.origin {
+            chain.restored_from(&older.origin).await.map_err(Alarm::of_archive)?;
         }
 
-        prove_with_node(node, size, &root, newer).await
+        let to = chain.end().clamp(size + 1, newer.size);
+        let (hashes, reached) = chain.consistency(size, to).await.map_err(Alarm::of_archive)?;
+        if !proves_consistency((size, &root), (to, &reached), &hashes) {
+            let hashes: Vec<_> = hashes.iter().map(|hash| STANDARD.encode(hash)).collect();
+            let root = STANDARD.encode(reached);
+            let proof = json!({"from": size, "to": to, "hashes": hashes, "root": root});
+            return Ok(Verdict::Refuted(Some(proof.to_string())));
+        }
+
+        size = to;
+        root = reached;
     }
 
-    /// Opens the archived log of `origin`, if there is an archive. Uses the keys of `node`, because
-    /// archived objects may predate the pinned key and their signatures do not matter here.
-    pub async fn archived(
-        &self,
-        node: &Node,
-        origin: &str,
-    ) -> Result<Option<ArchivedChain>, Alarm> {
-        let Some(archive) = self.archive.clone() else { return Ok(None) };
-        let keys = node.keys().await?;
-        let chain = ArchivedChain::open(archive, origin, &keys).await.map_err(Alarm::of_archive)?;
-        Ok(Some(chain.without_unfinished().await))
-    }
+    prove_with_node(node, size, &root, newer).await
+}
+
+/// Opens the archived log of `origin`, if there is an archive. Uses the keys of `node`, because
+/// archived objects may predate the pinned key and their signatures do not matter here.
+pub async fn archived(node: &Node, origin: &str) -> Result<Option<ArchivedChain>, Alarm> {
+    let Some(archive) = node.archive.clone() else { return Ok(None) };
+    let keys = node.keys().await?;
+    let chain = ArchivedChain::open(archive, origin, &keys).await.map_err(Alarm::of_archive)?;
+    Ok(Some(chain.without_unfinished().await))
 }
 
 /// Checks the node's proof that the tree with this `size` and `root` is a prefix of `newer`.

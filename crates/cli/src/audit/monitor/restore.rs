@@ -7,7 +7,7 @@ use super::{
     alarm::Alarm,
     memory::{MonitorState, Signed},
     node::Node,
-    prover::{Prover, Verdict},
+    prover::{self, Verdict},
 };
 use crate::model::ClusterRestoredData;
 
@@ -34,7 +34,6 @@ pub fn is_same_tenant(left: &str, right: &str) -> bool {
 /// Determines how much of the old log is contained in `new`, a checkpoint served by `node`.
 pub async fn examine(
     memory: &MonitorState,
-    prover: &Prover,
     node: &Node,
     new: &Checkpoint,
 ) -> Result<Restore, Alarm> {
@@ -58,7 +57,7 @@ pub async fn examine(
     for (index, old) in
         seen.into_iter().enumerate().filter(|(_, signed)| signed.tree.size <= new.size)
     {
-        match prover.extends(node, &old.tree, new).await {
+        match prover::extends(node, &old.tree, new).await {
             Ok(Verdict::Proved) if index < unsettled => proved += 1,
             Ok(Verdict::Proved) if index == unsettled && proved == unsettled => {
                 return Ok(Restore::Complete);
@@ -76,7 +75,7 @@ pub async fn examine(
         }
     }
 
-    let claim = match continuation(memory, prover, node, new).await? {
+    let claim = match continuation(memory, node, new).await? {
         Some(Checkpoint { origin, size, .. }) if origin == memory.checkpoint.tree.origin => {
             if let Some((old, proof)) = refuted
                 && old.tree.size <= size
@@ -103,7 +102,6 @@ pub async fn examine(
 /// The log must contain both the event and that tree.
 async fn continuation(
     memory: &MonitorState,
-    prover: &Prover,
     node: &Node,
     new: &Checkpoint,
 ) -> Result<Option<Checkpoint>, Alarm> {
@@ -119,7 +117,7 @@ async fn continuation(
 
     let (smaller, larger) = if tree.size < new.size { (&tree, new) } else { (new, &tree) };
     for (older, newer) in [(smaller, larger), (&from, &tree)] {
-        if let Verdict::Refuted(_) = prover.extends(node, older, newer).await? {
+        if let Verdict::Refuted(_) = prover::extends(node, older, newer).await? {
             return Err(node.invalid(what, &"it is inconsistent with the log that contains it"));
         }
     }

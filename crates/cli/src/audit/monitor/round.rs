@@ -1,15 +1,12 @@
 //! One monitor round. Every checkpoint that a node serves stays pending until it is proved
 //! consistent with the saved one. This ensures that all nodes serve the same log.
 
-use std::{
-    cmp::{Ordering, Reverse},
-    path::PathBuf,
-};
+use std::cmp::{Ordering, Reverse};
 
 use authrai_audit::offline::receipt;
-use authrai_core::{Head, Millis, audit::Retention};
+use authrai_core::{Head, Millis};
 use authrai_sys::clock;
-use authrai_tlog::{Checkpoint, VerifierKey};
+use authrai_tlog::Checkpoint;
 use futures_util::future::join_all;
 
 use super::{
@@ -19,32 +16,17 @@ use super::{
     keys,
     memory::{MonitorState, PendingProof, Signed, StateFile},
     node::Node,
-    prover::{Prover, Verdict},
+    options::Options,
+    prover::{self, Verdict},
     restore::{self, Restore},
     retention::{PinnedRetention, Retained},
 };
-use crate::{Failure, limits::MONITOR_OWED_MAX, output::print};
-
-/// The user's options.
-pub struct Rules {
-    /// From `--key`.
-    pub keys: Option<Vec<VerifierKey>>,
-    pub reads_events: bool,
-    pub accepts_restore: bool,
-    /// From `--retention`.
-    pub retention: Option<Retention>,
-    pub accepts_retention: bool,
-    /// From `--copy`.
-    pub copy: Option<PathBuf>,
-    /// How long a proof may stay pending.
-    pub patience_s: u64,
-}
+use crate::{Failure, audit::inputs::Keys, limits::MONITOR_OWED_MAX, output::print};
 
 /// The monitor for one log.
 pub struct Watch {
     pub nodes: Vec<Node>,
-    pub prover: Prover,
-    pub rules: Rules,
+    pub options: Options,
     /// Notes from `--checkpoint` that have not been marked pending yet.
     pub notes: Vec<String>,
     pub file: StateFile,
@@ -98,7 +80,8 @@ impl Watch {
         node: &Node,
         note: &str,
     ) -> Result<MonitorState, Alarm> {
-        let keys = match (&self.rules.keys, &memory) {
+        let trusted = self.options.key.as_ref().map(|Keys(keys)| keys);
+        let keys = match (trusted, &memory) {
             (Some(trusted), Some(saved))
                 if saved.keys().iter().any(|key| trusted.contains(key)) =>
             {
@@ -135,7 +118,7 @@ struct Round<'a> {
 impl<'a> Round<'a> {
     async fn run(&mut self, notes: &[(&'a Node, String)], started: Millis) -> Result<(), Failure> {
         for (node, note) in notes {
-            match keys::open(&self.memory, note, self.watch.rules.accepts_restore) {
+            match keys::open(&self.memory, note, self.watch.options.accept_restore) {
                 Ok(signed) => self.shown.push((*node, signed)),
                 Err(why) => self.alarms.push(node.invalid("its checkpoint", &why)),
             }
@@ -216,33 +199,32 @@ impl<'a> Round<'a> {
             return Err(Alarm::Unproved(format!("{change}, {why}. {}", evidence())));
         }
 
-        let account =
-            match restore::examine(&self.memory, &self.watch.prover, node, &new.tree).await? {
-                Restore::Complete => {
-                    self.memory.advance(new.clone());
-                    "It has every event that the monitor has seen".to_owned()
-                }
-                Restore::Forged { refuted, proof } => {
-                    let size = refuted.tree.size;
-                    let evidence = self.evidence(&refuted, new, proof);
-                    let why =
-                        format!("It claims to have kept the first {size} events, but they differ");
-                    return Err(Alarm::Fork(format!("{change}. {why}. {evidence}")));
-                }
-                Restore::Lossy { account, .. } if !self.watch.rules.accepts_restore => {
-                    let remedy = "If the operator confirms this, run once with --accept-restore";
-                    let message = format!("{change}. {account}. {remedy}. {}", evidence());
-                    return Err(Alarm::Restored(message));
-                }
-                Restore::Lossy { kept, account } => {
-                    let account = format!("{account}. {}", evidence());
-                    self.memory.advance(new.clone());
-                    self.memory.earlier.retain(|signed| signed.tree.size <= kept);
-                    self.memory.owed.clear();
-                    self.memory.events = Head::START;
-                    account
-                }
-            };
+        let account = match restore::examine(&self.memory, node, &new.tree).await? {
+            Restore::Complete => {
+                self.memory.advance(new.clone());
+                "It has every event that the monitor has seen".to_owned()
+            }
+            Restore::Forged { refuted, proof } => {
+                let size = refuted.tree.size;
+                let evidence = self.evidence(&refuted, new, proof);
+                let why =
+                    format!("It claims to have kept the first {size} events, but they differ");
+                return Err(Alarm::Fork(format!("{change}. {why}. {evidence}")));
+            }
+            Restore::Lossy { account, .. } if !self.watch.options.accept_restore => {
+                let remedy = "If the operator confirms this, run once with --accept-restore";
+                let message = format!("{change}. {account}. {remedy}. {}", evidence());
+                return Err(Alarm::Restored(message));
+            }
+            Restore::Lossy { kept, account } => {
+                let account = format!("{account}. {}", evidence());
+                self.memory.advance(new.clone());
+                self.memory.earlier.retain(|signed| signed.tree.size <= kept);
+                self.memory.owed.clear();
+                self.memory.events = Head::START;
+                account
+            }
+        };
 
         if let Ok((key, _)) = keys::signer(&self.memory.keys(), &new.note) {
             self.memory.pin(key);
@@ -321,7 +303,7 @@ impl<'a> Round<'a> {
         trees.sort_by_key(|tree| tree.size);
         let [smaller, larger] = trees;
 
-        let alarm = match self.watch.prover.extends(node, smaller, larger).await {
+        let alarm = match prover::extends(node, smaller, larger).await {
             Ok(Verdict::Proved) => return true,
             Ok(Verdict::Refuted(proof)) => {
                 self.memory.settle(&offered.tree);
@@ -361,7 +343,7 @@ impl<'a> Round<'a> {
 
         // Setting the clock back must not extend the deadline.
         let waited_s = clock::now_ms().abs_diff(*since_ms) / 1_000;
-        let patience_s = self.watch.rules.patience_s;
+        let patience_s = self.watch.options.patience;
         if waited_s >= patience_s {
             let evidence = self.evidence(remembered, checkpoint, None);
             self.alarms.push(Alarm::Unproved(format!("for {waited_s} s, {what}. {evidence}")));
@@ -388,7 +370,7 @@ impl<'a> Round<'a> {
 
     /// Verifies every node's new events, once the checkpoints are proved.
     async fn follow_events(&mut self) {
-        if !self.watch.rules.reads_events {
+        if !self.watch.options.events {
             self.memory.events = Head::START;
             return;
         }
@@ -397,7 +379,6 @@ impl<'a> Round<'a> {
         }
 
         let start = self.memory.events.clone();
-        let prover = &self.watch.prover;
         for (node, Signed { tree, .. }) in &self.shown {
             if tree.size <= start.seq {
                 continue;
@@ -405,8 +386,7 @@ impl<'a> Round<'a> {
 
             let mut head = start.clone();
             let followed =
-                events::follow(&mut head, prover, node, tree, IfPruned::SkipToNewest, &mut |_| {})
-                    .await;
+                events::follow(&mut head, node, tree, IfPruned::SkipToNewest, &mut |_| {}).await;
             if !followed.as_ref().is_err_and(is_doubt) && head.seq > self.memory.events.seq {
                 self.memory.events = head;
             }
@@ -416,7 +396,7 @@ impl<'a> Round<'a> {
 
     /// Extends the copy up to the saved checkpoint.
     async fn copy_events(&mut self) -> Result<(), Failure> {
-        let Some(directory) = &self.watch.rules.copy else { return Ok(()) };
+        let Some(directory) = &self.watch.options.copy else { return Ok(()) };
         let signed = self.memory.checkpoint.clone();
         let Some(&(node, _)) = self.nodes_serving(&signed.tree).next() else { return Ok(()) };
         if signed.tree.size == 0 {
@@ -441,7 +421,7 @@ impl<'a> Round<'a> {
         self.save()?;
 
         if position.head.seq < signed.tree.size {
-            let alarm = copy.extend(&mut position, &self.watch.prover, node, &signed).await?;
+            let alarm = copy.extend(&mut position, node, &signed).await?;
             self.alarms.extend(alarm);
             self.memory.copied = Some(position);
         }
@@ -461,11 +441,11 @@ impl<'a> Round<'a> {
             return;
         };
 
-        let Rules { retention: demanded, accepts_retention, .. } = self.watch.rules;
+        let Options { retention: demanded, accept_retention, .. } = self.watch.options;
         // An explicit `--retention` also applies to pruning before the first run.
-        let trusted = if demanded.is_some() && !accepts_retention { 1 } else { first_seq };
+        let trusted = if demanded.is_some() && !accept_retention { 1 } else { first_seq };
         let saved = match self.memory.retention.take() {
-            Some(saved) if !accepts_retention => saved,
+            Some(saved) if !accept_retention => saved,
             _ => PinnedRetention::new(shortest, trusted),
         };
         let period = demanded.unwrap_or(saved.retention());
