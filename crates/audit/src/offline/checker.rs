@@ -4,8 +4,10 @@
 
 use authrai_core::{Hash, Head, audit::chain};
 use authrai_tlog::Checkpoint;
+use serde_json::{Map, Value};
 
 use super::{BadRow, ExportError, RowError, VerifiedExport};
+use crate::record::EventFields;
 
 /// Parses a hash from 64 lowercase hexadecimal digits.
 pub fn hash_from_hex(text: &str) -> Option<Hash> {
@@ -14,15 +16,35 @@ pub fn hash_from_hex(text: &str) -> Option<Hash> {
     (!text.contains(|character: char| character.is_ascii_uppercase())).then_some(hash)
 }
 
-/// One row of an export.
-pub struct Row<'a> {
+/// A full event whose hashes have not been checked yet.
+pub struct Event {
     pub seq: u64,
     /// The event's canonical JSON (JCS), without `prev_hash` and `hash`.
-    pub text: &'a [u8],
+    pub text: String,
     /// In hexadecimal.
-    pub prev_hash: &'a str,
+    pub prev_hash: String,
     /// In hexadecimal.
-    pub hash: &'a str,
+    pub hash: String,
+}
+
+impl Event {
+    /// Separates an event from its hashes. The error describes the problem.
+    pub fn parse(event: Value) -> Result<Self, String> {
+        let Value::Object(mut event) = event else { return Err("it is not a JSON object".into()) };
+        let prev_hash = take_string(&mut event, "prev_hash")?;
+        let hash = take_string(&mut event, "hash")?;
+
+        let text =
+            serde_json_canonicalizer::to_string(&event).map_err(|error| error.to_string())?;
+        Ok(Self { seq: EventFields::parse(text.as_bytes())?.seq, text, prev_hash, hash })
+    }
+}
+
+fn take_string(event: &mut Map<String, Value>, field: &str) -> Result<String, String> {
+    match event.remove(field) {
+        Some(Value::String(text)) => Ok(text),
+        _ => Err(format!("it has no {field}")),
+    }
 }
 
 /// Known facts about the chain, to check an export against. The default only expects the export to
@@ -84,19 +106,21 @@ impl ChainChecker {
     ///
     /// If a row does not match its own hash, it was modified. If it matches its hash but does not
     /// link to the previous row, it is misplaced or forged.
-    pub fn check_row(&self, row: &Row<'_>) -> Result<Hash, RowError> {
-        let claimed = hash_from_hex(row.hash).ok_or(RowError::HashMismatch)?;
-        let previous = hash_from_hex(row.prev_hash);
+    pub fn check_row(&self, row: &Event) -> Result<Hash, RowError> {
+        let claimed = hash_from_hex(&row.hash).ok_or(RowError::HashMismatch)?;
+        let previous = hash_from_hex(&row.prev_hash);
         let last = self.last.or(previous).ok_or(RowError::PrevHashMismatch)?;
 
-        let follows_last = chain::event_hash(&last, row.text) == claimed;
+        let follows_last = chain::event_hash(&last, row.text.as_bytes()) == claimed;
         if previous == Some(last) {
             if !follows_last {
                 return Err(RowError::HashMismatch);
             }
         } else if follows_last {
             return Err(RowError::PrevHashMismatch);
-        } else if previous.is_none_or(|hash| chain::event_hash(&hash, row.text) != claimed) {
+        } else if previous
+            .is_none_or(|hash| chain::event_hash(&hash, row.text.as_bytes()) != claimed)
+        {
             return Err(RowError::HashMismatch);
         }
 

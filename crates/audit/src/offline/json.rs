@@ -7,13 +7,13 @@ use serde::{
     Deserializer as _,
     de::{Error as _, SeqAccess, Visitor},
 };
-use serde_json::{Map, Value, error::Category};
+use serde_json::{Value, error::Category};
 
 use super::{
     ExportError, RowError,
-    checker::{ChainChecker, Row},
+    checker::{ChainChecker, Event},
 };
-use crate::{limits::AUDIT_ROW_MAX_BYTES, record::EventFields};
+use crate::limits::AUDIT_ROW_MAX_BYTES;
 
 /// Checks every element of the array.
 pub fn read_array(file: impl io::BufRead, checker: &mut ChainChecker) -> Result<(), ExportError> {
@@ -121,40 +121,7 @@ fn read_row(row: Value, checker: &mut ChainChecker) -> Result<(), ExportError> {
     }
 
     let event = Event::parse(row).map_err(|what| checker.bad(seq, RowError::Damaged(what)))?;
-    let Event { text, prev_hash, hash, .. } = &event;
-    let row = Row { seq: event.seq, text: text.as_bytes(), prev_hash, hash };
-    let hash = checker.check_row(&row).map_err(|defect| checker.bad(seq, defect))?;
+    let hash = checker.check_row(&event).map_err(|defect| checker.bad(seq, defect))?;
     checker.append(hash);
     Ok(())
-}
-
-/// A full event whose hashes have not been checked yet.
-pub struct Event {
-    pub seq: u64,
-    /// The event's canonical JSON (JCS), without `prev_hash` and `hash`.
-    pub text: String,
-    /// In hexadecimal.
-    pub prev_hash: String,
-    /// In hexadecimal.
-    pub hash: String,
-}
-
-impl Event {
-    /// Separates an event from its hashes. The error describes the problem.
-    pub fn parse(event: Value) -> Result<Self, String> {
-        let Value::Object(mut event) = event else { return Err("it is not a JSON object".into()) };
-        let prev_hash = take_string(&mut event, "prev_hash")?;
-        let hash = take_string(&mut event, "hash")?;
-
-        let text =
-            serde_json_canonicalizer::to_string(&event).map_err(|error| error.to_string())?;
-        Ok(Self { seq: EventFields::parse(text.as_bytes())?.seq, text, prev_hash, hash })
-    }
-}
-
-fn take_string(event: &mut Map<String, Value>, field: &str) -> Result<String, String> {
-    match event.remove(field) {
-        Some(Value::String(text)) => Ok(text),
-        _ => Err(format!("it has no {field}")),
-    }
 }

@@ -10,7 +10,7 @@ use authrai_core::{
 use authrai_json::Strict;
 use authrai_tlog::{Checkpoint, Receipt, VerifierKey};
 
-use super::{hash_from_hex, json::Event};
+use super::checker::{Event, hash_from_hex};
 use crate::record::Entry;
 
 /// Why a receipt is invalid.
