@@ -8,6 +8,14 @@ use serde_json::{Value, json};
 use super::source::{Source, invalid};
 use crate::{Exit, Failure};
 
+/// Fields that can be read from the variable named in `{field}_env`. Each has its section, the JSON
+/// pointer to its object within an entry, and its name.
+const SECRET_FIELDS: [(&str, &str, &str); 3] = [
+    ("trusted_issuers", "", "jwks_uri"),
+    ("resources", "/upstream", "client_secret"),
+    ("webhooks", "", "url"),
+];
+
 /// A configuration and its sources.
 pub struct Files {
     /// The merged sections, as `POST /v1/configuration/plan` takes them.
@@ -148,92 +156,27 @@ impl Files {
         self.resolve_secrets(|name| std::env::var(name).ok())
     }
 
-    /// Removes a section that the node does not store, such as `tests`. [`Files::locate`] still finds
-    /// its entries.
-    pub fn take(&mut self, section: &str) -> Option<Value> {
-        self.configuration.as_object_mut()?.remove(section)
-    }
-
-    /// Sets each trusted issuer's `jwks_uri` from the variable in its `jwks_uri_env`.
-    fn resolve_jwks_uris(
-        &mut self,
-        variable: impl Fn(&str) -> Option<String>,
-    ) -> Result<(), Failure> {
-        let issuers = self.configuration.get_mut("trusted_issuers").and_then(Value::as_array_mut);
-        for (index, issuer) in issuers.into_iter().flatten().enumerate() {
-            let Some(name) = issuer["jwks_uri_env"].as_str() else { continue };
-            if !issuer["jwks_uri"].is_null() {
-                let (place, _) = self.locate(&format!("trusted_issuers[{index}].jwks_uri"));
-                return Err(invalid(&format!(
-                    "{place}jwks_uri and jwks_uri_env are mutually exclusive"
-                )));
-            }
-
-            issuer["jwks_uri"] = variable(name).filter(|url| !url.is_empty()).into();
-        }
-        Ok(())
-    }
-
-    /// Sets each upstream's `client_secret` from the variable in its `client_secret_env`.
-    fn resolve_client_secrets(
-        &mut self,
-        variable: impl Fn(&str) -> Option<String>,
-    ) -> Result<(), Failure> {
-        let resources = self.configuration.get_mut("resources").and_then(Value::as_array_mut);
-        for (index, resource) in resources.into_iter().flatten().enumerate() {
-            let Some(upstream) = resource.get_mut("upstream") else { continue };
-            if !upstream["client_secret"].is_null() {
-                let (place, _) = self.locate(&format!("resources[{index}].upstream.client_secret"));
-                return Err(invalid(&format!(
-                    "{place}client_secret is a secret; put it in an environment variable, and name \
-                     that in client_secret_env"
-                )));
-            }
-
-            let Some(name) = upstream["client_secret_env"].as_str() else { continue };
-            if name.to_ascii_uppercase().starts_with("AUTHRAI_") {
-                let (place, _) =
-                    self.locate(&format!("resources[{index}].upstream.client_secret_env"));
-                return Err(invalid(&format!(
-                    "{place}client_secret_env cannot start with AUTHRAI_, because its value is sent \
-                     to the upstream; use a variable of its own"
-                )));
-            }
-
-            upstream["client_secret"] = variable(name).filter(|secret| !secret.is_empty()).into();
-        }
-        Ok(())
-    }
-
-    /// Resolves the `*_env` fields. Rejects a literal chat webhook URL, because it is a secret.
+    /// Sets the [`SECRET_FIELDS`] from their variables.
     fn resolve_secrets(
         &mut self,
         variable: impl Fn(&str) -> Option<String>,
     ) -> Result<(), Failure> {
-        self.resolve_jwks_uris(&variable)?;
-        self.resolve_client_secrets(&variable)?;
-
-        let mut error = None;
-        let webhooks = self.configuration.get_mut("webhooks").and_then(Value::as_array_mut);
-        for (index, webhook) in webhooks.into_iter().flatten().enumerate() {
-            match (webhook["url"].as_str(), webhook["url_env"].as_str()) {
-                (Some(_), Some(_)) => error = Some((index, "and url_env are mutually exclusive")),
-                (Some(url), None) if is_chat(webhook, url) => {
-                    error = Some((
-                        index,
-                        "is a secret; put it in an environment variable, and name that in url_env",
-                    ));
+        for (section, pointer, field) in SECRET_FIELDS {
+            let entries = self.configuration.get_mut(section).and_then(Value::as_array_mut);
+            for (index, entry) in entries.into_iter().flatten().enumerate() {
+                let Some(object) = entry.pointer_mut(pointer) else { continue };
+                let name = object[format!("{field}_env")].as_str();
+                if let Some((culprit, why)) = secret_error(object, field, name) {
+                    let parent = pointer.replace('/', ".");
+                    let (place, _) = self.locate(&format!("{section}[{index}]{parent}.{culprit}"));
+                    return Err(invalid(&format!("{place}{culprit} {why}")));
                 }
-                (None, Some(name)) => {
-                    webhook["url"] = variable(name).filter(|url| !url.is_empty()).into();
+                if let Some(name) = name {
+                    object[field] = variable(name).filter(|value| !value.is_empty()).into();
                 }
-                _ => {}
             }
         }
-
-        let Some((index, message)) = error else { return Ok(()) };
-        let (place, _) = self.locate(&format!("webhooks[{index}].url"));
-        Err(invalid(&format!("{place}url {message}")))
+        Ok(())
     }
 
     /// Finds where a path in the configuration, such as `agents[3].owner`, is defined. Returns a
@@ -275,6 +218,32 @@ impl Files {
             Definition::Derived(origins) => find_origin(origins, rest),
         }
     }
+}
+
+/// Returns the field at fault and the reason, if `object` would expose a secret or sets it twice.
+fn secret_error(
+    object: &Value,
+    field: &'static str,
+    variable: Option<&str>,
+) -> Option<(&'static str, String)> {
+    let is_set = !object[field].is_null();
+    let is_secret = match (field, object[field].as_str()) {
+        ("client_secret", _) => is_set,
+        ("url", Some(url)) => variable.is_none() && is_chat(object, url),
+        _ => false,
+    };
+    if is_secret {
+        let remedy = format!("put it in an environment variable, and name that in {field}_env");
+        return Some((field, format!("is a secret; {remedy}")));
+    }
+
+    let variable = variable?;
+    if field == "client_secret" && variable.to_ascii_uppercase().starts_with("AUTHRAI_") {
+        let why = "cannot start with AUTHRAI_, because its value is sent to the upstream; use a \
+                   variable of its own";
+        return Some(("client_secret_env", why.into()));
+    }
+    is_set.then(|| (field, format!("and {field}_env are mutually exclusive")))
 }
 
 fn is_chat(webhook: &Value, url: &str) -> bool {
