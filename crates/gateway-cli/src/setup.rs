@@ -285,7 +285,7 @@ impl<'a> Setup<'a> {
         }
 
         match plan.apply(&self.client, files).await {
-            Ok(_) => findings::show(files, plan.warnings()),
+            Ok(_) => findings::show(files, &plan.details.warnings),
             Err(failure) if failure.exit == Exit::Unavailable => {
                 let message = format!(
                     "{}\nThe files are complete, but the resource may not be registered. To \

@@ -3,7 +3,7 @@
 use authrai_api::check::{self, NamedRule, Report, TestResult};
 use authrai_api_base::problem::FieldError;
 use authrai_cli::{
-    Exit, Failure,
+    Exit, Failure, model,
     output::{self, counted},
     remote::{
         Format,
@@ -32,7 +32,7 @@ pub fn run(flags: &ArgMatches) -> Result<(), Failure> {
     let Input { mut files, tests, .. } = Input::read(flags)?;
     let report =
         check::run(files.configuration.take(), tests).map_err(|errors| invalid(&files, &errors))?;
-    let warnings: Vec<_> = report.warnings.iter().map(|warning| json!(warning)).collect();
+    let warnings: Vec<model::PlanWarning> = model::parse(&json!(report.warnings))?;
 
     let format = Format::of(flags);
     match format {
@@ -80,7 +80,11 @@ pub fn run_tests(input: &mut Input, flags: &ArgMatches) -> Result<(), Failure> {
 }
 
 fn invalid(files: &Files, errors: &[FieldError]) -> Failure {
-    let errors: Vec<_> = errors.iter().map(|error| json!(error)).collect();
+    let errors: Vec<_> = errors
+        .iter()
+        .cloned()
+        .map(|FieldError { field, message }| model::FieldError { field, message })
+        .collect();
     findings::invalid(files, &errors)
 }
 

@@ -3,25 +3,17 @@
 use authrai_core::{policy::path_in_words, wording::UNKNOWN_FIELD};
 use authrai_text::untrusted;
 use clap::ArgMatches;
-use serde_json::Value;
 
 use super::files::Files;
 use crate::{
     Exit, Failure,
-    model::{self, FieldError, PlanWarning, PlanWarningLevel},
+    model::{FieldError, PlanWarning, PlanWarningLevel},
     output::counted,
     styled::{self, Look, Text},
 };
 
-/// Builds the failure for the `errors` of a 422 problem, each with a `field` and a `message`.
-pub fn invalid(files: &Files, errors: &[Value]) -> Failure {
-    match errors.iter().map(model::parse).collect::<Result<Vec<_>, _>>() {
-        Ok(errors) => invalid_fields(files, &errors),
-        Err(failure) => failure,
-    }
-}
-
-pub(super) fn invalid_fields(files: &Files, errors: &[FieldError]) -> Failure {
+/// Builds the failure for the `errors` of a 422 problem.
+pub fn invalid(files: &Files, errors: &[FieldError]) -> Failure {
     let mut report = "the configuration is not valid, so nothing was changed:".to_owned();
     for FieldError { field: path, message } in errors {
         let (place, field) = files.locate(path.strip_prefix("configuration.").unwrap_or(path));
@@ -36,10 +28,6 @@ pub(super) fn invalid_fields(files: &Files, errors: &[FieldError]) -> Failure {
     }
 
     Failure::new(Exit::Data, report)
-}
-
-fn parse(warnings: &[Value]) -> Result<Vec<PlanWarning>, Failure> {
-    warnings.iter().map(model::parse).collect()
 }
 
 /// Formats a warning or note, with its file and line.
@@ -57,13 +45,13 @@ pub(super) fn line(files: &Files, warning: &PlanWarning) -> Text {
 /// Prints a plan's `warnings` to standard output.
 ///
 /// # Errors
-/// If a warning is malformed, or standard output cannot be written.
-pub fn show(files: &Files, warnings: &[Value]) -> Result<(), Failure> {
+/// If standard output cannot be written.
+pub fn show(files: &Files, warnings: &[PlanWarning]) -> Result<(), Failure> {
     let mut lines = Vec::new();
-    for warning in parse(warnings)? {
+    for warning in warnings {
         // A note may offer a rule, which must be copied in one piece.
-        let room = if is_note(&warning) { styled::UNLIMITED } else { styled::columns() };
-        lines.extend(line(files, &warning).wrapped(room));
+        let room = if is_note(warning) { styled::UNLIMITED } else { styled::columns() };
+        lines.extend(line(files, warning).wrapped(room));
     }
     styled::show(&lines)
 }
@@ -72,8 +60,8 @@ pub fn show(files: &Files, warnings: &[Value]) -> Result<(), Failure> {
 ///
 /// # Errors
 /// With [`Exit::Data`] if the flag is set and there is a warning. Notes do not count as warnings.
-pub fn enforce_strict(warnings: &[Value], flags: &ArgMatches) -> Result<(), Failure> {
-    let count = parse(warnings)?.iter().filter(|warning| !is_note(warning)).count();
+pub fn enforce_strict(warnings: &[PlanWarning], flags: &ArgMatches) -> Result<(), Failure> {
+    let count = warnings.iter().filter(|warning| !is_note(warning)).count();
     if count == 0 || !flags.get_flag("strict") {
         return Ok(());
     }

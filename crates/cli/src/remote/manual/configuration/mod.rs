@@ -113,7 +113,7 @@ pub async fn plan(client: &Client, files: &Files, flags: &ArgMatches) -> Result<
     }
 
     plan.check_conflicts(files)?;
-    findings::enforce_strict(plan.warnings(), flags)?;
+    findings::enforce_strict(&plan.details.warnings, flags)?;
     if plan.details.changes.is_empty() {
         return Ok(());
     }
@@ -135,7 +135,7 @@ pub async fn apply(client: &Client, files: &Files, flags: &ArgMatches) -> Result
     let format = Format::of(flags);
     show(&plan, files, format)?;
     plan.resolve_conflicts(files, Confirm::of(flags))?;
-    findings::enforce_strict(plan.warnings(), flags)?;
+    findings::enforce_strict(&plan.details.warnings, flags)?;
     plan.check_permissions()?;
     plan.confirm(Confirm::of(flags))?;
 
@@ -164,7 +164,7 @@ fn show(plan: &Plan, files: &Files, format: Format) -> Result<(), Failure> {
             let line = styled::Look::Faint.of("coverage") + format!(": {sentence}");
             styled::show(&line.wrapped(styled::columns()))?;
         }
-        findings::show(files, plan.warnings())?;
+        findings::show(files, &plan.details.warnings)?;
     } else {
         for warning in &plan.details.warnings {
             let line = findings::line(files, warning);

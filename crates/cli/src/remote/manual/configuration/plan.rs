@@ -12,11 +12,7 @@ use crate::{
     output::counted,
     progress,
     remote::{
-        api::{
-            client::Client,
-            render::{items, joined},
-            request::Request,
-        },
+        api::{client::Client, render::joined, request::Request},
         show::changes,
     },
 };
@@ -61,11 +57,6 @@ impl Plan {
         let response = send(client, files, "apply", body).await?;
         let details = model::parse(&response)?;
         Ok(Self { response, details, prune: self.prune, overwrite: self.overwrite.clone() })
-    }
-
-    /// Returns the warnings and notes, as [`findings::show`] takes them.
-    pub fn warnings(&self) -> &[Value] {
-        items(&self.response["warnings"])
     }
 
     /// Checks that the key can make the changes.
@@ -208,7 +199,7 @@ async fn send(
     };
     let errors = problem.errors.unwrap_or_default();
     let exit = match problem.status {
-        422 if !errors.is_empty() => return Err(findings::invalid_fields(files, &errors)),
+        422 if !errors.is_empty() => return Err(findings::invalid(files, &errors)),
         401 | 403 => Exit::Denied,
         409 | 429 => Exit::TryAgain,
         400..500 => Exit::Data,
