@@ -152,29 +152,30 @@ pub fn run() -> ExitCode {
 
 /// Runs the command that `matches` selects.
 fn dispatch(matches: &ArgMatches) -> Result<(), Failure> {
-    match matches.subcommand() {
-        Some(("token", flags)) if flags.subcommand().is_none() => block_on(agent::token(flags)),
-        Some(("token", group)) if let Some(("delegate", flags)) = group.subcommand() => {
-            block_on(agent::delegate(flags))
-        }
-        Some(("call", group)) if let Some(("decide", flags)) = group.subcommand() => {
-            block_on(agent::call::run(flags))
-        }
-        Some(("resource", group)) if let Some(("tools", flags)) = group.subcommand() => {
-            block_on(authrai_gateway_cli::tools::run(flags))
-        }
-        Some(("check", flags)) => configuration::check::run(flags),
-        Some(("plan", flags)) => block_on(configuration::plan(flags)),
-        Some(("apply", flags)) => block_on(configuration::apply(flags)),
-        _ => match remote::work(matches) {
+    let mut words = Vec::new();
+    let mut flags = matches;
+    while let Some((word, inner)) = flags.subcommand() {
+        words.push(word);
+        flags = inner;
+    }
+
+    match words[..] {
+        ["token"] => block_on(agent::token(flags)),
+        ["token", "delegate"] => block_on(agent::delegate(flags)),
+        ["call", "decide"] => block_on(agent::call::run(flags)),
+        ["resource", "tools"] => block_on(authrai_gateway_cli::tools::run(flags)),
+        ["check"] => configuration::check::run(flags),
+        ["plan"] => block_on(configuration::plan(flags)),
+        ["apply"] => block_on(configuration::apply(flags)),
+        _ => match remote::work(&words, flags) {
             Some(work) => block_on(work),
-            None => dispatch_derived(matches),
+            None => dispatch_derived(matches, flags),
         },
     }
 }
 
-/// Runs one of the commands that [`Command`] declares.
-fn dispatch_derived(matches: &ArgMatches) -> Result<(), Failure> {
+/// Runs one of the commands that [`Command`] declares. `flags` are its innermost `matches`.
+fn dispatch_derived(matches: &ArgMatches, flags: &ArgMatches) -> Result<(), Failure> {
     let cli = Cli::from_arg_matches(matches).unwrap_or_else(|error| error.exit());
 
     match cli.command {
@@ -182,14 +183,14 @@ fn dispatch_derived(matches: &ArgMatches) -> Result<(), Failure> {
         Command::Serve(args) => block_on(run::serve::run(args, BootstrapMode::Forbidden)),
         Command::Cluster(command) => block_on(cluster::run(command)),
         Command::Audit(audit::Command::Export { out, format })
-            if let Some((data_dir, flags)) = stopped_export::data_dir(matches) =>
+            if let Some(data_dir) = flags.get_one::<PathBuf>("data-dir") =>
         {
             stopped_export::run(data_dir, &out, format, flags)
         }
-        Command::Audit(command) => block_on(audit::run(command, matches)),
+        Command::Audit(command) => block_on(audit::run(command, flags)),
         Command::Gateway(command) => block_on_threads(
             authrai_gateway_cli::worker_threads(),
-            authrai_gateway_cli::run(command, matches),
+            authrai_gateway_cli::run(command, flags),
         ),
         Command::Backup(command) => backup::run(command),
         Command::Config(command) => config::run(command),

@@ -34,12 +34,6 @@ pub fn with_flag(group: Command) -> Command {
     group.mut_subcommand("export", |export| export.arg(flag))
 }
 
-/// Returns the `--data-dir` of `authrai audit export`, along with that command's flags.
-pub fn data_dir(matches: &ArgMatches) -> Option<(&PathBuf, &ArgMatches)> {
-    let flags = matches.subcommand_matches("audit")?.subcommand_matches("export")?;
-    Some((flags.get_one("data-dir")?, flags))
-}
-
 /// Exports one audit log of the node in `data_dir` to the file `out`, or all logs into the folder
 /// `out`.
 ///

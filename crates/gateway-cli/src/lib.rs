@@ -89,16 +89,11 @@ pub fn worker_threads() -> Option<usize> {
     std::env::var_os("TOKIO_WORKER_THREADS").is_none().then(|| half_the_cpus().max(1))
 }
 
-/// Runs `authrai gateway`. `matches` are those of the whole command line.
+/// Runs `authrai gateway`. `flags` are those of the subcommand.
 ///
 /// # Errors
 /// If the command fails.
-pub async fn run(command: Command, matches: &ArgMatches) -> Result<(), Failure> {
-    let mut flags = matches;
-    while let Some((_, subcommand)) = flags.subcommand() {
-        flags = subcommand;
-    }
-
+pub async fn run(command: Command, flags: &ArgMatches) -> Result<(), Failure> {
     match command {
         Command::Add(add) => until_interrupted(Box::pin(add::run(&add, flags))).await,
         Command::Import(import) => Box::pin(import::run(&import, flags)).await,

@@ -65,16 +65,11 @@ pub fn with_flags(mut group: clap::Command) -> clap::Command {
     group.mut_subcommand("keys", remote::with_connection)
 }
 
-/// Runs `authrai audit`. `matches` are the top-level matches.
+/// Runs `authrai audit`. `flags` are those of the subcommand.
 ///
 /// # Errors
 /// If verification fails, or a node, the archive or a file is unavailable.
-pub async fn run(command: Command, matches: &ArgMatches) -> Result<(), Failure> {
-    let mut flags = matches;
-    while let Some((_, inner)) = flags.subcommand() {
-        flags = inner;
-    }
-
+pub async fn run(command: Command, flags: &ArgMatches) -> Result<(), Failure> {
     match command {
         Command::Verify(verify) => verify.run().await,
         Command::Monitor(options) => Box::pin(monitor::run(options, flags)).await,

@@ -90,15 +90,11 @@ fn group(noun: &'static str) -> Command {
         .arg_required_else_help(true)
 }
 
-/// Returns the future that runs the command, if it belongs to this module.
-pub fn work(matches: &ArgMatches) -> Option<LocalBoxFuture<'_, Result<(), Failure>>> {
-    let mut words = Vec::new();
-    let mut flags = matches;
-    while let Some((word, inner)) = flags.subcommand() {
-        words.push(word);
-        flags = inner;
-    }
-
+/// Returns the future that runs the command `words`, if it belongs to this module.
+pub fn work<'a>(
+    words: &[&str],
+    flags: &'a ArgMatches,
+) -> Option<LocalBoxFuture<'a, Result<(), Failure>>> {
     Some(match words[..] {
         ["login"] => login::run(flags).boxed_local(),
         ["logout"] => async move { login::logout(flags) }.boxed_local(),
