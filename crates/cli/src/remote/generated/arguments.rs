@@ -213,9 +213,9 @@ struct Described<'a> {
 
 impl<'a> Described<'a> {
     /// Looks up a command's operation.
-    fn find(command: &'a Operation) -> Option<Self> {
-        let (method, path, operation) = route(command.id)?;
-        Some(Self {
+    fn find(command: &'a Operation) -> Self {
+        let (method, path, operation) = route(command.id).expect("a documented operation");
+        Self {
             method,
             path,
             operation,
@@ -223,7 +223,7 @@ impl<'a> Described<'a> {
             in_query: parameters(command, operation, "query"),
             in_body: body_fields(command, operation),
             preset: command.preset.as_ref(),
-        })
+        }
     }
 
     /// Returns the query parameters and body fields.
@@ -327,9 +327,7 @@ impl<'a> Described<'a> {
 
 /// Returns the command for an operation.
 pub fn command(operation: &Operation) -> Command {
-    let Some(described) = Described::find(operation) else {
-        return Command::new(operation.verb).hide(true);
-    };
+    let described = Described::find(operation);
 
     let summary = described.operation["summary"].as_str().unwrap_or_default();
     let description = described.operation["description"].as_str().unwrap_or_default();
@@ -377,9 +375,7 @@ pub fn command(operation: &Operation) -> Command {
 /// # Errors
 /// If a value is malformed, a name is unknown or ambiguous, or the file cannot be read.
 pub async fn read(operation: &Operation, flags: &ArgMatches) -> Result<Request, Failure> {
-    let described = Described::find(operation).ok_or_else(|| {
-        Failure::new(Exit::Internal, format!("the API has no operation {}", operation.id))
-    })?;
+    let described = Described::find(operation);
     described.check(flags)?;
 
     let how = if described.method == "get" { Match::AnyCase } else { Match::Exact };
@@ -435,7 +431,7 @@ fn format_for_url(value: &Value) -> String {
 /// Returns the names that error messages use for the parts of `request`. A field is named by its
 /// flag, unless its value came from a file.
 pub fn terms(operation: &Operation, flags: &ArgMatches, request: &Request) -> Terms {
-    let Some(described) = Described::find(operation) else { return Terms::default() };
+    let described = Described::find(operation);
     let has_file = !described.in_body.is_empty() && flags.contains_id("file");
     let labels = described
         .inputs()
@@ -476,7 +472,7 @@ mod tests {
     #[test]
     fn every_command_has_its_operation() {
         for operation in operations::all() {
-            assert!(Described::find(operation).is_some(), "{}", operation.id);
+            assert!(route(operation.id).is_some(), "{}", operation.id);
             command(operation).debug_assert();
         }
     }

@@ -47,7 +47,7 @@ impl<'a> Reader<'a> {
                 Some(number) => quantity(field, number).into(),
                 None => number.to_string().into(),
             },
-            Value::String(word) => self.format_string(field, word),
+            Value::String(word) => self.text(field, word),
             Value::Array(items) => {
                 Text::join(items.iter().map(|item| self.value(field, item)), ", ")
             }
@@ -69,20 +69,15 @@ impl<'a> Reader<'a> {
                 Text::join(items.iter().map(|item| self.detailed(field, item)), ", ")
             }
             Value::String(word) if self.name(field, word).or(self.time(field, word)).is_some() => {
-                self.format_string(field, word) + " " + Look::Faint.of(format!("({})", text(value)))
+                self.text(field, word) + " " + Look::Faint.of(format!("({})", text(value)))
             }
             _ => self.value(field, value),
         }
     }
 
-    /// Like [`Self::value`], for a string.
-    pub fn text(&self, field: &str, text: &str) -> Text {
-        self.format_string(field, text)
-    }
-
     /// Like [`Self::value`], for a list of strings.
     pub fn list(&self, field: &str, items: &[String]) -> Text {
-        Text::join(items.iter().map(|item| self.format_string(field, item)), ", ")
+        Text::join(items.iter().map(|item| self.text(field, item)), ", ")
     }
 
     /// Like [`Self::detailed`], for a string.
@@ -95,7 +90,8 @@ impl<'a> Reader<'a> {
         rfc3339::millis(self.now_ms).starts_with(day)
     }
 
-    fn format_string(&self, field: &str, word: &str) -> Text {
+    /// Like [`Self::value`], for a string.
+    pub fn text(&self, field: &str, word: &str) -> Text {
         if let Some(readable) = self.name(field, word).or_else(|| self.time(field, word)) {
             return readable.into();
         }
