@@ -122,15 +122,12 @@ impl Server {
         let Opened { node, key_file, first_operator_key } =
             Box::pin(open::open(config, &views, mode, skip_entries)).await?;
         let key_file = key_file::attach(key_file, config.peers.voter, views.clone());
-        let signing_keys = config.data_dir.join(SIGNING_KEYS);
-        let key_store = KeyStore::open(signing_keys, config.node_id, Arc::clone(&key_file))?;
-        key_store.check()?;
 
-        let scheduler = Scheduler::new().map_err(|error| StartError::Actors(error.to_string()))?;
-        let services =
-            Services::new(config, node.handle(), views, key_file, network, tls, scheduler);
-        let supervisor = services.start_actors(config, key_store).await?;
-        let app = services.into_app(config, &supervisor);
+        let context = node_context(config, node.handle(), views, key_file, &network, tls)?;
+        let supervisor = Supervisor::start(context)
+            .await
+            .map_err(|error| StartError::Actors(error.to_string()))?;
+        let app = app(config, &supervisor, &network);
 
         let mut server = Self {
             app,
@@ -271,121 +268,101 @@ impl Server {
     }
 }
 
-/// The components that the actors and the API share.
-struct Services {
+/// Builds the components that the actors and the API share.
+fn node_context(
+    config: &Config,
     handle: Handle<AuthMachine>,
     views: Views,
     key_file: Arc<KeyFile>,
-    network: Network,
-    log_signer: Signer,
-    audit: AuditLog,
-    host: Host,
-    scheduler: Scheduler,
+    network: &Network,
+    tls: Option<Tls>,
+) -> Result<NodeContext, StartError> {
+    let signing_keys = config.data_dir.join(SIGNING_KEYS);
+    let key_store = KeyStore::open(signing_keys, config.node_id, Arc::clone(&key_file))?;
+    key_store.check()?;
+
+    let scheduler = Scheduler::new().map_err(|error| StartError::Actors(error.to_string()))?;
+    let cluster = handle.status().cluster_id;
+    let log_signer = Signer::new(cluster, Arc::clone(&key_file));
+    let audit = AuditLog::new(Arc::new(handle.journal()), views.clone(), cluster, &config.data_dir);
+
+    let node = handle.clone();
+    let certificates = move || [tls.as_ref().map(Tls::certificate), node.peer_certificate()];
+    let host = Host::watch(config, certificates);
+
+    let webhook_guard = Guard::of_system(config.webhooks.private_hosts.clone());
+    let dns_timeout = Duration::from_millis(config.dns.timeout_ms);
+    Ok(NodeContext {
+        id: config.node_id,
+        host,
+        voter: config.peers.voter,
+        proposals: Proposals::new(handle.clone(), views.clone()),
+        handle,
+        views,
+        scheduler,
+        key_store,
+        rotate_keys_every: Duration::from_secs(config.tokens.key_rotation_hours * 3600),
+        audit,
+        archive: archive_config(&config.audit, network),
+        log_signer,
+        key_file,
+        deliverer: Deliverer::new(webhook_guard, network),
+        retry_schedule: config.webhooks.retry_schedule.0.as_slice().into(),
+        send_checkpoints_every: Duration::from_secs(config.webhooks.checkpoint_interval_s),
+        resolver: Resolver::new(config.dns.servers.0.clone(), dns_timeout),
+        recheck_domains_every: Duration::from_secs(config.dns.recheck_interval_s),
+        public_url: config.public_url.0.as_str().into(),
+    })
 }
 
-impl Services {
-    fn new(
-        config: &Config,
-        handle: Handle<AuthMachine>,
-        views: Views,
-        key_file: Arc<KeyFile>,
-        network: Network,
-        tls: Option<Tls>,
-        scheduler: Scheduler,
-    ) -> Self {
-        let cluster = handle.status().cluster_id;
-        let log_signer = Signer::new(cluster, Arc::clone(&key_file));
-        let audit =
-            AuditLog::new(Arc::new(handle.journal()), views.clone(), cluster, &config.data_dir);
+fn app(config: &Config, supervisor: &Supervisor, network: &Network) -> App {
+    let node = &supervisor.actors.node;
+    let fetcher = Fetcher::new(Guard::of_system(config.oauth.private_hosts.clone()), network);
+    let actors = supervisor.actors.clone();
+    let budgets = Budgets::default();
 
-        let node = handle.clone();
-        let certificates = move || [tls.as_ref().map(Tls::certificate), node.peer_certificate()];
-        let host = Host::watch(config, certificates);
-
-        Self { handle, views, key_file, network, log_signer, audit, host, scheduler }
-    }
-
-    async fn start_actors(
-        &self,
-        config: &Config,
-        key_store: KeyStore,
-    ) -> Result<Supervisor, StartError> {
-        let webhook_guard = Guard::of_system(config.webhooks.private_hosts.clone());
-        let dns_timeout = Duration::from_millis(config.dns.timeout_ms);
-        let context = NodeContext {
-            id: config.node_id,
-            host: self.host.clone(),
-            voter: config.peers.voter,
-            handle: self.handle.clone(),
-            views: self.views.clone(),
-            proposals: Proposals::new(self.handle.clone(), self.views.clone()),
-            scheduler: self.scheduler.clone(),
-            key_store,
-            rotate_keys_every: Duration::from_secs(config.tokens.key_rotation_hours * 3600),
-            audit: self.audit.clone(),
-            archive: archive_config(&config.audit, &self.network),
-            log_signer: self.log_signer.clone(),
-            key_file: Arc::clone(&self.key_file),
-            deliverer: Deliverer::new(webhook_guard, &self.network),
-            retry_schedule: config.webhooks.retry_schedule.0.as_slice().into(),
-            send_checkpoints_every: Duration::from_secs(config.webhooks.checkpoint_interval_s),
-            resolver: Resolver::new(config.dns.servers.0.clone(), dns_timeout),
-            recheck_domains_every: Duration::from_secs(config.dns.recheck_interval_s),
-            public_url: config.public_url.0.as_str().into(),
-        };
-
-        Supervisor::start(context).await.map_err(|error| StartError::Actors(error.to_string()))
-    }
-
-    fn into_app(self, config: &Config, supervisor: &Supervisor) -> App {
-        let Self { handle, views, key_file, network, log_signer, audit, host, scheduler } = self;
-        let fetcher = Fetcher::new(Guard::of_system(config.oauth.private_hosts.clone()), &network);
-        let actors = supervisor.actors.clone();
-        let budgets = Budgets::default();
-
-        App::from(Parts {
-            handle,
-            voter: config.peers.voter,
-            views: PublishedViews::new(views),
-            policies: actors.policies.clone(),
-            keys: actors.keys.clone(),
-            key_use: actors.key_use.clone(),
-            archive: actors.archive.clone(),
-            requests: Requests::new(actors),
-            audit,
-            log_signer,
-            issuer: config.tokens.issuer.0.as_str().into(),
-            root: config.oauth.root_organization,
-            trusted_keys: TrustedKeys::new(fetcher),
-            upstreams: UpstreamRequests::new(
-                Guard::of_system(config.oauth.private_hosts.clone()),
-                &network,
-            ),
-            provider_failures: FailureLog::default(),
-            client_documents: FetchCache::new(OnFailure::Retry),
-            any_client_document: config.oauth.any_client_document,
-            grant_ttl_days: config.oauth.grant_ttl_days,
-            wrong_secrets: WrongSecrets::default(),
-            auth_failures: AuthFailures::new(config.rate_limits.oauth_per_address),
-            public_url: config.public_url.0.as_str().into(),
-            rounds: Arc::new(ReadRounds::default()),
-            signature_checks: SignatureChecks::default(),
-            input_queue: CpuQueue::for_input(&scheduler),
-            plan_queue: CpuQueue::for_configurations(&scheduler, Lane::Plan),
-            apply_queue: CpuQueue::for_configurations(&scheduler, Lane::Apply),
-            scheduler,
-            tarpit: Tarpit::new(config.server.connections_per_address_max),
-            stopping: CancellationToken::new(),
-            aborting: CancellationToken::new(),
-            key_rates: Arc::new(KeyRates::default()),
-            address_rates: AddressRates::new(config.rate_limits.verify_per_address),
-            pages: PageRenderer::new(budgets.responses.clone()),
-            budgets,
-            backups: Arc::new(tokio::sync::Semaphore::new(limits::BACKUPS_MAX)),
-            key_file,
-            host,
-        })
-    }
+    App::from(Parts {
+        handle: node.handle.clone(),
+        voter: config.peers.voter,
+        views: PublishedViews::new(node.views.clone()),
+        policies: actors.policies.clone(),
+        keys: actors.keys.clone(),
+        key_use: actors.key_use.clone(),
+        archive: actors.archive.clone(),
+        requests: Requests::new(actors),
+        audit: node.audit.clone(),
+        log_signer: node.log_signer.clone(),
+        issuer: config.tokens.issuer.0.as_str().into(),
+        root: config.oauth.root_organization,
+        trusted_keys: TrustedKeys::new(fetcher),
+        upstreams: UpstreamRequests::new(
+            Guard::of_system(config.oauth.private_hosts.clone()),
+            network,
+        ),
+        provider_failures: FailureLog::default(),
+        client_documents: FetchCache::new(OnFailure::Retry),
+        any_client_document: config.oauth.any_client_document,
+        grant_ttl_days: config.oauth.grant_ttl_days,
+        wrong_secrets: WrongSecrets::default(),
+        auth_failures: AuthFailures::new(config.rate_limits.oauth_per_address),
+        public_url: config.public_url.0.as_str().into(),
+        rounds: Arc::new(ReadRounds::default()),
+        signature_checks: SignatureChecks::default(),
+        input_queue: CpuQueue::for_input(&node.scheduler),
+        plan_queue: CpuQueue::for_configurations(&node.scheduler, Lane::Plan),
+        apply_queue: CpuQueue::for_configurations(&node.scheduler, Lane::Apply),
+        scheduler: node.scheduler.clone(),
+        tarpit: Tarpit::new(config.server.connections_per_address_max),
+        stopping: CancellationToken::new(),
+        aborting: CancellationToken::new(),
+        key_rates: Arc::new(KeyRates::default()),
+        address_rates: AddressRates::new(config.rate_limits.verify_per_address),
+        pages: PageRenderer::new(budgets.responses.clone()),
+        budgets,
+        backups: Arc::new(tokio::sync::Semaphore::new(limits::BACKUPS_MAX)),
+        key_file: Arc::clone(&node.key_file),
+        host: node.host.clone(),
+    })
 }
 
 fn transport(config: &Config) -> Result<Transport, StartError> {
