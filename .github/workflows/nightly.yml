@@ -17,7 +17,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [advisories, rust, randomized, release, python, dashboard, chaos]
+        part: [advisories, rust, randomized, release, counts, python, dashboard, chaos]
     runs-on: ubuntu-24.04
     container: rust:1.95.0-bookworm@sha256:6258907abe69656e41cd992e0b705cdcfabcbbe3db374f92ed2d47121282d4a1
     timeout-minutes: 90

@@ -14,10 +14,10 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import NoReturn
 
-import account
 import chart
 import instructions
 import programs
+import quick
 import report
 from figures import Row
 from plan import GROUPS, PEER_TOOL_GROUPS, Group
@@ -47,7 +47,7 @@ def _arguments() -> argparse.Namespace:
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
     parser.add_argument("--only", metavar="ROW,…", help="measure only these rows")
-    parser.add_argument("--cases", metavar="GLOB,…", help="of baseline and cluster-overload; see benches/README.md")
+    parser.add_argument("--cases", metavar="GLOB,…", help="of --quick, baseline and cluster-overload; see benches/README.md")
     parser.add_argument(
         "--seconds",
         metavar="N",
@@ -68,9 +68,8 @@ def _arguments() -> argparse.Namespace:
     parser.add_argument(
         "--quick",
         action="store_true",
-        help="only compare instructions per request with benches/instructions.json",
+        help="only count what requests cost, and compare that with benches/instructions.json or --baseline",
     )
-    parser.add_argument("--account", action="store_true", help="only show where a request's CPU time goes")
     parser.add_argument("--accept", action="store_true", help="with --quick: write that file")
     arguments = parser.parse_args()
     names = arguments.only.split(",") if arguments.only else _default(arguments)
@@ -94,7 +93,7 @@ def _arguments() -> argparse.Namespace:
         parser.error("--seconds and --runs must be at least 1")
 
     arguments.cases = arguments.cases.split(",") if arguments.cases else []
-    cases = [case for name in names for case in GROUPS[name].cases]
+    cases = instructions.CASES if arguments.quick else [case for name in names for case in GROUPS[name].cases]
     for pattern in arguments.cases:
         if not fnmatch.filter(cases, pattern):
             parser.error(f"no case of the selected rows matches {pattern}")
@@ -152,13 +151,12 @@ def _show(name: str, text: str, provenance: dict[str, str], publish: bool) -> No
 
 def _run(session: Session, arguments: argparse.Namespace) -> bool:
     """Runs the measurements, and returns whether all targets are met."""
-    if arguments.quick:
-        return instructions.check(instructions.count(session, session.node("counted")), arguments.accept)
-
     provenance = report.provenance(session.binary)
-    if arguments.account:
-        _show("account", account.table(session), provenance, arguments.publish)
-        return True
+    if arguments.quick:
+        text, is_within_limits = quick.measure(session, arguments.accept)
+        _show("counts", text, provenance, arguments.publish)
+        return is_within_limits
+
     rows = _measure(session, arguments.only)
     _show("results", report.markdown(rows), provenance, arguments.publish)
     if arguments.publish:
@@ -180,7 +178,7 @@ def main() -> int:
     arguments = _arguments()
     signal.signal(signal.SIGTERM, _stop)
     with_peer_tools = arguments.peers and not PEER_TOOL_GROUPS.isdisjoint(arguments.only)
-    built = programs.build(arguments.binary, arguments.tools, arguments.peer_tools, with_peer_tools)
+    built = programs.build(arguments.binary, arguments.tools, arguments.peer_tools, with_peer_tools, not arguments.quick)
     scratch = built.target / "bench"
     scratch.mkdir(parents=True, exist_ok=True)
     directory = Path(tempfile.mkdtemp(dir=scratch))

@@ -6,7 +6,6 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 import calls
-import instructions
 import wrk
 from figures import Row, Spread, Unit, compared
 from node import Node
@@ -23,8 +22,7 @@ SECONDS, TIMES = 2, 25
 RATE_MIN = 0.97
 TITLES = {"verify": "Verify", "issue": "Issue", "calls": "Calls with a condition"}
 #: A kind of request, and the number of clients.
-TIMED_CASES = ["verify/256", "issue/1", "calls/1", "issue/256", "calls/256"]
-CASES = [*TIMED_CASES, "instructions"]
+CASES = ["verify/256", "issue/1", "calls/1", "issue/256", "calls/256"]
 
 
 @dataclass
@@ -90,18 +88,10 @@ def _alternate(case: str, sides: list[_Side], times: int) -> list[Row]:
 
 
 def compare(session: Session) -> Iterator[Row]:
-    """Measures rate, CPU time, context switches and instruction count for both binaries."""
+    """Measures the rate, CPU time and context switches of both binaries."""
     programs = {"new": session.binary, "old": session.baseline}
-    if cases := [case for case in TIMED_CASES if session.selection.includes(case)]:
-        sides = [_Side(session, session.node(name, binary)) for name, binary in programs.items()]
-        for case in cases:
-            yield from _alternate(case, sides, session.selection.runs or TIMES)
-        for side in sides:
-            side.node.stop()
-
-    if session.selection.includes("instructions"):
-        nodes = [session.node(f"counted-{name}", binary) for name, binary in programs.items()]
-        new, old = (instructions.count(session, node) for node in nodes)
-        for kind in ("verify", "issue"):
-            counted = Spread([new[kind]], Unit.COUNT), Spread([old[kind]], Unit.COUNT)
-            yield compared(f"{TITLES[kind]}, one client, instructions vs. the baseline", counted, None)
+    sides = [_Side(session, session.node(name, binary)) for name, binary in programs.items()]
+    for case in filter(session.selection.includes, CASES):
+        yield from _alternate(case, sides, session.selection.runs or TIMES)
+    for side in sides:
+        side.node.stop()

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import dataclass
+from pathlib import Path
 
 import wrk
 from disk import sync_note
@@ -90,7 +91,8 @@ def _one_node(session: Session) -> list[Row]:
         by_key = _Http(node.port, tenant.plain_requests(), [process.pid])
         by_secret = _Http(node.port, tenant.client_credentials(), [process.pid])
         member = etcd and _Member(etcd, etcd.leader, etcd.pids)
-        with _ceiling(session, by_key.requests) as least:
+        with serve(session, node.directory) as (minimal, port):
+            least = _Http(port, by_key.requests, [minimal.pid])
             ceiling, ours, oauth, theirs = _in_turn([least, by_key, by_secret, member], CLIENTS, _seconds(session))
             lone_ceiling, lone, lone_theirs = _in_turn([least, by_key, member], 1, LONE_SECONDS)
     many = f"one node, {CLIENTS} clients"
@@ -124,13 +126,13 @@ def _seconds(session: Session) -> int:
 
 
 @contextmanager
-def _ceiling(session: Session, requests: RequestFile) -> Iterator[_Http]:
-    """Runs the ceiling server for the duration of the block."""
+def serve(session: Session, directory: Path, wrapper: Sequence[str] = ()) -> Iterator[tuple[Process, int]]:
+    """Runs the ceiling server for the duration of the block, and yields its process and port."""
     port = free_port()
-    command = [session.tools, "ceiling", f"--listen=127.0.0.1:{port}", f"--directory={session.directory}/ceiling"]
-    with running(Process(command, session.directory / "ceiling.log")) as process:
+    command = [*wrapper, session.tools, "ceiling", f"--listen=127.0.0.1:{port}", f"--directory={directory}/ceiling"]
+    with running(Process(command, directory / "ceiling.log")) as process:
         wait_for_port(process, port)
-        yield _Http(port, requests, [process.pid])
+        yield process, port
 
 
 def _etcd(session: Session, members: int) -> AbstractContextManager[Etcd | None]:

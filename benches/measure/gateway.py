@@ -11,6 +11,7 @@ import subprocess
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager
+from pathlib import Path
 
 import wrk
 from figures import Row, Spread, Unit, compared, limited, repeat
@@ -48,9 +49,10 @@ OPERATIONS = 'operations:\n  download: {route: "GET /{file}", scope: files.read}
 class Gateway:
     """A gateway's files, and a node with its organization and agents."""
 
-    def __init__(self, session: Session, name: str) -> None:
+    def __init__(self, session: Session, name: str, binary: Path | None = None) -> None:
         self._session = session
-        self.node = session.node(name)
+        self._binary = binary or session.binary
+        self.node = session.node(name, binary)
         self.node.start()
 
         self.directory = self.node.directory
@@ -85,9 +87,9 @@ class Gateway:
         self.api.call("POST", "/v1/policies", {"name": name, "rules": rules})
 
     @contextmanager
-    def running(self) -> Iterator[Process]:
+    def running(self, wrapper: Sequence[str] = ()) -> Iterator[Process]:
         """Runs a new gateway process for the duration of the block."""
-        with running(Process(self._command("run"), self.directory / "gateway.log")) as process:
+        with running(Process([*wrapper, *self._command("run")], self.directory / "gateway.log")) as process:
             wait_for_port(process, self.port)
             yield process
 
@@ -117,7 +119,7 @@ class Gateway:
         return int(self.api.call("GET", "/v1/audit?limit=1")["total"])
 
     def _command(self, verb: str, *arguments: str) -> list[str]:
-        return [str(self._session.binary), "gateway", verb, "--config", str(self._config), *arguments]
+        return [str(self._binary), "gateway", verb, "--config", str(self._config), *arguments]
 
 
 def mcp_request(path: str, method: str, params: dict[str, object], token: str | None) -> bytes:

@@ -133,7 +133,7 @@ class Workload:
         def write(name: str, request: Callable[[str], bytes]) -> RequestFile:
             return RequestFile.write(gateway.directory / name, map(request, tokens))
 
-        self._calls = write("calls", lambda token: protocol.request(path, token))
+        self.calls = write("calls", lambda token: protocol.request(path, token))
         self._proxied = write("proxied", lambda token: protocol.request(protocol.path, token))
         self._decisions = write("decisions", lambda token: wrk.post("/v1/calls", decision, token))
 
@@ -144,7 +144,7 @@ class Workload:
         gateway_before = process.cpu_seconds()
         node_before = node.cpu_seconds()
 
-        load = self._gateway.load(self._calls, clients, seconds, RESULT)
+        load = self._gateway.load(self.calls, clients, seconds, RESULT)
 
         return Sample(
             rate=load.rate,

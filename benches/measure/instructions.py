@@ -1,116 +1,181 @@
-"""Counts the instructions that a node executes to verify a token and to issue one.
+"""Counts the instructions, allocations and system calls of the requests that our SDKs send.
 
-A real node runs under callgrind with one request thread, and receives the same requests every time: from one client, or
-from many whose tokens share batches. Everything in the process counts: HTTP, routing, the decision and, when issuing,
-also the policies, the signature, the log, the audit chain and the new view. The count is independent of machine speed
-and other programs, so even small regressions show.
+Each case starts a new server under callgrind. Everything in the process counts, including the background work that the
+requests cause. The counts hardly depend on the machine's speed, so even small changes show.
 """
 
 from __future__ import annotations
 
-import json
-import re
+import contextlib
+import itertools
+import os
 import signal
-import subprocess
 import time
-from dataclasses import dataclass
+import uuid
+from collections.abc import Callable, Iterator
+from functools import partial
 from pathlib import Path
 
-from client import result
+import calls
+import ceiling
+import gateway_overhead
+import stages
+import verify
+from callgrind import Callgrind
+from client import Report, result
+from gateway import Gateway
 from node import Node
-from programs import ROOT
+from process import Process
 from progress import say
 from session import Session
-from tenant import Tenant
-from wrk import RequestFile
+from stages import Counts
+from tenant import SCOPE, TARGET, Tenant
+from wrk import RequestFile, post
 
-#: The accepted counts.
-ACCEPTED = ROOT / "benches/instructions.json"
-#: The maximum growth before the check fails.
-GROWTH_MAX = 1.05
-#: The number of requests and connections for each kind.
-REQUESTS = {"verify": (2_000, 1), "issue": (1_000, 1), "issue_concurrently": (4_000, 32)}
-IDLE_S = 3
-
-
-@dataclass(frozen=True)
-class _Callgrind:
-    """A process that runs under callgrind."""
-
-    pid: int
-    directory: Path
-
-    def control(self, command: str) -> None:
-        """Sends a command to callgrind, and waits until it is done."""
-        command_line = ["callgrind_control", command, str(self.pid)]
-        subprocess.run(command_line, check=True, capture_output=True)
-
-    def take(self) -> int:
-        """Returns the number of instructions since the last call."""
-        for file in self.directory.glob("counts.*"):
-            file.unlink()
-        self.control("--dump")
-        texts = (file.read_text() for file in self.directory.glob("counts.*"))
-        return sum(int(total) for text in texts for total in re.findall(r"(?m)^totals: (\d+)", text))
+AGENTS = 100
+#: With more, a batch under valgrind could outlast the node's lease.
+CLIENTS = 32
+#: A node updates its statistics once for this many events.
+REQUESTS = 2_048
+#: A node writes new events to its journal within ten seconds.
+SEALED_AFTER_S = 13
 
 
-def count(session: Session, node: Node) -> dict[str, int]:
-    """Starts the node, and returns the instructions per request for each kind."""
-    say("starting a node under callgrind")
-    node.start(
-        wrapper=[
-            *("env", "TOKIO_WORKER_THREADS=1", "valgrind", "--tool=callgrind"),
-            *("--instr-atstart=no", f"--callgrind-out-file={node.directory}/counts.%p"),
-        ]
-    )
-    assert node.process
-    tenant = Tenant(node, session.client, agents=100)
-    tenant.fill(1_000)
-    files = {"verify": tenant.verifications(1_000), "issue": tenant.issue, "issue_concurrently": tenant.issue}
-    callgrind = _Callgrind(node.process.pid, node.directory)
-    callgrind.control("--instr=on")
-    for requests in files.values():
-        _send(session, node, requests, 50, 1)
-    callgrind.take()
-    begin = time.monotonic()
-    time.sleep(IDLE_S)
-    idle_per_s = callgrind.take() / (time.monotonic() - begin)
+class _Case:
+    """Counts one kind of request. Each public method is a kind."""
+
+    def __init__(self, session: Session, binary: Path, name: str) -> None:
+        self._session = session
+        self._binary = binary
+        self._name = name
+        self._callgrind = Callgrind(session.target / "bench/profiles" / name)
+
+    def verification(self) -> Counts:
+        node, tenant = self._node()
+        tenant.fill(REQUESTS // 2)
+        requests = itertools.cycle(tenant.verifications(REQUESTS).read())
+        with self._restarted(node) as process:
+            return self._count(process, node.port, requests, '"valid":true', CLIENTS)
+
+    def no_op(self) -> Counts:
+        node, tenant = self._node()
+        tenant.fill(AGENTS)
+        requests = tenant.verifications(AGENTS)
+        with verify.noop(self._session, node, requests, self._callgrind.wrapper) as server:
+            node.stop()
+            return self._count(server.process, server.port, itertools.cycle(requests.read()), '"valid":true', CLIENTS)
+
+    def token(self, clients: int) -> Counts:
+        node, tenant = self._node()
+        return self._count_writes(node, _token_requests(tenant), '"token"', clients)
+
+    def ceiling(self, clients: int) -> Counts:
+        node, tenant = self._node()
+        node.stop()
+        with ceiling.serve(self._session, node.directory, self._callgrind.wrapper) as (process, port):
+            return self._count(process, port, _token_requests(tenant), '"token"', clients)
+
+    def decision(self) -> Counts:
+        node, tenant = self._node()
+        tenant.fill(AGENTS)
+        tenant.api.call("POST", "/v1/policies", {"name": "refunds", "rules": calls.RULES})
+        requests = (
+            post("/v1/calls", {**calls.refund(tenant), "attempt_id": str(uuid.uuid4())}, token)
+            for token in itertools.cycle(tenant.tokens(AGENTS))
+        )
+        return self._count_writes(node, requests, '"allow', CLIENTS)
+
+    def gateway_call(self) -> Counts:
+        """Counts only the gateway's process. The node's part is a decision."""
+        gateway = Gateway(self._session, self._name, self._binary)
+        with (
+            gateway_overhead.prepared(self._session, gateway, gateway_overhead.MCP) as workload,
+            gateway.running(self._callgrind.wrapper) as process,
+        ):
+            requests = itertools.cycle(workload.calls.read())
+            counts = self._count(process, gateway.port, requests, gateway_overhead.RESULT, CLIENTS)
+            process.stop(signal.SIGKILL)
+        gateway.node.stop()
+        return counts
+
+    def _node(self) -> tuple[Node, Tenant]:
+        node = self._session.node(self._name, self._binary)
+        node.start()
+        return node, Tenant(node, self._session.client, agents=AGENTS)
+
+    @contextlib.contextmanager
+    def _restarted(self, node: Node) -> Iterator[Process]:
+        """Runs the node under callgrind for the duration of the block."""
+        node.stop()
+        node.start(cores=verify.SERVER_CORE, wrapper=self._callgrind.wrapper)
+        assert node.process
+        yield node.process
+        node.stop(signal.SIGKILL)
+
+    def _count_writes(self, node: Node, requests: Iterator[bytes], expected: str, clients: int) -> Counts:
+        with self._restarted(node) as process:
+            _commit_last(process)
+            return self._count(process, node.port, requests, expected, clients, SEALED_AFTER_S)
+
+    def _count(
+        self, process: Process, port: int, requests: Iterator[bytes], expected: str, clients: int, wait_s: int = 0
+    ) -> Counts:
+        """Keeps counting for `wait_s` after the last response. Fails unless each response contains `expected`."""
+        saved = self._session.directory / "counted-responses"
+
+        def send(count: int) -> Report:
+            file = RequestFile.write(self._session.directory / "counted-requests", itertools.islice(requests, count))
+            client = self._session.client
+            return result(client.start(port, file, connections=clients, seconds=600, save=saved, once=True))
+
+        def load() -> None:
+            statuses = send(REQUESTS).statuses
+            successes = sum(expected in response for response in saved.read_text().splitlines())
+            if not REQUESTS == successes == sum(statuses.values()):
+                raise RuntimeError(f"some responses lack {expected}: {statuses}. After a 503, close other programs")
+            time.sleep(wait_s)
+
+        # Compiles the policies, and fills the connection pools and caches.
+        warm_up = partial(send, AGENTS)
+        return stages.split(self._callgrind.record(process, warm_up, load), REQUESTS)
+
+
+def _commit_last(node: Process) -> None:
+    """Lets the cluster's threads run only once the request thread, which shares their CPU, has no work.
+
+    Batches form while the disk syncs. Compared with code under valgrind, a sync takes no time, so they would not form.
+    """
+    for thread in Path(f"/proc/{node.pid}/task").iterdir():
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            if (thread / "comm").read_text().startswith("cluster"):
+                os.sched_setscheduler(int(thread.name), os.SCHED_IDLE, os.sched_param(0))
+
+
+def _token_requests(tenant: Tenant) -> Iterator[bytes]:
+    for agent in itertools.cycle(tenant.agents):
+        body = {"agent_id": agent, "scope": SCOPE, "target_service": TARGET}
+        headers = {"Idempotency-Key": str(uuid.uuid4()), "AuthRAI-Min-Index": "1"}
+        yield post("/v1/tokens", body, tenant.api.key, headers)
+
+
+CASES: dict[str, Callable[[_Case], Counts]] = {
+    "verification": _Case.verification,
+    "no-op": _Case.no_op,
+    "batched-token": partial(_Case.token, clients=CLIENTS),
+    "batched-ceiling": partial(_Case.ceiling, clients=CLIENTS),
+    "lone-token": partial(_Case.token, clients=1),
+    "lone-ceiling": partial(_Case.ceiling, clients=1),
+    "decision": _Case.decision,
+    "gateway-call": _Case.gateway_call,
+}
+#: The cases that count a minimal server instead of AuthRAI.
+YARDSTICKS = {"no-op", "batched-ceiling", "lone-ceiling"}
+
+
+def count(session: Session, binary: Path, cases: list[str], prefix: str = "") -> dict[str, Counts]:
+    """Returns the counts by case, and saves each profile in `target/bench/profiles`, with `prefix` before its name."""
     counts = {}
-    for name, requests in files.items():
-        number, connections = REQUESTS[name]
-        say(f"counting the instructions of {number:,} requests: {name}")
-        begin = time.monotonic()
-        sent = _send(session, node, requests, number, connections)
-        used = callgrind.take() - idle_per_s * (time.monotonic() - begin)
-        counts[name] = round(used / sent)
-    node.stop(signal.SIGKILL)
+    for case in cases:
+        say(f"counting {REQUESTS:,} requests: {prefix}{case}")
+        counts[case] = CASES[case](_Case(session, binary, prefix + case))
     return counts
-
-
-def _send(session: Session, node: Node, requests: RequestFile, number: int, connections: int) -> int:
-    """Sends at least `number` requests, and returns the actual count."""
-    report = result(session.client.start(node.port, requests, connections=connections, seconds=300, count=number))
-    if set(report.statuses) - {200, 201}:
-        raise RuntimeError(f"requests were rejected: {report.statuses}")
-    return report.accepted_count
-
-
-def check(counts: dict[str, int], accept: bool) -> bool:
-    """Compares the counts with the accepted ones, and returns whether all are within the limit."""
-    if accept:
-        ACCEPTED.write_text(json.dumps(counts, indent=2) + "\n")
-    accepted = json.loads(ACCEPTED.read_text())
-    is_good = True
-    for name, instructions in counts.items():
-        growth = instructions / accepted[name]
-        is_good &= growth <= GROWTH_MAX
-        print(
-            f"{name}: {instructions:,} instructions, {growth - 1:+.1%} from the accepted "
-            f"{accepted[name]:,}{'' if growth <= GROWTH_MAX else ': MISSED'}"
-        )
-    if not is_good:
-        print(
-            f"A request costs over {GROWTH_MAX - 1:.0%} more than accepted. Find the cause, or "
-            "accept the new counts with `scripts/bench --quick --accept`."
-        )
-    return is_good

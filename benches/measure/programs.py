@@ -25,15 +25,19 @@ class Programs:
     peers: Path | None
 
 
-def build(binary: Path | None, tools: Path | None, peers: Path | None, with_peers: bool) -> Programs:
-    """Builds the node and the benchmark tools, unless they were provided, as `scripts/release` would."""
+def build(binary: Path | None, tools: Path | None, peers: Path | None, with_peers: bool, with_pgo: bool) -> Programs:
+    """Builds the node and the benchmark tools, unless they were provided.
+
+    `with_pgo` builds them as `scripts/release` would. Counts need a plain build, because each training run differs.
+    """
     # Provided binaries can be measured without Cargo.
     target = ROOT / os.environ.get("CARGO_TARGET_DIR", "target") if binary and tools else _cargo_target()
-    binary = binary or _optimize(target, "authrai")
-    tools = tools or _optimize(target, "authrai-bench")
+    build_one = _optimize if with_pgo else _profiling
+    binary = binary or build_one(target, "authrai")
+    tools = tools or build_one(target, "authrai-bench")
     if with_peers and peers is None:
         manifest = ROOT / "benches/peers/Cargo.toml"
-        _cargo("--manifest-path", str(manifest), "--target-dir", str(target / "peers"))
+        _cargo("--release", "--manifest-path", str(manifest), "--target-dir", str(target / "peers"))
         peers = target / "peers" / "release" / "authrai-peers"
     return Programs(target, binary.resolve(), tools.resolve(), peers and peers.resolve())
 
@@ -46,10 +50,15 @@ def _cargo_target() -> Path:
 
 def _optimize(target: Path, name: str) -> Path:
     subprocess.run([ROOT / "scripts/optimize", name], check=True, stdout=sys.stderr)
-    # `--account` needs the symbols.
-    return target / "pgo" / f"{name}-symbols"
+    return target / "pgo" / name
+
+
+def _profiling(target: Path, name: str) -> Path:
+    # Building both packages at once lets them share their dependencies.
+    _cargo("--profile=profiling", "--package=authrai", "--package=authrai-bench", "--bins")
+    return target / "profiling" / name
 
 
 def _cargo(*what: str) -> None:
     say(f"building {' '.join(what)}")
-    subprocess.run(["cargo", "build", "--locked", "--release", "--quiet", *what], cwd=ROOT, check=True)
+    subprocess.run(["cargo", "build", "--locked", *what], cwd=ROOT, check=True)

@@ -10,11 +10,14 @@ import http.client
 import json
 import socket
 import time
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
 import people
 from figures import Row, Spread, Unit, compared
+from node import Node
 from process import Process, free_port, running, wait_for_port
 from progress import say
 from session import Session
@@ -35,7 +38,7 @@ OWN_HEADERS = {"date", "content-length"}
 
 
 @dataclass(frozen=True)
-class _Server:
+class Server:
     """A server under load."""
 
     process: Process
@@ -65,7 +68,7 @@ class _Server:
         return measured, (self.process.cpu_seconds() - used) / (time.monotonic() - begin)
 
 
-def _in_turn(*servers: _Server) -> list[list[Load]]:
+def _in_turn(*servers: Server) -> list[list[Load]]:
     """Measures the servers until there are enough valid runs."""
     rounds = []
     for _ in range(2 * TIMES):
@@ -85,20 +88,30 @@ def _p99(loads: list[Load]) -> Spread:
     return Spread([run.p99_ms for run in loads], Unit.MILLISECONDS)
 
 
+@contextmanager
+def noop(session: Session, node: Node, requests: RequestFile, wrapper: Sequence[str] = ()) -> Iterator[Server]:
+    """Runs a server that parses each request, and always sends the node's response to the first."""
+    assert node.process
+    headers, text = Server(node.process, node.port, requests).first_response()
+    own = [(name, value) for name, value in headers if name.lower() not in OWN_HEADERS]
+    response = session.directory / "answer.json"
+    response.write_text(json.dumps({"headers": own, "body": text}))
+
+    port = free_port()
+    command: list[str | Path] = [*wrapper, session.tools, "noop", "--listen", f"127.0.0.1:{port}", "--answer", response]
+    with running(Process(command, session.directory / "noop.log", SERVER_CORE)) as process:
+        wait_for_port(process, port)
+        yield Server(process, port, requests)
+
+
 def against_noop(session: Session) -> list[Row]:
     """Measures 100,000 tokens, and the same requests against a server that only parses them."""
     node, tenant = session.small
     tenant.fill(TOKENS)
-    server = _Server(node.running_on(SERVER_CORE), node.port, tenant.verifications(TOKENS))
-    headers, text = server.first_response()
-    own = [(name, value) for name, value in headers if name.lower() not in OWN_HEADERS]
-    response, port = session.directory / "answer.json", free_port()
-    response.write_text(json.dumps({"headers": own, "body": text}))
-    command: list[str | Path] = [session.tools, "noop", "--listen", f"127.0.0.1:{port}", "--answer", response]
+    server = Server(node.running_on(SERVER_CORE), node.port, tenant.verifications(TOKENS))
     say(f"verifying {TOKENS:,} tokens, and the same requests at a no-op server")
-    with running(Process(command, session.directory / "noop.log", SERVER_CORE)) as noop:
-        wait_for_port(noop, port)
-        ours, theirs = _in_turn(server, _Server(noop, port, server.requests))
+    with noop(session, node, server.requests) as minimal:
+        ours, theirs = _in_turn(server, minimal)
     what = f"Verify, {TOKENS:,} live tokens vs. a no-op handler"
     return [
         compared(what, _rates(ours, theirs), ("≥", 0.85)),
@@ -117,7 +130,7 @@ def other_methods(session: Session) -> list[Row]:
     }
     files = [tenant.verifications(TOKENS), *(requests for requests, _ in methods.values())]
     say("checking the same tokens with other methods")
-    verify, *others = _in_turn(*(_Server(node.running_on(SERVER_CORE), node.port, file) for file in files))
+    verify, *others = _in_turn(*(Server(node.running_on(SERVER_CORE), node.port, file) for file in files))
     return [
         compared(f"{what} vs. verify", _rates(loads, verify), ("≥", least))
         for (what, (_, least)), loads in zip(methods.items(), others, strict=True)
@@ -131,7 +144,7 @@ def delegated(session: Session) -> list[Row]:
     node.running_on(None)
     deep = tenant.verifications_of(people.delegated_tokens(node, tenant, session.client, CHAINS), "delegated")
     files = deep, tenant.verifications(CHAINS)
-    loads = _in_turn(*(_Server(node.running_on(SERVER_CORE), node.port, file) for file in files))
+    loads = _in_turn(*(Server(node.running_on(SERVER_CORE), node.port, file) for file in files))
     return [compared("Verify a person's token at depth 3 vs. a plain one", _rates(*loads), ("≥", 0.9))]
 
 
@@ -145,6 +158,6 @@ def million(session: Session) -> list[Row]:
     servers = []
     for node, tenant, count in ((large.node, large.tenant, MILLION), (small, few, TOKENS)):
         requests = tenant.verifications(count)
-        servers.append(_Server(node.running_on(SERVER_CORE), node.port, requests))
+        servers.append(Server(node.running_on(SERVER_CORE), node.port, requests))
     rates = _rates(*_in_turn(*servers))
     return [compared(f"Verify, {MILLION:,} live tokens vs. {TOKENS:,}", rates, ("≥", 0.9))]

@@ -16,6 +16,7 @@ from process import pinned
 PATH_MAX_CHARS = 64
 #: `wrk` replaces this with a new string in each request. It must be the last value in a JSON body.
 UNIQUE = "#" * 16
+USER_AGENT = "authrai-python/0.1.0"
 _SEEDS = itertools.count(1)
 
 
@@ -68,7 +69,7 @@ def post_form(path: str, form: dict[str, str], client: tuple[str, str] | str | N
 def _post(
     path: str, kind: str, content: bytes, credentials: str | None, headers: Mapping[str, str] | None = None
 ) -> bytes:
-    fields = {"Authorization": credentials, **(headers or {})}
+    fields = {"User-Agent": USER_AGENT, "Authorization": credentials, **(headers or {})}
     lines = "".join(f"{name}: {value}\r\n" for name, value in fields.items() if value)
     head = (
         f"POST {path} HTTP/1.1\r\nHost: 127.0.0.1\r\n{lines}"
