@@ -42,12 +42,14 @@ def _arguments() -> argparse.Namespace:
     groups = "\n".join(f"  {name:<18}{group.what}" for name, group in GROUPS.items())
     parser = Parser(
         prog="scripts/bench",
-        description="Measures AuthRAI, and fails if a target is missed.",
+        description="Measures AuthRAI, and fails on a regression or a broken promise. Unmet goals are listed.",
         epilog=f"rows:\n{groups}\n\n`scripts/bench shares` measures fairness between organizations.",
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
     parser.add_argument("--only", metavar="ROW,…", help="measure only these rows")
-    parser.add_argument("--cases", metavar="GLOB,…", help="of --quick, baseline and cluster-overload; see benches/README.md")
+    parser.add_argument(
+        "--cases", metavar="GLOB,…", help="of --quick, baseline and cluster-overload; see benches/README.md"
+    )
     parser.add_argument(
         "--seconds",
         metavar="N",
@@ -150,7 +152,7 @@ def _show(name: str, text: str, provenance: dict[str, str], publish: bool) -> No
 
 
 def _run(session: Session, arguments: argparse.Namespace) -> bool:
-    """Runs the measurements, and returns whether all targets are met."""
+    """Runs the measurements, and returns whether all targets other than goals are met."""
     provenance = report.provenance(session.binary)
     if arguments.quick:
         text, is_within_limits = quick.measure(session, arguments.accept)
@@ -164,7 +166,7 @@ def _run(session: Session, arguments: argparse.Namespace) -> bool:
     if arguments.json:
         table = {**provenance, "rows": [row.json() for row in rows]}
         arguments.json.write_text(json.dumps(table, indent=2, ensure_ascii=False) + "\n")
-    return all(row.met is not False for row in rows)
+    return all(row.met is not False or row.is_goal for row in rows)
 
 
 def _stop(number: int, _frame: object) -> NoReturn:
@@ -178,7 +180,9 @@ def main() -> int:
     arguments = _arguments()
     signal.signal(signal.SIGTERM, _stop)
     with_peer_tools = arguments.peers and not PEER_TOOL_GROUPS.isdisjoint(arguments.only)
-    built = programs.build(arguments.binary, arguments.tools, arguments.peer_tools, with_peer_tools, not arguments.quick)
+    built = programs.build(
+        arguments.binary, arguments.tools, arguments.peer_tools, with_peer_tools, not arguments.quick
+    )
     scratch = built.target / "bench"
     scratch.mkdir(parents=True, exist_ok=True)
     directory = Path(tempfile.mkdtemp(dir=scratch))

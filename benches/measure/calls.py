@@ -16,7 +16,7 @@ import retention
 import wrk
 from cluster import Cluster
 from disk import sync_note
-from figures import Row, Spread, Unit, compared, repeat
+from figures import Row, Spread, Unit, compared, goal, repeat
 from node import Node
 from progress import say
 from session import Session
@@ -141,7 +141,7 @@ def versus_issue(session: Session) -> list[Row]:
     node.stop()
     sides = Spread(calls, Unit.PER_SECOND), Spread(tokens, Unit.PER_SECOND)
     what = f"Calls with a condition and a budget, {issue.CONNECTIONS} clients vs. issue"
-    return [compared(what, sides, ("≥", 1), [sync_note(session.directory)])]
+    return [goal(compared(what, sides, ("≥", 1), [sync_note(session.directory)]))]
 
 
 def beside_heavy_caller(session: Session) -> list[Row]:

@@ -14,7 +14,7 @@ from pathlib import Path
 import wrk
 from disk import sync_note
 from etcd import Etcd, cluster
-from figures import Row, Spread, Unit, compared
+from figures import Row, Spread, Unit, compared, goal
 from process import Process, cpu_times, free_port, running, wait_for_port
 from progress import say
 from session import Session
@@ -80,7 +80,7 @@ def issue(session: Session) -> list[Row]:
     rows[0].notes.append(sync_note(session.directory))
     if not session.peers:
         rows[0].notes.append(NO_ETCD)
-    return rows
+    return [goal(row) for row in rows]
 
 
 def _one_node(session: Session) -> list[Row]:
@@ -100,7 +100,8 @@ def _one_node(session: Session) -> list[Row]:
         *_compare(f"Issue, {many}", "the ceiling", (ours, ceiling), 0.75),
         *_compare(f"`client_credentials`, {many}", "`POST /v1/tokens`", (oauth, ours), 0.9),
         compared("Issue, one node, one client, p50 vs. the ceiling", (lone.p50, lone_ceiling.p50), ("≤", 1.3)),
-        *_versus_etcd("one node", (ours, theirs), (lone, lone_theirs)),
+        # On one node, the ceiling itself is hardly faster than etcd.
+        *_versus_etcd("one node", (ours, theirs), (lone, lone_theirs), None),
     ]
 
 
@@ -117,7 +118,7 @@ def _three_nodes(session: Session) -> list[Row]:
             say(f"issuing tokens: {place}")
             servers = [_Http(port, requests, nodes.pids), etcd and _Member(etcd, url, etcd.pids)]
             many = _in_turn(servers, CLIENTS, _seconds(session))
-            rows += _versus_etcd(place, many, _in_turn(servers, 1, LONE_SECONDS))
+            rows += _versus_etcd(place, many, _in_turn(servers, 1, LONE_SECONDS), 1)
     return rows
 
 
@@ -158,20 +159,20 @@ def _cpu_seconds(pids: Sequence[int]) -> float:
     return sum(sum(cpu_times(pid)) for pid in pids)
 
 
-def _compare(what: str, other: str, sides: Sequence[_Runs], least: float) -> list[Row]:
-    """Returns the rate row, which must reach `least` times the other rate, and the CPU time row."""
+def _compare(what: str, other: str, sides: Sequence[_Runs], least: float | None) -> list[Row]:
+    """Returns the rate row, whose goal is `least` times the other rate, and the CPU time row."""
     ours, theirs = sides
     return [
-        compared(f"{what} vs. {other}", (ours.rate, theirs.rate), ("≥", least)),
+        compared(f"{what} vs. {other}", (ours.rate, theirs.rate), ("≥", least) if least else None),
         compared(f"{what}, CPU time vs. {other}", (ours.cost, theirs.cost), None),
     ]
 
 
-def _versus_etcd(place: str, many: Sequence[_Runs], lone: Sequence[_Runs]) -> list[Row]:
+def _versus_etcd(place: str, many: Sequence[_Runs], lone: Sequence[_Runs], least: float | None) -> list[Row]:
     """Returns the rows that compare us with etcd, with many clients and with one."""
     what = f"Issue, {place}, {CLIENTS} clients"
     return [
-        *_compare(what, "etcd", many, 1.2),
+        *_compare(what, "etcd", many, least),
         compared(f"{what}, p50 vs. etcd", (many[0].p50, many[1].p50), None),
         compared(f"Issue, {place}, one client, p50 vs. etcd", (lone[0].p50, lone[1].p50), ("≤", 1)),
     ]

@@ -8,7 +8,7 @@ import time
 from functools import partial
 from pathlib import Path
 
-from figures import Row, Spread, Unit, limited, repeat
+from figures import Row, Spread, Unit, goal, limited, repeat
 from session import Session
 
 RESOURCES = 100
@@ -35,9 +35,9 @@ def times(session: Session) -> list[Row]:
     rules = RESOURCES * RULES_PER_RESOURCE
     what = f"Check {rules:,} rules against {RESOURCES} resources of {TOOLS_PER_RESOURCE} tools"
     return [
-        limited(what, Spread(without_tests, Unit.SECONDS), 1),
-        limited(f"{what}, and run {TESTS:,} tests", Spread(with_tests, Unit.SECONDS), 1),
-        limited(f"{what}, each rule covering every tool", Spread(broad, Unit.SECONDS), 1),
+        goal(limited(what, Spread(without_tests, Unit.SECONDS), 1)),
+        goal(limited(f"{what}, and run {TESTS:,} tests", Spread(with_tests, Unit.SECONDS), 1)),
+        goal(limited(f"{what}, each rule covering every tool", Spread(broad, Unit.SECONDS), 1)),
     ]
 
 

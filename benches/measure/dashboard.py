@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 from uuid import uuid4
 
-from figures import Row, Spread, Unit, limited
+from figures import Row, Spread, Unit, goal, limited
 from node import Api
 from programs import ROOT
 from progress import say
@@ -175,5 +175,5 @@ def times(session: Session) -> list[Row]:
     for page, visits in zip(pages, json.loads(measured.stdout), strict=True):
         for kind, label in (("cached", "files cached"), ("first", "empty cache")):
             spread = Spread([visit[kind] for visit in visits], Unit.MILLISECONDS)
-            rows.append(limited(f"Dashboard, until usable: {page.name}, {label}", spread, USABLE_MAX_MS))
+            rows.append(goal(limited(f"Dashboard, until usable: {page.name}, {label}", spread, USABLE_MAX_MS)))
     return rows

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import statistics
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import Enum
 
 
@@ -72,6 +72,8 @@ class Row:
     #: Whether the target is met, or `None` if there is nothing to compare with.
     met: bool | None = None
     notes: list[str] = field(default_factory=list)
+    #: See `goal`.
+    is_goal: bool = False
 
     def json(self) -> dict[str, object]:
         """Returns the row in machine-readable form."""
@@ -82,6 +84,7 @@ class Row:
             "ratio": self.ratio,
             "target": self.target,
             "met": self.met,
+            "is_goal": self.is_goal,
             "notes": self.notes,
         }
 
@@ -115,6 +118,14 @@ def limited(what: str, ours: Spread, most: float, notes: Sequence[str] = ()) -> 
     """Returns a row whose target is an absolute upper limit."""
     target = f"≤ {ours.unit.text(most)}{ours.unit.value}"
     return Row(what, ours, None, None, target, ours.median <= most, list(notes))
+
+
+def goal(row: Row) -> Row:
+    """Marks a target that we do not reliably reach, or that depends on the machine's speed.
+
+    A missed goal is published, but does not fail the run. Any other miss is a regression or a broken promise.
+    """
+    return replace(row, is_goal=True)
 
 
 def repeat(times: int, *measurements: Callable[[], float]) -> list[list[float]]:

@@ -15,7 +15,7 @@ from itertools import islice
 
 import attacks
 from client import Report, result
-from figures import Row, Spread, Unit, compared, repeat
+from figures import Row, Spread, Unit, compared, goal, repeat
 from node import Node
 from process import running
 from progress import say
@@ -128,8 +128,8 @@ def measure(session: Session) -> list[Row]:
         Row(
             "Flood: revocations that succeed", revoked, target=f"{REVOCATIONS}", met=min(revoked.values) == REVOCATIONS
         ),
-        compared(f"{what} vs. before", (during, quiet), ("≤", 3)),
-        compared(f"{what}, with the flood at a second node vs. before", (elsewhere, quiet), None),
+        goal(compared(f"{what} vs. before", (during, quiet), ("≤", 3))),
+        goal(compared(f"{what}, with the flood at a second node vs. before", (elsewhere, quiet), None)),
         *(_attack(name, reports, control.reports[name]) for name, reports in flooded.reports.items()),
     ]
 

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 import wrk
 from calls import ARGUMENTS
 from disk import sync_note
-from figures import Row, Spread, Unit, compared
+from figures import Row, Spread, Unit, compared, goal
 from gateway import AGENTS, Gateway, mcp_request
 from process import Process
 from progress import say
@@ -22,7 +22,7 @@ from upstreams import Upstreams
 from wrk import RequestFile
 
 #: The minimum ratio to the yardstick, by number of clients.
-TARGETS = {64: 0.9, 1: 0.75}
+TARGETS = {64: 1.0, 1: 0.75}
 TIMES = 5
 GATEWAY_SECONDS = 3
 DECISION_SECONDS = 2
@@ -223,7 +223,7 @@ def _compare(workload: Workload, process: Process, protocol: Protocol, clients: 
     theirs = Spread([yardstick.rate for yardstick in yardsticks], Unit.PER_SECOND)
     who = "1 client" if clients == 1 else f"{clients} clients"
     what = f"Gateway calls, {protocol.name}, {who} vs. nginx + `POST /v1/calls`"
-    return compared(what, (ours, theirs), ("≥", TARGETS[clients]), _notes(samples, yardsticks))
+    return goal(compared(what, (ours, theirs), ("≥", TARGETS[clients]), _notes(samples, yardsticks)))
 
 
 def _notes(samples: Sequence[Sample], yardsticks: Sequence[Yardstick]) -> list[str]:

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from functools import partial
 
 from client import Report, result
-from figures import Row, Spread, Unit, compared, repeat
+from figures import Row, Spread, Unit, compared, goal, repeat
 from progress import say
 from session import Session
 from tenant import SCOPE, Tenant
@@ -27,7 +27,7 @@ def measure(session: Session) -> Iterator[Row]:
     """Compares the speed of a burst, and then holds a steady rate for longer than the tokens last."""
     keyed, plain = repeat(TIMES, partial(_burst_rate, session, True), partial(_burst_rate, session, False))
     sides = Spread(keyed, Unit.PER_SECOND), Spread(plain, Unit.PER_SECOND)
-    yield compared("Issue with an Idempotency-Key vs. without, one agent", sides, ("≥", 0.85))
+    yield goal(compared("Issue with an Idempotency-Key vs. without, one agent", sides, ("≥", 0.85)))
 
     count = STEADY_PER_S * (session.selection.seconds or STEADY_SECONDS)
     report = _issue(session, count, with_key=True, rate=STEADY_PER_S)

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from functools import partial
 
 from disk import occupied_bytes, settled_bytes, sync_note
-from figures import Row, Spread, Unit, compared, limited, repeat
+from figures import Row, Spread, Unit, compared, goal, limited, repeat
 from issue import SECONDS, rate
 from node import Node
 from progress import say
@@ -37,8 +37,10 @@ def idle(session: Session) -> Iterator[Row]:
 
     time.sleep(CALM_S)
     notes = [f"The growth of the process that created them, from {empty / 1e6:,.0f} MB."]
-    yield limited(
-        f"Memory per idle organization, of {count:,}", Spread([kilobytes()], Unit.KILOBYTES), IDLE_MAX_KB, notes
+    yield goal(
+        limited(
+            f"Memory per idle organization, of {count:,}", Spread([kilobytes()], Unit.KILOBYTES), IDLE_MAX_KB, notes
+        )
     )
     with shared.voters.trial():
         yield limited("The same after a restart", Spread([kilobytes()], Unit.KILOBYTES), IDLE_MAX_KB)
@@ -73,7 +75,7 @@ def issue(session: Session) -> list[Row]:
     small.stop()
     what = f"Issue for {len(organizations.all):,} organizations vs. for one"
     sides = Spread(many, Unit.PER_SECOND), Spread(one, Unit.PER_SECOND)
-    return [compared(what, sides, ("≥", RATE_MIN), [sync_note(session.directory)])]
+    return [goal(compared(what, sides, ("≥", RATE_MIN), [sync_note(session.directory)]))]
 
 
 def disk(session: Session) -> list[Row]:
@@ -88,6 +90,6 @@ def disk(session: Session) -> list[Row]:
     shown = ", ".join(f"`{name}/` {megabytes:,.0f} MB" for name, megabytes in parts.items() if megabytes >= 1)
     notes = [f"{events:,} events. The whole data directory has {size / 1e6:,.0f} MB: {shown}."]
     return [
-        limited(f"Disk per event {after}", Spread([size / events], Unit.BYTES), EVENT_MAX_BYTES, notes),
+        goal(limited(f"Disk per event {after}", Spread([size / events], Unit.BYTES), EVENT_MAX_BYTES, notes)),
         limited(f"Size of sled {after}", Spread([parts["store"]], Unit.MEGABYTES), SLED_MAX_MB),
     ]

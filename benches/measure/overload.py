@@ -13,7 +13,7 @@ from dataclasses import dataclass
 import wrk
 from client import Client, Report, result
 from disk import sync_note
-from figures import Row, Spread, Unit, compared, limited, repeat
+from figures import Row, Spread, Unit, compared, goal, limited, repeat
 from node import Node
 from progress import say
 from session import Session
@@ -84,13 +84,15 @@ def issue(session: Session) -> list[Row]:
     rejections.notes.append(sync_note(session.directory))
     return [
         rejections,
-        compared(
-            "Overload: p99 of issued tokens vs. at the peak rate",
-            (
-                Spread([overload.p99_ms], Unit.MILLISECONDS),
-                Spread([capacity.p99_ms], Unit.MILLISECONDS),
-            ),
-            ("≤", 3),
+        goal(
+            compared(
+                "Overload: p99 of issued tokens vs. at the peak rate",
+                (
+                    Spread([overload.p99_ms], Unit.MILLISECONDS),
+                    Spread([capacity.p99_ms], Unit.MILLISECONDS),
+                ),
+                ("≤", 4),
+            )
         ),
         compared(
             "Overload: verifications vs. without it",

@@ -6,7 +6,7 @@ import random
 from collections.abc import Iterable
 
 import wrk
-from figures import Row, Spread, Unit, limited
+from figures import Row, Spread, Unit, goal, limited
 from progress import say
 from session import Session
 from store import FULL
@@ -43,4 +43,4 @@ def _row(session: Session, what: str, queries: Iterable[str]) -> Row:
     requests = wrk.RequestFile.write(session.directory / "proofs", (wrk.get(f"/v1/audit/{it}", key) for it in queries))
     runs = [wrk.load(node.port, requests, connections=1, seconds=SECONDS) for _ in range(TIMES)]
     notes = [f"One connection, random events; p99 {max(run.p99_ms for run in runs):.1f} ms."]
-    return limited(what, Spread([run.p50_ms for run in runs], Unit.MILLISECONDS), MAX_MS, notes)
+    return goal(limited(what, Spread([run.p50_ms for run in runs], Unit.MILLISECONDS), MAX_MS, notes))

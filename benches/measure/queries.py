@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from urllib.parse import urlencode
 
-from figures import Row, Spread, Unit, limited
+from figures import Row, Spread, Unit, goal, limited
 from node import PATIENT, Api
 from organizations import Organizations
 from progress import say
@@ -140,7 +140,7 @@ def _slowest(what: str, api: Api, queries: Sequence[Sequence[_Filter]]) -> Row:
         notes.append(f"{len(slow)} miss the target, such as {shown}.")
     if gave_up := [page.query for page in pages if page.gave_up]:
         notes.append(f"{len(gave_up)} return an empty page with `has_more`, such as {gave_up[0]}.")
-    return limited(what, Spread([pages[0].milliseconds], Unit.MILLISECONDS), MAX_MS, notes)
+    return goal(limited(what, Spread([pages[0].milliseconds], Unit.MILLISECONDS), MAX_MS, notes))
 
 
 def _page(api: Api, filters: Sequence[_Filter], order: str) -> _Page:

@@ -41,10 +41,18 @@ def line(row: Row) -> str:
 
 
 def markdown(rows: Sequence[Row]) -> str:
-    """Returns the table, followed by the notes on its rows."""
-    table = [HEAD, *(f"| {' | '.join(_cells(row))} |" for row in rows)]
-    notes = [f"- {row.what}: {' '.join(row.notes)}" for row in rows if row.notes]
-    return "\n".join([*table, *([""] if notes else []), *notes])
+    """Returns the table, the notes on its rows, and the missed targets."""
+    missed = [row for row in rows if row.met is False]
+    parts = [_table(rows), "\n".join(f"- {row.what}: {' '.join(row.notes)}" for row in rows if row.notes)]
+    if unmet := [row for row in missed if row.is_goal]:
+        parts += ["Unmet goals:", _table(unmet)]
+    if failed := [row for row in missed if not row.is_goal]:
+        parts += ["**Regressions and broken promises:**", _table(failed)]
+    return "\n\n".join(filter(None, parts))
+
+
+def _table(rows: Sequence[Row]) -> str:
+    return "\n".join([HEAD, *(f"| {' | '.join(_cells(row))} |" for row in rows)])
 
 
 def _machine() -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from datetime import UTC, datetime, timedelta
 
-from figures import Row, Spread, Unit, limited
+from figures import Row, Spread, Unit, goal, limited
 from progress import say
 from session import Session
 from store import FULL
@@ -37,8 +37,12 @@ def times(session: Session, events: str) -> list[Row]:
         return (time.monotonic() - begin) * 1_000
 
     what = f"Statistics of 1 M events in {events}"
-    first = limited(f"{what}, first request", Spread([milliseconds("agent")], Unit.MILLISECONDS), FIRST_MAX_MS, [])
+    first = goal(
+        limited(f"{what}, first request", Spread([milliseconds("agent")], Unit.MILLISECONDS), FIRST_MAX_MS, [])
+    )
     return [first] + [
-        limited(f"{what}, by {by}", Spread([milliseconds(by) for _ in range(TIMES)], Unit.MILLISECONDS), MAX_MS, [])
+        goal(
+            limited(f"{what}, by {by}", Spread([milliseconds(by) for _ in range(TIMES)], Unit.MILLISECONDS), MAX_MS, [])
+        )
         for by in ("agent", "scope")
     ]

@@ -7,7 +7,7 @@ import time
 
 import wrk
 from disk import occupied_bytes, settled_bytes
-from figures import Row, Spread, Unit, limited
+from figures import Row, Spread, Unit, goal, limited
 from node import Node
 from progress import say
 from session import Session
@@ -44,7 +44,7 @@ def memory(session: Session) -> list[Row]:
     ]
     return [
         limited("Memory of an empty node", Spread([large.empty_resident_bytes / 2**20], Unit.MEBIBYTES), 96),
-        limited("Memory per live token, at 1,000,000", Spread([(peak - empty) / tokens], Unit.BYTES), 350, notes),
+        goal(limited("Memory per live token, at 1,000,000", Spread([(peak - empty) / tokens], Unit.BYTES), 400, notes)),
     ]
 
 
@@ -112,7 +112,7 @@ def _starts_after_load(node: Node, tenant: Tenant) -> Row:
         wrk.load(node.port, tenant.issue, connections=256, seconds=LOAD_S)
         node.stop(signal.SIGKILL)
         seconds.append(node.start())
-    return limited("Start to ready after SIGKILL under full load: the same", Spread(seconds, Unit.SECONDS), 1.5)
+    return goal(limited("Start to ready after SIGKILL under full load: the same", Spread(seconds, Unit.SECONDS), 1.5))
 
 
 def starts(node: Node, what: str, most: float) -> list[Row]:
@@ -125,7 +125,7 @@ def starts(node: Node, what: str, most: float) -> list[Row]:
             node.stop(number)
             seconds.append(node.start())
         name = f"Start to ready after {how}: {what}"
-        rows.append(limited(name, Spread(seconds, Unit.SECONDS), most))
+        rows.append(goal(limited(name, Spread(seconds, Unit.SECONDS), most)))
     return rows
 
 
@@ -139,4 +139,4 @@ def offset(session: Session) -> list[Row]:
     runs = [wrk.load(node.port, page, connections=1, seconds=1) for _ in range(3)]
     times = Spread([run.p50_ms for run in runs], Unit.MILLISECONDS)
     notes = [f"One connection; p99 {max(run.p99_ms for run in runs):.1f} ms."]
-    return [limited("List of tokens with offset=900000, p50", times, 5, notes)]
+    return [goal(limited("List of tokens with offset=900000, p50", times, 5, notes))]

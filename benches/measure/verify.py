@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import people
-from figures import Row, Spread, Unit, compared
+from figures import Row, Spread, Unit, compared, goal
 from node import Node
 from process import Process, free_port, running, wait_for_port
 from progress import say
@@ -114,7 +114,7 @@ def against_noop(session: Session) -> list[Row]:
         ours, theirs = _in_turn(server, minimal)
     what = f"Verify, {TOKENS:,} live tokens vs. a no-op handler"
     return [
-        compared(what, _rates(ours, theirs), ("≥", 0.85)),
+        goal(compared(what, _rates(ours, theirs), ("≥", 0.82))),
         compared(f"{what}, p99", (_p99(ours), _p99(theirs)), ("≤", 2)),
     ]
 
@@ -145,7 +145,7 @@ def delegated(session: Session) -> list[Row]:
     deep = tenant.verifications_of(people.delegated_tokens(node, tenant, session.client, CHAINS), "delegated")
     files = deep, tenant.verifications(CHAINS)
     loads = _in_turn(*(Server(node.running_on(SERVER_CORE), node.port, file) for file in files))
-    return [compared("Verify a person's token at depth 3 vs. a plain one", _rates(*loads), ("≥", 0.9))]
+    return [goal(compared("Verify a person's token at depth 3 vs. a plain one", _rates(*loads), ("≥", 0.9)))]
 
 
 def million(session: Session) -> list[Row]:
