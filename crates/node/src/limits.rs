@@ -225,10 +225,6 @@ pub const TOKEN_REJECTION_DELAY_MAX_MS: u64 = 4_000;
 pub const TOKEN_BURST_MAX_MS: u64 = 3_000;
 /// Maximum token requests per batch. Each batch is one log entry.
 pub const TOKEN_BATCH_MAX_REQUESTS: usize = 128;
-/// The longest that a batch waits for in-flight batches to finish. Without this limit, a request
-/// would pay the latency of a distant node or slow disk twice: once for the previous batch, and
-/// once for its own.
-pub const TOKEN_BATCH_GAP_MAX_MS: u64 = 10;
 /// With this many batches in flight, new requests wait and form a larger batch.
 pub const TOKEN_BATCHES_IN_FLIGHT: usize = 2;
 /// A batch is full once its encoded requests and evaluations reach this size.

@@ -70,7 +70,6 @@ pub(in crate::actors) struct AgentsState {
     /// When the queue grew beyond one batch. Cleared once the queue is empty.
     backlog_since: Option<Instant>,
     in_flight: Arc<InFlight>,
-    last_batch_at: Instant,
     /// The current load measurement, or `None` while requests do not have to wait.
     interval: Option<Interval>,
 }
@@ -100,7 +99,6 @@ impl Actor for AgentsActor {
             queue: RoundRobin::default(),
             backlog_since: None,
             in_flight: Arc::default(),
-            last_batch_at: Instant::now(),
             interval: None,
         })
     }
@@ -111,6 +109,9 @@ impl Actor for AgentsActor {
         message: AgentsMessage,
         state: &mut AgentsState,
     ) -> Result<(), ActorProcessingErr> {
+        // Requests wait for the batches in flight only until the next measurement. Otherwise they
+        // would pay the latency of a distant node or slow disk twice.
+        let is_overdue = matches!(message, AgentsMessage::Measured(_));
         match message {
             AgentsMessage::Token(request) => state.queue.push(request.permit.org(), request),
             AgentsMessage::Calls(calls) => {
@@ -130,7 +131,7 @@ impl Actor for AgentsActor {
         // two steps without waking the actor.
         state.in_flight.is_awaited.store(true, SeqCst);
         while !state.queue.is_empty() {
-            let max_requests = state.batch_size();
+            let max_requests = state.batch_size(is_overdue);
             if max_requests == 0 {
                 break;
             }
@@ -149,10 +150,9 @@ impl Actor for AgentsActor {
 
 impl AgentsState {
     /// Returns the maximum size of the next batch, or 0 if it must wait.
-    fn batch_size(&self) -> usize {
-        let gap_max = Duration::from_millis(limits::TOKEN_BATCH_GAP_MAX_MS);
+    fn batch_size(&self, is_overdue: bool) -> usize {
         let batches = self.in_flight.batches.load(SeqCst);
-        if batches >= limits::TOKEN_BATCHES_IN_FLIGHT && self.last_batch_at.elapsed() < gap_max {
+        if batches >= limits::TOKEN_BATCHES_IN_FLIGHT && !is_overdue {
             return 0;
         }
 
@@ -177,7 +177,6 @@ impl AgentsState {
         if let Some(interval) = &mut self.interval {
             interval.started += requests.len();
         }
-        self.last_batch_at = Instant::now();
 
         let running = RunningBatch::new(actor, Arc::clone(&self.in_flight), requests.len());
         let node = Arc::clone(&self.node);
