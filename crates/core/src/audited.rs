@@ -3,9 +3,7 @@
 //! The hash chain covers all three, so an event must always serialize identically. Events must
 //! never contain a secret or its hash.
 
-use std::fmt::Display;
-
-use serde::{Serialize, Serializer};
+use serde::Serialize;
 use serde_json::{
     Map, Value,
     value::{RawValue, to_raw_value},
@@ -57,15 +55,6 @@ pub(super) trait SortedFields: Serialize {}
 impl<T: SortedFields> Canonical for T {
     fn canonical(&self) -> serde_json::Result<Box<RawValue>> {
         to_raw_value(self)
-    }
-}
-
-/// Serializes a value as a string. Ids otherwise serialize as bytes.
-pub(crate) struct Text<T>(pub(crate) T);
-
-impl<T: Display> Serialize for Text<T> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_str(&self.0)
     }
 }
 

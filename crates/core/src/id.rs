@@ -20,6 +20,9 @@ const SYSTEM_TEXT: &str = "org_system";
 
 const PREFIX_MAX_BYTES: usize = 5;
 
+/// Crockford's base 32. The `ulid` crate writes only uppercase, and converting that doubles the cost.
+const DIGITS: &[u8; 32] = b"0123456789abcdefghjkmnpqrstvwxyz";
+
 #[inline]
 fn write_id(prefix: &str, id: [u8; 16]) -> ShortText {
     if prefix == "org" && id == OrgId::SYSTEM.0 {
@@ -27,7 +30,11 @@ fn write_id(prefix: &str, id: [u8; 16]) -> ShortText {
     }
 
     let mut ulid = [0; ULID_LEN];
-    Ulid::from_bytes(id).array_to_str(&mut ulid).make_ascii_lowercase();
+    let mut rest = u128::from_be_bytes(id);
+    for digit in ulid.iter_mut().rev() {
+        *digit = DIGITS[(rest % 32) as usize];
+        rest /= 32;
+    }
     ShortText::of([prefix.as_bytes(), b"_", &ulid])
 }
 

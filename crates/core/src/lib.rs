@@ -75,7 +75,6 @@ pub use crate::authority::secret_holders::{Leak, Party, SecretHolders, Sponsor};
 pub use crate::rejection::{
     GrantRejection, LimitReached, PersonRejection, Rejection, ResourceKind, UpstreamRejection,
 };
-pub(crate) use audited::Text;
 pub use audited::{Data, Subject, origin_only, without_secrets};
 pub use authrai_codec::{Since, Version};
 pub use catalog::event_names;

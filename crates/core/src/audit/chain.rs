@@ -19,7 +19,7 @@ use serde_json::value::RawValue;
 
 use super::tags;
 use crate::{
-    Actor, Event, Hash, Head, Millis, Text,
+    Actor, Event, Hash, Head, Millis, ShortText,
     id::{AgentId, EventId, PolicyId, Tenant, TokenId},
     rfc3339,
 };
@@ -66,15 +66,15 @@ pub fn link(
 
     let content = Content {
         actor: actor.to_json(address),
-        agent_id: subject.agent.map(Text),
+        agent_id: subject.agent.map(AgentId::text),
         at: rfc3339::millis(at),
         data: event.fact.data(),
         event: name,
-        id: Text(id),
-        policy_id: subject.policy.map(Text),
+        id: id.text(),
+        policy_id: subject.policy.map(PolicyId::text),
         request_id,
         seq,
-        token_id: subject.token.map(Text),
+        token_id: subject.token.map(TokenId::text),
     };
 
     let mut text = Vec::with_capacity(USUAL_TEXT_BYTES);
@@ -102,17 +102,17 @@ const USUAL_TEXT_BYTES: usize = 1_024;
 struct Content<'a, A> {
     actor: A,
     #[serde(skip_serializing_if = "Option::is_none")]
-    agent_id: Option<Text<AgentId>>,
+    agent_id: Option<ShortText>,
     at: String,
     data: Box<RawValue>,
     event: &'static str,
-    id: Text<EventId>,
+    id: ShortText,
     #[serde(skip_serializing_if = "Option::is_none")]
-    policy_id: Option<Text<PolicyId>>,
+    policy_id: Option<ShortText>,
     request_id: &'a str,
     seq: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
-    token_id: Option<Text<TokenId>>,
+    token_id: Option<ShortText>,
 }
 
 /// Derives a ULID from the event's time and position, so every node generates the same id.

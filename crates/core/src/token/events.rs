@@ -11,13 +11,11 @@ use super::{
     TokenContext, TokenDetails, TokenRecord, denial_budget,
 };
 use crate::{
-    Hash, Millis, Seconds, State, Subject,
-    audited::{SortedFields, Text, events, object, time, without_secrets},
+    Hash, Millis, Seconds, ShortText, State, Subject,
+    audited::{SortedFields, events, object, time, without_secrets},
     billing::TokenCount,
     capacity::{Writer, stored::Size},
-    id::{
-        AgentId, GrantId, ProviderId, ResourceId, SigningKeyId, Tenant, TokenId, TrustedIssuerId,
-    },
+    id::{AgentId, GrantId, ProviderId, ResourceId, Tenant, TokenId},
     limits, rfc3339,
 };
 
@@ -81,27 +79,27 @@ struct IssuedData<'a> {
     /// so nothing is allocated.
     act: Value,
     client_auth: &'static str,
-    expires_at: String,
+    expires_at: ShortText,
     external_subject: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    grant_id: Option<Text<GrantId>>,
+    grant_id: Option<ShortText>,
     grant_type: Option<&'static str>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    identity_provider_id: Option<Text<ProviderId>>,
+    identity_provider_id: Option<ShortText>,
     intent: Option<&'a str>,
     issuer: &'a str,
-    kid: Text<SigningKeyId>,
-    may_act: Option<Text<AgentId>>,
-    parent_token_id: Option<Text<TokenId>>,
+    kid: ShortText,
+    may_act: Option<ShortText>,
+    parent_token_id: Option<ShortText>,
     #[serde(skip_serializing_if = "Option::is_none")]
     request: Option<RequestAttributes>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    resource_id: Option<Text<ResourceId>>,
-    root_token_id: Option<Text<TokenId>>,
+    resource_id: Option<ShortText>,
+    root_token_id: Option<ShortText>,
     scope: &'a [String],
     subject: String,
     target_service: String,
-    trusted_issuer_id: Option<Text<TrustedIssuerId>>,
+    trusted_issuer_id: Option<ShortText>,
     ttl: Seconds,
 }
 
@@ -116,25 +114,25 @@ impl<'a> IssuedData<'a> {
         let ttl = details.expires_at.saturating_sub(details.issued_at);
 
         Self {
-            grant_id: delegation_chain.grant().map(Text),
-            identity_provider_id: provider.map(Text),
+            grant_id: delegation_chain.grant().map(GrantId::text),
+            identity_provider_id: provider.map(ProviderId::text),
             act: json!(Actor::chain(delegation_chain.actors())),
             client_auth: client_auth.as_str(),
-            expires_at: rfc3339::seconds(details.expires_at),
+            expires_at: rfc3339::short_seconds(details.expires_at),
             external_subject: workload.map(|(_, subject)| subject.as_str()),
             grant_type: provenance.grant_type(),
             intent: details.intent.as_deref(),
             issuer,
-            kid: Text(details.signing_key),
-            may_act: may_act.map(Text),
-            parent_token_id: delegation_chain.ancestors.last().copied().map(Text),
+            kid: details.signing_key.text(),
+            may_act: may_act.map(AgentId::text),
+            parent_token_id: delegation_chain.ancestors.last().copied().map(TokenId::text),
             request: provenance.attributes.for_event(Some(ttl)),
-            resource_id: provenance.resource.map(Text),
-            root_token_id: delegation_chain.ancestors.first().copied().map(Text),
+            resource_id: provenance.resource.map(ResourceId::text),
+            root_token_id: delegation_chain.ancestors.first().copied().map(TokenId::text),
             scope: &details.scope,
             subject: delegation_chain.subject(),
             target_service: without_secrets(&details.target_service),
-            trusted_issuer_id: workload.map(|(issuer, _)| Text(*issuer)),
+            trusted_issuer_id: workload.map(|(issuer, _)| issuer.text()),
             ttl,
         }
     }
