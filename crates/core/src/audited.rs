@@ -204,6 +204,10 @@ pub(super) fn marked(fields: &[(&'static str, bool)]) -> Vec<&'static str> {
 /// Strips a URL's userinfo, query and fragment, which often hold secrets. Non-URLs are returned
 /// unchanged.
 pub fn without_secrets(text: &str) -> String {
+    if !text.bytes().any(|byte| matches!(byte, b'@' | b'?' | b'#')) {
+        return text.to_owned();
+    }
+
     let start = text.split(['?', '#']).next().unwrap_or_default();
     let Some((scheme, rest)) = start.split_once("://") else {
         return if start.contains(':') { start } else { text }.to_owned();

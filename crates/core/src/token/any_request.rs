@@ -134,6 +134,6 @@ impl<'a> RequestRef<'a> {
     /// See [`super::RequestAttributes::is_target_shortened`].
     pub(super) fn is_target_shortened(self) -> bool {
         let target = self.target_service();
-        target.contains(['@', '?', '#']) && without_secrets(target) != target
+        without_secrets(target) != target
     }
 }
