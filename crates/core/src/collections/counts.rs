@@ -34,8 +34,13 @@ impl<K: Ord + Clone> Counts<K> {
 
     /// Adds `number` to the count of `key`.
     pub fn add(&mut self, key: K, number: u64) {
-        let sum = self.get(&key).saturating_add(number);
-        self.set(key, sum);
+        match self.numbers.get_mut(&key) {
+            Some(count) => {
+                *count = count.saturating_add(number);
+                self.total = self.total.saturating_add(number);
+            }
+            None => self.set(key, number),
+        }
     }
 
     /// Subtracts `number` from the count of `key`.
