@@ -129,7 +129,7 @@ impl Numbers {
             expires_at: live.expires_at,
             revoked: live.revoked,
             listed,
-            charge: record.charge,
+            charge: record.charge.clone(),
         });
     }
 }

@@ -121,7 +121,7 @@ impl Tokens {
         if record.access.is_none() {
             record.charge =
                 TokenCharge::new(&access, details.intent.as_deref(), record.context.as_deref());
-            let writer = Writer::new(record.live.agent, record.charge.person);
+            let writer = Writer::new(record.live.agent, record.charge.person());
             self.memory.add(tenant.org, writer, record.charge.bytes.into());
 
             record.issued_at = u32::try_from(details.issued_at).unwrap_or(u32::MAX);
@@ -191,7 +191,7 @@ impl Tokens {
         self.counts.subtract(tenant, 1);
         self.memory.subtract(
             tenant.org,
-            Writer::new(live.agent, charge.person),
+            Writer::new(live.agent, charge.person()),
             charge.bytes.into(),
         );
 

@@ -2,8 +2,10 @@
 //!
 //! A token is charged from its issuance until its record is removed. Revoking it frees nothing.
 
+use std::sync::Arc;
+
 use super::{TokenAccess, TokenCharge, TokenContext};
-use crate::{codec, limits};
+use crate::{codec, id::PersonId, limits};
 
 impl TokenCharge {
     /// Estimates a token's memory use. Its `TokenAccess` is counted in full even if other tokens
@@ -23,7 +25,11 @@ impl TokenCharge {
             bytes: u32::try_from(fixed + variable).unwrap_or(u32::MAX),
             person: context
                 .and_then(|context| context.on_behalf_of)
-                .map(|authority| authority.person),
+                .map(|authority| Arc::new(authority.person)),
         }
+    }
+
+    pub(crate) fn person(&self) -> Option<PersonId> {
+        self.person.as_deref().copied()
     }
 }

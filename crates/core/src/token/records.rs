@@ -84,11 +84,12 @@ pub struct TokenRecord {
 
 /// The memory charged for a token. The charge is stored rather than recomputed, because snapshots
 /// omit a revoked token's details.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TokenCharge {
     pub bytes: u32,
-    /// The person who is charged along with the token's agent.
-    pub person: Option<PersonId>,
+    /// The person who is charged along with the token's agent. Most tokens have none, and a pointer
+    /// is half the size of an id.
+    pub person: Option<Arc<PersonId>>,
 }
 
 /// Extra data for delegated and on-behalf-of tokens.

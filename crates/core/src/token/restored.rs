@@ -169,9 +169,9 @@ impl<I: Indexer> RestoredTokens<I> {
         let mut record = TokenRecord::new(hash, live);
         holder.records += 1;
 
-        record.charge = token.charge;
+        record.charge = token.charge.clone();
         let charged = u64::from(token.charge.bytes);
-        match token.charge.person {
+        match token.charge.person() {
             Some(person) => {
                 self.memory.add(holder.tenant.org, Writer::OnBehalf((holder.id, person)), charged);
             }
