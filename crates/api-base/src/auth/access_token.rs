@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use authrai_core::{
     Actor,
-    id::{AgentId, Environment, OrgId, Tenant},
-    verify::{Reason, Valid, Verdict, VerifyRequest, View, decide_hit},
+    id::{AgentId, Environment, OrgId, Tenant, TokenId},
+    verify::{Reason, Valid, Verdict, VerifyRequest, View, decide_hit, decide_record},
 };
 use authrai_node::actors::{Lane, RequestContext};
 use axum::{
@@ -34,6 +34,7 @@ pub struct AccessToken {
     pub tenant: Tenant,
     /// The ID that the call is charged to: the person's, or else the agent's.
     pub caller: [u8; 16],
+    id: TokenId,
     context: RequestContext,
 }
 
@@ -62,9 +63,9 @@ impl FromRequestParts<App> for AccessToken {
 
 impl AccessToken {
     fn new(text: String, holder: Holder, extensions: &Extensions) -> Self {
-        let Holder { tenant, agent, caller } = holder;
+        let Holder { token, tenant, agent, caller } = holder;
         let context = context_of(Actor::Agent(agent), tenant.org, extensions);
-        Self { text, tenant, caller, context }
+        Self { text, tenant, caller, id: token, context }
     }
 
     /// Verifies the token of a batched call. Returns `None` if a single lookup is not enough to
@@ -96,7 +97,23 @@ impl AccessToken {
         Arc::clone(&app.views.without_lease())
     }
 
-    /// Checks the token against further `conditions`. `view` should come from [`Self::view`].
+    /// Checks this token against further `conditions`. `view` should come from [`Self::view`].
+    ///
+    /// # Errors
+    ///
+    /// [`Code::INVALID_TOKEN`].
+    pub fn recheck<'a>(
+        &self,
+        view: &'a View,
+        conditions: &VerifyRequest<'_>,
+    ) -> ApiResult<Valid<'a>> {
+        require_valid(match view.state.tokens.get(&self.id) {
+            Some(record) => decide_record(view, record, 0, conditions),
+            None => Verdict::Invalid(Reason::Expired),
+        })
+    }
+
+    /// Checks the token in `conditions` against `view` alone, which may be missing a revocation.
     ///
     /// # Errors
     ///
@@ -148,6 +165,7 @@ impl CallShare {
 /// Whom a token was issued to.
 #[derive(Clone, Copy)]
 struct Holder {
+    token: TokenId,
     tenant: Tenant,
     agent: AgentId,
     caller: [u8; 16],
@@ -157,7 +175,7 @@ impl Holder {
     fn of(token: &Valid<'_>) -> Self {
         let subject = token.delegation_chain.as_ref().and_then(|chain| chain.on_behalf_of);
         let caller = subject.map_or(token.agent.id.0, |subject| subject.person.0);
-        Self { tenant: token.agent.tenant, agent: token.agent.id, caller }
+        Self { token: token.token_id, tenant: token.agent.tenant, agent: token.agent.id, caller }
     }
 
     fn share(self) -> CallShare {

@@ -118,9 +118,19 @@ pub fn decide_hit<'a>(
     }
 
     let issued = view.state.tokens.find(&TokenFingerprint::of(request.token))?;
+    Some(decide_record(view, issued, now_ms, request))
+}
+
+/// Like [`decide_hit`], for a token that is already known to be the one that `issued` describes.
+pub fn decide_record<'a>(
+    view: &'a View,
+    issued: &'a TokenRecord,
+    now_ms: u64,
+    request: &VerifyRequest<'_>,
+) -> Verdict<'a> {
     match check_issued(&view.state, issued, now_s(view, now_ms), request) {
-        Ok(valid) => Some(Verdict::Valid(valid)),
-        Err(reason) => Some(Verdict::Invalid(reason)),
+        Ok(valid) => Verdict::Valid(valid),
+        Err(reason) => Verdict::Invalid(reason),
     }
 }
 

@@ -7,7 +7,9 @@ mod decide;
 mod reason;
 mod view;
 
-pub use decide::{Valid, Verdict, VerifyRequest, decide, decide_hit, decide_settled};
+pub use decide::{
+    Valid, Verdict, VerifyRequest, decide, decide_hit, decide_record, decide_settled,
+};
 pub use reason::Reason;
 pub use view::{View, Views};
 
