@@ -88,11 +88,11 @@ fn record_hash(id: &[u8], path: &str, name: &[u8]) -> Hash {
 
 /// Hashes a body together with `is_signed`, which says whether the agent signed the request.
 ///
-/// The JSON is canonicalized first, so member order does not matter. If canonicalizing would round
-/// a number, the body's original `source` is hashed instead.
+/// Member order and whitespace do not matter, because a [`Value`] has neither. If parsing may have
+/// rounded a number, the body's original `source` is hashed instead.
 pub fn digest(body: &Value, source: &[u8], is_signed: bool) -> Hash {
-    let canonical = if is_exact(body) { serde_json_canonicalizer::to_vec(body).ok() } else { None };
-    let json = canonical.as_deref().unwrap_or(source);
+    let sorted = if is_exact(body) { serde_json::to_vec(body).ok() } else { None };
+    let json = sorted.as_deref().unwrap_or(source);
     Sha256::new().chain_update([is_signed.into()]).chain_update(json).finalize().into()
 }
 
