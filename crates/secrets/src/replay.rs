@@ -5,14 +5,19 @@
 //! API key can decrypt it. The cipher is XChaCha20-Poly1305 with a random nonce, since concurrent
 //! requests encrypt different secrets under one key.
 
-use hkdf::Hkdf;
-use sha2::Sha256;
+use std::sync::LazyLock;
+
+use ring::hkdf::{HKDF_SHA256, Salt};
 use zeroize::Zeroizing;
 
 use super::{NONCE_BYTES, decrypt, encrypt};
 
 const VERSION: u8 = 1;
 const PURPOSE: &[u8] = b"authrai idempotent replay";
+
+/// Every token that an SDK requests needs a key. Without SHA instructions, `ring` derives it in half
+/// the time of the `hkdf` crate.
+static NO_SALT: LazyLock<Salt> = LazyLock::new(|| Salt::new(HKDF_SHA256, &[]));
 
 /// One record's encryption key. Zeroized on drop.
 #[derive(Clone)]
@@ -29,8 +34,10 @@ impl ReplayKey {
     /// Never panics: 32 bytes is a valid HKDF output length.
     pub fn derive(secret: &str, record: [u8; 32]) -> Self {
         let mut key = Zeroizing::new([0; 32]);
-        Hkdf::<Sha256>::new(None, secret.as_bytes())
-            .expand_multi_info(&[PURPOSE, &record], key.as_mut())
+        NO_SALT
+            .extract(secret.as_bytes())
+            .expand(&[PURPOSE, &record], HKDF_SHA256)
+            .and_then(|output| output.fill(key.as_mut()))
             .expect("HKDF can return 32 bytes");
         Self { key, record }
     }

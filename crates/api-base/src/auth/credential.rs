@@ -6,13 +6,13 @@
 
 use std::borrow::Cow;
 
+use authrai_codec::Sha256;
 use authrai_core::{
     Hash,
     id::{Environment, OrgId, Tenant},
 };
 use authrai_secrets::KeyKind;
 use axum::http::{HeaderMap, HeaderName, header};
-use sha2::{Digest, Sha256};
 
 use super::{
     cookies::{CookieOwner, Cookies, SESSION_HEADER},
@@ -116,7 +116,7 @@ impl<'a> Credential<'a> {
     }
 
     fn new(claim: Claim, text: &'a str) -> Self {
-        Self { claim, hash: Sha256::digest(text).into(), text, is_for_backup: false }
+        Self { claim, hash: Sha256::digest(text), text, is_for_backup: false }
     }
 }
 

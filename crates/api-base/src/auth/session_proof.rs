@@ -10,8 +10,8 @@
 //! have to be carried in the sign-in attempt's cookie, which a server on another port can
 //! overwrite.
 
+use authrai_codec::Sha256;
 use axum::http::HeaderMap;
-use sha2::{Digest, Sha256};
 
 use super::cookies;
 use crate::{

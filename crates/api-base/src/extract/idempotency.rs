@@ -6,13 +6,13 @@
 
 use std::sync::Arc;
 
+use authrai_codec::Sha256;
 use authrai_core::{Hash, limits};
 use authrai_json::is_in_exact_range;
 use authrai_node::actors::IdempotentRequest;
 use authrai_secrets::ReplayKey;
 use axum::http::{HeaderMap, HeaderName, Method, request::Parts};
 use serde_json::Value;
-use sha2::{Digest, Sha256};
 
 use crate::{
     admission::notes::Notes,
@@ -83,7 +83,6 @@ fn record_hash(id: &[u8], path: &str, name: &[u8]) -> Hash {
         .chain_update([0])
         .chain_update(name)
         .finalize()
-        .into()
 }
 
 /// Hashes a body together with `is_signed`, which says whether the agent signed the request.
@@ -93,7 +92,7 @@ fn record_hash(id: &[u8], path: &str, name: &[u8]) -> Hash {
 pub fn digest(body: &Value, source: &[u8], is_signed: bool) -> Hash {
     let sorted = if is_exact(body) { serde_json::to_vec(body).ok() } else { None };
     let json = sorted.as_deref().unwrap_or(source);
-    Sha256::new().chain_update([is_signed.into()]).chain_update(json).finalize().into()
+    Sha256::new().chain_update([u8::from(is_signed)]).chain_update(json).finalize()
 }
 
 fn is_exact(value: &Value) -> bool {

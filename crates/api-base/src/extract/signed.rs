@@ -3,13 +3,13 @@
 //! The signature covers the method, the path as sent, the body digest, and any other components
 //! that the agent chooses.
 
+use authrai_codec::Sha256;
 use authrai_core::{Rejection, Seconds, agent::Agent, limits, token::SignedRequest};
 use authrai_token::signature::{self, Message, RequestSignature};
 use axum::{
     extract::{FromRequest, Request},
     http::{HeaderMap, Method, Uri, header},
 };
-use sha2::{Digest, Sha256};
 
 use super::{
     body::{check_content_type, read, receive},
@@ -130,7 +130,7 @@ pub fn verify(
         key_epoch: agent.key_epoch,
         created_s: signature.created_s,
         expires_s: signature.expires_s,
-        nonce: Sha256::digest(&signature.nonce).into(),
+        nonce: Sha256::digest(&signature.nonce),
     })
 }
 
