@@ -50,7 +50,8 @@ fn sole_token<'a>(
 
 /// Returns the key in a header's value, after any scheme.
 pub fn extract_key(value: &HeaderValue) -> Option<Cow<'_, str>> {
-    let text = value.to_str().ok()?;
+    // `to_str` would check a long token one byte at a time.
+    let text = str::from_utf8(value.as_bytes()).ok().filter(|text| text.is_ascii())?;
     let Some((scheme, key)) = text.split_once(' ') else { return Some(text.into()) };
     let key = key.trim_start();
 

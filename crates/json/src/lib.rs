@@ -67,7 +67,10 @@ const TOO_MANY: &str = "there are too many values";
 ///
 /// [`JsonError`] for any other input.
 pub fn parse(text: &[u8], limits: Limits) -> Result<Value, JsonError> {
-    let mut source = serde_json::Deserializer::from_slice(text);
+    // Validating UTF-8 once is cheaper than validating each string.
+    let utf8 =
+        str::from_utf8(text).map_err(|error| JsonError::Malformed(why_not_json(text, &error)))?;
+    let mut source = serde_json::Deserializer::from_str(utf8);
     let error = match read(&mut source, limits).and_then(|value| source.end().map(|()| value)) {
         Ok(value) => return Ok(value),
         Err(error) => error.to_string(),
@@ -92,7 +95,7 @@ pub fn fits(value: &Value, limits: Limits) -> bool {
 
 /// Returns an upper bound on the number of values in `text`, much faster than parsing it.
 pub fn values_at_most(text: &[u8]) -> usize {
-    let count = |needle: u8| text.iter().filter(|byte| **byte == needle).count();
+    let count = |needle: u8| memchr::memchr_iter(needle, text).count();
     1 + count(b',') + count(b'[') + count(b'{') * OBJECT_VALUES
 }
 

@@ -100,6 +100,30 @@ impl fmt::Debug for Token {
 /// Returns whether a string is a well-formed token, and so is safe in a header or shell (RFC 6750,
 /// section 2.1).
 pub(crate) fn is_well_formed(text: &str) -> bool {
+    // Unlike `all`, a fold has no early exit, so the compiler checks many bytes at once.
     (1..=TOKEN_MAX_BYTES).contains(&text.len())
-        && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._~+/=".contains(&byte))
+        && text.bytes().fold(true, |is_valid, byte| is_valid & is_token_byte(byte))
+}
+
+/// The range from `-` to `9` also holds `.` and `/`.
+const fn is_token_byte(byte: u8) -> bool {
+    byte.is_ascii_alphabetic()
+        | matches!(byte, b'-'..=b'9')
+        | (byte == b'_')
+        | (byte == b'~')
+        | (byte == b'+')
+        | (byte == b'=')
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_token_has_only_the_characters_of_rfc_6750() {
+        for character in '\0'..='\u{ff}' {
+            let is_allowed = character.is_ascii_alphanumeric() || "-._~+/=".contains(character);
+            assert_eq!(is_well_formed(&format!("a{character}a")), is_allowed, "{character:?}");
+        }
+    }
 }

@@ -200,7 +200,9 @@ pub fn bearer(headers: &HeaderMap) -> Result<&str, Problem> {
         ));
     }
 
-    match value.to_str().ok().and_then(|value| value.trim().split_once(' ')) {
+    // `to_str` would check a long token one byte at a time.
+    let ascii = str::from_utf8(value.as_bytes()).ok().filter(|text| text.is_ascii());
+    match ascii.and_then(|value| value.trim().split_once(' ')) {
         Some((scheme, text)) if scheme.eq_ignore_ascii_case("bearer") => Ok(text.trim()),
         _ => Err(missing_key()),
     }

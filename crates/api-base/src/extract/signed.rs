@@ -8,7 +8,7 @@ use authrai_core::{Rejection, Seconds, agent::Agent, limits, token::SignedReques
 use authrai_token::signature::{self, Message, RequestSignature};
 use axum::{
     extract::{FromRequest, Request},
-    http::{HeaderMap, Method, Uri, header},
+    http::{HeaderMap, HeaderName, Method, Uri, header},
 };
 
 use super::{
@@ -19,6 +19,10 @@ use crate::{
     app::App,
     problem::{Code, Problem},
 };
+
+static SIGNATURE_INPUT: HeaderName = HeaderName::from_static("signature-input");
+static SIGNATURE: HeaderName = HeaderName::from_static("signature");
+static CONTENT_DIGEST: HeaderName = HeaderName::from_static("content-digest");
 
 /// A validated body and the request's signature, if any.
 #[derive(Debug)]
@@ -47,9 +51,9 @@ fn read_signature(
     headers: &HeaderMap,
     body: &[u8],
 ) -> Result<Option<RequestSignature>, Problem> {
-    let input = joined_header(headers, "signature-input")?;
-    let signature = joined_header(headers, "signature")?;
-    let digest = joined_header(headers, "content-digest")?;
+    let input = joined_header(headers, &SIGNATURE_INPUT)?;
+    let signature = joined_header(headers, &SIGNATURE)?;
+    let digest = joined_header(headers, &CONTENT_DIGEST)?;
     let fields = if input.is_some() { signable_headers(uri, headers) } else { Vec::new() };
 
     let message = Message {
@@ -66,7 +70,7 @@ fn read_signature(
 }
 
 /// Returns all values of a header, joined with commas.
-fn joined_header(headers: &HeaderMap, name: &str) -> Result<Option<String>, Problem> {
+fn joined_header(headers: &HeaderMap, name: &HeaderName) -> Result<Option<String>, Problem> {
     let lines: Result<Vec<_>, _> =
         headers.get_all(name).iter().map(|value| value.to_str()).collect();
     match lines {

@@ -7,7 +7,7 @@
 //! or trailer, such as one with a bare LF, also makes the request ambiguous, because it could hide
 //! the next request.
 
-use std::io::BufRead;
+use memchr::memchr;
 
 /// How much of each line is kept. Valid framing headers are never longer.
 const LINE_KEPT_BYTES: usize = 256;
@@ -75,10 +75,9 @@ impl Framing {
                     };
                 }
                 _ => {
-                    let unread = bytes;
-                    // `skip_until` is fast, and cannot fail on a slice.
-                    let length = bytes.skip_until(b'\n').unwrap_or_default();
-                    let line = &unread[..length];
+                    let length = memchr(b'\n', bytes).map_or(bytes.len(), |end| end + 1);
+                    let (line, rest) = bytes.split_at(length);
+                    bytes = rest;
 
                     self.keep(line);
                     if line.ends_with(b"\n") && self.finish_line() {
@@ -163,7 +162,7 @@ impl Framing {
 
 impl Head {
     fn read(&mut self, line: &[u8], is_cut: bool) {
-        let Some(colon) = line.iter().position(|byte| *byte == b':') else { return };
+        let Some(colon) = memchr(b':', line) else { return };
         let name = &line[..colon];
         let value = line[colon + 1..].trim_ascii();
 
