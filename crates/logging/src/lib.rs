@@ -21,11 +21,12 @@ use json_subscriber::JsonLayer;
 use opentelemetry_sdk::trace::SdkTracerProvider;
 use tracing::{Level, Subscriber};
 use tracing_appender::non_blocking::{NonBlocking, NonBlockingBuilder, WorkerGuard};
+use tracing_subscriber::filter::Targets;
 use tracing_subscriber::fmt::time::SystemTime;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::registry::LookupSpan;
 use tracing_subscriber::util::SubscriberInitExt;
-use tracing_subscriber::{EnvFilter, Layer, fmt};
+use tracing_subscriber::{Layer, fmt};
 
 use self::paced_writer::PacedWriter;
 
@@ -83,14 +84,15 @@ pub fn start(node: Option<u64>, format: Format, level: Level) -> Result<LogGuard
             .boxed(),
         Format::Json => json(node, lines).boxed(),
     };
-    let lines = lines.with_filter(EnvFilter::new(directives(level)));
+    let filter: Targets = directives(level).parse().expect("the directives are valid");
 
-    let subscriber = tracing_subscriber::registry().with(lines);
-    // Branch here instead of adding an `Option` layer, which would cause the filter to be
-    // re-evaluated for every disabled log line.
+    let registry = tracing_subscriber::registry();
     match &provider {
-        Some(provider) => subscriber.with(traces::layer(provider)).init(),
-        None => subscriber.init(),
+        Some(provider) => {
+            registry.with(lines.with_filter(filter)).with(traces::layer(provider)).init();
+        }
+        // A filter for one layer is consulted whenever a span is entered. A global one is not.
+        None => registry.with(lines).with(filter).init(),
     }
 
     panic::set_hook(Box::new(|info| {
