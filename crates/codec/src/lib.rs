@@ -245,5 +245,29 @@ pub mod bytes {
     }
 }
 
+/// Like [`bytes`], for a list of byte strings.
+pub mod byte_strings {
+    use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+    struct Bytes<'a>(&'a [u8]);
+
+    impl Serialize for Bytes<'_> {
+        fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+            to.serialize_bytes(self.0)
+        }
+    }
+
+    /// Writes the number of strings, followed by each one.
+    pub fn serialize<S: Serializer>(strings: &[Vec<u8>], to: S) -> Result<S::Ok, S::Error> {
+        to.collect_seq(strings.iter().map(|string| Bytes(string)))
+    }
+
+    /// Reads the strings.
+    pub fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Vec<u8>>, D::Error> {
+        let strings = Vec::<&[u8]>::deserialize(from)?;
+        Ok(strings.into_iter().map(Vec::from).collect())
+    }
+}
+
 #[cfg(test)]
 mod tests;

@@ -23,6 +23,7 @@ pub(crate) type Remnant = fn(&[u8], bool) -> &[u8];
 /// A record without its chain and position.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct StoredRecord {
+    #[serde(with = "authrai_codec::byte_strings")]
     pub tags: Vec<Vec<u8>>,
     #[serde(with = "codec::bytes")]
     pub bytes: Vec<u8>,
