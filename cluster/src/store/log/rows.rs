@@ -18,6 +18,8 @@ use crate::store::stored::StoredLogId;
 use crate::store::{frame, stored};
 
 const FINGERPRINT_BYTES: usize = 4;
+/// A shorter row holds about one request, so it has little repetition to remove.
+const COMPRESSED_MIN_BYTES: usize = 2_048;
 
 /// A point between two log entries. If two logs contain the same position, all their entries before
 /// that position are identical (Raft's Log Matching property).
@@ -75,7 +77,10 @@ pub(crate) fn encode(fingerprint: u32, entries: &[&Entry]) -> Result<Vec<(u64, V
     let mut encoded = Vec::with_capacity(rows.len());
     for (link, row) in rows {
         let first = row.first;
-        let frames = frame::compress(row.finish());
+        let mut frames = row.finish();
+        if frames.len() >= COMPRESSED_MIN_BYTES {
+            frames = frame::compress(frames);
+        }
         encoded.push((first, [link.as_slice(), &frames].concat()));
     }
     Ok(encoded)
