@@ -21,6 +21,7 @@ use crate::base::ids::{Boot, NodeId};
 use crate::base::limits::LEASE_RETRY_PAUSE;
 use crate::base::machine::Machine;
 use crate::base::metrics;
+use crate::base::types::Metrics;
 use crate::lease::{
     Action, EntryLeader, Granter, Holder, LeaseResponse, Params, Reason, Report, Request,
     RevokeDecision,
@@ -61,6 +62,12 @@ pub(crate) async fn run<M: Machine>(
     driver.run(inbox).await;
 }
 
+/// Returns this node's role, the term and the leader. The other metrics change several times per
+/// entry, and do not affect leases.
+fn leadership_in(metrics: &Metrics) -> (ServerState, u64, Option<NodeId>) {
+    (metrics.state, metrics.current_term, metrics.current_leader)
+}
+
 pub(super) struct Driver<M: Machine> {
     pub(super) core: Arc<Core<M>>,
     pub(super) node: NodeId,
@@ -95,10 +102,8 @@ impl<M: Machine> Driver<M> {
         loop {
             // Published changes must be processed before the events that depend on them.
             self.update_members(&members.borrow_and_update().clone());
-            let (state, term, leader) = {
-                let metrics = metrics.borrow_and_update();
-                (metrics.state, metrics.current_term, metrics.current_leader)
-            };
+            let leadership = leadership_in(&metrics.borrow_and_update());
+            let (state, term, leader) = leadership;
             self.update_leader(state, term, leader);
             let newest = *positions.borrow_and_update();
             self.update_positions(newest);
@@ -116,10 +121,12 @@ impl<M: Machine> Driver<M> {
                     Some(event) => self.handle_event(event),
                 },
                 _ = positions.changed() => {}
-                changed = metrics.changed() => if changed.is_err() {
-                    // The engine has stopped, so the node has too.
-                    break;
-                },
+                changed = metrics.wait_until(|now| leadership_in(now) != leadership) => {
+                    if changed.is_err() {
+                        // The engine has stopped, so the node has too.
+                        break;
+                    }
+                }
                 _ = members.changed() => {}
                 () = sleep_until(wake) => {}
             }
