@@ -10,7 +10,7 @@ use std::{
 };
 
 use http::Method;
-use serde_json::Value;
+use serde::Deserialize;
 use tokio::{
     sync::{Semaphore, oneshot},
     time::Instant,
@@ -18,6 +18,7 @@ use tokio::{
 
 use crate::{
     error::Error,
+    outcome::Outcome,
     request::Request,
     system::lock,
     trace::{self, with_traceparent},
@@ -57,9 +58,15 @@ pub(crate) struct Batcher {
 #[derive(Default)]
 struct Batch {
     /// Each item's JSON and its reply channel.
-    items: Vec<(String, oneshot::Sender<Result<Value, Error>>)>,
+    items: Vec<(String, oneshot::Sender<Result<Outcome, Error>>)>,
     bytes: usize,
     is_closed: bool,
+}
+
+#[derive(Deserialize)]
+struct BatchResponse {
+    #[serde(default)]
+    results: Vec<Outcome>,
 }
 
 impl Batch {
@@ -78,13 +85,13 @@ impl Batcher {
 
     /// Adds `item` to a batch and returns its result. The item must be well-formed, because one
     /// malformed item makes the node reject the whole batch.
-    pub async fn submit(self: &Arc<Self>, item: String) -> Result<Value, Error> {
+    pub async fn submit(self: &Arc<Self>, item: String) -> Result<Outcome, Error> {
         let (caller, result) = oneshot::channel();
         self.add(item, caller);
         result.await.map_err(|_| Error::unavailable("the runtime is shutting down"))?
     }
 
-    fn add(self: &Arc<Self>, item: String, caller: oneshot::Sender<Result<Value, Error>>) {
+    fn add(self: &Arc<Self>, item: String, caller: oneshot::Sender<Result<Outcome, Error>>) {
         let mut newest = lock(&self.newest);
         if let Some(batch) = newest.upgrade()
             && let mut batch = lock(&batch)
@@ -115,7 +122,7 @@ impl Batcher {
         if callers.is_empty() {
             return;
         }
-        let mut results = self.send(&items, opened).await;
+        let results = self.send(&items, opened).await;
 
         // Let the next batch go out before waking this batch's callers, so that the node stays busy
         // while they run.
@@ -124,17 +131,22 @@ impl Batcher {
             tokio::task::yield_now().await;
         }
 
-        for (index, caller) in callers.into_iter().enumerate() {
-            let result = match &mut results {
-                Ok(results) => Ok(results[index].take()),
-                Err(error) => Err(error.clone()),
-            };
-            let _ = caller.send(result);
+        match results {
+            Ok(results) => {
+                for (caller, result) in callers.into_iter().zip(results) {
+                    let _ = caller.send(Ok(result));
+                }
+            }
+            Err(error) => {
+                for caller in callers {
+                    let _ = caller.send(Err(error.clone()));
+                }
+            }
         }
     }
 
     /// Returns exactly one result per item.
-    async fn send(&self, items: &[String], opened: Instant) -> Result<Vec<Value>, Error> {
+    async fn send(&self, items: &[String], opened: Instant) -> Result<Vec<Outcome>, Error> {
         let request = Request {
             json: Some(format!(r#"{{"{}":[{}]}}"#, self.route.field, items.join(",")).into()),
             timeout: Some(self.timeout.saturating_sub(opened.elapsed())),
@@ -142,10 +154,10 @@ impl Batcher {
             ..Request::new(Method::POST, self.route.path)
         };
 
-        let mut response = self.transport.call(request).await?;
-        match response.get_mut("results").map(Value::take) {
-            Some(Value::Array(results)) if results.len() == items.len() => Ok(results),
-            _ => Err(Error::unexpected("one result per item")),
+        let BatchResponse { results } = self.transport.call_as(request).await?;
+        if results.len() != items.len() {
+            return Err(Error::unexpected("one result per item"));
         }
+        Ok(results)
     }
 }

@@ -12,12 +12,12 @@ use std::{
 };
 
 use http::{Method, StatusCode};
-use serde_json::Value;
 use tokio::time::Instant;
 
 use crate::{
     batch::{Batcher, CALLS},
     error::{Error, ErrorKind},
+    outcome::Outcome,
     request::Request,
     transport::Transport,
 };
@@ -55,7 +55,7 @@ impl Decider {
     }
 
     /// Returns the decision on `call`, a body for `POST /v1/calls`. `token` must be well-formed.
-    pub async fn decide(&self, token: &str, call: String) -> Result<Value, Error> {
+    pub async fn decide(&self, token: &str, call: String) -> Result<Outcome, Error> {
         let start = Instant::now();
         let others = self.in_flight.fetch_add(1, Relaxed);
         let _in_flight = InFlight(&self.in_flight);
@@ -63,7 +63,7 @@ impl Decider {
             return self.send_alone(token, call, start).await;
         }
 
-        let item = format!(r#"{{"token":"{token}","call":{call}}}"#);
+        let item = [r#"{"token":""#, token, r#"","call":"#, &call, "}"].concat();
         let failure = match self.batcher.submit(item).await.map(split_result) {
             Ok(Err(error)) if is_temporary(&error) => error,
             Ok(result) => return result,
@@ -80,7 +80,12 @@ impl Decider {
         }
     }
 
-    async fn send_alone(&self, token: &str, call: String, start: Instant) -> Result<Value, Error> {
+    async fn send_alone(
+        &self,
+        token: &str,
+        call: String,
+        start: Instant,
+    ) -> Result<Outcome, Error> {
         let patience = PATIENCE_PER_MIB.mul_f64(call.len() as f64 / f64::from(1 << 20));
         let timeout = (self.timeout + patience).min(TIMEOUT_MAX);
         let request = Request {
@@ -91,13 +96,13 @@ impl Decider {
         .access_token(token)
         .timeout(timeout.saturating_sub(start.elapsed()));
 
-        // Box this future. Otherwise it would enlarge the future of every call, even a batched one.
-        Box::pin(self.transport.call(request)).await
+        self.transport.call_as(request).await
     }
 }
 
-fn split_result(result: Value) -> Result<Value, Error> {
-    let Some(problem) = result.get("error") else { return Ok(result) };
+fn split_result(result: Outcome) -> Result<Outcome, Error> {
+    let Outcome::Other(json) = &result else { return Ok(result) };
+    let Some(problem) = json.get("error") else { return Ok(result) };
 
     let status = problem["status"].as_u64().and_then(|status| u16::try_from(status).ok());
     Err(match status.and_then(|status| StatusCode::from_u16(status).ok()) {

@@ -138,7 +138,13 @@ impl Transport {
     /// # Errors
     /// If no node responds or the request is rejected.
     pub async fn call(&self, request: Request) -> Result<Value, Error> {
-        json_of(self.send(request).await?).await
+        self.call_as(request).await
+    }
+
+    /// Like [`Transport::call`], for any type of response.
+    pub(crate) async fn call_as<T: DeserializeOwned>(&self, request: Request) -> Result<T, Error> {
+        // Boxing keeps this large future out of its callers', even those that rarely get here.
+        json_of(Box::pin(self.send(request)).await?).await
     }
 
     /// Sends a request and returns the last response, regardless of status.

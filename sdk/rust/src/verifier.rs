@@ -12,6 +12,7 @@ use crate::{
     caller::{Caller, Environment},
     decider::Decider,
     error::Error,
+    outcome::{Outcome, WithCaller},
     request::Request,
     system::{unique_id, variable},
     token::is_well_formed,
@@ -154,7 +155,7 @@ impl Verifier {
             // so retry this token alone.
             Err(_) if self.max_staleness_s.is_some() => {
                 let request = Request::post("/v1/tokens/verify", &params);
-                self.transport.call(request.timeout(self.timeout - self.timeout / 5)).await
+                self.transport.call_as(request.timeout(self.timeout - self.timeout / 5)).await
             }
             verdict => verdict,
         };
@@ -232,15 +233,19 @@ impl Verifier {
         }
     }
 
-    fn parse_decision(&self, token: &str, response: Value) -> Result<Decision, Error> {
-        if response["decision"] == "allowed"
-            && let Some(seq) = response["seq"].as_u64()
-        {
-            let caller = Box::new(self.parse_verdict(token, response)?);
-            return Ok(Decision::Allowed { caller, seq });
+    fn parse_decision(&self, token: &str, outcome: Outcome) -> Result<Decision, Error> {
+        match outcome {
+            Outcome::WithCaller(result)
+                if result.decision.as_deref() == Some("allowed")
+                    && let Some(seq) = result.seq =>
+            {
+                Ok(Decision::Allowed { caller: Box::new(self.check_caller(token, *result)?), seq })
+            }
+            Outcome::WithCaller(_) => Err(Error::unexpected("a decision")),
+            Outcome::Other(json) => {
+                serde_json::from_value(json).map_err(|_| Error::unexpected("a decision"))
+            }
         }
-
-        serde_json::from_value(response).map_err(|_| Error::unexpected("a decision"))
     }
 
     fn verify_params(&self, token: &str, scopes: &BTreeSet<&str>) -> Result<Value, Error> {
@@ -258,15 +263,19 @@ impl Verifier {
         Ok(params)
     }
 
-    fn parse_verdict(&self, token: &str, verdict: Value) -> Result<Caller, Error> {
-        if verdict["valid"] == false
-            && let Some(reason) = verdict["reason"].as_str()
-        {
-            return Err(Error::verdict(reason));
+    fn parse_verdict(&self, token: &str, outcome: Outcome) -> Result<Caller, Error> {
+        match outcome {
+            Outcome::WithCaller(result) => self.check_caller(token, *result),
+            Outcome::Other(json) => match json["reason"].as_str() {
+                Some(reason) if json["valid"] == false => Err(Error::verdict(reason)),
+                _ => Err(Error::unexpected("a verdict")),
+            },
         }
+    }
 
-        if verdict["valid"] == true
-            && let Ok(caller) = serde_json::from_value::<Caller>(verdict)
+    fn check_caller(&self, token: &str, result: WithCaller) -> Result<Caller, Error> {
+        let WithCaller { valid, caller, .. } = result;
+        if valid
             && caller.organization_id == *self.organization
             && caller.environment == self.environment
             && caller.stale_seconds <= self.max_staleness_s
@@ -323,6 +332,10 @@ mod tests {
 
     const ORG: &str = "org_01j1qz4zk8e6m2v7x9c3b5n0ah";
 
+    fn outcome(json: &Value) -> Outcome {
+        serde_json::from_str(&json.to_string()).unwrap()
+    }
+
     fn transport() -> Transport {
         Transport::new("http://127.0.0.1:1", Options::default()).unwrap()
     }
@@ -349,7 +362,7 @@ mod tests {
             "organization_id": ORG, "environment": "live", "token_id": "tok_1", "scope": ["a"],
             "target_service": "a", "expires_at": "",
         });
-        let decision = verifier.parse_decision("t", allowed.clone());
+        let decision = verifier.parse_decision("t", outcome(&allowed));
         assert!(matches!(decision, Ok(Decision::Allowed { seq: 7, .. })), "{decision:?}");
         for (name, value) in [
             ("decision", Value::Null),
@@ -362,7 +375,7 @@ mod tests {
         ] {
             let mut bad = allowed.clone();
             bad[name] = value;
-            let error = verifier.parse_decision("t", bad).unwrap_err();
+            let error = verifier.parse_decision("t", outcome(&bad)).unwrap_err();
             assert_eq!(error.kind(), ErrorKind::Unavailable, "{name}");
         }
     }
@@ -375,7 +388,7 @@ mod tests {
             "environment": "live", "token_id": "tok_1", "scope": ["a"], "expires_at": "",
             "target_service": "a",
         });
-        assert!(verifier.parse_verdict("t", good.clone()).is_ok());
+        assert!(verifier.parse_verdict("t", outcome(&good)).is_ok());
         for (name, value) in [
             ("valid", json!("true")),
             ("valid", json!(false)),
@@ -386,7 +399,7 @@ mod tests {
         ] {
             let mut bad = good.clone();
             bad[name] = value;
-            let error = verifier.parse_verdict("t", bad).unwrap_err();
+            let error = verifier.parse_verdict("t", outcome(&bad)).unwrap_err();
             assert_eq!(error.kind(), ErrorKind::Unavailable, "{name}");
         }
     }
