@@ -35,11 +35,11 @@ use crate::{
 
 /// Added to every response. They disable caching, stop browsers from running upstream content on
 /// the gateway's origin, and turn off nginx's buffering.
-const HARDENING: [(&str, &str); 4] = [
-    ("cache-control", "private, no-store"),
-    ("content-security-policy", "sandbox"),
-    ("x-content-type-options", "nosniff"),
-    ("x-accel-buffering", "no"),
+const HARDENING: [(HeaderName, HeaderValue); 4] = [
+    (header::CACHE_CONTROL, HeaderValue::from_static("private, no-store")),
+    (header::CONTENT_SECURITY_POLICY, HeaderValue::from_static("sandbox")),
+    (header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff")),
+    (HeaderName::from_static("x-accel-buffering"), HeaderValue::from_static("no")),
 ];
 
 /// The header in which `/readyz` says when the files were loaded, in milliseconds since the epoch.
@@ -66,9 +66,7 @@ impl Router {
     pub async fn serve(&self, request: Request) -> Response {
         let mut response = self.dispatch(request).await.unwrap_or_else(Rejection::into_problem);
         for (name, value) in HARDENING {
-            response
-                .headers_mut()
-                .insert(HeaderName::from_static(name), HeaderValue::from_static(value));
+            response.headers_mut().insert(name, value);
         }
         response
     }

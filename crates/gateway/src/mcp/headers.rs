@@ -88,7 +88,7 @@ pub fn check(headers: &HeaderMap, message: &Message, params: &[Param]) -> Result
 }
 
 fn is_mirror(name: &HeaderName) -> bool {
-    [METHOD, NAME].contains(name) || name.as_str().starts_with(PARAM_PREFIX)
+    name == METHOD || name == NAME || name.as_str().starts_with(PARAM_PREFIX)
 }
 
 fn check_version(headers: &HeaderMap, message: &Message) -> Result<(), Rejection> {
@@ -121,15 +121,13 @@ fn check_version(headers: &HeaderMap, message: &Message) -> Result<(), Rejection
 }
 
 /// Returns the headers that mirror a modern message, and none for a legacy one.
-pub fn mirror(message: &Message, params: &[Param]) -> HeaderMap {
-    if message.version().is_none() {
-        return HeaderMap::new();
-    }
-
-    expected_headers(message, params)
-        .into_iter()
-        .filter_map(|(name, value)| Some((name, encode(&value)?)))
-        .collect()
+pub fn mirror(
+    message: &Message,
+    params: &[Param],
+) -> impl Iterator<Item = (HeaderName, HeaderValue)> {
+    let is_modern = message.version().is_some();
+    let headers = if is_modern { expected_headers(message, params) } else { Vec::new() };
+    headers.into_iter().filter_map(|(name, value)| Some((name, encode(&value)?)))
 }
 
 fn mismatch(name: &HeaderName, why: &str) -> Rejection {

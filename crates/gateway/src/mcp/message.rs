@@ -207,9 +207,14 @@ impl Message {
 
     /// Serializes the message for the upstream.
     pub fn to_json(&self) -> String {
-        let id = if self.id.is_null() { String::new() } else { format!(r#""id":{},"#, self.id) };
+        let id = if self.id.is_null() {
+            String::new()
+        } else {
+            [r#""id":"#, &to_json(&self.id), ","].concat()
+        };
         let params = self.params_json(|_| true);
-        format!(r#"{{"jsonrpc":"2.0",{id}"method":"{}","params":{params}}}"#, self.method)
+        [r#"{"jsonrpc":"2.0","#, &id, r#""method":""#, self.method, r#"","params":"#, &params, "}"]
+            .concat()
     }
 
     /// Serializes some of the parameters as an object.
@@ -218,12 +223,17 @@ impl Message {
         let members: Vec<_> = params
             .filter(|(name, _)| is_wanted(name))
             .map(|(name, value)| match &self.arguments {
-                Some(json) if name == "arguments" => format!(r#""{name}":{json}"#),
-                Some(_) | None => format!(r#""{name}":{value}"#),
+                Some(json) if name == "arguments" => ["\"", name, "\":", json].concat(),
+                Some(_) | None => ["\"", name, "\":", &to_json(value)].concat(),
             })
             .collect();
-        format!("{{{}}}", members.join(","))
+        ["{", &members.join(","), "}"].concat()
     }
+}
+
+/// Like `Value::to_string`, which takes twice as long because it writes through a formatter.
+fn to_json(value: &Value) -> String {
+    serde_json::to_string(value).expect("a JSON value can be serialized")
 }
 
 /// Returns the text of a message's `params.arguments`, without whitespace.

@@ -115,7 +115,7 @@ impl StoredCall {
         mut message: Message,
         params: &[Param],
     ) -> Self {
-        let mirrored = mirror(&message, params);
+        let mirrored = mirror(&message, params).collect();
 
         // Only the arguments' original text is forwarded, so free their parsed form.
         if let Some(arguments) = message.params.get_mut("arguments") {
