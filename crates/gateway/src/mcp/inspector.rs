@@ -38,9 +38,7 @@ impl Inspector {
     /// Returns the reason if the rest of the response must not be relayed.
     pub fn push(&mut self, byte: u8, depth: usize, is_in_string: bool) -> Result<(), &'static str> {
         if is_in_string || !b"{}[]:, \t\r\n".contains(&byte) {
-            if self.token.len() < TOKEN_MAX_BYTES {
-                self.token.push(byte);
-            }
+            self.extend_token(&[byte]);
             return Ok(());
         }
 
@@ -55,6 +53,12 @@ impl Inspector {
         }
         self.token.clear();
         Ok(())
+    }
+
+    /// Continues the current name or scalar.
+    pub fn extend_token(&mut self, bytes: &[u8]) {
+        let room = TOKEN_MAX_BYTES - self.token.len();
+        self.token.extend_from_slice(&bytes[..bytes.len().min(room)]);
     }
 
     /// Normalizes a name as lenient clients do: Go ignores case, and Pydantic accepts `snake_case`.

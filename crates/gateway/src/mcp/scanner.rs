@@ -157,18 +157,36 @@ impl Scanner {
     }
 
     /// Scans the next chunk of the body.
-    pub fn push(&mut self, chunk: &[u8]) {
-        for &byte in chunk {
-            if self.is_done() {
-                return;
-            }
-
+    pub fn push(&mut self, mut chunk: &[u8]) {
+        while !self.is_done()
+            && let Some((&byte, rest)) = chunk.split_first()
+        {
             if self.is_stream {
                 self.push_event(byte);
             } else {
                 self.push_json(byte);
             }
+
+            let (text, rest) = rest.split_at(self.plain_len(rest));
+            if !text.is_empty() {
+                self.inspector.extend_token(text);
+                self.member.extend_from_slice(text);
+            }
+            chunk = rest;
         }
+    }
+
+    /// Returns how many of the next `bytes` merely continue a string in the response. Most of a
+    /// large result is such text.
+    fn plain_len(&self, bytes: &[u8]) -> usize {
+        let is_in_text = self.progress == Progress::Reading
+            && self.message.is_in_string
+            && !self.message.is_escaped
+            && (!self.is_stream || self.field == DATA);
+        if !is_in_text {
+            return 0;
+        }
+        bytes.iter().take_while(|byte| !matches!(byte, b'"' | b'\\' | b'\n' | b'\r')).count()
     }
 
     fn push_event(&mut self, byte: u8) {
@@ -326,8 +344,10 @@ mod tests {
             (r#"{"result":{"structuredContent":{"resultType":"vector","elicitations":1}}}"#, false),
             (r#"{"error":{"code":-32602,"data":{"code":"x"}}}"#, false),
         ] {
-            let progress = scan(false, json, 1).progress;
-            assert_eq!(matches!(progress, Progress::Rejected(_)), is_rejected, "{json}");
+            for size in 1..=json.len() {
+                let progress = scan(false, json, size).progress;
+                assert_eq!(matches!(progress, Progress::Rejected(_)), is_rejected, "{json} {size}");
+            }
         }
     }
 
