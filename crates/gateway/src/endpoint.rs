@@ -1,13 +1,15 @@
 //! The connection to an upstream, over HTTP or stdio. Masks the upstream's secrets in responses.
 
-use std::{path::Path, sync::Arc, time::Duration};
+use std::{error::Error, path::Path, sync::Arc, time::Duration};
 
 use authrai_net::outbound::{TransportError, fault};
 use authrai_sys::log_limit::log_limited;
 use axum::{
-    body::Bytes,
-    http::{HeaderMap, HeaderValue, Method, StatusCode, header},
+    body::{Body, Bytes},
+    http::{HeaderMap, HeaderValue, Method, Request, StatusCode, header},
+    response::Response,
 };
+use http_body_util::BodyExt;
 use secrecy::SecretString;
 use serde_json::Value;
 use url::Url;
@@ -48,7 +50,7 @@ pub struct Endpoint {
 
 #[derive(Clone)]
 enum Transport {
-    Http(Remote),
+    Http(Box<Remote>),
     Stdio(stdio::Client),
 }
 
@@ -88,7 +90,7 @@ impl Endpoint {
                 let mut secrets = Secrets::default();
                 let url = secrets.resolve_url(folder, setting)?;
                 let remote = Remote::new(&url, config, folder, secrets)?;
-                (url, Transport::Http(remote))
+                (url, Transport::Http(Box::new(remote)))
             }
             Target::Command(command) => {
                 let url = Url::parse("stdio:").map_err(|why| ConfigError::at("command", why))?;
@@ -155,7 +157,7 @@ impl Endpoint {
     ///
     /// # Errors
     /// If the upstream is unreachable, does not respond in time, or rejects the secret.
-    pub async fn send(&self, outgoing: Outgoing) -> Result<reqwest::Response, Rejection> {
+    pub async fn send(&self, outgoing: Outgoing) -> Result<Response, Rejection> {
         let client = match &self.transport {
             Transport::Http(remote) => return self.send_to(remote, outgoing).await,
             Transport::Stdio(client) => client,
@@ -166,11 +168,7 @@ impl Endpoint {
         Box::pin(client.send(&method, &headers, &body, self.timeout, || self.timeout_error())).await
     }
 
-    async fn send_to(
-        &self,
-        remote: &Remote,
-        outgoing: Outgoing,
-    ) -> Result<reqwest::Response, Rejection> {
+    async fn send_to(&self, remote: &Remote, outgoing: Outgoing) -> Result<Response, Rejection> {
         let Outgoing { method, url, mut headers, body } = outgoing;
         if body.as_ref().is_some_and(|body| !body.is_empty()) {
             headers.entry(header::CONTENT_TYPE).or_insert(HeaderValue::from_static(JSON));
@@ -178,24 +176,28 @@ impl Endpoint {
         for (name, value) in &remote.headers {
             headers.insert(name, value.clone());
         }
+        headers.entry(header::ACCEPT).or_insert(const { HeaderValue::from_static("*/*") });
 
-        let mut request = reqwest::Request::new(method, url);
+        let mut request = Request::new(body.unwrap_or_default());
+        *request.method_mut() = method;
+        *request.uri_mut() = String::from(url)
+            .try_into()
+            .map_err(|_| self.unreachable(TransportError::InvalidUrl))?;
         *request.headers_mut() = headers;
-        *request.body_mut() = body.map(Into::into);
 
-        match tokio::time::timeout(self.timeout, remote.client.execute(request)).await {
+        match tokio::time::timeout(self.timeout, remote.client.request(request)).await {
             Err(_) => Err(self.timeout_error()),
             Ok(Err(error)) if error.is_connect() => Err(self.unreachable(fault::of(&error))),
             Ok(Err(error)) => Err(self.connection_error(&error)),
             // A relayed 401 would make the caller discard its own, valid token.
             Ok(Ok(response)) if response.status() == StatusCode::UNAUTHORIZED => {
-                Err(Box::pin(self.unauthorized(remote, response)).await)
+                Err(Box::pin(self.unauthorized(remote, response.map(Body::new))).await)
             }
             Ok(Ok(response)) if matches!(response.status().as_u16(), 101 | 407) => {
                 let why = format!("or the proxy before it responded with {}", response.status());
                 Err(self.bad_gateway(UPSTREAM_INVALID, &why))
             }
-            Ok(Ok(response)) => Ok(response),
+            Ok(Ok(response)) => Ok(response.map(Body::new)),
         }
     }
 
@@ -259,7 +261,7 @@ impl Endpoint {
     }
 
     /// Reports that the connection failed after the request was sent.
-    pub fn connection_error(&self, error: &reqwest::Error) -> Rejection {
+    pub fn connection_error(&self, error: &(dyn Error + 'static)) -> Rejection {
         let cause = fault::cause(fault::of(error));
         self.log_failure(Rejection::outcome_unknown(StatusCode::BAD_GATEWAY, cause))
     }
@@ -307,7 +309,7 @@ impl Endpoint {
         self.bad_gateway(UNREACHABLE, &why)
     }
 
-    async fn unauthorized(&self, remote: &Remote, response: reqwest::Response) -> Rejection {
+    async fn unauthorized(&self, remote: &Remote, response: Response) -> Rejection {
         let rejection = self.bad_gateway(CREDENTIAL_REJECTED, &remote.record_rejection());
         self.with_quote(rejection, &read_body_start(response, |_| false).await)
     }
@@ -337,16 +339,26 @@ fn without_urls(text: &str) -> String {
     output
 }
 
+/// Returns the next piece of a response's body, or `None` at its end. Trailers are dropped.
+pub async fn next_chunk(response: &mut Response) -> Result<Option<Bytes>, axum::Error> {
+    while let Some(frame) = response.body_mut().frame().await {
+        if let Ok(data) = frame?.into_data() {
+            return Ok(Some(data));
+        }
+    }
+    Ok(None)
+}
+
 /// Reads the start of a response that will not be relayed. Stops at the read-ahead limit, after a
 /// short timeout, or when `is_last` returns true for a chunk.
 pub async fn read_body_start(
-    mut response: reqwest::Response,
+    mut response: Response,
     mut is_last: impl FnMut(&[u8]) -> bool,
 ) -> Vec<u8> {
     let mut start = Vec::new();
     let reading = async {
         while start.len() <= limits::READ_AHEAD_BYTES
-            && let Ok(Some(chunk)) = response.chunk().await
+            && let Ok(Some(chunk)) = next_chunk(&mut response).await
         {
             start.extend_from_slice(&chunk);
             if is_last(&chunk) {

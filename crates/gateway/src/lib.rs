@@ -16,6 +16,7 @@ mod cors;
 mod credential;
 mod declared;
 pub mod detector;
+mod dialer;
 mod endpoint;
 mod exchange;
 pub mod exposure;

@@ -8,16 +8,25 @@ use std::{
     },
 };
 
-use authrai_net::outbound::fault;
 use authrai_sys::variables;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
 use base64::{Engine, engine::general_purpose::STANDARD};
-use reqwest::{Certificate, Client, redirect};
+use hyper_util::{
+    client::{legacy::Client, proxy::matcher::Matcher},
+    rt::{TokioExecutor, TokioTimer},
+};
+use rustls::{
+    ClientConfig,
+    crypto::ring,
+    pki_types::{CertificateDer, pem::PemObject},
+};
+use rustls_platform_verifier::Verifier;
 use secrecy::{ExposeSecret, SecretString};
 use url::Url;
 
 use crate::{
     config::{ConfigError, UpstreamConfig, is_loopback, read, read_secret},
+    dialer::{Dialer, NetworkPath},
     limits,
     secrets::Secrets,
 };
@@ -25,7 +34,9 @@ use crate::{
 /// A server that is reached over HTTP. Clones share their connections.
 #[derive(Clone)]
 pub struct Remote {
-    pub client: Client,
+    /// Follows no redirect, and repeats a request only if it was never written. reqwest wraps the same
+    /// client in layers that would take a tenth of a call's instructions.
+    pub client: Client<Dialer, String>,
     /// The configured headers, including the secret.
     pub headers: HeaderMap,
     pub secrets: Secrets,
@@ -62,9 +73,20 @@ impl Remote {
         let secret_header = secret_header(config)?;
         let usual_scheme = if secret_header == header::AUTHORIZATION { "Bearer" } else { "" };
         let ca_file = config.ca_file.as_ref().map(|file| folder.join(file));
+
+        let mut headers = fixed_headers(config, folder, &mut secrets)?;
+        let path = Arc::new(network_path(url)?);
+        if let Some(credentials) = path.proxy_authorization() {
+            headers.entry(header::PROXY_AUTHORIZATION).or_insert(credentials.clone());
+        }
+        let client = Client::builder(TokioExecutor::new())
+            .pool_timer(TokioTimer::new())
+            .pool_idle_timeout(limits::POOL_IDLE_TIMEOUT)
+            .build(Dialer { path, tls: Arc::new(tls_config(ca_file.as_deref())?) });
+
         let mut remote = Self {
-            headers: fixed_headers(config, folder, &mut secrets)?,
-            client: http_client(url, ca_file.as_deref())?,
+            headers,
+            client,
             secrets,
             secret_header,
             scheme: config.secret_scheme.as_deref().unwrap_or(usual_scheme).to_owned(),
@@ -186,37 +208,63 @@ fn credential(scheme: &str, secret: &SecretString) -> Result<HeaderValue, Config
     Ok(value)
 }
 
-/// Builds a client for `url` that neither retries nor follows redirects.
+/// Applies the proxy variables to `url`.
+fn network_path(url: &Url) -> Result<NetworkPath, ConfigError> {
+    if is_loopback(url) {
+        return Ok(NetworkPath::Direct);
+    }
+
+    // The matcher ignores an invalid proxy, so the gateway would connect directly.
+    variables::check(variables::PROXIES).map_err(|error| ConfigError(error.to_string()))?;
+    let origin = url.origin().ascii_serialization();
+    let origin = origin.parse().map_err(|error| ConfigError::at("url", error))?;
+    Ok(match Matcher::from_env().intercept(&origin) {
+        None => NetworkPath::Direct,
+        Some(proxy) if url.scheme() == "https" => NetworkPath::Tunneled(proxy),
+        Some(proxy) => NetworkPath::Forwarded(proxy),
+    })
+}
+
+/// Trusts the system's CAs, and those in `ca_file`.
+fn tls_config(ca_file: Option<&Path>) -> Result<ClientConfig, ConfigError> {
+    let mut cas = Vec::new();
+    if let Some(path) = ca_file {
+        let pem = read(path, "Check ca_file")?;
+        let parsed: Result<_, _> = CertificateDer::pem_slice_iter(pem.as_bytes()).collect();
+        cas = parsed.unwrap_or_default();
+        if cas.is_empty() {
+            return Err(ConfigError(format!("ca_file: {} has no PEM certificate", path.display())));
+        }
+    }
+
+    let provider = Arc::new(ring::default_provider());
+    let verifier = Verifier::new_with_extra_roots(cas, Arc::clone(&provider)).map_err(tls_error)?;
+    let mut config = ClientConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()
+        .map_err(tls_error)?
+        .dangerous()
+        .with_custom_certificate_verifier(Arc::new(verifier))
+        .with_no_client_auth();
+    // In HTTP/2, one slow reader would stall the other callers on its connection.
+    config.alpn_protocols = vec![b"http/1.1".to_vec()];
+    Ok(config)
+}
+
+fn tls_error(cause: impl std::fmt::Display) -> ConfigError {
+    ConfigError(format!("cannot set up TLS: {cause}. Check ca_file and the system's CAs"))
+}
+
+/// Builds a client for the CLI that reaches `url` as the gateway would, and follows no redirect.
 ///
 /// # Errors
 /// If the CAs or the proxy variables are invalid.
-pub fn http_client(url: &Url, ca_file: Option<&Path>) -> Result<Client, ConfigError> {
-    // In HTTP/2, one slow reader would stall the other callers on its connection.
-    let mut builder = Client::builder()
-        .http1_only()
-        .redirect(redirect::Policy::none())
-        .retry(reqwest::retry::never())
-        .connect_timeout(limits::CONNECT_TIMEOUT)
-        .pool_idle_timeout(limits::POOL_IDLE_TIMEOUT);
-
-    if is_loopback(url) {
+pub fn http_client(url: &Url, ca_file: Option<&Path>) -> Result<reqwest::Client, ConfigError> {
+    let mut builder = reqwest::Client::builder()
+        .tls_backend_preconfigured(tls_config(ca_file)?)
+        .redirect(reqwest::redirect::Policy::none())
+        .connect_timeout(limits::CONNECT_TIMEOUT);
+    if matches!(network_path(url)?, NetworkPath::Direct) {
         builder = builder.no_proxy();
-    } else {
-        // reqwest ignores an invalid proxy and would connect directly.
-        variables::check(variables::PROXIES).map_err(|error| ConfigError(error.to_string()))?;
     }
-
-    if let Some(path) = ca_file {
-        let pem = read(path, "Check ca_file")?;
-        let certificates = Certificate::from_pem_bundle(pem.as_bytes()).unwrap_or_default();
-        if certificates.is_empty() {
-            return Err(ConfigError(format!("ca_file: {} has no PEM certificate", path.display())));
-        }
-        builder = builder.tls_certs_merge(certificates);
-    }
-
-    builder.build().map_err(|error| {
-        let cause = fault::chain(&error).last().map(ToString::to_string).unwrap_or_default();
-        ConfigError(format!("cannot set up TLS: {cause}. Check ca_file and the system's CAs"))
-    })
+    builder.build().map_err(tls_error)
 }

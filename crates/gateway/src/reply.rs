@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use authrai_scheduling::Permit;
 use axum::{
-    body::{Body, Bytes},
+    body::{Body, Bytes, HttpBody},
     http::{HeaderMap, HeaderValue, StatusCode},
     response::Response,
 };
@@ -14,7 +14,7 @@ use http_body_util::BodyExt;
 use tokio::time::{Instant, timeout_at};
 
 use crate::{
-    endpoint::{Endpoint, Outgoing},
+    endpoint::{Endpoint, Outgoing, next_chunk},
     limits,
     outcome::{Outcome, Report},
     rejection::Rejection,
@@ -82,7 +82,7 @@ pub struct Reply {
     pub upstream: Arc<Upstream>,
     /// The endpoint that sent the request, which knows what to mask.
     pub endpoint: Arc<Endpoint>,
-    response: reqwest::Response,
+    response: Response,
     /// How many bytes have yet to be read, if that is known.
     remaining: Option<u64>,
     /// The end of the last chunk, which is masked again together with the next.
@@ -94,10 +94,10 @@ impl Reply {
     pub fn new(
         upstream: Arc<Upstream>,
         endpoint: Arc<Endpoint>,
-        response: reqwest::Response,
+        response: Response,
         admission: Admission,
     ) -> Self {
-        let remaining = response.content_length();
+        let remaining = response.size_hint().exact();
         Self { upstream, endpoint, response, remaining, held: Bytes::new(), admission }
     }
 
@@ -105,7 +105,7 @@ impl Reply {
     pub async fn follow_up(&mut self, outgoing: Outgoing) -> Result<(), Rejection> {
         self.drain().await;
         self.response = self.admission.guard(self.endpoint.send(outgoing)).await?;
-        self.remaining = self.response.content_length();
+        self.remaining = self.response.size_hint().exact();
         self.held.clear();
         Ok(())
     }
@@ -183,7 +183,7 @@ impl Reply {
 
         let Self { endpoint, response, admission, remaining, .. } = self;
         let chunk =
-            async { response.chunk().await.map_err(|error| endpoint.connection_error(&error)) };
+            async { next_chunk(response).await.map_err(|error| endpoint.connection_error(&error)) };
         let chunk = admission.guard(chunk).await?;
 
         match &chunk {
@@ -220,14 +220,14 @@ impl Reply {
 
     /// Discards the rest of the body, so that the connection can be reused.
     pub async fn drain(&mut self) {
-        let rest = async { while let Ok(Some(_)) = self.response.chunk().await {} };
+        let rest = async { while let Ok(Some(_)) = next_chunk(&mut self.response).await {} };
         let _ = tokio::time::timeout(limits::DRAIN_TIMEOUT, rest).await;
     }
 
     /// Relays the body unchanged. If the upstream fails midway, the caller's connection is aborted,
     /// so that a truncated body does not look complete.
     pub async fn into_body(mut self) -> Result<Body, Rejection> {
-        let length = self.response.content_length();
+        let length = self.response.size_hint().exact();
         let is_short = length.is_some_and(|bytes| bytes <= limits::READ_AHEAD_BYTES as u64);
         let mut start = Bytes::new();
         if is_short || !self.status().is_success() {

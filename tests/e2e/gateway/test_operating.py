@@ -194,6 +194,7 @@ def test_requests_to_other_machines_pass_the_outbound_proxy(gateway, upstream, t
     host = ipaddress.ip_address("0.0.0.0")
     remote = serve(response(b"remote"), certificate(tmp_path, "upstream", certificate(tmp_path, "ca"), host))
     urls = {"remote": remote.replace("localhost", str(host)), "local": upstream.url, "blocked": "https://x.example"}
+    urls["plain"] = serve(response(b"plain")).replace("localhost", str(host))
     for name, url in urls.items():
         gateway.add(name, upstream.url, *WITH_SECRET, operations=OPERATIONS)
         with gateway.editing() as config:
@@ -206,8 +207,10 @@ def test_requests_to_other_machines_pass_the_outbound_proxy(gateway, upstream, t
         env = dict.fromkeys(("HTTPS_PROXY", "HTTP_PROXY"), f"http://user:hunter2@{address}") | {"NO_PROXY": ""}
         with gateway.running("--log-level", "trace", **env) as process:
             assert (call("remote").text, call("local").status_code) == ("remote", 202)
+            assert call("plain").text == "plain"
             assert re.findall(r"Request \(.*?\): (\S+ \S+)", log.read_text()) == [
-                f"CONNECT {urlsplit(urls['remote']).netloc}"
+                f"CONNECT {urlsplit(urls['remote']).netloc}",
+                f"GET {urls['plain']}/items/1",
             ]
             blocked = call("blocked")
             assert failure(blocked) == (502, "upstream_unreachable") and "HTTPS_PROXY" in blocked.text

@@ -7,7 +7,10 @@ use std::{
 };
 
 use authrai_json::verbatim::Verbatim;
-use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
+use axum::{
+    http::{HeaderMap, HeaderValue, Method, StatusCode, header},
+    response::Response,
+};
 use secrecy::SecretString;
 use serde_json::{Value, json};
 
@@ -18,7 +21,7 @@ use super::{
 use crate::{
     config::{Config, ConfigError, UpstreamConfig},
     detector,
-    endpoint::{Endpoint, Outgoing},
+    endpoint::{Endpoint, Outgoing, next_chunk},
     limits,
     mcp_names::{
         MODERN, SESSION, VERSION, capabilities, is_modern_only, legacy_handshake, modern_handshake,
@@ -218,13 +221,12 @@ impl Client {
         read.map_err(|_| self.peer.endpoint.timeout_error())?
     }
 
-    async fn read(&mut self, mut response: reqwest::Response) -> Result<Received, Rejection> {
+    async fn read(&mut self, mut response: Response) -> Result<Received, Rejection> {
         let mut scanner = Scanner::new(response.headers());
         let mut body = Vec::<u8>::new();
         while !scanner.is_done()
             && !diagnosis::is_legacy_sse(&body)
-            && let Some(chunk) = response
-                .chunk()
+            && let Some(chunk) = next_chunk(&mut response)
                 .await
                 .map_err(|error| self.peer.endpoint.connection_error(&error))?
         {

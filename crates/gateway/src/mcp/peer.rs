@@ -3,7 +3,10 @@
 use std::sync::Arc;
 
 use authrai_sys::mint;
-use axum::http::{HeaderMap, HeaderValue, Method, StatusCode};
+use axum::{
+    http::{HeaderMap, HeaderValue, Method, StatusCode},
+    response::Response,
+};
 use serde_json::{Value, json, value::RawValue};
 use tokio::time::timeout;
 
@@ -129,7 +132,7 @@ impl Peer {
     }
 
     /// Sends one of the gateway's own requests. A failure does not affect any call's outcome.
-    async fn send(&self, outgoing: Outgoing) -> Result<reqwest::Response, Rejection> {
+    async fn send(&self, outgoing: Outgoing) -> Result<Response, Rejection> {
         let endpoint = &self.endpoint;
         match timeout(limits::PROBE_TIMEOUT, endpoint.send(outgoing)).await {
             Ok(Ok(response)) => Ok(response),

@@ -4,11 +4,11 @@ use std::{convert::Infallible, sync::Arc, time::Duration};
 
 use authrai_text::untrusted;
 use axum::{
-    body::Bytes,
+    body::{Body, Bytes},
     http::{HeaderMap, HeaderValue, Method, StatusCode, header},
+    response::Response,
 };
 use futures_util::{Stream, StreamExt, stream};
-use reqwest::{Body, Response};
 use serde::Deserialize;
 use serde_json::{Value, json, value::RawValue};
 use tokio::time::timeout;
@@ -275,11 +275,11 @@ fn stream_remaining_events(events: Events) -> impl Stream<Item = Bytes> {
 fn event_stream(messages: impl Stream<Item = Bytes> + Send + 'static) -> Response {
     let parts =
         messages.flat_map(|message| stream::iter(["data: ".into(), message, "\n\n".into()]));
-    response(StatusCode::OK, "text/event-stream", Body::wrap_stream(parts.flat_map(chunks)))
+    response(StatusCode::OK, "text/event-stream", Body::from_stream(parts.flat_map(chunks)))
 }
 
 fn json_response(message: Bytes) -> Response {
-    response(StatusCode::OK, JSON, Body::wrap_stream(chunks(message)))
+    response(StatusCode::OK, JSON, Body::from_stream(chunks(message)))
 }
 
 fn empty_response(status: StatusCode) -> Response {
@@ -295,8 +295,8 @@ fn chunks(mut rest: Bytes) -> impl Stream<Item = Result<Bytes, Infallible>> {
 }
 
 fn response(status: StatusCode, media_type: &'static str, body: Body) -> Response {
-    let mut response = axum::http::Response::new(body);
+    let mut response = Response::new(body);
     *response.status_mut() = status;
     response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static(media_type));
-    response.into()
+    response
 }

@@ -68,6 +68,7 @@ pub fn of(error: &(dyn Error + 'static)) -> TransportError {
     chain(error)
         .find_map(specific)
         .or_else(|| chain(error).find_map(of_reqwest))
+        .or_else(|| chain(error).find_map(of_connector))
         .or_else(|| chain(error).find_map(of_http))
         .unwrap_or(TransportError::Unreachable)
 }
@@ -153,6 +154,14 @@ fn of_reqwest(error: &(dyn Error + 'static)) -> Option<TransportError> {
     } else {
         None
     }
+}
+
+/// Classifies what hyper's client reports without reqwest. It does not export its DNS error type.
+fn of_connector(error: &(dyn Error + 'static)) -> Option<TransportError> {
+    if error.is::<tokio::time::error::Elapsed>() {
+        return Some(TransportError::ConnectTimeout);
+    }
+    (error.to_string() == "dns error").then_some(TransportError::Unresolved)
 }
 
 /// Matches on the error message, because hyper does not export its tunnel error type.
