@@ -98,6 +98,14 @@ pub async fn run(dev: Dev) -> Result<(), Failure> {
         server.serve();
     }
     keep_out_of_git(&config.data_dir);
+    if is_demo {
+        // After a crash, the state looks empty until the node has committed its log again.
+        tokio::select! {
+            () = server.app().handle.ready() => {}
+            fatal = server.fatal() => return Err(fatal.into()),
+            () = signals.next() => return Err(Failure::new(Exit::Interrupted, "stopped before the demo started")),
+        }
+    }
     let demo = if is_demo { Some(Demo::open(&config, &server).await?) } else { None };
 
     let app = server.app();
