@@ -1,6 +1,6 @@
 //! Finds the restricting rules that a write keeps or edits, and the members that they select.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 
 use authrai_core::{
     State, codec,
@@ -15,7 +15,7 @@ use super::{
 use crate::{
     checker::{
         budget::{Budget, OverBudget, VALUE_STEPS, pattern_steps},
-        outlines::Outlines,
+        outlines::{Outlines, expressions},
         task::{Duty, Task},
     },
     rule::CompiledRule,
@@ -80,11 +80,20 @@ fn keys_of_changed_policies(state: &State, other: &State, tenant: Tenant) -> Has
     changed.flat_map(|policy| restrictions(policy)).map(|task| key(task.rule)).collect()
 }
 
-/// Encodes a rule's selectors, condition, cost and limit.
+/// Encodes a rule's selectors, condition, cost and limit. Reordering a list or respacing an
+/// expression is no edit, so it must not exempt the rule.
 fn key(rule: &Rule) -> Vec<u8> {
-    let selectors = Rule { effect: Effect::Deny, message: None, ..rule.clone() };
-    let amounts = rule.throttle().map(|throttle| (&throttle.cost, throttle.limit));
-    codec::encode(&(selectors, amounts))
+    fn as_set<T: Ord>(list: Option<&Vec<T>>) -> Option<BTreeSet<&T>> {
+        list.map(BTreeSet::from_iter)
+    }
+
+    let lists = rule.plain_patterns().into_iter().chain([&rule.scopes, &rule.groups]);
+    let lists: Vec<_> = lists.map(|list| as_set(list.as_ref())).collect();
+    let expressions: Vec<_> = expressions(rule)
+        .map(|(field, text)| (field, text.replace(char::is_whitespace, "")))
+        .collect();
+    let limit = rule.throttle().map(|throttle| throttle.limit);
+    codec::encode(&(lists, as_set(rule.resources.as_ref()), rule.signed, expressions, limit))
 }
 
 /// Matches one rule against members of one kind.

@@ -61,6 +61,8 @@ const HARMFUL: &[Edits] = &[
     &[(r#""pay""#, r#""read""#)],
     &[("force", "overwrite")],
     &[("EUR/100", "EUR")],
+    &[("EUR/100", "EUR"), ("amount > 10000", "amount>10000")],
+    &[("delete_user", "erase"), (r#""delete_*""#, r#""delete_*", "delete_*""#)],
     &[("EUR/100", "EUR"), ("No.", "Too much.")],
     &[("EUR/100", "EUR"), ("refund", "refund_v2")],
     &[("EUR/100", "EUR"), ("refund", "refund_v2"), ADD_REFUND],
