@@ -165,7 +165,12 @@ impl CompiledRule {
         self.selects_tool(&tool.name.to_ascii_lowercase())
             && !self.except_tools.iter().any(|glob| glob.matches(&tool.name))
             && !self.exempts_scope_of(Some(tool))
-            && any(self.scopes.as_ref(), |glob| glob.overlaps_scope(&tool.scope))
+            && self.selects_scope(&tool.scope)
+    }
+
+    /// Whether the rule's `scopes` select `scope`.
+    pub fn selects_scope(&self, scope: &str) -> bool {
+        any(self.scopes.as_ref(), |glob| glob.overlaps_scope(scope))
     }
 
     /// Whether the rule's `resources` and `target_services` select `resource`.

@@ -1,6 +1,6 @@
 //! The objects that a rule can cover, and those that a write changes.
 
-use std::fmt;
+use std::{collections::BTreeSet, fmt};
 
 use authrai_core::{
     State,
@@ -20,6 +20,7 @@ use crate::checker::{
 pub enum Kind {
     Agent,
     Resource,
+    Scope,
     Tool,
 }
 
@@ -29,6 +30,7 @@ impl Kind {
         match self {
             Self::Agent => text.contains("agent"),
             Self::Resource => text.contains("target_service"),
+            Self::Scope => text.contains("scope"),
             Self::Tool => {
                 ["call", "scope", "target_service"].iter().any(|word| text.contains(word))
             }
@@ -46,6 +48,8 @@ pub enum Member<'a> {
     Agent(&'a Agent),
     /// The target of a token, which a rule can cover even if it lists no tools.
     Resource(&'a ProtectedResource),
+    /// A scope of a resource that has no tool list.
+    Scope(&'a ProtectedResource, &'a str),
     /// A tool that is not hidden.
     Tool(&'a ProtectedResource, &'a Tool),
 }
@@ -59,12 +63,15 @@ impl<'a> Member<'a> {
     pub const fn subject(self) -> Subject {
         match self {
             Self::Agent(agent) => Subject::Agent(agent.id),
-            Self::Resource(resource) | Self::Tool(resource, _) => Subject::Resource(resource.id),
+            Self::Resource(resource) | Self::Scope(resource, _) | Self::Tool(resource, _) => {
+                Subject::Resource(resource.id)
+            }
         }
     }
 
     pub fn is_same_object(self, other: Self) -> bool {
-        self.subject() == other.subject() && self.value("call.tool") == other.value("call.tool")
+        let name = if matches!(self, Self::Scope(..)) { "request.scope" } else { "call.tool" };
+        self.subject() == other.subject() && self.value(name) == other.value(name)
     }
 
     /// Returns the value of a condition's string variable, if this member determines it.
@@ -76,12 +83,16 @@ impl<'a> Member<'a> {
                 let (_, value) = attributes(agent).find(|(field, _)| *field == name)?;
                 Some(value.unwrap_or_default().to_owned())
             }
-            (Self::Resource(resource) | Self::Tool(resource, _), "request.target_service") => {
-                Some(resource.key.to_string())
-            }
+            (
+                Self::Resource(resource) | Self::Scope(resource, _) | Self::Tool(resource, _),
+                "request.target_service",
+            ) => Some(resource.key.to_string()),
             (Self::Tool(_, tool), "call.tool") => Some(tool.name.clone()),
-            (Self::Tool(_, tool), "request.scope") => Some(tool.scope.clone()),
-            (Self::Resource(_) | Self::Tool(..), _) => None,
+            (Self::Tool(resource, tool), "request.scope") if resource.tools.is_some() => {
+                Some(tool.scope.clone())
+            }
+            (Self::Scope(_, scope), "request.scope") => Some(scope.to_owned()),
+            (Self::Resource(_) | Self::Scope(..) | Self::Tool(..), _) => None,
         }
     }
 
@@ -94,6 +105,7 @@ impl<'a> Member<'a> {
             (Self::Tool(resource, tool), _) => tools_of(Some(resource))
                 .position(|listed| listed.name == tool.name)
                 .map_or_else(|| "tools".to_owned(), |index| format!("tools[{index}]")),
+            (Self::Scope(..), _) => "scopes".to_owned(),
             _ => "identifier".to_owned(),
         }
     }
@@ -104,6 +116,7 @@ impl fmt::Display for Member<'_> {
         match self {
             Self::Agent(agent) => write!(f, "the agent {:?}", agent.name),
             Self::Resource(resource) => write!(f, "the resource {:?}", resource.name),
+            Self::Scope(resource, scope) => write!(f, "the scope {scope:?} of {:?}", resource.name),
             Self::Tool(resource, tool) => {
                 write!(f, "the tool {:?} of {:?}", tool.name, resource.name)
             }
@@ -156,6 +169,31 @@ pub fn changed_resources<'a>(resources: &[ResourceChange<'a>]) -> Vec<MemberChan
             new: change.new.map(Member::Resource),
         })
         .collect()
+}
+
+/// Returns the scopes that are added to or removed from existing resources without a tool list.
+pub fn changed_scopes<'a>(resources: &[ResourceChange<'a>]) -> Vec<MemberChange<'a>> {
+    let mut changes = Vec::new();
+    for (old, new) in resources.iter().filter_map(|change| change.old.zip(change.new)) {
+        if old.tools.is_none() {
+            changes.extend(
+                scopes_only_in(old, new).map(|old| MemberChange { old: Some(old), new: None }),
+            );
+            changes.extend(
+                scopes_only_in(new, old).map(|new| MemberChange { old: None, new: Some(new) }),
+            );
+        }
+    }
+    changes
+}
+
+fn scopes_only_in<'a>(
+    resource: &'a ProtectedResource,
+    other: &'a ProtectedResource,
+) -> impl Iterator<Item = Member<'a>> {
+    let shared: BTreeSet<_> = other.scopes.iter().map(|scope| &scope.name).collect();
+    let own = resource.scopes.iter().filter(move |scope| !shared.contains(&scope.name));
+    own.map(move |scope| Member::Scope(resource, &scope.name))
 }
 
 pub fn changed_tools<'a>(resources: &[ResourceChange<'a>]) -> Vec<MemberChange<'a>> {

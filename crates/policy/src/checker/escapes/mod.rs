@@ -37,6 +37,7 @@ pub fn check(
 
     for (kind, changes) in [
         (Kind::Resource, members::changed_resources(resources)),
+        (Kind::Scope, members::changed_scopes(resources)),
         (Kind::Tool, members::changed_tools(resources)),
         (Kind::Agent, members::changed_agents(before, inventory.state, agents)),
     ] {
@@ -128,7 +129,7 @@ impl<'a> Escape<'a> {
         let Self { lost, outside, argument } = self;
         let rule = match outside {
             Member::Agent(_) => format!("this {} rule", task.rule.effect.as_str()),
-            Member::Resource(_) | Member::Tool(..) => task.describe(),
+            Member::Resource(_) | Member::Scope(..) | Member::Tool(..) => task.describe(),
         };
 
         let mut message = format!("This change takes {lost} out of {rule}");
@@ -162,7 +163,7 @@ impl<'a> Escape<'a> {
             Member::Agent(_) => "Or first make it match both the old and the new values, or the \
                                  agent's ID."
                 .to_owned(),
-            Member::Resource(resource) => {
+            Member::Resource(resource) | Member::Scope(resource, _) => {
                 format!("Or first make it select resources: [{:?}].", resource.name)
             }
             Member::Tool(..) => {

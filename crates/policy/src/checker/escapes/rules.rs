@@ -99,6 +99,7 @@ fn key(rule: &Rule) -> Vec<u8> {
 /// Matches one rule against members of one kind.
 pub struct Selector<'a> {
     lists: CompiledRule,
+    has_scopes: bool,
     /// The cost of matching one member against the lists.
     steps: usize,
     condition: Option<&'a str>,
@@ -124,6 +125,7 @@ impl<'a> Selector<'a> {
         let cost = rule.throttle().and_then(|throttle| throttle.cost.as_deref());
         Ok(Self {
             lists: CompiledRule::new(task.policy, task.at.rule.into(), rule, can_parse),
+            has_scopes: rule.scopes.is_some(),
             steps,
             condition: rule.condition.as_deref().filter(|text| kind.may_be_read_by(text)),
             cost: cost.filter(|text| kind.may_be_read_by(text)),
@@ -149,6 +151,11 @@ impl<'a> Selector<'a> {
         match member {
             Member::Agent(agent) => self.lists.agents.matches(agent),
             Member::Resource(resource) => self.lists.selects_resource(resource),
+            Member::Scope(resource, scope) => {
+                self.lists.selects_resource(resource) && self.lists.selects_scope(scope)
+            }
+            // Without a tool list, each call chooses its own scope.
+            Member::Tool(resource, _) if resource.tools.is_none() && self.has_scopes => false,
             Member::Tool(resource, tool) => {
                 self.lists.selects_resource(resource) && self.lists.selects_listed(tool)
             }

@@ -189,6 +189,33 @@ fn a_resource_cannot_be_replaced_by_one_outside_a_token_rule() {
 }
 
 #[test]
+fn a_tool_list_cannot_be_dropped_under_a_rule_on_its_scopes() {
+    let scope = git_tools().remove(1).scope;
+    let drop_list = UpdateResource { tools: Some(None), ..update_resource(GIT.into()) };
+    for (rule, escapes) in [
+        (json!({"scopes": [scope]}), true),
+        (json!({"condition": format!("'{scope}' in request.scope")}), true),
+        (json!({"scopes": ["git.admin"]}), false),
+    ] {
+        let findings =
+            Tenant::new().with_rules(std::slice::from_ref(&rule)).check([drop_list.clone().into()]);
+        assert_eq!(levels(&findings).contains(&Level::Error), escapes, "{rule}: {findings:#?}");
+    }
+}
+
+#[test]
+fn a_scope_cannot_be_renamed_out_of_a_restricting_rule() {
+    let scopes = Some(vec![ResourceScope { name: "code.manage".into(), description: None }]);
+    let rename = UpdateResource { scopes, ..update_resource(3) };
+    for (pattern, escapes) in [("code.admin", true), ("code.*", false), ("git.admin", false)] {
+        let tenant = Tenant::new().with([resource(3, "Code", None).into()]);
+        let findings =
+            tenant.with_rules(&[json!({"scopes": [pattern]})]).check([rename.clone().into()]);
+        assert_eq!(levels(&findings).contains(&Level::Error), escapes, "{pattern}: {findings:#?}");
+    }
+}
+
+#[test]
 fn an_agent_cannot_be_renamed_out_of_a_restricting_rule() {
     let when = |condition| json!({"condition": condition});
     for (rule, expected) in [
