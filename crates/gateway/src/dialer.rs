@@ -23,7 +23,7 @@ use rustls::ClientConfig;
 use tokio::time::timeout;
 use tower::{Service, ServiceExt};
 
-use crate::limits;
+use crate::{limits, platform};
 
 /// With these, a peer that vanishes during a quiet stream is noticed within a minute.
 const KEEPALIVE: Duration = Duration::from_secs(15);
@@ -86,6 +86,7 @@ fn tcp() -> HttpConnector {
     tcp.set_keepalive(Some(KEEPALIVE));
     tcp.set_keepalive_interval(Some(KEEPALIVE));
     tcp.set_keepalive_retries(Some(KEEPALIVE_PROBES));
+    platform::set_user_timeout(&mut tcp, 2 * KEEPALIVE);
     tcp
 }
 

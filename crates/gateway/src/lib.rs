@@ -32,6 +32,7 @@ mod mcp_names;
 mod media_type;
 pub mod openapi;
 mod outcome;
+mod platform;
 mod rejection;
 mod remote;
 mod reply;

@@ -10,7 +10,11 @@ use super::sources::{assert_none, production_files, root};
 const SYSTEM_WORDS: &[&str] = &["target_os", "target_arch", "target_vendor", "\"/proc", "\"/sys"];
 
 /// The only files that may contain them.
-const PLATFORM_FILES: &[&str] = &["crates/sys/src/platform.rs", "cluster/src/base/platform.rs"];
+const PLATFORM_FILES: &[&str] = &[
+    "crates/sys/src/platform.rs",
+    "crates/gateway/src/platform.rs",
+    "cluster/src/base/platform.rs",
+];
 
 /// The start of the guard line that restricts a script to Linux.
 const LINUX_ONLY: &str = "\n[[ \"$OSTYPE\" == linux* ]] ||";
