@@ -14,7 +14,7 @@ use std::{
     },
 };
 
-use authrai_node::limits;
+use authrai_node::{config::SAMPLE_PLANS, limits};
 use reqwest::{Client, Method};
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -151,6 +151,7 @@ impl Setup {
         let mut command = authrai(&["dev", "--data-dir"]);
         command.arg(folder.path()).env("AUTHRAI_DNS__SERVERS", dns.setting());
         command.env("AUTHRAI_RATE_LIMITS__VERIFY_PER_ADDRESS", keyless_per_second);
+        command.env("AUTHRAI_PLANS__OFFERED", SAMPLE_PLANS);
         let node = Node::spawn(command).ready().await;
         let operator = node.operator();
         let silent = TcpListener::bind("127.0.0.1:0").await.expect("a port");
