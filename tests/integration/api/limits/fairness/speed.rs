@@ -122,6 +122,9 @@ struct Durations([Vec<Duration>; 2]);
 impl Durations {
     /// Repeats the request, with a verification after each. Asserts that all requests succeed.
     async fn measure(&mut self, other: &Tenant, queue: Queue) {
+        // On a slow machine, the benchmark outlasts a token.
+        let (token, _) = other.api.token(&other.agent, &["a.read"]).await;
+        let other = Tenant { token, ..other.clone() };
         let Self([asked, verified]) = self;
         for _ in 0..TIMES {
             let began = Instant::now();
