@@ -3,8 +3,8 @@
 //! The rule: no path that a server is given may be a protected path, contain one, or be inside one.
 //! It catches configurations that serve those files to callers. It does not confine the process.
 //!
-//! Patterns are not evaluated. One stands for every existing path that starts with its literal
-//! prefix, or for `/` if it could escape that prefix.
+//! Patterns are not evaluated. A pattern is treated as every existing path that starts with its
+//! literal prefix, or as `/` if it could escape that prefix.
 
 use std::{
     env,
