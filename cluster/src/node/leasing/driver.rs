@@ -301,7 +301,7 @@ impl<M: Machine> Driver<M> {
         let is_leader = self.granter.epoch().is_some();
         let agrees = if is_leader { self.granter.wall_clock_agrees(&voters) } else { None };
         let newest_ms = self.core.progress.newest_ms();
-        timestamps.set_agreement(agrees == Some(true), voters.len() > 1, newest_ms);
+        timestamps.set_agreement(agrees == Some(true), voters.len() > 1, newest_ms, jumped_ms);
 
         let unfit =
             is_leader && (agrees == Some(false) || self.agreement.differs_from_most(&voters));

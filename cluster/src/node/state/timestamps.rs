@@ -191,9 +191,21 @@ impl Timestamps {
     }
 
     /// Records whether most voters' clocks agree with this one. `others` says whether there are
-    /// other voters, whose agreement confirms the clock even after a jump.
-    pub(crate) fn set_agreement(&self, agreed: bool, others: bool, newest_ms: u64) {
+    /// other voters, whose agreement confirms the clock even after a jump. `jumped_ms` is what
+    /// [`Self::jumped_ms`] returned before the clocks were compared.
+    pub(crate) fn set_agreement(
+        &self,
+        agreed: bool,
+        others: bool,
+        newest_ms: u64,
+        jumped_ms: Option<i64>,
+    ) {
         let (mut state, _) = self.update();
+        // A comparison says nothing about a jump that came after it.
+        if state.jumped_ms != jumped_ms {
+            return;
+        }
+
         state.agreed = agreed;
         if agreed && others {
             state.behind_until_ms = newest_ms;
@@ -248,7 +260,7 @@ mod tests {
         let read = wall.clone();
         let clock = WallClock::new(move || read.load(std::sync::atomic::Ordering::SeqCst));
         let timestamps = Timestamps::new(Clock::default(), clock, BootId::default(), None);
-        timestamps.set_agreement(true, true, 0);
+        timestamps.set_agreement(true, true, 0, timestamps.jumped_ms());
         let seen = TimeBounds { earliest_ms: 999_000, latest_ms: 999_500 };
         timestamps.set_leading(true, seen);
         let first = timestamps.stamp(0).expect("trusted");
@@ -259,6 +271,20 @@ mod tests {
     }
 
     #[test]
+    fn an_agreement_from_before_a_jump_does_not_confirm_it() {
+        let wall = Arc::new(std::sync::atomic::AtomicU64::new(1_000_000));
+        let read = wall.clone();
+        let clock = WallClock::new(move || read.load(std::sync::atomic::Ordering::SeqCst));
+        let timestamps = Timestamps::new(Clock::default(), clock, BootId::default(), None);
+
+        let jumped_ms = timestamps.jumped_ms();
+        wall.store(9_000_000, std::sync::atomic::Ordering::SeqCst);
+        timestamps.set_agreement(true, true, 0, jumped_ms);
+
+        assert!(matches!(timestamps.stamp(0), Err(ClockError::Jumped { .. })));
+    }
+
+    #[test]
     fn a_jump_is_trusted_only_after_a_confirmation() {
         let wall = Arc::new(std::sync::atomic::AtomicU64::new(1_000_000));
         let read = wall.clone();
@@ -266,18 +292,20 @@ mod tests {
         let set = |ms: u64| wall.store(ms, std::sync::atomic::Ordering::SeqCst);
         let timestamps = Timestamps::new(Clock::default(), clock, BootId::default(), None);
         assert_eq!(timestamps.stamp(0), Err(ClockError::Skewed), "no voter has responded yet");
-        timestamps.set_agreement(true, false, 0);
+        timestamps.set_agreement(true, false, 0, timestamps.jumped_ms());
         assert_eq!(timestamps.stamp(0), Ok(1_000_000));
         set(9_000_000);
         let jumped = timestamps.stamp(0);
         assert!(matches!(jumped, Err(ClockError::Jumped { by_ms }) if by_ms > 7_900_000));
         // A sole voter agreeing with itself confirms nothing.
-        timestamps.set_agreement(true, false, 0);
+        timestamps.set_agreement(true, false, 0, timestamps.jumped_ms());
         assert_eq!(timestamps.stamp(0).is_err(), jumped.is_err());
         // After a jump back, the clock is trusted again.
         set(1_000_001);
         assert_eq!(timestamps.stamp(0), Ok(1_000_001));
-        let agreed = |timestamps: &Timestamps| timestamps.set_agreement(true, true, 0);
+        let agreed = |timestamps: &Timestamps| {
+            timestamps.set_agreement(true, true, 0, timestamps.jumped_ms());
+        };
         for agree in [|timestamps: &Timestamps| timestamps.confirm(0), agreed] {
             set(9_000_000);
             assert!(timestamps.stamp(0).is_err());
