@@ -22,8 +22,7 @@ pub struct Reading<'a> {
     rest: Vec<Piece>,
     /// The declared arguments that `rest` reads, by path.
     declarations: BTreeMap<String, Declaration<'a>>,
-    /// The paths of those that every call must send, if `rest` tests for presence. Without such a
-    /// test, a call that omits an argument fails closed.
+    /// The paths of those that every call must send.
     required: BTreeSet<String>,
     /// The cost of building or comparing the reading.
     pub steps: usize,
@@ -39,8 +38,6 @@ enum Piece {
     Name(String),
     /// A computed index, which can select any member.
     AnyName,
-    /// `has`, `in` or `== null`, which can tell that a member is omitted.
-    PresenceTest,
 }
 
 #[derive(Default, PartialEq, Eq)]
@@ -99,7 +96,7 @@ impl<'a> Reading<'a> {
         self.rest.iter().any(|piece| match piece {
             Piece::Name(read) => read == name,
             Piece::AnyName => true,
-            Piece::Term(_) | Piece::Value(_) | Piece::PresenceTest => false,
+            Piece::Term(_) | Piece::Value(_) => false,
         })
     }
 }
@@ -198,9 +195,6 @@ impl<'a> Reader<'_, 'a> {
             }
             _ if let Some(name) = term.variable() => self.member.value(name),
             _ => {
-                if matches!(term.form, Form::Has | Form::IsNull) || term.tested_member().is_some() {
-                    self.reading.rest.push(Piece::PresenceTest);
-                }
                 self.reading.rest.extend(selected_name(term));
                 self.record(&term.operands)?;
                 return Ok(self.compare_metadata(term));
@@ -282,10 +276,7 @@ impl<'a> Reader<'_, 'a> {
             self.spend(VALUE_STEPS * (size_of::<Declaration<'_>>() + path.len() + values))?;
             self.read_children(&path, child)?;
 
-            if child.is_required()
-                && child.default().is_none()
-                && self.reading.rest.contains(&Piece::PresenceTest)
-            {
+            if child.is_required() && child.default().is_none() {
                 self.reading.required.insert(path.clone());
             }
 

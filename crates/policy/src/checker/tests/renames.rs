@@ -157,19 +157,19 @@ fn a_tool_cannot_lose_a_default_that_a_rule_relies_on() {
 }
 
 #[test]
-fn an_argument_cannot_become_optional_under_a_presence_test() {
+fn an_argument_that_a_rule_reads_cannot_become_optional() {
     let optional = push_with(&json!({"properties": {"force": {"type": "boolean"}}}));
     let loosen = replace_push(vec![optional]);
 
-    for (condition, level) in [
-        (FORCED, Level::Error),
-        ("'force' in call.arguments && call.arguments.force", Level::Error),
-        ("call.arguments.force != null && call.arguments.force", Level::Error),
-        // A call that omits the argument cannot be evaluated, so it still matches.
-        ("call.arguments.force", Level::Warning),
+    for condition in [
+        FORCED,
+        "'force' in call.arguments && call.arguments.force",
+        "call.arguments.force != null && call.arguments.force",
+        "size(call.arguments) > 0 && call.arguments.force",
+        "call.arguments.force",
     ] {
         let tenant = mirrored(&on("git_push", condition));
-        assert_first(&tenant.check([loosen.clone()]), level, "optional");
+        assert_first(&tenant.check([loosen.clone()]), Level::Error, "optional");
         assert_accepted(&tenant.with([loosen.clone()]).check([set_tools(GIT, git_tools())]));
     }
 }
