@@ -3,36 +3,34 @@
 //! The hash chain covers all three, so an event must always serialize identically. Events must
 //! never contain a secret or its hash.
 
-use serde::Serialize;
-use serde_json::{
-    Map, Value,
-    value::{RawValue, to_raw_value},
-};
+use serde_json::{Map, Value};
 
 use super::{
     Millis,
     id::{AgentId, PolicyId, TokenId},
 };
-use crate::rfc3339;
+use crate::{fields::Fields, rfc3339};
 
-/// The fields of a JSON object.
+/// The fields of a JSON object. Frequent events use `Fields` instead, which is much faster.
 pub type Data = Map<String, Value>;
 
 /// Event data. All numbers must be integers.
 pub(super) trait Canonical {
     /// Returns the RFC 8785 form.
-    fn canonical(&self) -> serde_json::Result<Box<RawValue>>;
+    fn canonical(self) -> Vec<u8>;
 }
 
 /// `serde_json` output matches RFC 8785, except that it sorts keys by bytes rather than UTF-16 code
 /// units. The two orders agree for ASCII keys, and `serde_json` is seven times faster than the RFC
 /// 8785 library.
 impl Canonical for Data {
-    fn canonical(&self) -> serde_json::Result<Box<RawValue>> {
-        if has_ascii_names(self) {
-            return to_raw_value(self);
-        }
-        RawValue::from_string(serde_json_canonicalizer::to_string(self)?)
+    fn canonical(self) -> Vec<u8> {
+        let json = if has_ascii_names(&self) {
+            serde_json::to_vec(&self)
+        } else {
+            serde_json_canonicalizer::to_vec(&self)
+        };
+        json.expect("strings, small integers and maps of them have a JSON form")
     }
 }
 
@@ -48,13 +46,9 @@ fn has_ascii_names(object: &Data) -> bool {
     object.iter().all(|(name, value)| name.is_ascii() && value_has_ascii_names(value))
 }
 
-/// Marks a struct whose fields are declared alphabetically, making its JSON canonical. Much faster
-/// to serialize than [`Data`].
-pub(super) trait SortedFields: Serialize {}
-
-impl<T: SortedFields> Canonical for T {
-    fn canonical(&self) -> serde_json::Result<Box<RawValue>> {
-        to_raw_value(self)
+impl Canonical for Fields {
+    fn canonical(self) -> Vec<u8> {
+        self.into_json()
     }
 }
 
@@ -128,7 +122,7 @@ macro_rules! events {
                 }
             }
 
-            pub(crate) fn data(&self) -> serde_json::Result<Box<serde_json::value::RawValue>> {
+            pub(crate) fn data(&self) -> Vec<u8> {
                 use $crate::audited::Canonical;
                 match self {
                     $( Self::$audited($($field),+) => $data.canonical(), )*
@@ -262,7 +256,7 @@ mod tests {
             let mut object = inner.clone();
             object.insert("inner".into(), inner.into());
             let canonical = serde_json_canonicalizer::to_string(&object).expect("canonical");
-            prop_assert_eq!(object.canonical().expect("canonical").to_string(), canonical);
+            prop_assert_eq!(object.canonical(), canonical.into_bytes());
         }
     }
 
@@ -272,6 +266,6 @@ mod tests {
             Map::from_iter([("\u{ffff}".into(), json!(1)), ("\u{10000}".into(), json!(2))]);
         let text = "{\"inner\":{\"\u{10000}\":2,\"\u{ffff}\":1}}";
         let outer = Map::from_iter([("inner".into(), object.into())]);
-        assert_eq!(outer.canonical().expect("canonical").get(), text);
+        assert_eq!(outer.canonical(), text.as_bytes());
     }
 }

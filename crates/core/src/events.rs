@@ -1,8 +1,6 @@
 //! Events. Every state change is an event, which is applied to the state, linked into an audit
 //! chain and delivered to webhooks.
 
-use serde_json::value::RawValue;
-
 use super::{
     State, Subject,
     agent::AgentEvent,
@@ -84,9 +82,8 @@ macro_rules! facts {
 
             /// Returns the event's audit log data in RFC 8785 form, or an empty object for
             /// bookkeeping events.
-            pub fn data(&self) -> Box<RawValue> {
-                let data = match self { $( Self::$variant(event) => event.data(), )+ };
-                data.expect("strings, small integers and maps of them have a JSON form")
+            pub fn data(&self) -> Vec<u8> {
+                match self { $( Self::$variant(event) => event.data(), )+ }
             }
 
             /// Measures the largest record the event adds to or replaces in `state`. Returns `None`

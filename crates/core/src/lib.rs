@@ -30,6 +30,7 @@ mod decision;
 pub mod dns_domain;
 mod events;
 mod expiry;
+mod fields;
 pub mod glob;
 pub mod grant;
 pub mod id;

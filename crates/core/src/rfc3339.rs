@@ -38,7 +38,12 @@ fn format_digits(ms: u64) -> [u8; 23] {
 
 /// Formats Unix milliseconds as `2026-07-01T14:00:00.123Z`, clamped to the end of year 9999.
 pub fn millis(ms: u64) -> String {
-    String::from(&*ShortText::of([&format_digits(ms), b"Z"]))
+    String::from(&*short_millis(ms))
+}
+
+/// Like [`millis`], but does not allocate.
+pub fn short_millis(ms: u64) -> ShortText {
+    ShortText::of([&format_digits(ms), b"Z"])
 }
 
 /// Formats Unix seconds as `2026-07-01T14:00:00Z`, clamped to the end of year 9999.

@@ -5,8 +5,8 @@ use std::ops::Deref;
 
 use serde::{Serialize, Serializer};
 
-/// ASCII text of at most 32 bytes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// ASCII text of at most 32 bytes, which needs no escaping in JSON.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct ShortText {
     bytes: [u8; 32],
     len: usize,
@@ -28,13 +28,18 @@ impl ShortText {
         }
         Self { bytes, len }
     }
+
+    /// Returns the bytes, without the UTF-8 check that dereferencing needs.
+    pub fn as_bytes(&self) -> &[u8] {
+        &self.bytes[..self.len]
+    }
 }
 
 impl Deref for ShortText {
     type Target = str;
 
     fn deref(&self) -> &str {
-        str::from_utf8(&self.bytes[..self.len]).unwrap_or_default()
+        str::from_utf8(self.as_bytes()).unwrap_or_default()
     }
 }
 

@@ -5,11 +5,12 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 
 use crate::{
-    Data, State, Subject,
+    State, Subject,
     approval::{Approval, Progress, waiting_for},
-    audited::{events, object, only, time, without_secrets},
+    audited::{events, time, without_secrets},
     capacity::stored::Size,
-    id::ApprovalId,
+    fields::Fields,
+    id::{AgentId, ApprovalId, ResourceId},
     token::Provenance,
 };
 
@@ -29,8 +30,8 @@ events! {
         Denied(approval: Arc<Approval>) =
             "approval.denied" about audit_subject(approval), denial_data(approval);
         /// A revocation canceled the approval.
-        Canceled(approval: Arc<Approval>) = "approval.canceled" about audit_subject(approval),
-            only(data(approval), &["approval_id", "status", "target_service", "resource_id"]);
+        Canceled(approval: Arc<Approval>) =
+            "approval.canceled" about audit_subject(approval), basic_data(approval);
         /// The token was issued, or the call was admitted.
         Consumed(approval: Arc<Approval>) =
             "approval.consumed" about audit_subject(approval), data(approval);
@@ -53,26 +54,30 @@ fn audit_subject(approval: &Approval) -> Subject {
     }
 }
 
-fn data(approval: &Approval) -> Data {
-    let progress = approval.progress_with(&approval.reviews);
-    let mut data = object(json!({
-        "approval_id": approval.id.to_string(),
-        "status": approval.status.as_str(),
-        "scope": approval.scope,
-        "ttl": approval.ttl_s.unwrap_or(0),
-        "target_service": without_secrets(&approval.target_service),
-        "intent": approval.intent,
-        "rule": approval.rule.rule,
-        "requirements": progress.iter().map(requirement).collect::<Vec<_>>(),
-        "waiting_for": waiting_for(&progress),
-        "expires_at": time(approval.expires_at),
-    }));
+fn basic_data(approval: &Approval) -> Fields {
+    let mut data = Fields::new();
+    data.set_text("approval_id", approval.id.text());
+    data.set_text("resource_id", approval.resource.map(ResourceId::text));
+    data.set("status", approval.status.as_str());
+    data.set("target_service", without_secrets(&approval.target_service));
+    data
+}
 
-    data.extend(approval.resource.map(|id| ("resource_id".to_owned(), id.to_string().into())));
-    data.extend(approval.error.as_ref().map(|error| error.event_field()));
+fn data(approval: &Approval) -> Fields {
+    let progress = approval.progress_with(&approval.reviews);
+    let mut data = basic_data(approval);
+    data.set_some("evaluation_error", approval.error.as_ref().map(|error| error.event_field()));
+    data.set("expires_at", time(approval.expires_at));
+    data.set("intent", &approval.intent);
+    data.set("requirements", progress.iter().map(requirement).collect::<Value>());
+    data.set("rule", approval.rule.rule);
+    data.set("scope", &approval.scope);
+    data.set("ttl", approval.ttl_s.unwrap_or(0));
+    data.set("waiting_for", waiting_for(&progress));
+
     if let Some(call) = &approval.call {
-        data.extend(call.data());
-        data.insert("call_hash".into(), call.hash().into());
+        call.add_to(&mut data);
+        data.set("call_hash", call.hash());
     }
     data
 }
@@ -92,26 +97,23 @@ fn requirement(progress: &Progress<'_>) -> Value {
     })
 }
 
-fn review_data(approval: &Approval) -> Data {
+fn review_data(approval: &Approval) -> Fields {
     let mut data = data(approval);
-    if let Some(comment) = approval.reviews.last().and_then(|newest| newest.comment.as_deref()) {
-        data.insert("comment".into(), comment.into());
-    }
+    data.set_some("comment", approval.reviews.last().and_then(|newest| newest.comment.as_deref()));
     data
 }
 
-fn denial_data(approval: &Approval) -> Data {
+fn denial_data(approval: &Approval) -> Fields {
     let mut data = data(approval);
-    data.insert("reason".into(), json!(approval.reason));
+    data.set("reason", &approval.reason);
     data
 }
 
-fn request_data(approval: &Approval, from: &Provenance) -> Data {
+fn request_data(approval: &Approval, from: &Provenance) -> Fields {
     let mut data = data(approval);
-    data.extend(from.data(approval.ttl_s));
-    data.extend(from.call.iter().flat_map(|call| call.shared_data()));
-    data.insert("approval_url".into(), json!(approval.url));
-    data.insert("may_act".into(), json!(from.may_act.map(|id| id.to_string())));
+    from.add_to(&mut data, approval.ttl_s);
+    data.set("approval_url", &approval.url);
+    data.set("may_act", from.may_act.map(AgentId::text));
     data
 }
 

@@ -14,12 +14,11 @@
 use core::net::IpAddr;
 
 use authrai_codec::Sha256;
-use serde::Serialize;
-use serde_json::value::RawValue;
 
 use super::tags;
 use crate::{
-    Actor, Event, Hash, Head, Millis, ShortText,
+    Actor, Event, Hash, Head, Millis,
+    fields::Fields,
     id::{AgentId, EventId, PolicyId, Tenant, TokenId},
     rfc3339,
 };
@@ -63,24 +62,22 @@ pub fn link(
     let seq = head.seq.saturating_add(1);
     let subject = event.fact.subject();
     let id = event_id(event.chain, &head.hash, seq, at);
+    let data = event.fact.data();
 
-    let content = Content {
-        actor: actor.to_json(address),
-        agent_id: subject.agent.map(AgentId::text),
-        at: rfc3339::millis(at),
-        data: event.fact.data(),
-        event: name,
-        id: id.text(),
-        policy_id: subject.policy.map(PolicyId::text),
-        request_id,
-        seq,
-        token_id: subject.token.map(TokenId::text),
-    };
+    let mut text = Fields::new();
+    text.set_json("actor", &actor.to_json(address));
+    text.set_text("agent_id", subject.agent.map(AgentId::text));
+    text.set_text("at", rfc3339::short_millis(at));
+    text.set_json("data", &data);
+    text.set("event", name);
+    text.set_text("id", id.text());
+    text.set_text("policy_id", subject.policy.map(PolicyId::text));
+    text.set("request_id", request_id);
+    text.set("seq", seq);
+    text.set_text("token_id", subject.token.map(TokenId::text));
 
-    let mut text = Vec::with_capacity(USUAL_TEXT_BYTES);
-    serde_json::to_writer(&mut text, &content).expect("strings and integers have a JSON form");
-    let bytes = append(head, &text);
-    let tags = tags::of(name, &event.fact, &content.data, actor, request_id);
+    let bytes = append(head, &text.into_json());
+    let tags = tags::of(name, &event.fact, &data, actor, request_id);
     Some(Row { seq, tags, bytes })
 }
 
@@ -91,28 +88,6 @@ pub fn append(head: &mut Head, text: &[u8]) -> Vec<u8> {
     let roots: Vec<Hash> = stored.map(|(_, root)| root).collect();
     // A tree has at most 64 levels, so the count fits in a byte.
     [&hash, [roots.len() as u8].as_slice(), roots.as_flattened(), text].concat()
-}
-
-/// Large enough that most events serialize with a single allocation.
-const USUAL_TEXT_BYTES: usize = 1_024;
-
-/// An event without its hashes. The fields are in alphabetical order, so its JSON form is
-/// canonical.
-#[derive(Serialize)]
-struct Content<'a, A> {
-    actor: A,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    agent_id: Option<ShortText>,
-    at: String,
-    data: Box<RawValue>,
-    event: &'static str,
-    id: ShortText,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    policy_id: Option<ShortText>,
-    request_id: &'a str,
-    seq: u64,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    token_id: Option<ShortText>,
 }
 
 /// Derives a ULID from the event's time and position, so every node generates the same id.

@@ -121,7 +121,7 @@ fn tag(kind: u8, value: &str) -> Vec<u8> {
 pub(super) fn of(
     name: &str,
     fact: &Fact,
-    data: &RawValue,
+    data: &[u8],
     actor: &Actor,
     request_id: &str,
 ) -> Vec<Vec<u8>> {
@@ -142,7 +142,7 @@ pub(super) fn of(
 }
 
 /// Returns tags for the objects whose history includes the event, other than its agent.
-fn history_tags(fact: &Fact, data: &RawValue, actor: &Actor) -> impl Iterator<Item = Vec<u8>> {
+fn history_tags(fact: &Fact, data: &[u8], actor: &Actor) -> impl Iterator<Item = Vec<u8>> {
     let subject = fact.subject();
     let is_in_history = match *actor {
         // Token issuance would drown out the rest of the key's history.
@@ -157,7 +157,7 @@ fn history_tags(fact: &Fact, data: &RawValue, actor: &Actor) -> impl Iterator<It
         ids.push(policy.to_string());
     }
     if is_in_history {
-        ids.push(actor.id());
+        ids.push(actor.id().to_string());
     }
     match provenance(fact) {
         Some(provenance) => ids.extend(party_ids(provenance)),
@@ -284,8 +284,8 @@ fn party_ids(from: &Provenance) -> impl Iterator<Item = String> {
     ids.into_iter().flatten()
 }
 
-fn referenced_ids(data: &RawValue) -> Vec<String> {
-    let fields: BTreeMap<&str, &RawValue> = serde_json::from_str(data.get()).unwrap_or_default();
+fn referenced_ids(data: &[u8]) -> Vec<String> {
+    let fields: BTreeMap<&str, &RawValue> = serde_json::from_slice(data).unwrap_or_default();
     let values = MEMBERS.iter().filter_map(|name| fields.get(name));
     values.filter_map(|value| serde_json::from_str(value.get()).ok()).collect()
 }
@@ -293,7 +293,7 @@ fn referenced_ids(data: &RawValue) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use proptest::{collection::btree_set, prelude::*};
-    use serde_json::value::to_raw_value;
+    use serde_json::to_vec;
 
     use super::*;
     use crate::id::TokenId;
@@ -324,7 +324,7 @@ mod tests {
             TokenEvent::Revoked(TokenId::from_ulid(1), AgentId::from_ulid(2), 0).into();
         for length in [limits::EVENT_TAG_MAX_BYTES - 2, limits::EVENT_TAG_MAX_BYTES - 1] {
             let data = BTreeMap::from(MEMBERS.map(|name| (name, format!("{name:length$}"))));
-            let (json, request) = (to_raw_value(&data).expect("JSON"), "x".repeat(length));
+            let (json, request) = (to_vec(&data).expect("JSON"), "x".repeat(length));
             let tags = of("token.revoked", &fact, &json, &Actor::Setup, &request);
             assert!(tags.iter().all(|tag| tag.len() <= limits::EVENT_TAG_MAX_BYTES));
             assert!(data.values().all(|id| tags.contains(&id_tag(id))));

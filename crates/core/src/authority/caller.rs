@@ -5,15 +5,14 @@
 
 use core::net::IpAddr;
 
-use serde::Serialize;
-
 use super::credential::Credential;
 use crate::{
-    Millis, Permission, Permissions, Rejection, State,
+    Millis, Permission, Permissions, Rejection, ShortText, State,
     agent::{Agent, AgentStatus},
     api_key::ApiKey,
     authority::secret_holders::Party,
     codec::stored_enum,
+    fields::Fields,
     id::{
         AgentId, ApiKeyId, Environment, OperatorKeyId, OrgId, PersonId, ProviderId, SessionId,
         Tenant,
@@ -50,15 +49,7 @@ impl Actor {
         ["api_key", "operator_key", "node", "setup", "agent", "person", "identity_provider"];
 
     /// Returns the audit log representation: `{"address":…,"id":…,"type":…}`.
-    pub fn to_json(&self, address: Option<IpAddr>) -> impl Serialize {
-        #[derive(Serialize)]
-        struct Json {
-            #[serde(skip_serializing_if = "Option::is_none")]
-            address: Option<IpAddr>,
-            id: String,
-            r#type: &'static str,
-        }
-
+    pub fn to_json(&self, address: Option<IpAddr>) -> Vec<u8> {
         let [api_key, operator_key, node, setup, agent, person, provider] = Self::TYPES;
         let kind = match self {
             Self::ApiKey(_) => api_key,
@@ -69,19 +60,24 @@ impl Actor {
             Self::Person(_) => person,
             Self::Provider(_) => provider,
         };
-        Json { address, id: self.id(), r#type: kind }
+
+        let mut json = Fields::new();
+        json.set_some("address", address);
+        json.set_text("id", self.id());
+        json.set("type", kind);
+        json.into_json()
     }
 
     /// Returns the `id` that the audit log shows.
-    pub(crate) fn id(&self) -> String {
+    pub(crate) fn id(&self) -> ShortText {
         match self {
-            Self::ApiKey(id) => id.to_string(),
-            Self::Operator(id) => id.to_string(),
-            Self::Node(id) => id.to_string(),
-            Self::Setup => "setup".to_owned(),
-            Self::Agent(id) => id.to_string(),
-            Self::Person(id) => id.to_string(),
-            Self::Provider(id) => id.to_string(),
+            Self::ApiKey(id) => id.text(),
+            Self::Operator(id) => id.text(),
+            Self::Node(id) => ShortText::of([id.to_string().as_bytes()]),
+            Self::Setup => ShortText::of([b"setup"]),
+            Self::Agent(id) => id.text(),
+            Self::Person(id) => id.text(),
+            Self::Provider(id) => id.text(),
         }
     }
 }

@@ -9,7 +9,10 @@ use authrai_call::arguments::{canonical_number, folds_to};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, value::RawValue};
 
-use crate::{Data, codec::stored_tags, limits, protected_resource::PATH_SEPARATOR};
+use crate::{
+    Data, audited::Canonical, codec::stored_tags, fields::Fields, limits,
+    protected_resource::PATH_SEPARATOR,
+};
 
 stored_tags! {
     /// How an event shows an argument.
@@ -104,16 +107,15 @@ impl AuditedArgument {
             && self.text.len() <= limits::AUDITED_ARGUMENT_MAX_BYTES + '…'.len_utf8()
     }
 
-    /// Returns the event fields `arguments`, `encoded_arguments` and `truncated_arguments`. Empty
-    /// ones are omitted.
-    pub(super) fn data(arguments: &[Self]) -> Data {
-        let mut data = Data::new();
+    /// Sets the event fields `arguments`, `encoded_arguments` and `truncated_arguments`. Empty ones
+    /// are omitted.
+    pub(super) fn add_to(arguments: &[Self], data: &mut Fields) {
         if arguments.is_empty() {
-            return data;
+            return;
         }
 
-        let values = arguments.iter().map(|argument| (argument.name.as_str(), argument.value()));
-        data.insert("arguments".into(), values.collect());
+        let values = arguments.iter().map(|argument| (argument.name.clone(), argument.value()));
+        data.set_json("arguments", &values.collect::<Data>().canonical());
 
         for (field, form) in [
             ("encoded_arguments", ArgumentForm::Encoded),
@@ -124,11 +126,8 @@ impl AuditedArgument {
                 .filter(|argument| argument.form == form)
                 .map(|argument| argument.name.as_str())
                 .collect();
-            if !names.is_empty() {
-                data.insert(field.into(), names.into());
-            }
+            data.set_some(field, (!names.is_empty()).then_some(names));
         }
-        data
     }
 
     fn value(&self) -> Value {
@@ -159,19 +158,25 @@ mod tests {
 
     use super::*;
 
+    fn data_of(arguments: &[AuditedArgument]) -> Value {
+        let mut data = Fields::new();
+        AuditedArgument::add_to(arguments, &mut data);
+        serde_json::from_slice(&data.into_json()).expect("JSON")
+    }
+
     #[test]
     fn only_listed_arguments_are_recorded_and_never_in_full_if_long() {
         let long = "€".repeat(43);
         let arguments = json!({"n": -5, "s": "5", "f": 1.5, "l": [1], "long": long, "iban": "x"});
         let names = ["n", "s", "f", "l", "long", "absent"].map(String::from);
-        let data = AuditedArgument::data(&AuditedArgument::pick(&arguments.to_string(), &names));
+        let data = data_of(&AuditedArgument::pick(&arguments.to_string(), &names));
         let expected = json!({
             "arguments": {"n": -5, "s": "5", "f": "1.5", "l": "[1]", "long": "€".repeat(42) + "…"},
             "encoded_arguments": ["f", "l"],
             "truncated_arguments": ["long"],
         });
-        assert_eq!(Value::Object(data), expected);
-        assert_eq!(AuditedArgument::data(&[]), Data::new());
+        assert_eq!(data, expected);
+        assert_eq!(data_of(&[]), json!({}));
     }
 
     #[test]

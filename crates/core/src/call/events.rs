@@ -2,14 +2,13 @@
 
 use std::sync::Arc;
 
-use serde_json::json;
-
 use super::{Attempt, AttemptId};
 use crate::{
-    Data, State, Subject,
-    audited::{events, object, without_secrets},
+    State, Subject,
+    audited::{events, without_secrets},
     billing::TokenCount,
     capacity::stored::Size,
+    fields::Fields,
     id::AgentId,
     token::Provenance,
 };
@@ -45,14 +44,15 @@ impl AdmittedCall {
         Subject { agent: Some(self.agent), token: self.provenance.bearer(), policy }
     }
 
-    fn data(&self) -> Data {
-        let mut data = object(json!({
-            "scope": self.scope,
-            "target_service": without_secrets(&self.target_service),
-            "rule": self.provenance.call_rule().map(|rule| rule.rule),
-        }));
-        data.extend(self.provenance.data(None));
-        data.extend(self.provenance.call.iter().flat_map(|call| call.data()));
+    fn data(&self) -> Fields {
+        let mut data = Fields::new();
+        if let Some(call) = &self.provenance.call {
+            call.add_unique_to(&mut data);
+        }
+        self.provenance.add_to(&mut data, None);
+        data.set("rule", self.provenance.call_rule().map(|rule| rule.rule));
+        data.set("scope", &self.scope);
+        data.set("target_service", without_secrets(&self.target_service));
         data
     }
 }

@@ -2,11 +2,10 @@
 
 use std::sync::Arc;
 
-use serde_json::Value;
-
 use super::Call;
 use crate::{
-    Data, Party,
+    Party,
+    fields::Fields,
     id::{ApprovalId, TokenId},
     policy::RuleRef,
 };
@@ -30,30 +29,21 @@ pub struct CallFacts {
 }
 
 impl CallFacts {
-    /// Returns the event fields that repeated calls have in common.
-    pub(crate) fn shared_data(&self) -> Data {
-        let mut data = self.call.data();
-        if let Some(name) = self.client_name.as_deref() {
-            data.insert("client_name".into(), name.into());
-        }
-        if self.is_client_unverified {
-            data.insert("is_client_unverified".into(), true.into());
-        }
-        if let Some(cost) = self.cost {
-            data.insert("cost".into(), cost.into());
-        }
-        data
+    /// Sets the event fields that repeated calls have in common.
+    pub(crate) fn add_shared_to(&self, data: &mut Fields) {
+        data.set_some("client_name", self.client_name.as_deref());
+        data.set_some("cost", self.cost);
+        data.set_some("is_client_unverified", self.is_client_unverified.then_some(true));
+        self.call.add_to(data);
     }
 
-    /// Returns all event fields.
-    pub(crate) fn data(&self) -> Data {
-        let mut data = self.shared_data();
-        data.insert("call_hash".into(), self.call.hash().into());
+    /// Sets the event fields that differ between repeated calls.
+    pub(crate) fn add_unique_to(&self, data: &mut Fields) {
         if let Some((id, reviewers)) = &self.approval {
-            let reviewers: Value = reviewers.iter().map(ToString::to_string).collect();
-            data.insert("approval_id".into(), id.to_string().into());
-            data.insert("approved_by".into(), reviewers);
+            let reviewers: Vec<_> = reviewers.iter().map(ToString::to_string).collect();
+            data.set_text("approval_id", id.text());
+            data.set("approved_by", reviewers);
         }
-        data
+        data.set("call_hash", self.call.hash());
     }
 }

@@ -7,7 +7,7 @@ use authrai_codec::Sha256;
 use serde::{Deserialize, Serialize};
 
 use super::AuditedArgument;
-use crate::{Hash, Rejection, limits, text::invalid};
+use crate::{Hash, Rejection, fields::Fields, limits, text::invalid};
 
 /// A tool call. Only the receiving node has the full data; see [`Call::for_log`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -87,10 +87,9 @@ impl Call {
         if is_bounded { Ok(()) } else { Err(invalid("arguments", "are too large to store")) }
     }
 
-    /// Returns the event fields that are the same whenever this call is made.
-    pub(crate) fn data(&self) -> crate::Data {
-        let mut data = AuditedArgument::data(&self.audited);
-        data.insert("tool".into(), self.tool.as_str().into());
-        data
+    /// Sets the event fields that are the same whenever this call is made.
+    pub(crate) fn add_to(&self, data: &mut Fields) {
+        AuditedArgument::add_to(&self.audited, data);
+        data.set("tool", &self.tool);
     }
 }

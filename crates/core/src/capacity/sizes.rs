@@ -41,7 +41,7 @@ fn check_one(size: &Size, event: &Event) -> Result<(), Rejection> {
     }
 
     // The event might be too large, so measure its serialized form.
-    match event.fact.data().get().len().saturating_add(FRAME_MAX_BYTES) {
+    match event.fact.data().len().saturating_add(FRAME_MAX_BYTES) {
         0..=limits::EVENT_MAX_BYTES => Ok(()),
         bytes => Err(too_large(size, bytes, limits::EVENT_MAX_BYTES)),
     }

@@ -131,7 +131,7 @@ pub(super) fn administrator(tenant: Tenant) -> ApiKey {
 
 fn audit_bytes(events: &[Event]) -> usize {
     let audited = events.iter().filter(|event| event.fact.name().is_some());
-    audited.map(|event| event.fact.data().get().len()).sum()
+    audited.map(|event| event.fact.data().len()).sum()
 }
 
 pub(super) fn check_count(count: usize, max: usize) -> Result<(), Rejection> {

@@ -59,14 +59,13 @@ impl EvaluationError {
     }
 
     /// Returns the field `evaluation_error` of an event.
-    pub(crate) fn event_field(&self) -> (String, Value) {
-        let error = json!({
+    pub(crate) fn event_field(&self) -> Value {
+        json!({
             "policy_id": self.rule.policy.to_string(),
             "rule": self.rule.rule,
             "kind": self.kind.as_str(),
             "argument": self.argument,
             "detail": self.detail,
-        });
-        ("evaluation_error".to_owned(), error)
+        })
     }
 }

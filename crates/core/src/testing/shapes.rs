@@ -17,7 +17,8 @@ const SUBJECTS: [&str; 3] = ["agent_id", "token_id", "policy_id"];
 /// Asserts that an audited event's data and subjects match their documented shape.
 pub fn assert_shape(fact: &Fact) {
     let Some(name) = fact.name() else { return };
-    let mut event = json!({ "event": name, "data": fact.data() });
+    let data: Value = serde_json::from_slice(&fact.data()).expect("JSON");
+    let mut event = json!({ "event": name, "data": data });
     let subject = fact.subject();
     let ids = [subject.agent.is_some(), subject.token.is_some(), subject.policy.is_some()];
     for (member, _) in SUBJECTS.into_iter().zip(ids).filter(|(_, is_present)| *is_present) {

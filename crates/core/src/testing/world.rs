@@ -341,7 +341,7 @@ impl World {
             if event.fact.name().is_some() {
                 // The real state machine chains events by hash. Any hash will do here.
                 self.state.chain_mut(event.chain).head.push([0; 32]);
-                let bytes = event.fact.data().get().len() as u64;
+                let bytes = event.fact.data().len() as u64;
                 self.state.count_event(command.actor, event, bytes);
             }
         }
@@ -391,9 +391,9 @@ impl World {
 
 /// Returns the data of an event, after checking that its text is canonical.
 pub fn data_of(fact: &Fact) -> serde_json::Value {
-    let text = fact.data();
-    let data = serde_json::from_str(text.get()).expect("JSON");
-    assert_eq!(serde_json_canonicalizer::to_string(&data).expect("canonical"), text.get());
+    let text = String::from_utf8(fact.data()).expect("UTF-8");
+    let data = serde_json::from_str(&text).expect("JSON");
+    assert_eq!(serde_json_canonicalizer::to_string(&data).expect("canonical"), text);
     data
 }
 

@@ -138,6 +138,6 @@ fn an_actor_has_a_type_and_an_id_in_json() {
         (SETUP, json!({ "type": "setup", "id": "setup" })),
         (Actor::Agent(agent(1)), json!({ "type": "agent", "id": agent(1).to_string() })),
     ] {
-        assert_eq!(json!(actor.to_json(None)), expected);
+        assert_eq!(actor.to_json(None), expected.to_string().into_bytes());
     }
 }

@@ -27,7 +27,7 @@ fn rejected_field(world: &World, action: Action) -> String {
 /// Returns the serialized length of `action`'s longest event.
 fn longest_event(world: &World, action: Action) -> usize {
     let decision = world.state.decide(T0, &command(ALICE, action)).expect("accepted");
-    let text = |event: &Event| event.fact.data().get().len();
+    let text = |event: &Event| event.fact.data().len();
     decision.events.iter().map(text).max().unwrap_or(0)
 }
 

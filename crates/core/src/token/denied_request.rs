@@ -2,13 +2,12 @@
 
 use std::sync::Arc;
 
-use serde_json::json;
-
 use super::{DenialReason, Provenance, RequestId};
 use crate::{
-    Data, Millis, Party, Seconds,
-    audited::{object, without_secrets},
+    Millis, Party, Seconds,
+    audited::without_secrets,
     capacity::Writer,
+    fields::Fields,
     id::{AgentId, Tenant},
     policy::EvaluationError,
 };
@@ -44,42 +43,41 @@ impl Denial {
     }
 
     /// Returns the event data shared by all identical denials.
-    pub(super) fn shared_data(&self) -> Data {
-        let mut data = object(json!({
-            "scope": self.scope,
-            "target_service": without_secrets(&self.target_service),
-            "rule": self.reason.rule().map(|rule| rule.rule),
-        }));
-        if let Some(ttl_s) = self.ttl_s {
-            data.extend(object(json!({ "ttl": ttl_s, "intent": self.intent })));
-        }
-
-        data.extend(self.provenance.data(self.ttl_s));
-        if let Some(call) = &self.provenance.call {
-            data.extend(call.shared_data());
-        }
-
-        data.extend(self.error.as_deref().map(EvaluationError::event_field));
-        data.extend(object(match self.reason {
-            DenialReason::Policy(_) if self.error.is_some() => json!({ "reason": "evaluation_error" }),
-            DenialReason::Policy(_) => json!({ "reason": "policy_denied" }),
-            DenialReason::Throttled(_) => json!({ "reason": "policy_throttled" }),
-            DenialReason::NotAllowed(part) => {
-                json!({ "reason": format!("{}_not_allowed", part.as_str()), "rejected": part.as_str() })
+    pub(super) fn shared_data(&self) -> Fields {
+        let mut data = Fields::new();
+        data.set_some("evaluation_error", self.error.as_deref().map(EvaluationError::event_field));
+        match self.reason {
+            DenialReason::Policy(_) if self.error.is_some() => {
+                data.set("reason", "evaluation_error");
             }
-        }));
+            DenialReason::Policy(_) => data.set("reason", "policy_denied"),
+            DenialReason::Throttled(_) => data.set("reason", "policy_throttled"),
+            DenialReason::NotAllowed(part) => {
+                data.set("reason", format!("{}_not_allowed", part.as_str()));
+                data.set("rejected", part.as_str());
+            }
+        }
+
+        self.provenance.add_to(&mut data, self.ttl_s);
+        data.set("rule", self.reason.rule().map(|rule| rule.rule));
+        data.set("scope", &self.scope);
+        data.set("target_service", without_secrets(&self.target_service));
+        if let Some(ttl_s) = self.ttl_s {
+            data.set("intent", &self.intent);
+            data.set("ttl", ttl_s);
+        }
         data
     }
 
     /// Returns the data for the first event in a series.
-    pub(super) fn first_data(&self) -> Data {
+    pub(super) fn first_data(&self) -> Fields {
         let mut data = self.shared_data();
         if let Some(call) = &self.provenance.call {
-            data.extend(call.data());
+            call.add_unique_to(&mut data);
         }
-        data.insert("count".into(), 1.into());
+        data.set("count", 1);
         if let DenialReason::Throttled(by) = self.reason {
-            data.insert("retry_after".into(), by.retry_after_s.into());
+            data.set("retry_after", by.retry_after_s);
         }
         data
     }

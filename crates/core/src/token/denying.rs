@@ -38,7 +38,7 @@ pub(super) fn record(state: &State, denial: Denial) -> TokenEvent {
 fn series_of(denial: &Denial, seq: u64) -> DenialSeries {
     let Denial { tenant, agent, caller, at, .. } = *denial;
     let policy = denial.reason.rule().map(|rule| rule.policy);
-    let data = Value::Object(denial.shared_data()).to_string();
+    let data = String::from_utf8(denial.shared_data().into_json()).expect("JSON is UTF-8");
     let provenance = &denial.provenance;
     let identity =
         (agent, caller, policy, provenance.delegation_chain.grant(), &provenance.workload, &data);

@@ -3,18 +3,18 @@
 use std::sync::Arc;
 
 use authrai_token::Actor;
-use serde::Serialize;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::{
-    Denial, DenialSeries, EffectiveStatus, LiveToken, Provenance, RequestAttributes, RequestId,
-    TokenContext, TokenDetails, TokenRecord, denial_budget,
+    Denial, DenialSeries, EffectiveStatus, LiveToken, Provenance, RequestId, TokenContext,
+    TokenDetails, TokenRecord, denial_budget,
 };
 use crate::{
-    Hash, Millis, Seconds, ShortText, State, Subject,
-    audited::{SortedFields, events, object, time, without_secrets},
+    Hash, Millis, State, Subject,
+    audited::{events, object, time, without_secrets},
     billing::TokenCount,
     capacity::{Writer, stored::Size},
+    fields::Fields,
     id::{AgentId, GrantId, ProviderId, ResourceId, Tenant, TokenId},
     limits, rfc3339,
 };
@@ -30,7 +30,7 @@ events! {
             count: TokenCount,
             context: Option<Arc<TokenContext>>,
             provenance: Arc<Provenance>
-        ) = "token.issued" about token(details.id, details.agent), IssuedData::new(details, provenance);
+        ) = "token.issued" about token(details.id, details.agent), issued_data(details, provenance);
         /// The agent's token was revoked at this time.
         Revoked(id: TokenId, agent: AgentId, at: Millis) =
             "token.revoked" about token(*id, *agent), object(json!({ "revoked_at": time(*at) }));
@@ -73,69 +73,34 @@ fn token(id: TokenId, agent: AgentId) -> Subject {
 
 /// The data of `token.issued`, by far the most common event. Most fields are null when they do not
 /// apply. The fields for people, resources and replay are omitted instead.
-#[derive(Serialize)]
-struct IssuedData<'a> {
-    /// Stored as a `Value` so that the nested fields are sorted. For most tokens the value is null,
-    /// so nothing is allocated.
-    act: Value,
-    client_auth: &'static str,
-    expires_at: ShortText,
-    external_subject: Option<&'a str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    grant_id: Option<ShortText>,
-    grant_type: Option<&'static str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    identity_provider_id: Option<ShortText>,
-    intent: Option<&'a str>,
-    issuer: &'a str,
-    kid: ShortText,
-    may_act: Option<ShortText>,
-    parent_token_id: Option<ShortText>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    request: Option<RequestAttributes>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    resource_id: Option<ShortText>,
-    root_token_id: Option<ShortText>,
-    scope: &'a [String],
-    subject: String,
-    target_service: String,
-    trusted_issuer_id: Option<ShortText>,
-    ttl: Seconds,
-}
+fn issued_data(details: &TokenDetails, provenance: &Provenance) -> Fields {
+    let chain = &provenance.delegation_chain;
+    let workload = provenance.workload.as_ref();
+    let ttl = details.expires_at.saturating_sub(details.issued_at);
 
-impl SortedFields for IssuedData<'_> {}
-
-impl<'a> IssuedData<'a> {
-    fn new(details: &'a TokenDetails, provenance: &'a Provenance) -> Self {
-        let Provenance {
-            client_auth, issuer, workload, provider, delegation_chain, may_act, ..
-        } = provenance;
-        let workload = workload.as_ref();
-        let ttl = details.expires_at.saturating_sub(details.issued_at);
-
-        Self {
-            grant_id: delegation_chain.grant().map(GrantId::text),
-            identity_provider_id: provider.map(ProviderId::text),
-            act: json!(Actor::chain(delegation_chain.actors())),
-            client_auth: client_auth.as_str(),
-            expires_at: rfc3339::short_seconds(details.expires_at),
-            external_subject: workload.map(|(_, subject)| subject.as_str()),
-            grant_type: provenance.grant_type(),
-            intent: details.intent.as_deref(),
-            issuer,
-            kid: details.signing_key.text(),
-            may_act: may_act.map(AgentId::text),
-            parent_token_id: delegation_chain.ancestors.last().copied().map(TokenId::text),
-            request: provenance.attributes.for_event(Some(ttl)),
-            resource_id: provenance.resource.map(ResourceId::text),
-            root_token_id: delegation_chain.ancestors.first().copied().map(TokenId::text),
-            scope: &details.scope,
-            subject: delegation_chain.subject(),
-            target_service: without_secrets(&details.target_service),
-            trusted_issuer_id: workload.map(|(issuer, _)| issuer.text()),
-            ttl,
-        }
-    }
+    let mut data = Fields::new();
+    // Converting to a `Value` sorts the nested fields.
+    data.set("act", json!(Actor::chain(chain.actors())));
+    data.set("client_auth", provenance.client_auth.as_str());
+    data.set_text("expires_at", rfc3339::short_seconds(details.expires_at));
+    data.set("external_subject", workload.map(|(_, subject)| subject));
+    data.set_text("grant_id", chain.grant().map(GrantId::text));
+    data.set("grant_type", provenance.grant_type());
+    data.set_text("identity_provider_id", provenance.provider.map(ProviderId::text));
+    data.set("intent", details.intent.as_deref());
+    data.set("issuer", &provenance.issuer);
+    data.set_text("kid", details.signing_key.text());
+    data.set("may_act", provenance.may_act.map(AgentId::text));
+    data.set("parent_token_id", chain.ancestors.last().copied().map(TokenId::text));
+    data.set_some("request", provenance.attributes.for_event(Some(ttl)));
+    data.set_text("resource_id", provenance.resource.map(ResourceId::text));
+    data.set("root_token_id", chain.ancestors.first().copied().map(TokenId::text));
+    data.set("scope", &details.scope);
+    data.set_text("subject", chain.subject_text().unwrap_or_default());
+    data.set("target_service", without_secrets(&details.target_service));
+    data.set("trusted_issuer_id", workload.map(|(issuer, _)| issuer.text()));
+    data.set("ttl", ttl);
+    data
 }
 
 impl TokenEvent {

@@ -7,12 +7,12 @@ use serde_json::json;
 
 use super::{DelegationChain, RequestAttributes};
 use crate::{
-    Data, Hash, Seconds, SecretHolders,
-    audited::object,
+    Hash, Seconds, SecretHolders,
     call::CallFacts,
     codec::{stored_enum, stored_tags},
+    fields::Fields,
     grant::GrantUse,
-    id::{AgentId, PersonId, ProviderId, ResourceId, TokenId, TrustedIssuerId},
+    id::{AgentId, GrantId, PersonId, ProviderId, ResourceId, TokenId, TrustedIssuerId},
     policy::RuleRef,
     trust::WorkloadProof,
 };
@@ -188,32 +188,22 @@ impl Provenance {
         (self.grant != GrantType::None).then(|| self.grant.as_str())
     }
 
-    /// Returns the event fields for a request that got no token, in the same form as
-    /// `token.issued`. `ttl_s` is the requested lifetime, or `None` for a call.
-    pub(crate) fn data(&self, ttl_s: Option<Seconds>) -> Data {
+    /// Sets the event fields for a request that got no token, in the same form as `token.issued`.
+    /// `ttl_s` is the requested lifetime, or `None` for a call.
+    pub(crate) fn add_to(&self, data: &mut Fields, ttl_s: Option<Seconds>) {
         let chain = &self.delegation_chain;
-        let mut data = object(json!({ "subject": chain.subject() }));
-
-        if let Some(id) = self.resource {
-            data.insert("resource_id".into(), id.to_string().into());
-        }
-        if self.bearer().is_none() {
-            data.insert("client_auth".into(), self.client_auth.as_str().into());
-            data.insert("grant_type".into(), self.grant_type().into());
-        }
-        if self.call.is_some() {
-            if let Some(act) = Actor::chain(chain.actors()) {
-                data.insert("act".into(), json!(act));
-            }
-            if let Some(grant) = chain.grant() {
-                data.insert("grant_id".into(), grant.to_string().into());
-            }
-        }
-        if let Some(attributes) = self.attributes.for_event(ttl_s) {
-            data.insert("request".into(), json!(attributes));
+        if let Some(call) = &self.call {
+            data.set_some("act", Actor::chain(chain.actors()).map(|act| json!(act)));
+            call.add_shared_to(data);
+            data.set_text("grant_id", chain.grant().map(GrantId::text));
+        } else {
+            data.set("client_auth", self.client_auth.as_str());
+            data.set("grant_type", self.grant_type());
         }
 
-        data
+        data.set_some("request", self.attributes.for_event(ttl_s));
+        data.set_text("resource_id", self.resource.map(ResourceId::text));
+        data.set_text("subject", chain.subject_text().unwrap_or_default());
     }
 }
 

@@ -180,7 +180,7 @@ fn events_of_an_endpoint_show_neither_its_secret_nor_the_path_or_query_of_its_ur
         WebhookEvent::SecretRotated(webhook.clone()),
         WebhookEvent::Deleted(webhook, T0),
     ] {
-        let text = fact.data().expect("JSON").to_string();
+        let text = String::from_utf8(fact.data()).expect("UTF-8");
         assert!(text.contains(&wh(1).to_string()), "{text}");
         assert!(!text.contains("secret\"") && !text.contains("token="), "{text}");
         assert!(!text.contains("/hook"), "{text}");
