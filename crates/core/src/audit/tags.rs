@@ -18,7 +18,7 @@ use crate::{
     approval::ApprovalEvent,
     call::CallEvent,
     grant::GrantEvent,
-    id::AgentId,
+    id::{AgentId, GrantId, PersonId, ProviderId, ResourceId},
     limits,
     token::{Provenance, TokenEvent},
     without_secrets,
@@ -125,47 +125,54 @@ pub(super) fn of(
     actor: &Actor,
     request_id: &str,
 ) -> Vec<Vec<u8>> {
+    let subject = fact.subject();
+    let actor_id = actor.id();
+
     let mut tags = Vec::with_capacity(8);
     tags.push(name_tag(name));
-    tags.extend(fact.subject().agent.map(agent_tag));
-    tags.push(actor_tag(&actor.id()));
+    tags.extend(subject.agent.map(agent_tag));
+    tags.push(actor_tag(&actor_id));
     if !request_id.is_empty() {
         tags.push(request_tag(request_id));
     }
 
-    for tag in history_tags(fact, data, actor).chain(access(fact)) {
-        if !tags.contains(&tag) {
-            tags.push(tag);
+    // The agent's own tag already puts the event in its history.
+    let mut add_to_history = |id: &str| {
+        if !id.parse().is_ok_and(|agent| subject.agent == Some(agent)) {
+            push_new(&mut tags, id_tag(id));
         }
+    };
+    if let Some(policy) = subject.policy {
+        add_to_history(&policy.text());
+    }
+    if needs_actor_id_tag(actor, fact) {
+        add_to_history(&actor_id);
+    }
+    match provenance(fact) {
+        Some(provenance) => for_each_party(provenance, add_to_history),
+        None => referenced_ids(data).iter().map(String::as_str).for_each(add_to_history),
+    }
+
+    for tag in access(fact) {
+        push_new(&mut tags, tag);
     }
     tags
 }
 
-/// Returns tags for the objects whose history includes the event, other than its agent.
-fn history_tags(fact: &Fact, data: &[u8], actor: &Actor) -> impl Iterator<Item = Vec<u8>> {
-    let subject = fact.subject();
-    let is_in_history = match *actor {
+fn push_new(tags: &mut Vec<Vec<u8>>, tag: Vec<u8>) {
+    if !tags.contains(&tag) {
+        tags.push(tag);
+    }
+}
+
+fn needs_actor_id_tag(actor: &Actor, fact: &Fact) -> bool {
+    match *actor {
         // Token issuance would drown out the rest of the key's history.
         Actor::ApiKey(_) => !matches!(fact, Fact::Token(TokenEvent::Issued(..))),
-        Actor::Agent(id) => subject.agent != Some(id),
+        Actor::Agent(id) => fact.subject().agent != Some(id),
         Actor::Operator(_) | Actor::Person(_) | Actor::Provider(_) => true,
         Actor::Node(_) | Actor::Setup => false,
-    };
-
-    let mut ids = Vec::new();
-    if let Some(policy) = subject.policy {
-        ids.push(policy.to_string());
     }
-    if is_in_history {
-        ids.push(actor.id().to_string());
-    }
-    match provenance(fact) {
-        Some(provenance) => ids.extend(party_ids(provenance)),
-        None => ids.extend(referenced_ids(data)),
-    }
-
-    ids.retain(|id| !id.parse().is_ok_and(|agent| subject.agent == Some(agent)));
-    ids.into_iter().map(|id| id_tag(&id))
 }
 
 /// Returns tags for the target, scopes and tool that an event grants, denies or requests.
@@ -270,18 +277,21 @@ fn provenance(fact: &Fact) -> Option<&Provenance> {
     event.provenance()
 }
 
-/// Returns the ids of a token request's subject, resource, intermediaries and vouching parties.
-fn party_ids(from: &Provenance) -> impl Iterator<Item = String> {
-    let ids = [
-        from.delegation_chain.on_behalf_of.map(|on_behalf_of| on_behalf_of.person.to_string()),
-        from.delegation_chain.grant().map(|id| id.to_string()),
-        from.resource.map(|id| id.to_string()),
-        from.attributes.parent_agent_id.clone(),
-        from.workload.as_ref().map(|(issuer, _)| issuer.to_string()),
-        from.provider.map(|id| id.to_string()),
-        from.call.as_ref().and_then(|call| call.approval.as_ref()).map(|(id, _)| id.to_string()),
-    ];
-    ids.into_iter().flatten()
+/// Visits the ids of a token request's subject, resource, intermediaries and vouching parties.
+fn for_each_party(from: &Provenance, visit: impl FnMut(&str)) {
+    let approval = from.call.as_ref().and_then(|call| call.approval.as_ref());
+    [
+        from.person().map(PersonId::text).as_deref(),
+        from.delegation_chain.grant().map(GrantId::text).as_deref(),
+        from.resource.map(ResourceId::text).as_deref(),
+        from.attributes.parent_agent_id.as_deref(),
+        from.workload.as_ref().map(|(issuer, _)| issuer.text()).as_deref(),
+        from.provider.map(ProviderId::text).as_deref(),
+        approval.map(|(id, _)| id.text()).as_deref(),
+    ]
+    .into_iter()
+    .flatten()
+    .for_each(visit);
 }
 
 fn referenced_ids(data: &[u8]) -> Vec<String> {
