@@ -1,9 +1,9 @@
 //! Reads audit log records from this node's journal.
 //!
 //! [`EventReader`] turns records into verified entries and reads ahead during sequential access.
-//! All reads go through it, so a damaged record always causes an error and is never skipped. A
-//! [`Chain`] takes its first and last position from one view of the state, although the journal may
-//! hold earlier and later records.
+//! Every event that a client sees goes through it, so a damaged one causes an error and is never
+//! skipped. A [`Chain`] takes its first and last position from one view of the state, although the
+//! journal may hold earlier and later records.
 
 use std::{collections::VecDeque, ops::Range, sync::Arc};
 

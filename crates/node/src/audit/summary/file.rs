@@ -13,13 +13,16 @@
 
 use std::{array, collections::HashMap, iter, ops::Range};
 
-use authrai_core::{Hash, Millis, codec};
+use authrai_core::{Hash, Millis, audit::chain::split, codec};
 use serde::{Deserialize, Serialize};
 
 use super::counted::{Column, Counted, Counts};
 use crate::{
-    audit::source::{AuditError, Chain, EventReader},
-    limits::{SUMMARY_EVENTS_MAX_BYTES, SUMMARY_KEYS_MAX_BYTES, SUMMARY_STRETCH_RECORDS},
+    audit::source::{AuditError, Chain},
+    limits::{
+        AUDIT_CHUNK_MAX_RECORDS, SUMMARY_EVENTS_MAX_BYTES, SUMMARY_KEYS_MAX_BYTES,
+        SUMMARY_STRETCH_RECORDS,
+    },
 };
 
 /// Included in the checksum. Bump it whenever the format or what is counted changes, so that nodes
@@ -135,6 +138,9 @@ impl Summary {
     }
 
     /// Appends events until the summary is complete or `chain` ends. Blocks.
+    ///
+    /// Events are not hashed again. The journal's checksums detect damage, and a summary is no
+    /// evidence: its own file has only a checksum.
     pub fn extend(&mut self, chain: &Chain) -> Result<(), AuditError> {
         if !self.can_extend(chain) {
             return Ok(());
@@ -142,19 +148,24 @@ impl Summary {
 
         let mut numbers: Numbers =
             self.keys.each_ref().map(|keys| frames(keys).map(Vec::from).zip(0..).collect());
-        let mut reader = EventReader::new(chain.clone());
+        let mut ahead = Vec::<(u64, Vec<u8>)>::new().into_iter();
         while self.can_extend(chain) {
+            let seq = self.bounds.last + 1;
             // Skip lost events. This cannot skew a result, because queries reject any period that
             // contains a gap.
-            if chain.gap_at(self.bounds.last + 1).is_some() {
-                self.bounds.last += 1;
+            if chain.gap_at(seq).is_some() {
+                self.bounds.last = seq;
                 self.bounds.is_complete = self.is_full();
                 continue;
             }
 
-            let entry = reader.entry(self.bounds.last + 1)?;
-            let counted =
-                Counted::read(&entry.text).map_err(|reason| chain.damaged(entry.seq, reason))?;
+            let Some((_, record)) = ahead.find(|(position, _)| *position == seq) else {
+                ahead = chain.read(seq, AUDIT_CHUNK_MAX_RECORDS)?.into_iter();
+                continue;
+            };
+            let (hash, text) =
+                split(&record).map_err(|error| chain.damaged(seq, error.to_string()))?;
+            let counted = Counted::read(text).map_err(|reason| chain.damaged(seq, reason))?;
             if let Some(counted) = counted
                 && !self.push(&counted, &mut numbers)
             {
@@ -162,9 +173,9 @@ impl Summary {
                 break;
             }
 
-            self.bounds.last = entry.seq;
-            self.bounds.hash = entry.hash;
-            self.bounds.event_bytes += entry.text.len() as u64;
+            self.bounds.last = seq;
+            self.bounds.hash = hash;
+            self.bounds.event_bytes += text.len() as u64;
             self.bounds.is_complete = self.is_full();
         }
         Ok(())
