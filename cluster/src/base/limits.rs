@@ -75,7 +75,7 @@ pub(crate) const LOG_READ_MAX_ENTRIES: u64 = 4_096;
 pub(crate) const LOG_READ_MAX_BYTES: usize = 2 * 1024 * 1024;
 /// The writer persists the commit index after this many committed entries.
 pub(crate) const COMMITTED_RECORDED_EVERY: u64 = 1_024;
-/// A node persists the commit index once writes have paused for this long.
+/// How often a node checks whether writes have paused, in order to persist the commit index.
 pub(crate) const COMMIT_RECORD_PAUSE: Duration = Duration::from_millis(100);
 /// Under a light write load, a node persists the commit index after this long even without a pause.
 pub(crate) const COMMIT_RECORD_DELAY_MAX: Duration = Duration::from_secs(1);

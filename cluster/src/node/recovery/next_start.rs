@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 
 use crate::base::limits::{
     CLOCK_RECORD_INTERVAL, COMMIT_RECORD_DELAY_MAX, COMMIT_RECORD_PAUSE, QUIET_MAX_ENTRIES,
@@ -25,8 +25,8 @@ pub(crate) async fn keep_commit<M: Machine>(core: Arc<Core<M>>, writer: WriterHa
         let until = Instant::now() + COMMIT_RECORD_DELAY_MAX;
         let mut has_paused = false;
         while !has_paused && Instant::now() < until {
-            has_paused =
-                !matches!(timeout(COMMIT_RECORD_PAUSE, applied.changed()).await, Ok(Ok(())));
+            sleep(COMMIT_RECORD_PAUSE).await;
+            has_paused = !applied.borrow_and_update().has_changed();
         }
 
         if !has_paused && core.progress.published().saturating_sub(first) > QUIET_MAX_ENTRIES {
