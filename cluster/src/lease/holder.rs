@@ -185,6 +185,11 @@ impl Holder {
         (everywhere && !self.closed).then(|| self.report())
     }
 
+    /// Returns whether a granted lease is waiting for the view to reach its commit index.
+    pub(crate) fn has_waiting_lease(&self) -> bool {
+        !self.waiting.is_empty()
+    }
+
     /// Permanently releases all leases and stops serving verifications. The returned report tells
     /// the leader that revocations no longer need to wait for this process.
     pub fn release(&mut self) -> Report {

@@ -47,14 +47,19 @@ impl Progress {
         self.watch.subscribe()
     }
 
+    /// The value is always current, but only a barrier or an `everywhere` entry wakes the receiver.
     pub(crate) fn positions(&self) -> watch::Receiver<PublishedPositions> {
         self.positions.subscribe()
     }
 
     pub(super) fn publish(&self, positions: PublishedPositions) {
         self.published.store(positions.published, Ordering::Release);
+        self.positions.send_if_modified(|current| {
+            let before = std::mem::replace(current, positions);
+            before.everywhere != positions.everywhere || before.barrier != positions.barrier
+        });
+        // Last, because the lease task reads the positions when this wakes it.
         self.watch.send_replace(positions.published);
-        self.positions.send_replace(positions);
     }
 }
 
@@ -81,4 +86,31 @@ pub(crate) struct Barrier {
     pub boot: Boot,
     /// The entry's log index.
     pub index: u64,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn positions_stay_current_but_ordinary_entries_do_not_wake_the_receiver() {
+        let progress = Progress::default();
+        let mut receiver = progress.positions();
+        let first = Some(Barrier { term: 1, boot: Boot(7), index: 2 });
+
+        for (published, everywhere, barrier, wakes) in [
+            (1, 0, None, false),
+            (2, 0, first, true),
+            (3, 0, first, false),
+            (5, 4, first, true),
+            (6, 4, first, false),
+        ] {
+            let positions =
+                PublishedPositions { published, everywhere, barrier, digest: Digest(published) };
+            progress.publish(positions);
+
+            let seen = receiver.borrow_and_update();
+            assert_eq!((*seen, seen.has_changed()), (positions, wakes));
+        }
+    }
 }

@@ -56,6 +56,19 @@ fn a_lease_runs_from_before_its_request_was_sent() {
 }
 
 #[test]
+fn a_lease_counts_as_waiting_until_the_view_reaches_it() {
+    let mut holder = holder();
+    let nonce = ask(&mut holder, 100);
+    assert!(!holder.has_waiting_lease());
+
+    holder.granted(at(110), &grant(nonce, 5));
+    for (index, waits) in [(4, true), (5, false)] {
+        holder.published(index, false);
+        assert_eq!(holder.has_waiting_lease(), waits, "{index}");
+    }
+}
+
+#[test]
 fn suspend_expires_a_lease() {
     let mut holder = holder();
     let nonce = ask(&mut holder, 100);

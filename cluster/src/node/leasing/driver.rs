@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
+use openraft::metrics::RaftServerMetrics;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep_until};
 
@@ -21,7 +22,7 @@ use crate::base::ids::{Boot, NodeId};
 use crate::base::limits::LEASE_RETRY_PAUSE;
 use crate::base::machine::Machine;
 use crate::base::metrics;
-use crate::base::types::Metrics;
+use crate::base::types::TypeConfig;
 use crate::lease::{
     Action, EntryLeader, Granter, Holder, LeaseResponse, Params, Reason, Report, Request,
     RevokeDecision,
@@ -62,10 +63,9 @@ pub(crate) async fn run<M: Machine>(
     driver.run(inbox).await;
 }
 
-/// Returns this node's role, the term and the leader. The other metrics change several times per
-/// entry, and do not affect leases.
-fn leadership_in(metrics: &Metrics) -> (ServerState, u64, Option<NodeId>) {
-    (metrics.state, metrics.current_term, metrics.current_leader)
+/// Returns this node's role, the term and the leader. The other metrics do not affect leases.
+fn leadership_in(metrics: &RaftServerMetrics<TypeConfig>) -> (ServerState, u64, Option<NodeId>) {
+    (metrics.state, metrics.vote.leader_id().term, metrics.current_leader)
 }
 
 pub(super) struct Driver<M: Machine> {
@@ -95,9 +95,10 @@ pub(super) struct Driver<M: Machine> {
 
 impl<M: Machine> Driver<M> {
     async fn run(mut self, mut inbox: mpsc::Receiver<Event>) {
-        let mut metrics = self.core.raft.metrics();
+        let mut metrics = self.core.raft.server_metrics();
         let mut members = self.core.members.subscribe();
         let mut positions = self.core.progress.positions();
+        let mut applied = self.core.progress.subscribe();
 
         loop {
             // Published changes must be processed before the events that depend on them.
@@ -121,6 +122,7 @@ impl<M: Machine> Driver<M> {
                     Some(event) => self.handle_event(event),
                 },
                 _ = positions.changed() => {}
+                _ = applied.changed(), if self.holder.has_waiting_lease() => {}
                 changed = metrics.wait_until(|now| leadership_in(now) != leadership) => {
                     if changed.is_err() {
                         // The engine has stopped, so the node has too.
