@@ -18,6 +18,7 @@ use crate::peer::link::Target;
 /// While this node is the leader, detects members that have lost acknowledged entries.
 pub(crate) async fn watch_logs<M: Machine>(core: Arc<Core<M>>) {
     let mut metrics = core.raft.metrics();
+    let mut server = core.raft.server_metrics();
     let mut last_term = 0;
     let mut log_lengths = BTreeMap::new();
     // Members with a truncated log that have not yet reported whether they are being rebuilt.
@@ -61,7 +62,10 @@ pub(crate) async fn watch_logs<M: Machine>(core: Arc<Core<M>>) {
             record_result(&core, node, rebuilding);
         }
 
-        if metrics.changed().await.is_err() {
+        // The full metrics change several times per entry, but matter only while replicating.
+        let is_replicating = core.links.is_some() && server.borrow_watched().state.is_leader();
+        let changed = if is_replicating { metrics.changed().await } else { server.changed().await };
+        if changed.is_err() {
             return;
         }
     }
