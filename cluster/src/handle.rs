@@ -162,10 +162,15 @@ impl<M: Machine> Handle<M> {
     /// returns once the node has stopped.
     pub async fn term_after(&self, known: u64) -> u64 {
         let mut metrics = self.core.raft.server_metrics();
-        if metrics.wait_until(|metrics| metrics.vote.leader_id().term != known).await.is_err() {
-            std::future::pending::<()>().await;
+        let changed = Box::pin(async move {
+            metrics.wait_until(|metrics| metrics.vote.leader_id().term != known).await
+        });
+
+        // Every append changes a follower's metrics, which would wake the caller's thread.
+        match self.core.environment.tasks.run(changed).await {
+            Ok(metrics) => metrics.vote.leader_id().term,
+            Err(_) => std::future::pending().await,
         }
-        metrics.borrow_watched().vote.leader_id().term
     }
 
     /// Returns whether `node` is a voter in the applied membership.
