@@ -107,8 +107,6 @@ impl RaftLogStorage<TypeConfig> for Log {
             }
             state.push(entry.clone());
         }
-        let last = state.last;
-        self.shared.set_last(&mut state, last);
 
         // Send the job under the lock, so the queue stays in log order.
         self.writer.send(Job::Append { entries, done });
@@ -123,7 +121,7 @@ impl RaftLogStorage<TypeConfig> for Log {
                 return Ok(());
             }
             state.truncate(from);
-            self.shared.set_last(&mut state, last);
+            state.last = last;
         }
 
         Ok(self.writer.execute(|done| Job::Truncate { last, done }).await?)
@@ -138,7 +136,7 @@ impl RaftLogStorage<TypeConfig> for Log {
             state.purged = Some(upto);
             state.purge(upto.index());
             if state.last.is_none_or(|last| last.index() <= upto.index()) {
-                self.shared.set_last(&mut state, Some(upto));
+                state.last = Some(upto);
             }
         }
 

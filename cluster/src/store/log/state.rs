@@ -4,7 +4,6 @@
 
 use std::collections::VecDeque;
 use std::ops::Range;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
@@ -39,7 +38,6 @@ pub(crate) struct LogShared {
     /// Whether the writer is waiting for the disk.
     pub writing: WriterActivity,
     state: Mutex<State>,
-    last_index: AtomicU64,
 }
 
 /// The parts of the log that only its writer changes.
@@ -154,7 +152,6 @@ impl LogShared {
             store,
             fatal,
             writing: WriterActivity::default(),
-            last_index: AtomicU64::new(state.last.map_or(0, |id| id.index())),
             state: Mutex::new(state),
         };
         let removed = Removed::open(data_dir);
@@ -173,7 +170,7 @@ impl LogShared {
     }
 
     pub(crate) fn last_index(&self) -> u64 {
-        self.last_index.load(Ordering::Acquire)
+        self.state().last.map_or(0, |id| id.index())
     }
 
     pub(crate) fn committed(&self) -> Option<LogId> {
@@ -182,11 +179,6 @@ impl LogShared {
 
     pub(crate) fn purged(&self) -> Option<LogId> {
         self.state().purged
-    }
-
-    pub(crate) fn set_last(&self, state: &mut State, last: Option<LogId>) {
-        state.last = last;
-        self.last_index.store(last.map_or(0, |id| id.index()), Ordering::Release);
     }
 
     /// Returns the entries in `start..end` that the log contains.
