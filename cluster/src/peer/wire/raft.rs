@@ -19,16 +19,14 @@ pub(crate) type RequestVoteResponse = VoteResponse<TypeConfig>;
 pub(crate) type Transfer = TransferLeaderRequest<TypeConfig>;
 pub(crate) type InstallSnapshotResponse = SnapshotResponse<TypeConfig>;
 
-/// One log entry, in its stored form.
-#[derive(Serialize, Deserialize)]
-struct EntryBytes(#[serde(with = "codec::bytes")] Vec<u8>);
-
 #[derive(Serialize, Deserialize)]
 struct StoredAppend {
     vote: StoredVote,
     previous: Option<StoredLogId>,
     committed: Option<StoredLogId>,
-    entries: Vec<EntryBytes>,
+    /// The entries in their stored form.
+    #[serde(with = "authrai_codec::byte_strings")]
+    entries: Vec<Vec<u8>>,
 }
 
 fn stored(id: Option<&LogId>) -> Option<StoredLogId> {
@@ -37,22 +35,20 @@ fn stored(id: Option<&LogId>) -> Option<StoredLogId> {
 
 impl Message for Append {
     fn to_wire(&self) -> Result<Vec<u8>, CodecError> {
-        let entries = self.entries.iter().map(|entry| encode_entry(entry).map(EntryBytes));
         codec::encode(&StoredAppend {
             vote: (&self.vote).into(),
             previous: stored(self.prev_log_id.as_ref()),
             committed: stored(self.leader_commit.as_ref()),
-            entries: entries.collect::<Result<_, _>>()?,
+            entries: self.entries.iter().map(encode_entry).collect::<Result<_, _>>()?,
         })
     }
 
     fn from_wire(bytes: &[u8]) -> Result<Append, CodecError> {
         let StoredAppend { vote, previous, committed, entries } = codec::decode(bytes)?;
-        let entries = entries.iter().map(|EntryBytes(bytes)| decode_entry(bytes));
         Ok(AppendEntriesRequest {
             vote: vote.vote(),
             prev_log_id: previous.map(Into::into),
-            entries: entries.collect::<Result<_, _>>()?,
+            entries: entries.iter().map(|bytes| decode_entry(bytes)).collect::<Result<_, _>>()?,
             leader_commit: committed.map(Into::into),
         })
     }
