@@ -21,9 +21,11 @@ pub(super) struct Directories {
 }
 
 impl Directories {
-    pub(super) fn header(self) -> Option<HeaderValue> {
-        let to = self.to.map_or_else(|| "any".into(), |to| format!("{to:016x}"));
-        HeaderValue::from_str(&format!("{:016x} {to}", self.from)).ok()
+    pub(super) fn header(self) -> String {
+        match self.to {
+            Some(to) => format!("{:016x} {to:016x}", self.from),
+            None => format!("{:016x} any", self.from),
+        }
     }
 
     pub(super) fn parse(header: &HeaderValue) -> Option<Directories> {
@@ -42,7 +44,7 @@ mod tests {
     fn headers_survive_a_round_trip_and_invalid_ones_are_rejected() {
         for to in [None, Some(9)] {
             let directories = Directories { from: 10, to };
-            let header = directories.header().expect("text");
+            let header = directories.header().parse().expect("text");
             assert_eq!(Directories::parse(&header), Some(directories));
         }
         for bad in ["", "1", "1 ", "any any", "x 1", "1 2 3"] {

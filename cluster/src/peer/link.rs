@@ -12,9 +12,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use http_body_util::{BodyExt, Full, Limited};
+use hyper::Request;
 use hyper::body::Bytes;
 use hyper::client::conn::http2::{Builder, SendRequest};
-use hyper::{Method, Request};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use rustls::pki_types::{CertificateDer, DnsName, ServerName};
 use tokio::net::{TcpSocket, TcpStream, lookup_host};
@@ -212,13 +212,8 @@ impl Links {
         sent: &AtomicBool,
     ) -> Result<Bytes, CallError> {
         let directories = Directories { from: self.0.own, to: target.directory };
-        let header = directories
-            .header()
-            .ok_or_else(|| CallError::NotSent("the header is invalid".into()))?;
-        let mut request = Request::builder()
-            .method(Method::POST)
-            .uri(format!("https://peer{}", rpc.path()))
-            .header(DIRECTORIES, header)
+        let mut request = Request::post(format!("https://peer{}", rpc.path()))
+            .header(DIRECTORIES, directories.header())
             .body(body)
             .map_err(|e| CallError::NotSent(e.to_string()))?;
         trace::send_context(&mut request);

@@ -321,7 +321,7 @@ async fn peer_that_stops_reading_is_limited_and_disconnected() {
     for _ in 0..500 {
         let directories = Directories { from: directory(4), to: target.directory };
         let request = Request::post(format!("https://peer{}", Rpc::Records.path()))
-            .header(DIRECTORIES, directories.header().expect("fits"))
+            .header(DIRECTORIES, directories.header())
             .body(Full::new(Bytes::new()).map_err(|never| match never {}).boxed_unsync());
         // The response headers arrive, but the body is never read.
         unread.spawn(learner.send_request(request.expect("valid")));
