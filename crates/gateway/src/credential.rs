@@ -13,12 +13,13 @@ use std::{
 use authrai_client::{Caller, Error, ErrorKind};
 use axum::http::HeaderMap;
 
-use crate::{limits, rejection::Rejection, upstream::Upstream};
+use crate::{limits, rejection::Rejection, shared::CallerKeys, upstream::Upstream};
 
 /// A token whose caller is known, but which may have been revoked since.
 pub struct Credential {
     pub upstream: Arc<Upstream>,
     pub caller: Arc<Caller>,
+    pub keys: CallerKeys,
     hash: [u8; 32],
     /// The node's verdict on the token during this request.
     verdict: OnceLock<Result<(), Rejection>>,
@@ -35,22 +36,22 @@ impl Credential {
         let hash = authrai_token::hash(token);
 
         let cached = upstream.callers.lock().get(&hash).cloned();
-        let caller = match cached {
-            Some((caller, confirmed_at)) if confirmed_at.elapsed() < limits::CALLER_TTL => caller,
-            Some(_) => {
-                upstream.authenticate(&upstream.verifier, token).await.inspect_err(|_| {
-                    upstream.callers.lock().remove(&hash);
-                })?
+        let (caller, keys) = match cached {
+            Some((caller, keys, confirmed)) if confirmed.elapsed() < limits::CALLER_TTL => {
+                (caller, keys)
             }
-            None => upstream.authenticate(&upstream.first_verifier, token).await?,
+            stale => {
+                let verifier = stale.map_or(&upstream.first_verifier, |_| &upstream.verifier);
+                let caller = upstream.authenticate(verifier, token).await.inspect_err(|_| {
+                    upstream.callers.lock().remove(&hash);
+                })?;
+                let keys = CallerKeys::new(&caller, &upstream.path);
+                (caller, keys)
+            }
         };
 
-        Ok(Arc::new(Self {
-            upstream: Arc::clone(upstream),
-            caller,
-            hash,
-            verdict: OnceLock::new(),
-        }))
+        let upstream = Arc::clone(upstream);
+        Ok(Arc::new(Self { upstream, caller, keys, hash, verdict: OnceLock::new() }))
     }
 
     /// Returns whether a node has checked the token during this request.
@@ -96,6 +97,6 @@ impl Credential {
         if callers.len() >= limits::CALLERS_MAX {
             callers.clear();
         }
-        callers.insert(self.hash, (caller, Instant::now()));
+        callers.insert(self.hash, (caller, self.keys, Instant::now()));
     }
 }

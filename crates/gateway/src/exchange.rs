@@ -46,7 +46,6 @@ pub struct Exchange {
     /// Whether the arguments are large enough that validating them could be slow.
     pub is_long: bool,
     connector: Arc<Connector>,
-    key: CallerKey,
     /// Whether the request is a call that a node has allowed.
     is_allowed: bool,
     body: Permit<CallerKey>,
@@ -60,9 +59,8 @@ impl Exchange {
         credential: &Arc<Credential>,
         report: &Arc<Report>,
     ) -> Result<Self, Rejection> {
-        let permit = Arc::new(shared.admit(&credential.caller)?);
         Ok(Self {
-            key: format!("{} {}", credential.upstream.path, permit.key()).into(),
+            permit: Arc::new(shared.admit(credential.keys.overall)?),
             upstream: Arc::clone(&credential.upstream),
             caller: Arc::clone(&credential.caller),
             shared: Arc::clone(shared),
@@ -71,14 +69,13 @@ impl Exchange {
             connector: Arc::clone(connector),
             is_long: false,
             is_allowed: false,
-            body: shared.bodies.empty_permit(Arc::clone(permit.key())),
-            permit,
+            body: shared.bodies.empty_permit(credential.keys.overall),
         })
     }
 
     /// Identifies the caller at this upstream.
     pub fn caller_key(&self) -> &CallerKey {
-        &self.key
+        &self.credential.keys.at_upstream
     }
 
     pub fn is_allowed(&self) -> bool {
@@ -244,7 +241,7 @@ impl Exchange {
         &self,
         queue: &FairQueue<CallerKey>,
     ) -> Result<Slot<CallerKey>, Rejection> {
-        let turn = queue.take(Arc::clone(self.permit.key()), 1);
+        let turn = queue.take(*self.permit.key(), 1);
         timeout(limits::NODE_TIMEOUT, turn).await.map_err(|_| unavailable())
     }
 

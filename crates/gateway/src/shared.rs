@@ -1,18 +1,37 @@
 //! State that all upstreams share, including the per-caller limits.
 
-use std::{num::NonZeroU32, sync::Arc};
+use std::num::NonZeroU32;
 
 use authrai_client::Caller;
 use authrai_scheduling::{FairQueue, Limiter, Permit};
 use axum::http::{StatusCode, header};
 use governor::{DefaultKeyedRateLimiter, Quota, RateLimiter};
+use sha2::{Digest, Sha256};
 use tokio_util::sync::CancellationToken;
 
 use crate::{config::Config, limits, rejection::Rejection, watcher::Watcher};
 
 /// Identifies an agent and its subject, plus the upstream for per-upstream limits. It excludes the
-/// token, because a caller can always mint more.
-pub type CallerKey = Arc<str>;
+/// token, because a caller can always mint more. It is half a SHA-256 hash, since each call compares
+/// keys hundreds of times.
+pub type CallerKey = u128;
+
+#[derive(Clone, Copy)]
+pub struct CallerKeys {
+    pub overall: CallerKey,
+    pub at_upstream: CallerKey,
+}
+
+impl CallerKeys {
+    pub fn new(caller: &Caller, upstream_path: &str) -> Self {
+        let subject = caller.subject.as_deref().unwrap_or_default();
+        let [overall, at_upstream] = ["", upstream_path].map(|path| {
+            let hash = Sha256::digest(format!("{path} {} {subject}", caller.agent_id));
+            CallerKey::from_le_bytes(std::array::from_fn(|index| hash[index]))
+        });
+        Self { overall, at_upstream }
+    }
+}
 
 /// State that survives a reload.
 pub struct Shared {
@@ -48,11 +67,8 @@ impl Shared {
     }
 
     /// Admits a request within its caller's limit. Hold the permit until the response is sent.
-    pub fn admit(&self, caller: &Caller) -> Result<Permit<CallerKey>, Rejection> {
-        let subject = caller.subject.as_deref().unwrap_or_default();
-        let key = format!("{} {subject}", caller.agent_id);
-
-        self.requests.enter(key.into()).map_err(|_| {
+    pub fn admit(&self, caller: CallerKey) -> Result<Permit<CallerKey>, Rejection> {
+        self.requests.enter(caller).map_err(|_| {
             too_many("requests and open streams. Close some, or raise requests_per_caller")
         })
     }

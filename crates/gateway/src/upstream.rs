@@ -18,6 +18,7 @@ use crate::{
     limits,
     rejection::{Rejection, UNAVAILABLE},
     remote::secret_header,
+    shared::CallerKeys,
     token::{self, NoToken},
 };
 
@@ -49,7 +50,7 @@ fn verifier(config: &Config, transport: &Transport, url: &str) -> Result<Verifie
 }
 
 /// Each recent token's caller, and when a node last confirmed it, by the token's hash.
-type Callers = HashMap<[u8; 32], (Arc<Caller>, Instant)>;
+type Callers = HashMap<[u8; 32], (Arc<Caller>, CallerKeys, Instant)>;
 
 /// A protected server.
 pub struct Upstream {

@@ -47,11 +47,8 @@ pub struct Admitted {
 
 impl Party {
     pub fn of(exchange: &Exchange, peer: &Peer) -> Self {
-        Self {
-            key: Arc::clone(exchange.caller_key()),
-            owner: Owner::of(&exchange.caller),
-            session: peer.session().cloned(),
-        }
+        let owner = Owner::of(&exchange.caller);
+        Self { key: *exchange.caller_key(), owner, session: peer.session().cloned() }
     }
 }
 
@@ -69,7 +66,7 @@ impl Admitted {
             seq,
             caller: Arc::clone(caller),
             shared: Arc::clone(shared),
-            limit_key: Arc::clone(exchange.permit.key()),
+            limit_key: *exchange.permit.key(),
         })
     }
 
@@ -98,12 +95,12 @@ impl Admitted {
 
     /// Returns an empty permit for memory that counts against the caller's limit.
     pub fn memory(&self) -> Permit<CallerKey> {
-        self.shared.bodies.empty_permit(Arc::clone(&self.limit_key))
+        self.shared.bodies.empty_permit(self.limit_key)
     }
 
     /// Counts one more request against the caller's limit, if it has room.
     pub fn request_permit(&self) -> Option<Permit<CallerKey>> {
-        self.shared.admit(&self.caller).ok()
+        self.shared.admit(self.limit_key).ok()
     }
 }
 

@@ -120,7 +120,7 @@ impl Channel {
     /// Ends the session.
     pub async fn close(self) -> Result<Response, Rejection> {
         let sessions = Arc::clone(&self.sessions);
-        let caller = Arc::clone(self.exchange.caller_key());
+        let caller = *self.exchange.caller_key();
         let outgoing = self.peer.outgoing(Method::DELETE, None);
         let sent = self.send(outgoing).await?;
 

@@ -77,13 +77,13 @@ impl OpenSessions {
         peer: &Peer,
     ) -> Result<Permit<CallerKey>, Rejection> {
         let caller = exchange.caller_key();
-        if let Ok(permit) = self.limiter.enter(Arc::clone(caller)) {
+        if let Ok(permit) = self.limiter.enter(*caller) {
             return Ok(permit);
         }
 
         exchange.admit_undecided().await?;
         self.make_room(caller, peer).await;
-        let permit = self.limiter.enter(Arc::clone(caller)).map_err(|_| too_many(self.idle_min))?;
+        let permit = self.limiter.enter(*caller).map_err(|_| too_many(self.idle_min))?;
 
         // The token may have been revoked while waiting for the upstream.
         let upstream = &exchange.upstream;
@@ -120,7 +120,7 @@ impl OpenSessions {
     }
 
     pub fn insert(&self, id: HeaderValue, permit: Permit<CallerKey>) {
-        let caller = Arc::clone(permit.key());
+        let caller = *permit.key();
         let session = Session { _permit: permit, times: Mutex::new(Times::now()) };
         self.by_caller.lock().entry(caller).or_default().insert(id, Arc::new(session));
     }
@@ -190,9 +190,9 @@ mod tests {
             tokio::spawn(axum::serve(listener, Router::new().route("/", methods)).into_future());
 
             let sessions = OpenSessions::new(2, are_shared);
-            let caller = CallerKey::from("caller");
+            let caller = 1;
             for id in [FIRST, SECOND] {
-                sessions.insert(id, sessions.limiter.enter(Arc::clone(&caller)).unwrap());
+                sessions.insert(id, sessions.limiter.enter(caller).unwrap());
             }
             Self { sessions, caller, peer, deleted }
         }

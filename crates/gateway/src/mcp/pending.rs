@@ -5,7 +5,6 @@
 use std::{
     collections::{BTreeMap, HashMap},
     hash::{BuildHasher, RandomState},
-    sync::Arc,
 };
 
 use authrai_sys::mutex::Mutex;
@@ -67,8 +66,8 @@ impl Index {
         }
 
         let position = self.by_age.last_key_value().map_or(0, |(last, _)| last + 1);
-        self.by_age.insert(position, (Arc::clone(caller), hash));
-        self.by_caller.entry(Arc::clone(caller)).or_default().insert(hash, position);
+        self.by_age.insert(position, (*caller, hash));
+        self.by_caller.entry(*caller).or_default().insert(hash, position);
     }
 
     /// Returns the position of the call to evict, if a limit has been reached.
@@ -100,8 +99,8 @@ mod tests {
 
     #[test]
     fn a_caller_at_its_limit_displaces_only_its_own_oldest_call() {
-        let bystander = "bystander".into();
-        let flooder = "flooder".into();
+        let bystander = 1;
+        let flooder = 2;
         let mut index = Index::default();
 
         index.insert(&bystander, 0);
@@ -119,10 +118,10 @@ mod tests {
     fn a_full_index_forgets_only_its_oldest_call() {
         let mut index = Index::default();
         for caller in 0..=limits::PENDING_CALLS_MAX {
-            index.insert(&caller.to_string().into(), 0);
+            index.insert(&(caller as CallerKey), 0);
         }
 
-        assert!(index.position(&"0".into(), 0).is_none());
+        assert!(index.position(&0, 0).is_none());
         assert_eq!(index.by_caller.len(), limits::PENDING_CALLS_MAX);
     }
 }
