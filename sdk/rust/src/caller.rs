@@ -47,6 +47,11 @@ pub struct Caller {
     /// How stale the verdict may be, in seconds; it may miss revocations from that period. Set only
     /// with [`Verifier::max_staleness`](crate::Verifier::max_staleness).
     pub stale_seconds: Option<u64>,
+    // The rest of the node's result. Flattening `Caller` into a wrapper would buffer every member.
+    #[serde(default)]
+    pub(crate) valid: bool,
+    pub(crate) decision: Option<String>,
+    pub(crate) seq: Option<u64>,
     #[serde(skip)]
     pub(crate) token: SecretString,
 }

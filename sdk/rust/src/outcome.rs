@@ -7,19 +7,9 @@ use crate::caller::Caller;
 
 /// Nearly every result names a caller, and is read without building a [`Value`].
 pub(crate) enum Outcome {
-    WithCaller(Box<WithCaller>),
+    WithCaller(Box<Caller>),
     /// An invalid token, a call that may not run, or an error.
     Other(Value),
-}
-
-/// The shape of a valid token's verdict. An allowed call also has `decision` and `seq`.
-#[derive(Deserialize)]
-pub(crate) struct WithCaller {
-    pub valid: bool,
-    pub decision: Option<String>,
-    pub seq: Option<u64>,
-    #[serde(flatten)]
-    pub caller: Caller,
 }
 
 impl<'de> Deserialize<'de> for Outcome {

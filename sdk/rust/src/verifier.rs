@@ -12,7 +12,7 @@ use crate::{
     caller::{Caller, Environment},
     decider::Decider,
     error::Error,
-    outcome::{Outcome, WithCaller},
+    outcome::Outcome,
     request::Request,
     system::{unique_id, variable},
     token::is_well_formed,
@@ -273,9 +273,8 @@ impl Verifier {
         }
     }
 
-    fn check_caller(&self, token: &str, result: WithCaller) -> Result<Caller, Error> {
-        let WithCaller { valid, caller, .. } = result;
-        if valid
+    fn check_caller(&self, token: &str, caller: Caller) -> Result<Caller, Error> {
+        if caller.valid
             && caller.organization_id == *self.organization
             && caller.environment == self.environment
             && caller.stale_seconds <= self.max_staleness_s
