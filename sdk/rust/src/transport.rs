@@ -12,7 +12,7 @@ use std::{
 };
 
 use http::{HeaderMap, Method, header};
-use reqwest::{Client, RequestBuilder, Response};
+use reqwest::{Client, RequestBuilder, Response, ResponseBuilderExt};
 use secrecy::ExposeSecret;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -332,8 +332,10 @@ impl Transport {
 
             let body = read(&mut response).await?;
             let retry_reason = self.retry_reason(&response, &body);
-            let mut buffered = http::Response::new(body);
-            *buffered.status_mut() = response.status();
+            // Without a URL, reqwest would parse a placeholder.
+            let head =
+                http::Response::builder().status(response.status()).url(response.url().clone());
+            let mut buffered = head.body(body).expect("the status is valid");
             *buffered.headers_mut() = std::mem::take(response.headers_mut());
             Ok::<_, Error>((buffered.into(), retry_reason))
         };
