@@ -1,10 +1,7 @@
 //! Verifies the tokens of requests in flight every second, so that a revocation also ends open
 //! streams.
 
-use std::{
-    collections::HashMap,
-    sync::{Arc, Weak},
-};
+use std::{collections::HashMap, sync::Arc};
 
 use authrai_client::{Caller, ErrorKind, Verifier};
 use authrai_sys::mutex::Mutex;
@@ -13,9 +10,9 @@ use tokio::sync::watch;
 
 use crate::limits;
 
-/// The watched tokens, by token ID.
+/// The watched tokens, by token ID. An unused one stays until the next round, for its next call.
 #[derive(Default)]
-pub struct Watcher(Mutex<HashMap<String, Weak<Watch>>>);
+pub struct Watcher(Mutex<HashMap<String, Arc<Watch>>>);
 
 /// A token that is rechecked periodically for as long as any request is using it.
 pub struct Watch {
@@ -39,11 +36,11 @@ impl Watcher {
     /// Watches a token that a node has just confirmed.
     pub fn watch(&self, verifier: &Verifier, caller: &Arc<Caller>) -> Arc<Watch> {
         let mut watches = self.0.lock();
-        if let Some(watch) = watches.get(&caller.token_id).and_then(Weak::upgrade)
+        if let Some(watch) = watches.get(&caller.token_id)
             && !watch.has_ended()
         {
             watch.update(Status::Valid);
-            return watch;
+            return Arc::clone(watch);
         }
 
         let watch = Arc::new(Watch {
@@ -51,7 +48,7 @@ impl Watcher {
             caller: Arc::clone(caller),
             status: watch::Sender::new(Status::Valid),
         });
-        watches.insert(caller.token_id.clone(), Arc::downgrade(&watch));
+        watches.insert(caller.token_id.clone(), Arc::clone(&watch));
         watch
     }
 
@@ -67,8 +64,8 @@ impl Watcher {
 
     fn in_use(&self) -> Vec<Arc<Watch>> {
         let mut watches = self.0.lock();
-        watches.retain(|_, watch| watch.strong_count() > 0);
-        watches.values().filter_map(Weak::upgrade).filter(|watch| !watch.has_ended()).collect()
+        watches.retain(|_, watch| Arc::strong_count(watch) > 1);
+        watches.values().filter(|watch| !watch.has_ended()).cloned().collect()
     }
 }
 
