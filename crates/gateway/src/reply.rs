@@ -220,6 +220,9 @@ impl Reply {
 
     /// Discards the rest of the body, so that the connection can be reused.
     pub async fn drain(&mut self) {
+        if self.has_ended() {
+            return;
+        }
         let rest = async { while let Ok(Some(_)) = next_chunk(&mut self.response).await {} };
         let _ = tokio::time::timeout(limits::DRAIN_TIMEOUT, rest).await;
     }
