@@ -25,7 +25,8 @@ use crate::{
     target::Target,
 };
 
-/// A request for an upstream, built only from validated values.
+/// A request for an upstream, built only from validated values. Many nested futures hold it, so it
+/// is passed in a box.
 pub struct Outgoing {
     pub method: Method,
     pub url: Url,
@@ -68,7 +69,7 @@ pub async fn probe(config: &Config, name: &str) -> Result<Option<String>, Config
         body: None,
     };
 
-    match endpoint.send(request).await {
+    match endpoint.send(Box::new(request)).await {
         Ok(_) => Ok(None),
         Err(rejection) if rejection.code == CREDENTIAL_REJECTED => {
             Ok(config.upstreams[name].accounts.is_none().then_some(rejection.detail))
@@ -157,15 +158,15 @@ impl Endpoint {
     ///
     /// # Errors
     /// If the upstream is unreachable, does not respond in time, or rejects the secret.
-    pub async fn send(&self, outgoing: Outgoing) -> Result<Response, Rejection> {
+    pub async fn send(&self, outgoing: Box<Outgoing>) -> Result<Response, Rejection> {
         let client = match &self.transport {
-            Transport::Http(remote) => return self.send_to(remote, outgoing).await,
+            Transport::Http(remote) => return self.send_to(remote, *outgoing).await,
             Transport::Stdio(client) => client,
         };
 
-        let Outgoing { method, headers, body, .. } = outgoing;
-        let body = body.unwrap_or_default();
-        Box::pin(client.send(&method, &headers, &body, self.timeout, || self.timeout_error())).await
+        let Outgoing { method, headers, body, .. } = &*outgoing;
+        let body = body.as_deref().unwrap_or_default();
+        Box::pin(client.send(method, headers, body, self.timeout, || self.timeout_error())).await
     }
 
     async fn send_to(&self, remote: &Remote, outgoing: Outgoing) -> Result<Response, Rejection> {

@@ -1,6 +1,6 @@
 //! The request pipeline that all protocols share: read, decide, forward.
 
-use std::sync::Arc;
+use std::{pin::pin, sync::Arc};
 
 use authrai_call::check_tool_name;
 use authrai_client::{Call, Caller, Decision, HeldCall, with_traceparent};
@@ -255,7 +255,7 @@ impl Exchange {
     pub async fn forward(
         self,
         endpoint: &Arc<Endpoint>,
-        outgoing: Outgoing,
+        outgoing: Box<Outgoing>,
     ) -> Result<Reply, Rejection> {
         if !self.is_allowed {
             self.admit_undecided().await?;
@@ -273,7 +273,7 @@ impl Exchange {
     pub async fn open_stream(
         &self,
         endpoint: &Arc<Endpoint>,
-        outgoing: Outgoing,
+        outgoing: Box<Outgoing>,
     ) -> Result<Reply, Rejection> {
         self.admit_undecided().await?;
         self.send(endpoint, outgoing, self.admission(None)).await
@@ -293,7 +293,7 @@ impl Exchange {
     async fn send(
         &self,
         endpoint: &Arc<Endpoint>,
-        mut outgoing: Outgoing,
+        mut outgoing: Box<Outgoing>,
         admission: Admission,
     ) -> Result<Reply, Rejection> {
         let span = debug_span!("upstream", otel.kind = "client");
@@ -302,7 +302,7 @@ impl Exchange {
         }
 
         self.report.facts.lock().outcome = Outcome::Unknown;
-        let response = admission.guard(endpoint.send(outgoing).instrument(span)).await;
+        let response = admission.guard(pin!(endpoint.send(outgoing).instrument(span))).await;
 
         // Reconnecting makes a node refresh the person's token, or revoke the grant if that fails.
         let is_rejected = response.as_ref().is_err_and(|error| error.code == CREDENTIAL_REJECTED);

@@ -1,7 +1,7 @@
 //! Relays an upstream's response. A chunk is read only once the caller has taken the previous one,
 //! so memory does not grow with the response's size.
 
-use std::sync::Arc;
+use std::{pin::pin, sync::Arc};
 
 use authrai_scheduling::Permit;
 use axum::{
@@ -42,9 +42,8 @@ impl Admission {
     /// may have run.
     pub async fn guard<T>(
         &self,
-        work: impl Future<Output = Result<T, Rejection>>,
+        work: impl Future<Output = Result<T, Rejection>> + Unpin,
     ) -> Result<T, Rejection> {
-        let work = std::pin::pin!(work);
         let in_time = async {
             match self.deadline {
                 None => Some(work.await),
@@ -102,9 +101,9 @@ impl Reply {
     }
 
     /// Sends a further request of the same call, and continues with its response.
-    pub async fn follow_up(&mut self, outgoing: Outgoing) -> Result<(), Rejection> {
+    pub async fn follow_up(&mut self, outgoing: Box<Outgoing>) -> Result<(), Rejection> {
         self.drain().await;
-        self.response = self.admission.guard(self.endpoint.send(outgoing)).await?;
+        self.response = self.admission.guard(pin!(self.endpoint.send(outgoing))).await?;
         self.remaining = self.response.size_hint().exact();
         self.held.clear();
         Ok(())
@@ -184,7 +183,7 @@ impl Reply {
         let Self { endpoint, response, admission, remaining, .. } = self;
         let chunk =
             async { next_chunk(response).await.map_err(|error| endpoint.connection_error(&error)) };
-        let chunk = admission.guard(chunk).await?;
+        let chunk = admission.guard(pin!(chunk)).await?;
 
         match &chunk {
             Some(chunk) => {

@@ -134,7 +134,7 @@ impl Api {
 
         let outgoing =
             Outgoing { method: operation.method.clone(), url: url.clone(), headers, body };
-        let reply = exchange.forward(endpoint, outgoing).await?;
+        let reply = exchange.forward(endpoint, Box::new(outgoing)).await?;
 
         let mut response = reply.head();
         response.headers_mut().extend(self.rewrite_url_headers(&reply, &url, has_stray_token)?);

@@ -19,7 +19,7 @@ use crate::{outcome::ToolName, rejection::Rejection};
 
 /// Forwards a host's answer to the question `handle`. `result` is `None` if it sent an error.
 pub async fn forward_response(
-    mut channel: Channel,
+    mut channel: Box<Channel>,
     scopes: &BTreeMap<String, String>,
     handle: &Value,
     result: Option<Value>,
@@ -65,7 +65,7 @@ pub async fn forward_response(
 
 /// Continues the call whose handle is the `requestState` of `message`.
 pub async fn continue_call(
-    mut channel: Channel,
+    mut channel: Box<Channel>,
     scopes: &BTreeMap<String, String>,
     message: Message,
     envelope: &Envelope,
@@ -83,5 +83,6 @@ pub async fn continue_call(
     call.progress_token = message.params["_meta"].get("progressToken").cloned();
     drop((message, round));
 
-    channel.relay(&id, outgoing, envelope, Some(Arc::clone(&call.admitted)), Some(call)).await
+    let admitted = Arc::clone(&call.admitted);
+    channel.relay(&id, outgoing, envelope, Some(admitted), Some(Box::new(call))).await
 }

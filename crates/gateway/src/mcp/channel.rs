@@ -54,12 +54,12 @@ struct Sent {
 }
 
 impl Channel {
-    /// Checks that any session in `incoming` is the caller's.
+    /// Checks that any session in `incoming` is the caller's. The box keeps nested futures small.
     pub async fn new(
         exchange: Exchange,
         sessions: &Arc<Sessions>,
         incoming: &HeaderMap,
-    ) -> Result<Self, Rejection> {
+    ) -> Result<Box<Self>, Rejection> {
         let mut seal = sessions.seal(&exchange.credential);
         let mut headers = exchange.identity().await?;
         headers.insert(header::ACCEPT, ACCEPT);
@@ -74,7 +74,7 @@ impl Channel {
         }
 
         let peer = Peer { endpoint: exchange.connect().await?, headers };
-        Ok(Self { exchange, sessions: Arc::clone(sessions), peer, seal })
+        Ok(Box::new(Self { exchange, sessions: Arc::clone(sessions), peer, seal }))
     }
 
     /// Starts a stdio server's process before a call is decided, so that a failure spends no approval
@@ -113,12 +113,12 @@ impl Channel {
     }
 
     /// Sends a notification or a response.
-    pub async fn deliver(self, outgoing: Outgoing) -> Result<Response, Rejection> {
+    pub async fn deliver(self: Box<Self>, outgoing: Box<Outgoing>) -> Result<Response, Rejection> {
         self.send(outgoing).await?.without_body().await
     }
 
     /// Ends the session.
-    pub async fn close(self) -> Result<Response, Rejection> {
+    pub async fn close(self: Box<Self>) -> Result<Response, Rejection> {
         let sessions = Arc::clone(&self.sessions);
         let caller = *self.exchange.caller_key();
         let outgoing = self.peer.outgoing(Method::DELETE, None);
@@ -135,7 +135,7 @@ impl Channel {
     /// Sends `initialize` or `server/discover`. An error response is relayed unchanged, because
     /// clients use it to detect the server's protocol version.
     pub async fn handshake(
-        self,
+        self: Box<Self>,
         message: &Message,
         pinned: &Handshake,
     ) -> Result<Response, Rejection> {
@@ -164,7 +164,7 @@ impl Channel {
         Ok(attach_body(sent.head, is_stream, body.into()))
     }
 
-    async fn open_session(self, outgoing: Outgoing) -> Result<Sent, Rejection> {
+    async fn open_session(self, outgoing: Box<Outgoing>) -> Result<Sent, Rejection> {
         let Self { exchange, sessions, peer, seal } = self;
         exchange.credential.verify().await?;
 
@@ -192,7 +192,7 @@ impl Channel {
     /// Sends a request, and relays its notifications and its response. `params` lists the tool
     /// arguments that are mirrored in headers. Only an allowed call can ask questions.
     pub async fn request(
-        self,
+        self: Box<Self>,
         mut message: Message,
         params: &[Param],
         envelope: &Envelope,
@@ -211,19 +211,19 @@ impl Channel {
         let has_rounds = envelope.is_modern && message.declares_forms();
         // The closure owns the message, so one that is not stored is freed here.
         let stored = admitted.clone().filter(|_| has_rounds).map(|admitted| {
-            StoredCall::new(self.sessions.waiting.clone(), admitted, message, params)
+            Box::new(StoredCall::new(self.sessions.waiting.clone(), admitted, message, params))
         });
         self.relay(&id, outgoing, envelope, admitted, stored).await
     }
 
     /// Sends the request with this `id`, and relays what the upstream sends back.
     pub async fn relay(
-        self,
+        self: Box<Self>,
         id: &Value,
-        outgoing: Outgoing,
+        outgoing: Box<Outgoing>,
         envelope: &Envelope,
         admitted: Option<Arc<Admitted>>,
-        stored: Option<StoredCall>,
+        stored: Option<Box<StoredCall>>,
     ) -> Result<Response, Rejection> {
         let questions = admitted.map(|call| self.questions(Some(call)));
         let Sent { head, mut reply, peer } = self.send(outgoing).await?;
@@ -322,7 +322,7 @@ impl Channel {
         Listener { stream, stopping, parked: self.sessions.parked.clone(), session }.into_body()
     }
 
-    async fn send(self, outgoing: Outgoing) -> Result<Sent, Rejection> {
+    async fn send(self: Box<Self>, outgoing: Box<Outgoing>) -> Result<Sent, Rejection> {
         // A request outside a session could open one, so it normally runs to completion. Calls are
         // the exception, because a client without a session cancels a call by disconnecting.
         if self.has_session() || self.exchange.is_allowed() {
@@ -331,7 +331,7 @@ impl Channel {
         uncancelable(self.forward(outgoing)).await
     }
 
-    async fn forward(self, outgoing: Outgoing) -> Result<Sent, Rejection> {
+    async fn forward(self: Box<Self>, outgoing: Box<Outgoing>) -> Result<Sent, Rejection> {
         let reply = self.exchange.forward(&self.peer.endpoint, outgoing).await?;
         let mut sent = Sent::new(reply, self.peer)?;
         sent.relay_session(&self.seal);

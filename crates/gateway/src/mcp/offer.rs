@@ -211,7 +211,7 @@ impl Client {
         self.exchange(self.peer.post(&message, &[])).await
     }
 
-    async fn exchange(&mut self, outgoing: Outgoing) -> Result<Received, Rejection> {
+    async fn exchange(&mut self, outgoing: Box<Outgoing>) -> Result<Received, Rejection> {
         let response = self.peer.endpoint.send(outgoing).await?;
         if let Some(id) = response.headers().get(SESSION) {
             self.peer.headers.insert(SESSION, id.clone());

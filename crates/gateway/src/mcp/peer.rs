@@ -58,14 +58,14 @@ impl Peer {
         peer
     }
 
-    pub fn outgoing(&self, method: Method, body: Option<String>) -> Outgoing {
+    pub fn outgoing(&self, method: Method, body: Option<String>) -> Box<Outgoing> {
         let url = self.endpoint.url.clone();
-        Outgoing { method, url, headers: self.headers.clone(), body }
+        Box::new(Outgoing { method, url, headers: self.headers.clone(), body })
     }
 
     /// Builds the request for a message. `params` lists the tool arguments that are mirrored in
     /// headers.
-    pub fn post(&self, message: &Message, params: &[headers::Param]) -> Outgoing {
+    pub fn post(&self, message: &Message, params: &[headers::Param]) -> Box<Outgoing> {
         let mut outgoing = self.outgoing(Method::POST, Some(message.to_json()));
         outgoing.headers.extend(headers::mirror(message, params));
         outgoing
@@ -115,13 +115,13 @@ impl Peer {
     }
 
     /// Builds the response to one of the upstream's requests. `member` is `result` or `error`.
-    pub fn response(&self, id: &RawValue, member: &str, value: &Value) -> Outgoing {
+    pub fn response(&self, id: &RawValue, member: &str, value: &Value) -> Box<Outgoing> {
         let response = format!(r#"{{"jsonrpc":"2.0","id":{id},"{member}":{value}}}"#);
         self.outgoing(Method::POST, Some(response))
     }
 
     /// Sends the gateway's own response. A failure is logged, and the upstream then times out.
-    pub async fn deliver(self, response: Outgoing) {
+    pub async fn deliver(self, response: Box<Outgoing>) {
         let _ = self.send(response).await;
     }
 
@@ -132,7 +132,7 @@ impl Peer {
     }
 
     /// Sends one of the gateway's own requests. A failure does not affect any call's outcome.
-    async fn send(&self, outgoing: Outgoing) -> Result<Response, Rejection> {
+    async fn send(&self, outgoing: Box<Outgoing>) -> Result<Response, Rejection> {
         let endpoint = &self.endpoint;
         match timeout(limits::PROBE_TIMEOUT, endpoint.send(outgoing)).await {
             Ok(Ok(response)) => Ok(response),

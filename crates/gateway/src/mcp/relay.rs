@@ -64,7 +64,7 @@ pub struct Relay {
     /// The gateway's responses to the server's requests.
     responses: Vec<JoinHandle<()>>,
     questions: Option<Questions>,
-    stored: Option<StoredCall>,
+    stored: Option<Box<StoredCall>>,
     /// Whether the caller's body is a stream. The response to a repeated call may differ from it.
     is_stream: bool,
     /// Whether the caller has been sent the start of the response.
@@ -92,7 +92,7 @@ impl Relay {
     }
 
     /// Lets the server ask questions: with requests, and with its result if the call is `stored`.
-    pub fn asking(mut self, questions: Option<Questions>, stored: Option<StoredCall>) -> Self {
+    pub fn asking(mut self, questions: Option<Questions>, stored: Option<Box<StoredCall>>) -> Self {
         if stored.is_some() {
             self.scanner.accept_input_request();
         }
@@ -286,7 +286,7 @@ impl Relay {
         if let Some(why) = round.why_canceled() {
             self.record_canceled(why);
             if requests.is_empty() {
-                self.cancel_round(call, &round).await?;
+                self.cancel_round(*call, &round).await?;
                 return Ok(None);
             }
         }
@@ -322,7 +322,7 @@ impl Relay {
 
         self.scanner = Scanner::new(self.reply.headers());
         self.scanner.accept_input_request();
-        self.stored = Some(call);
+        self.stored = Some(Box::new(call));
         Ok(())
     }
 

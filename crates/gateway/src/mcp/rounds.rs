@@ -135,7 +135,7 @@ impl StoredCall {
         peer: &Peer,
         round: &Round,
         responses: &Value,
-    ) -> Result<(Value, Outgoing), Rejection> {
+    ) -> Result<(Value, Box<Outgoing>), Rejection> {
         let answers = round.check(responses).ok_or_else(mismatched_answer)?;
         let mut message = Message { id: random_id(), ..self.message.clone() };
         if !answers.is_empty() {

@@ -186,7 +186,7 @@ impl Server {
 
     async fn handle(
         &self,
-        mut channel: Channel,
+        mut channel: Box<Channel>,
         mut message: Message,
         envelope: &Envelope,
     ) -> Result<Response, Rejection> {
@@ -259,7 +259,7 @@ impl Server {
     /// `authrai_resume` in the message, and is then treated like any other.
     async fn call(
         &self,
-        mut channel: Channel,
+        mut channel: Box<Channel>,
         mut message: Message,
         envelope: &Envelope,
     ) -> Result<Response, Rejection> {

@@ -42,7 +42,7 @@ pub struct Sessions {
 
 /// Seals and unseals session IDs for one resource and caller.
 pub struct Seal {
-    key: Hmac<Sha256>,
+    sessions: Arc<Sessions>,
     credential: Arc<Credential>,
     /// Whether the session's host has declared form elicitation. The HMAC covers this, so that
     /// every replica knows it.
@@ -81,8 +81,8 @@ impl Sessions {
         })
     }
 
-    pub fn seal(&self, credential: &Arc<Credential>) -> Seal {
-        Seal { key: self.key.clone(), credential: Arc::clone(credential), has_forms: false }
+    pub fn seal(self: &Arc<Self>, credential: &Arc<Credential>) -> Seal {
+        Seal { sessions: Arc::clone(self), credential: Arc::clone(credential), has_forms: false }
     }
 }
 
@@ -95,7 +95,7 @@ impl Seal {
         let token = caller.delegation.as_ref().map(|_| &caller.token_id);
         let binding =
             json!([url, caller.agent_id, caller.subject, caller.grant_id, token, id, has_forms]);
-        self.key.clone().chain_update(binding.to_string())
+        self.sessions.key.clone().chain_update(binding.to_string())
     }
 
     /// Seals an upstream session ID for the caller.
