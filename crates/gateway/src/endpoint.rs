@@ -29,7 +29,8 @@ use crate::{
 /// is passed in a box.
 pub struct Outgoing {
     pub method: Method,
-    pub url: Url,
+    /// Replaces the endpoint's own URL.
+    pub url: Option<String>,
     pub headers: HeaderMap,
     /// JSON, unless `headers` has another type.
     pub body: Option<String>,
@@ -62,12 +63,8 @@ enum Transport {
 /// If the upstream's URL, secret or CAs cannot be used, or it does not respond.
 pub async fn probe(config: &Config, name: &str) -> Result<Option<String>, ConfigError> {
     let endpoint = Endpoint::new(config, name)?;
-    let request = Outgoing {
-        method: Method::HEAD,
-        url: endpoint.url.clone(),
-        headers: HeaderMap::new(),
-        body: None,
-    };
+    let request =
+        Outgoing { method: Method::HEAD, url: None, headers: HeaderMap::new(), body: None };
 
     match endpoint.send(Box::new(request)).await {
         Ok(_) => Ok(None),
@@ -181,8 +178,8 @@ impl Endpoint {
 
         let mut request = Request::new(body.unwrap_or_default());
         *request.method_mut() = method;
-        *request.uri_mut() = String::from(url)
-            .try_into()
+        *request.uri_mut() = url
+            .map_or_else(|| Ok(remote.uri.clone()), TryInto::try_into)
             .map_err(|_| self.unreachable(TransportError::InvalidUrl))?;
         *request.headers_mut() = headers;
 

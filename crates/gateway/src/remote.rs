@@ -9,7 +9,7 @@ use std::{
 };
 
 use authrai_sys::variables;
-use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, Uri, header};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use hyper_util::{
     client::{legacy::Client, proxy::matcher::Matcher},
@@ -37,6 +37,7 @@ pub struct Remote {
     /// Follows no redirect, and repeats a request only if it was never written. reqwest wraps the same
     /// client in layers that would take a tenth of a call's instructions.
     pub client: Client<Dialer, String>,
+    pub uri: Uri,
     /// The configured headers, including the secret.
     pub headers: HeaderMap,
     pub secrets: Secrets,
@@ -75,6 +76,9 @@ impl Remote {
         let ca_file = config.ca_file.as_ref().map(|file| folder.join(file));
 
         let mut headers = fixed_headers(config, folder, &mut secrets)?;
+        let host: HeaderValue =
+            url.authority().parse().map_err(|why| ConfigError::at("url", why))?;
+        headers.entry(header::HOST).or_insert(host);
         let path = Arc::new(network_path(url)?);
         if let Some(credentials) = path.proxy_authorization() {
             headers.entry(header::PROXY_AUTHORIZATION).or_insert(credentials.clone());
@@ -87,6 +91,7 @@ impl Remote {
         let mut remote = Self {
             headers,
             client,
+            uri: url.as_str().parse().map_err(|why| ConfigError::at("url", why))?,
             secrets,
             secret_header,
             scheme: config.secret_scheme.as_deref().unwrap_or(usual_scheme).to_owned(),

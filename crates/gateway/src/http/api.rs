@@ -132,8 +132,8 @@ impl Api {
         admit(decision)?;
         drop(arguments);
 
-        let outgoing =
-            Outgoing { method: operation.method.clone(), url: url.clone(), headers, body };
+        let method = operation.method.clone();
+        let outgoing = Outgoing { method, url: Some(url.as_str().to_owned()), headers, body };
         let reply = exchange.forward(endpoint, Box::new(outgoing)).await?;
 
         let mut response = reply.head();

@@ -59,8 +59,7 @@ impl Peer {
     }
 
     pub fn outgoing(&self, method: Method, body: Option<String>) -> Box<Outgoing> {
-        let url = self.endpoint.url.clone();
-        Box::new(Outgoing { method, url, headers: self.headers.clone(), body })
+        Box::new(Outgoing { method, url: None, headers: self.headers.clone(), body })
     }
 
     /// Builds the request for a message. `params` lists the tool arguments that are mirrored in
