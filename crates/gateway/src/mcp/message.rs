@@ -151,7 +151,7 @@ impl Incoming {
         };
         let params =
             members.remove("params").filter(|params| !params.is_null()).unwrap_or(json!({}));
-        check_members(&members, &[])?;
+        check_members(&members, |_| false)?;
         if name.starts_with("notifications/") != id.is_null() {
             return Err(Rejection::bad_request(
                 "A request needs an id, and a notification has none.",
@@ -283,8 +283,11 @@ fn parse_response(id: Value, mut members: Map<String, Value>) -> Result<Incoming
     Err(Rejection::bad_request("The message needs a method, or an id and a result or an error."))
 }
 
-fn check_members(members: &Map<String, Value>, names: &[&str]) -> Result<(), Rejection> {
-    match members.keys().find(|name| !names.contains(&name.as_str())) {
+fn check_members(
+    members: &Map<String, Value>,
+    is_known: impl Fn(&str) -> bool,
+) -> Result<(), Rejection> {
+    match members.keys().find(|name| !is_known(name)) {
         Some(name) => Err(Rejection::bad_request(format!("{} is not allowed here.", quote(name)))),
         None => Ok(()),
     }
@@ -295,10 +298,9 @@ fn parse_params(params: Value, names: &[&str]) -> Result<Value, Rejection> {
         return Err(invalid_params("The params must be an object."));
     };
 
-    let meta = params.remove("_meta");
-    check_members(&params, names)?;
+    check_members(&params, |name| name == "_meta" || names.contains(&name))?;
 
-    params.retain(|_, value| !value.is_null());
+    params.retain(|name, value| !value.is_null() || name == "_meta");
     if params.contains_key(RESPONSES) && !params.contains_key(STATE) {
         return Err(invalid_params(
             "Send inputResponses with the requestState of their questions.",
@@ -313,15 +315,16 @@ fn parse_params(params: Value, names: &[&str]) -> Result<Value, Rejection> {
         }
     }
 
-    if let Some(meta) = meta {
-        params.insert("_meta".to_owned(), filter_metadata(&meta));
-    }
     Ok(params.into())
 }
 
 /// Checks a parameter's type, and strips what the gateway does not relay.
 fn sanitize(name: &str, value: &mut Value) -> Result<(), Rejection> {
     let is_valid = match name {
+        "_meta" => {
+            *value = filter_metadata(value.take());
+            true
+        }
         "capabilities" => std::mem::replace(value, limit_capabilities(value)).is_object(),
         "clientInfo" => std::mem::replace(value, sanitize_client_info(value)).is_object(),
         "uri" => value.as_str().is_some_and(is_plain_uri),
@@ -354,18 +357,18 @@ fn is_plain_uri(uri: &str) -> bool {
         && !decoded.split(['/', '\\', '?', '#', ';']).any(|segment| [".", ".."].contains(&segment))
 }
 
-fn filter_metadata(meta: &Value) -> Value {
-    let mut relayed = Map::new();
-    for (key, value) in meta.as_object().into_iter().flatten() {
-        let value = match key.as_str() {
-            "progressToken" | VERSION_KEY | LOG_LEVEL_KEY if is_id(value) => value.clone(),
+fn filter_metadata(meta: Value) -> Value {
+    let Value::Object(mut meta) = meta else { return json!({}) };
+    meta.retain(|key, value| {
+        *value = match key.as_str() {
+            "progressToken" | VERSION_KEY | LOG_LEVEL_KEY => return is_id(value),
             CAPABILITIES_KEY => limit_capabilities(value),
             CLIENT_KEY => sanitize_client_info(value),
-            _ => continue,
+            _ => return false,
         };
-        relayed.insert(key.clone(), value);
-    }
-    relayed.into()
+        true
+    });
+    meta.into()
 }
 
 fn sanitize_client_info(info: &Value) -> Value {
