@@ -51,9 +51,10 @@ impl Param {
 
 /// Returns the headers that a message implies, with their unencoded values.
 fn expected_headers(message: &Message, params: &[Param]) -> Vec<(HeaderName, Value)> {
-    let mut headers = vec![(METHOD, Value::from(message.method))];
+    let mut headers = Vec::with_capacity(2 + params.len());
+    headers.push((METHOD, Value::from(message.method)));
     if matches!(message.kind, Kind::CallTool | Kind::Read(_))
-        && let Some(name) = message.params.get("name").or(message.params.get("uri"))
+        && let Some(name) = message.params.get("name").or_else(|| message.params.get("uri"))
     {
         headers.push((NAME, name.clone()));
     }
@@ -127,7 +128,7 @@ pub fn mirror(
 ) -> impl Iterator<Item = (HeaderName, HeaderValue)> {
     let is_modern = message.version().is_some();
     let headers = if is_modern { expected_headers(message, params) } else { Vec::new() };
-    headers.into_iter().filter_map(|(name, value)| Some((name, encode(&value)?)))
+    headers.into_iter().filter_map(|(name, value)| Some((name, encode(value)?)))
 }
 
 fn mismatch(name: &HeaderName, why: &str) -> Rejection {
@@ -151,9 +152,9 @@ fn agrees(header: &HeaderValue, value: &Value) -> bool {
     })
 }
 
-fn encode(value: &Value) -> Option<HeaderValue> {
+fn encode(value: Value) -> Option<HeaderValue> {
     let text = match value {
-        Value::String(text) => text.clone(),
+        Value::String(text) => text,
         Value::Number(number) => canonical_number(&number.to_string()).into_owned(),
         other => other.to_string(),
     };

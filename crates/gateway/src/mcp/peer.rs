@@ -41,7 +41,7 @@ pub enum ProbeError {
 
 /// Returns a request ID that no caller can guess.
 pub fn random_id() -> Value {
-    hex::encode(mint::salt()).into()
+    format!("{:032x}", u128::from_be_bytes(mint::salt())).into()
 }
 
 impl Peer {
