@@ -42,7 +42,9 @@ impl Arguments {
 
 /// Checks that forwarding `json` would not forward the caller's token.
 pub fn check_free_of_token(json: &str, token: &str) -> Result<(), Rejection> {
-    if json.contains(token) {
+    // Preparing to search for a whole token costs more than searching most bodies for its end.
+    let end = &token[token.floor_char_boundary(token.len().saturating_sub(16))..];
+    if json.contains(end) && json.contains(token) {
         let detail = "The token is never forwarded, so send it only in a header.";
         return Err(Rejection::invalid_arguments(detail));
     }
