@@ -14,9 +14,12 @@ pub fn move_escaped(json: &mut Vec<u8>, output: &mut Vec<u8>) {
             [0xc2, 0x85, ..] => (0x85, 2),
             [0xe2, 0x80, 0xa8, ..] => (0x2028, 3),
             [0xe2, 0x80, 0xa9, ..] => (0x2029, 3),
-            [other, ..] => {
-                output.push(other);
-                rest = &rest[1..];
+            _ => {
+                let plain =
+                    rest[1..].iter().take_while(|byte| !matches!(byte, ..0x20 | 0xc2 | 0xe2));
+                let (run, after) = rest.split_at(1 + plain.count());
+                output.extend_from_slice(run);
+                rest = after;
                 continue;
             }
         };
