@@ -27,7 +27,7 @@ use crate::{
 pub struct Party {
     key: CallerKey,
     owner: Owner,
-    session: Option<HeaderValue>,
+    pub session: Option<HeaderValue>,
 }
 
 /// What the gateway remembers about a call's decision.

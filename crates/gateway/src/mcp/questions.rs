@@ -75,7 +75,9 @@ impl Questions {
         call: Option<Arc<Admitted>>,
         is_host_ready: bool,
     ) -> Self {
-        if let Some(call) = &call {
+        // Without a session, no other stream asks for the call, so only its own questions need it.
+        let is_listed = is_host_ready || party.session.is_some();
+        if is_listed && let Some(call) = &call {
             running.0.lock().entry(party.clone()).or_default().calls.push(Arc::clone(call));
         }
         Self { running, party, call, is_host_ready }
