@@ -3,13 +3,7 @@
 //! A batch is tried once. Any call that it leaves undecided is resent on its own, with the
 //! transport's usual retries. The attempt ID stays the same, so the call is charged at most once.
 
-use std::{
-    sync::{
-        Arc,
-        atomic::{AtomicUsize, Ordering::Relaxed},
-    },
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use http::{Method, StatusCode};
 use tokio::time::Instant;
@@ -34,16 +28,8 @@ pub(crate) struct Decider {
     transport: Transport,
     batcher: Arc<Batcher>,
     timeout: Duration,
-    in_flight: AtomicUsize,
-}
-
-/// Stops counting a call when it ends or is canceled.
-struct InFlight<'a>(&'a AtomicUsize);
-
-impl Drop for InFlight<'_> {
-    fn drop(&mut self) {
-        self.0.fetch_sub(1, Relaxed);
-    }
+    /// Each call holds a clone until it ends or is canceled.
+    in_flight: Arc<()>,
 }
 
 impl Decider {
@@ -51,14 +37,14 @@ impl Decider {
         let timeout = transport.timeout().min(TIMEOUT_MAX);
         let is_once = true;
         let batcher = Batcher::new(CALLS, transport.clone(), timeout / 3, is_once);
-        Self { transport, batcher, timeout, in_flight: AtomicUsize::new(0) }
+        Self { transport, batcher, timeout, in_flight: Arc::default() }
     }
 
     /// Returns the decision on `call`, a body for `POST /v1/calls`. `token` must be well-formed.
     pub async fn decide(&self, token: &str, call: String) -> Result<Outcome, Error> {
         let start = Instant::now();
-        let others = self.in_flight.fetch_add(1, Relaxed);
-        let _in_flight = InFlight(&self.in_flight);
+        let in_flight = Arc::clone(&self.in_flight);
+        let others = Arc::strong_count(&in_flight) - 2;
         if others == 0 || call.len() > BATCHED_MAX_BYTES {
             return self.send_alone(token, call, start).await;
         }
