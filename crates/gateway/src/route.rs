@@ -124,30 +124,22 @@ impl Route {
 
         let credential = Credential::identify(upstream, request.headers()).await?;
         report.facts.lock().caller = Some(Arc::clone(&credential.caller));
-        let response = match Exchange::new(shared, &self.connector, &credential, report) {
-            Ok(exchange) => self.exchange(exchange, sessions, request).await,
-            Err(rejection) => Err(rejection),
-        };
+        let response = async {
+            let exchange = Exchange::new(shared, &self.connector, &credential, report)?;
+            // Hold the permit until the caller has read the response.
+            let permit = Arc::clone(&exchange.permit);
+            let response = match &self.protocol {
+                Protocol::Mcp(server) => Box::pin(server.serve(exchange, sessions, request)).await,
+                Protocol::Http(api) => Box::pin(api.serve(exchange, request)).await?,
+            };
+            Ok(hold_until_sent(response, permit))
+        }
+        .await;
 
         // The gateway's own responses, such as the tool list, also require a valid token.
         if !credential.is_checked() {
             credential.verify().await?;
         }
         response
-    }
-
-    async fn exchange(
-        &self,
-        exchange: Exchange,
-        sessions: &Arc<mcp::Sessions>,
-        request: Request,
-    ) -> Result<Response, Rejection> {
-        // Hold the permit until the caller has read the response.
-        let permit = Arc::clone(&exchange.permit);
-        let response = match &self.protocol {
-            Protocol::Mcp(server) => Box::pin(server.serve(exchange, sessions, request)).await,
-            Protocol::Http(api) => Box::pin(api.serve(exchange, request)).await?,
-        };
-        Ok(hold_until_sent(response, permit))
     }
 }
