@@ -200,7 +200,8 @@ impl Server {
     /// Starts serving requests. Later calls have no effect.
     pub fn serve(&mut self) {
         for (listener, api) in self.prepared.drain(..) {
-            listener.open(api.into_service());
+            let api = Arc::new(api);
+            listener.open(move |request| Arc::clone(&api).handle(request));
             self.listeners.push(listener);
         }
     }

@@ -2,7 +2,6 @@
 
 use std::{
     collections::BTreeMap,
-    convert::Infallible,
     net::{SocketAddr, TcpListener},
     sync::{Arc, atomic::Ordering},
 };
@@ -20,7 +19,6 @@ use axum::{
 };
 use futures_util::future::join_all;
 use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
-use tower::service_fn;
 
 use crate::{
     config::{Config, ConfigError, LISTEN},
@@ -197,10 +195,10 @@ impl Gateway {
 }
 
 fn serve(listener: &Listener, router: Arc<Router>) {
-    listener.open(service_fn(move |request| {
+    listener.open(move |request| {
         let router = Arc::clone(&router);
-        async move { Ok::<_, Infallible>(router.serve(request).await) }
-    }));
+        async move { router.serve(request).await }
+    });
 }
 
 fn spawn_background(router: Arc<Router>) -> AbortOnDropHandle<()> {
@@ -296,13 +294,13 @@ fn serve_metrics(address: SocketAddr) -> Result<Listener, ConfigError> {
     let limiter = ConnectionLimiter::new(SCRAPERS_MAX, SCRAPERS_MAX);
     let (listener, address) = bind("metrics_listen", address, limiter, None)?;
 
-    listener.open(service_fn(move |request: Request| {
+    listener.open(move |request: Request| {
         let media_type = [(header::CONTENT_TYPE, "text/plain; version=0.0.4")];
-        std::future::ready(Ok::<_, Infallible>(match request.uri().path() {
+        std::future::ready(match request.uri().path() {
             "/metrics" => (media_type, Body::from(handle.render())).into_response(),
             _ => StatusCode::NOT_FOUND.into_response(),
-        }))
-    }));
+        })
+    });
 
     tracing::info!(%address, "serving metrics");
     Ok(listener)

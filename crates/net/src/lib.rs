@@ -1,4 +1,4 @@
-//! Networking: a hardened HTTP [`server`] for any tower service, [`dns`] lookups, and an
+//! Networking: a hardened HTTP [`server`] for any async handler, [`dns`] lookups, and an
 //! [`outbound`] client that guards against server-side request forgery.
 
 pub mod address;

@@ -8,12 +8,12 @@ mod forwarding_limits;
 mod request;
 mod trace;
 
-use std::{convert::Infallible, sync::Arc};
+use std::sync::Arc;
 
 use authrai_api_base::{admission::tarpit, app::App, request::client::Client};
 use axum::{Router, extract::Request, middleware::from_fn_with_state, response::Response};
 use futures_util::FutureExt;
-use tower::{Service, service_fn};
+use tower::Service;
 
 use self::{
     fast_path::{FastPath, FastRoute},
@@ -55,7 +55,7 @@ impl Api {
     }
 
     /// Handles a request.
-    pub async fn handle(&self, request: Request) -> Response {
+    pub async fn handle(self: Arc<Self>, request: Request) -> Response {
         let Some((app, fast_path)) = &self.front else { return self.route(request).await };
 
         let client = Client::anonymous(request.extensions());
@@ -79,17 +79,6 @@ impl Api {
     #[must_use]
     pub fn map_router(self, change: impl FnOnce(Router) -> Router) -> Self {
         Self { router: change(self.router), ..self }
-    }
-
-    /// Returns a service that calls [`Self::handle`].
-    pub fn into_service(
-        self,
-    ) -> impl Service<Request, Response = Response, Error = Infallible, Future: Send> + Clone {
-        let api = Arc::new(self);
-        service_fn(move |request| {
-            let api = Arc::clone(&api);
-            async move { Ok(api.handle(request).await) }
-        })
     }
 
     fn route(&self, request: Request) -> impl Future<Output = Response> + use<> {

@@ -1,7 +1,6 @@
 //! Serves HTTP/1.1 or HTTP/2 on one connection, enforces its limits, and closes it.
 
 use std::{
-    convert::Infallible,
     net::SocketAddr,
     pin::pin,
     sync::{
@@ -17,7 +16,7 @@ use axum::{
     extract::ConnectInfo,
     http::{HeaderValue, Request, Response, Version, header},
 };
-use futures_util::{StreamExt, stream::FuturesUnordered};
+use futures_util::{StreamExt, future::BoxFuture, stream::FuturesUnordered};
 use hyper::{body::Incoming, service::service_fn};
 use hyper_util::{
     rt::{TokioExecutor, TokioIo, TokioTimer},
@@ -29,7 +28,6 @@ use tokio::{
 };
 use tokio_rustls::server::TlsStream;
 use tokio_util::{either::Either, sync::CancellationToken};
-use tower::{ServiceExt, util::BoxCloneSyncService};
 
 use super::{
     connection_limiter::{ConnectionLimiter, ConnectionPermit},
@@ -67,7 +65,7 @@ pub enum Unserved {
 /// Builds the response to a request that does not reach the service.
 pub type Reject = fn(&Request<Body>, Unserved) -> Response<Body>;
 
-pub(super) type BoxService = BoxCloneSyncService<Request<Body>, Response<Body>, Infallible>;
+type BoxService = Box<dyn Fn(Request<Body>) -> BoxFuture<'static, Response<Body>> + Send + Sync>;
 
 /// A listener's connection settings.
 pub struct Transport {
@@ -389,7 +387,6 @@ impl Connection {
             return reject(&request, Unserved::Starting);
         };
 
-        let Ok(response) = service.clone().oneshot(request).await;
-        response
+        service(request).await
     }
 }

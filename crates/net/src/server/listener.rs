@@ -6,7 +6,6 @@
 //! Then it closes: idle connections end immediately, and others after their last response.
 
 use std::{
-    convert::Infallible,
     io,
     net::{SocketAddr, TcpListener},
     os::fd::OwnedFd,
@@ -23,10 +22,9 @@ use tokio::{
     time::{Instant, sleep, timeout, timeout_at},
 };
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
-use tower::Service;
 
 use super::{
-    connection::{BoxService, ConnectionHandler, Transport},
+    connection::{ConnectionHandler, Transport},
     shed::connection_shed,
 };
 use crate::{limits, server::shed::ShedReason};
@@ -58,12 +56,11 @@ impl Listener {
     }
 
     /// Starts serving requests. Later calls have no effect.
-    pub fn open<S>(&self, service: S)
+    pub fn open<F>(&self, service: impl Fn(Request) -> F + Send + Sync + 'static)
     where
-        S: Service<Request, Response = Response, Error = Infallible, Future: Send>,
-        S: Clone + Send + Sync + 'static,
+        F: Future<Output = Response> + Send + 'static,
     {
-        self.handler.open(BoxService::new(service));
+        self.handler.open(Box::new(move |request| Box::pin(service(request))));
     }
 
     /// Closes each connection after its next response, so that clients reconnect.

@@ -1,5 +1,7 @@
 //! The fast path must return the same responses as the router.
 
+use std::sync::Arc;
+
 use authrai_api_base::app::Parts;
 use axum::{
     Router,
@@ -69,7 +71,7 @@ async fn only_verifications_take_the_fast_path() {
     let node = TestNode::start().await;
     let app = node.server().app().clone();
     let api = tokio::task::spawn_blocking(move || authrai_api::of(&app)).await.expect("an API");
-    let api = api.map_router(|_| Router::new().fallback(StatusCode::IM_A_TEAPOT));
+    let api = Arc::new(api.map_router(|_| Router::new().fallback(StatusCode::IM_A_TEAPOT)));
     for (path, is_fast) in [
         ("/v1/tokens/verify", true),
         ("/v1/tokens/verify/batch", true),
@@ -84,7 +86,7 @@ async fn only_verifications_take_the_fast_path() {
         ("/v1/agents", false),
     ] {
         let request = Request::post(path).body(Body::empty()).expect("a request");
-        let status = api.handle(request).await.status();
+        let status = Arc::clone(&api).handle(request).await.status();
         assert_eq!(status != StatusCode::IM_A_TEAPOT, is_fast, "{path}");
     }
     node.stop().await;
