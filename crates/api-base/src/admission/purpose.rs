@@ -4,6 +4,8 @@
 //! its command is built, and a learner forwards requests without building commands at all. Each
 //! route therefore declares its own [`Urgency`], and a test checks that it agrees with the table.
 
+use std::mem;
+
 use authrai_core::limits;
 use axum::{
     body::{Body, HttpBody},
@@ -13,7 +15,7 @@ use axum::{
 use futures_util::{StreamExt, stream};
 use serde_json::Value;
 
-use crate::{problem::Problem, request::body_timeout::in_time};
+use crate::{problem::ApiResult, request::body_timeout::in_time};
 
 /// The purpose of a request.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
@@ -115,18 +117,15 @@ fn is_denial(policy: &Value) -> bool {
 /// # Errors
 ///
 /// If the purpose depends on the body and reading it times out.
-pub async fn mark(
-    request: Request,
-    urgency: Urgency,
-    otherwise: Purpose,
-) -> Result<Request, Problem> {
-    let (is_urgent, mut request) = match urgency {
-        Urgency::Ordinary => (false, request),
-        Urgency::Urgent => (true, request),
-        Urgency::IfRestricting => Box::pin(in_time(read_body(request, is_urgent_patch))).await?,
-        Urgency::IfDenying => Box::pin(in_time(read_body(request, is_denial))).await?,
+pub async fn mark(request: &mut Request, urgency: Urgency, otherwise: Purpose) -> ApiResult<()> {
+    let body = request.body_mut();
+    let is_urgent = match urgency {
+        Urgency::Ordinary => false,
+        Urgency::Urgent => true,
+        Urgency::IfRestricting => Box::pin(in_time(read_body(body, is_urgent_patch))).await?,
+        Urgency::IfDenying => Box::pin(in_time(read_body(body, is_denial))).await?,
         Urgency::IfUpdateOrDelete => {
-            (matches!(*request.method(), Method::PATCH | Method::PUT | Method::DELETE), request)
+            matches!(*request.method(), Method::PATCH | Method::PUT | Method::DELETE)
         }
     };
 
@@ -134,18 +133,17 @@ pub async fn mark(
     if purpose != Purpose::Ordinary {
         request.extensions_mut().insert(purpose);
     }
-    Ok(request)
+    Ok(())
 }
 
 /// Classifies a request by its body, buffering no more than the size limit for urgent requests.
-/// Returns whether it is urgent, and the request with its body intact.
-async fn read_body(request: Request, is_urgent: fn(&Value) -> bool) -> (bool, Request) {
-    if request.body().size_hint().lower() > limits::URGENT_BODY_MAX_BYTES as u64 {
-        return (false, request);
+/// Returns whether it is urgent, and leaves the body intact.
+async fn read_body(body: &mut Body, is_urgent: fn(&Value) -> bool) -> bool {
+    if body.size_hint().lower() > limits::URGENT_BODY_MAX_BYTES as u64 {
+        return false;
     }
 
-    let (parts, body) = request.into_parts();
-    let mut chunks = body.into_data_stream();
+    let mut chunks = mem::take(body).into_data_stream();
     let mut buffer = Vec::new();
     while let Some(chunk) = chunks.next().await {
         match chunk {
@@ -155,12 +153,13 @@ async fn read_body(request: Request, is_urgent: fn(&Value) -> bool) -> (bool, Re
             last => {
                 // The body is too large or unreadable. Put back what was read, for the handler.
                 let consumed = stream::iter([Ok(buffer.into()), last]);
-                let body = Body::from_stream(consumed.chain(chunks));
-                return (false, Request::from_parts(parts, body));
+                *body = Body::from_stream(consumed.chain(chunks));
+                return false;
             }
         }
     }
 
     let value = authrai_json::parse(&buffer, crate::limits::SHORT_BODY_JSON);
-    (value.is_ok_and(|value| is_urgent(&value)), Request::from_parts(parts, Body::from(buffer)))
+    *body = Body::from(buffer);
+    value.is_ok_and(|value| is_urgent(&value))
 }

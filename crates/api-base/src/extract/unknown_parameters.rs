@@ -5,6 +5,8 @@
 //! silently ignore misspelled or misplaced input. The routes come from the OpenAPI document, so
 //! handlers need no check of their own.
 
+use std::mem;
+
 use axum::{
     body::{Body, HttpBody},
     extract::Request,
@@ -15,7 +17,7 @@ use super::{
     fields::{Fields, FromFields},
     query,
 };
-use crate::problem::Problem;
+use crate::problem::{ApiResult, Problem};
 
 /// An unexpected body up to this size is parsed, so that the error can list its fields. The limit
 /// is small because the caller is not yet authenticated.
@@ -36,24 +38,20 @@ impl FromFields for NoFields {
 /// # Errors
 ///
 /// A 422 that lists each parameter or field, or an error if the body cannot be read.
-pub async fn check(
-    request: Request,
-    takes_query: bool,
-    takes_body: bool,
-) -> Result<Request, Problem> {
+pub async fn check(request: &mut Request, takes_query: bool, takes_body: bool) -> ApiResult<()> {
     if !takes_query && let Some(query) = request.uri().query() {
         query::read::<()>(query)?;
     }
 
     if takes_body || request.method().is_safe() || request.body().is_end_stream() {
-        return Ok(request);
+        return Ok(());
     }
     // Boxed, so that the futures of all other requests stay small.
     Box::pin(expect_no_fields(request)).await
 }
 
-async fn expect_no_fields(request: Request) -> Result<Request, Problem> {
-    let (parts, body) = request.into_parts();
+async fn expect_no_fields(request: &mut Request) -> ApiResult<()> {
+    let (parts, body) = mem::take(request).into_parts();
     let bytes = receive(&parts, body).await?;
 
     if bytes.len() > NAMED_MAX_BYTES {
@@ -63,5 +61,6 @@ async fn expect_no_fields(request: Request) -> Result<Request, Problem> {
         let is_signed = false;
         read::<NoFields>(&parts, bytes, is_signed).await?;
     }
-    Ok(Request::from_parts(parts, Body::empty()))
+    *request = Request::from_parts(parts, Body::empty());
+    Ok(())
 }

@@ -3,7 +3,7 @@
 //! A learner serves reads and verifications, and forwards writes unchanged. The voter authenticates
 //! them like any other request, so a learner has no more authority than its clients.
 
-use std::{sync::Arc, time::Duration};
+use std::{mem, sync::Arc, time::Duration};
 
 use authrai_api_base::{
     admission::{
@@ -15,7 +15,7 @@ use authrai_api_base::{
     auth::{access_token::CallShare, caller, credential::bearer},
     extract::{LOG_INDEX, body::receive},
     peers::handover::FORWARDED_REQUEST,
-    problem::{Code, Problem, internal_error},
+    problem::{ApiResult, Code, Problem, internal_error},
     request::{
         client::{self, Client, FORWARDED_FOR, ForwardedBy, ForwardedFor, RateLimitKey},
         malformed,
@@ -146,7 +146,7 @@ fn is_for_voter(method: &Method, path: &str) -> bool {
 /// Learner middleware that forwards requests to a voter.
 pub async fn forward_writes(
     State((app, endpoints, forwarding)): State<(App, Arc<Endpoints>, ForwardingLimits)>,
-    request: Request,
+    mut request: Request,
     next: Next,
 ) -> Response {
     if session::only_deletes_cookie(&app, &request) {
@@ -156,14 +156,14 @@ pub async fn forward_writes(
     let id = RequestId::from_headers(request.headers());
     let format = ErrorFormat::of(&request);
     let endpoint = endpoint_of(&endpoints, &request);
-    let (needs_voter, request) = match endpoint.forwarding {
-        Forwarding::Never => (false, request),
-        Forwarding::IfKeyCookie => (session::has_key_cookie(&app, &request), request),
-        Forwarding::IfAssertion => match find_assertion(&app, &endpoint, request).await {
-            Ok(outcome) => outcome,
+    let needs_voter = match endpoint.forwarding {
+        Forwarding::Never => false,
+        Forwarding::IfKeyCookie => session::has_key_cookie(&app, &request),
+        Forwarding::IfAssertion => match find_assertion(&app, &endpoint, &mut request).await {
+            Ok(is_found) => is_found,
             Err(problem) => return format.finish(problem, id.as_str()),
         },
-        Forwarding::Always | Forwarding::AsCall | Forwarding::AsCallBatch => (true, request),
+        Forwarding::Always | Forwarding::AsCall | Forwarding::AsCallBatch => true,
     };
     if !needs_voter {
         return next.run(request).await;
@@ -171,7 +171,7 @@ pub async fn forward_writes(
 
     let forwarded = async {
         malformed::check(&request)?;
-        let request = purpose::mark(request, endpoint.urgency, endpoint.purpose).await?;
+        purpose::mark(&mut request, endpoint.urgency, endpoint.purpose).await?;
         let is_safe = false;
         unless_aborted(&app, is_safe, forward(&app, &forwarding, &endpoint, request, &id)).await?
     };
@@ -198,18 +198,16 @@ fn has_assertion(form: &[u8]) -> bool {
     url::form_urlencoded::parse(form).any(|(name, _)| name == "client_assertion")
 }
 
-/// Returns whether the form contains an assertion, and the request with its body intact.
-async fn find_assertion(
-    app: &App,
-    endpoint: &Endpoint,
-    mut request: Request,
-) -> Result<(bool, Request), Problem> {
+/// Returns whether the form contains an assertion, and leaves the body intact.
+async fn find_assertion(app: &App, endpoint: &Endpoint, request: &mut Request) -> ApiResult<bool> {
     endpoint.body_limit.attach(request.extensions_mut());
-    charge_body(app, endpoint.share, &mut request);
+    charge_body(app, endpoint.share, request);
 
-    let (parts, body) = request.into_parts();
+    let (parts, body) = mem::take(request).into_parts();
     let body = receive(&parts, body).await?;
-    Ok((has_assertion(&body), Request::from_parts(parts, Body::from(body))))
+    let is_found = has_assertion(&body);
+    *request = Request::from_parts(parts, Body::from(body));
+    Ok(is_found)
 }
 
 /// Returns the caller's share if the request is a single call, and this node knows its token.

@@ -40,7 +40,7 @@ use axum::{
     routing::Route,
 };
 use futures_util::{FutureExt, pending, poll};
-use tower::{ServiceExt, layer::layer_fn, service_fn};
+use tower::{Service, layer::layer_fn, service_fn};
 use tracing::{Instrument, Level, Span};
 
 use super::trace;
@@ -81,14 +81,13 @@ async fn handle(app: &App, endpoints: &Endpoints, next: &Route, mut request: Req
     let trace = trace::of_request(request.method(), route, request.headers(), id.as_str());
     let trace_span = trace.clone();
     let log_span = span(&id);
-    let response = around(app, route, endpoint.share, id, request, |request| {
+    let response = around(app, route, endpoint.share, id, request, |mut request| {
         let work = async {
             session?;
-            let request =
-                unknown_parameters::check(request, endpoint.takes_query, endpoint.takes_body)
-                    .await?;
-            let request = purpose::mark(request, endpoint.urgency, endpoint.purpose).await?;
-            let Ok(response) = next.clone().oneshot(request).await;
+            unknown_parameters::check(&mut request, endpoint.takes_query, endpoint.takes_body)
+                .await?;
+            purpose::mark(&mut request, endpoint.urgency, endpoint.purpose).await?;
+            let Ok(response) = next.clone().call(request).await;
             Ok::<_, Problem>(response)
         };
         work.map(IntoResponse::into_response).instrument(trace_span).instrument(log_span)
