@@ -48,10 +48,13 @@ impl<T: Serialize> IntoResponse for Json<T> {
 
 /// Initial buffer size, large enough that most responses allocate once.
 const RESPONSE_CAPACITY_BYTES: usize = 1_280;
+/// Room for the headers that the layers add. hyper reuses the map for the next request's headers.
+const RESPONSE_CAPACITY_HEADERS: usize = 12;
 
 /// Builds a response from serialized JSON.
 pub fn json_response(text: Vec<u8>) -> Response {
     let mut response = Response::new(Body::from(text));
+    response.headers_mut().reserve(RESPONSE_CAPACITY_HEADERS);
     let kind = const { HeaderValue::from_static("application/json") };
     response.headers_mut().insert(header::CONTENT_TYPE, kind);
     response

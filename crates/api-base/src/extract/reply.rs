@@ -124,14 +124,14 @@ impl<T> Reply<T> {
 impl<T: Serialize> IntoResponse for Reply<T> {
     fn into_response(self) -> Response {
         let Completed { index, value, replayed } = self.completed;
-        with_write_headers(self.status, index, replayed, Json(value).into_response())
+        let mut response = (self.status, Json(value)).into_response();
+        let headers = response.headers_mut();
+        headers.insert(&LOG_INDEX, index.into());
+        if replayed {
+            headers.insert(&IDEMPOTENT_REPLAYED, HeaderValue::from_static("true"));
+        }
+        response
     }
-}
-
-fn with_write_headers(status: StatusCode, index: u64, replayed: bool, body: Response) -> Response {
-    let index = [(LOG_INDEX.clone(), HeaderValue::from(index))];
-    let replayed = replayed.then(|| [(IDEMPOTENT_REPLAYED.clone(), "true")]);
-    (status, index, replayed, body).into_response()
 }
 
 /// The result of a write handler.
