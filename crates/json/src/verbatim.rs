@@ -6,7 +6,7 @@
 
 use std::{borrow::Cow, fmt, iter::Peekable};
 
-use serde::{Serialize, Serializer, ser::Error};
+use serde::{Deserialize, Serialize, Serializer, ser::Error};
 use serde_json::value::RawValue;
 
 /// Maximum nesting depth, which is also `serde_json`'s.
@@ -119,6 +119,21 @@ pub fn compact(json: &str) -> String {
     compact
 }
 
+/// Returns the text of a member of a valid JSON object, without reading the members after it.
+pub fn member<'a>(object: &'a str, name: &str) -> Option<&'a str> {
+    let mut tokens = Tokens(object);
+    while matches!(tokens.next()?, "{" | ",") {
+        let key = unquote(tokens.next()?)?;
+        let rest = tokens.0.trim_ascii_start().strip_prefix(':')?.trim_ascii_start();
+        let value = <&RawValue>::deserialize(&mut serde_json::Deserializer::from_str(rest)).ok()?;
+        if key == name {
+            return Some(value.get());
+        }
+        tokens = Tokens(&rest[value.get().len()..]);
+    }
+    None
+}
+
 fn unquote(token: &str) -> Option<Cow<'_, str>> {
     if token.contains('\\') {
         return serde_json::from_str(token).ok().map(Cow::Owned);
@@ -174,6 +189,20 @@ mod tests {
         let expected = r#"{"b":[1.50,-0,1E+2,12345678901234567890123],"\u0061":{"\\":" \" "}}"#;
         assert_eq!(compact(json), expected);
         assert_eq!(Verbatim::parse(json).unwrap().to_string(), expected.replace(r"\u0061", "a"));
+    }
+
+    #[test]
+    fn a_member_is_found_only_at_the_top_level() {
+        for (object, expected) in [
+            (r#"{"a":1.50}"#, Some("1.50")),
+            (r#" { "b" : -1e3 , "\u0061" : [ 1 ] , "c": 2 } "#, Some("[ 1 ]")),
+            (r#"{"b":{"a":1},"c":"\",\"a\":2","d":null,"a":{}}"#, Some("{}")),
+            (r#"{"b":{"a":1},"A":"a"}"#, None),
+            ("{}", None),
+            (r#"["a",1]"#, None),
+        ] {
+            assert_eq!(member(object, "a"), expected, "{object}");
+        }
     }
 
     #[test]

@@ -5,11 +5,9 @@
 //! serde, and the validators built on it, stop at the first type error. `deserr` reports all
 //! errors, but we would still have to write the rules and messages, which are most of this code.
 
-use std::collections::BTreeMap;
-
 use authrai_core::limits;
 use authrai_text::spelling::nearest;
-use serde_json::{Value, value::RawValue};
+use serde_json::Value;
 
 use crate::problem::FieldError;
 
@@ -369,9 +367,7 @@ impl Fields {
     /// Returns a field's original JSON text. The source is reparsed on demand, so that requests
     /// without the field do no extra work.
     fn source_of(&self, name: &str) -> Option<&str> {
-        let mut members: BTreeMap<String, &RawValue> =
-            serde_json::from_slice(self.source.as_deref()?).ok()?;
-        members.remove(name).map(RawValue::get)
+        authrai_json::verbatim::member(str::from_utf8(self.source.as_deref()?).ok()?, name)
     }
 
     fn check_verbatim<T>(
