@@ -18,8 +18,8 @@ use authrai_core::{
 };
 use authrai_node::actors::SignedToken;
 use authrai_token::{Actor, scope};
-use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde::{Deserialize, Serialize, Serializer, ser::Error};
+use serde_json::{Value, value::RawValue};
 use utoipa::ToSchema;
 
 use super::{A_TOKEN_ID, AN_AGENT_ID, schema, time_s};
@@ -189,6 +189,7 @@ impl Token {
 pub struct IssuedToken {
     /// The token: `rai_live_` or `rai_test_` followed by a JWT.
     #[schema(format = Password, examples("rai_live_eyJhbGciOiJFZERTQSIsInR5cCI6ImF0K2p3dCIsImtpZCI6InNpZ18…"))]
+    #[serde(serialize_with = "serialize_token")]
     pub token: String,
     /// The token's details.
     #[serde(flatten)]
@@ -211,6 +212,12 @@ impl IssuedToken {
         let details = Token::new(&issued.details, &delegation_chain, &issuer);
         Self { details, token: issued.token.to_string() }
     }
+}
+
+/// A token needs no escapes. `serde_json` checks raw JSON five times faster than it escapes strings.
+fn serialize_token<S: Serializer>(token: &str, serializer: S) -> Result<S::Ok, S::Error> {
+    let quoted = ["\"", token, "\""].concat();
+    RawValue::from_string(quoted).map_err(S::Error::custom)?.serialize(serializer)
 }
 
 /// A token's `iss` claim, which is the only claim that is not stored in the token's record.
