@@ -32,7 +32,7 @@ fn is_name(segment: &str) -> bool {
 
 /// Whether a name can contain `c`: visible ASCII except `"`, `\`, `.`, `,` and `*`.
 pub fn is_name_char(c: char) -> bool {
-    c.is_ascii_graphic() && !"\"\\.,*".contains(c)
+    c.is_ascii_graphic() && !matches!(c, '"' | '\\' | '.' | ',' | '*')
 }
 
 /// Whether the scope `granted` includes everything that `required` includes.
