@@ -32,18 +32,18 @@ struct Child<K, V> {
     node: Arc<Node<K, V>>,
 }
 
-impl<K: Copy, V: Clone> Clone for Node<K, V> {
-    /// Reserves room for one more entry, since nodes are only cloned to be modified.
+impl<K: Ord + Copy, V: Clone> Clone for Node<K, V> {
+    /// Reserves room for one more entry, if it fits, since nodes are only cloned to be modified.
     fn clone(&self) -> Self {
-        fn with_room<T: Clone>(items: &[T]) -> Vec<T> {
-            let mut copy = Vec::with_capacity(items.len() + 1);
+        fn with_room<T: Clone>(items: &[T], max: usize) -> Vec<T> {
+            let mut copy = Vec::with_capacity(max.min(items.len() + 1));
             copy.extend_from_slice(items);
             copy
         }
 
         match self {
-            Self::Leaf(entries) => Self::Leaf(with_room(entries)),
-            Self::Branch(children) => Self::Branch(with_room(children)),
+            Self::Leaf(entries) => Self::Leaf(with_room(entries, Self::LEAF_MAX)),
+            Self::Branch(children) => Self::Branch(with_room(children, BRANCH_MAX)),
         }
     }
 }
@@ -290,21 +290,19 @@ impl<K: Ord + Copy, V: Clone> Node<K, V> {
 /// An item that is appended to a full node goes into a new node by itself. Inserting keys in
 /// ascending order therefore produces full nodes rather than half-empty ones.
 fn insert_at<T>(items: &mut Vec<T>, index: usize, item: T, max: usize) -> Option<Vec<T>> {
-    if items.len() < max {
-        items.reserve_exact(1);
-        items.insert(index, item);
-        return None;
-    }
-    if index == items.len() {
+    if index == max {
         return Some(vec![item]);
     }
 
-    let mut right = items.split_off(max / 2);
+    items.reserve_exact(1);
+    items.insert(index, item);
+    if items.len() <= max {
+        return None;
+    }
+
+    // The allocator frees the spare room only because less than half of the items remain.
+    let right = items.split_off(max / 2);
     items.shrink_to_fit();
-    let (half, index) =
-        if index <= items.len() { (items, index) } else { (&mut right, index - max / 2) };
-    half.reserve_exact(1);
-    half.insert(index, item);
     Some(right)
 }
 
@@ -430,6 +428,20 @@ mod tests {
         (1_000..2_000).for_each(|key| assert!(second.insert(key, ()).is_none()));
         assert!(first.iter().map(|(key, ())| *key).eq(0..1_000));
         assert_eq!(second.len(), 1_500);
+    }
+
+    #[test]
+    fn leaves_that_were_copied_or_split_have_no_spare_room() {
+        let mut tree = Tree::<u32>::default();
+        for key in (0..100).chain(200..300).chain(100..200) {
+            let _published = tree.clone();
+            tree.insert(key, ());
+        }
+        let Node::Branch(children) = &*tree.root else { panic!("one leaf") };
+        for child in children {
+            let Node::Leaf(entries) = &*child.node else { panic!("three levels") };
+            assert_eq!(entries.capacity(), entries.len());
+        }
     }
 
     #[test]
