@@ -25,7 +25,7 @@ use crate::{
     person::OnBehalfOf,
 };
 
-/// An agent's live tokens from one signing key, and the bytes charged for them.
+/// An agent's or tenant's live tokens from one signing key, and the bytes charged for them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 struct List {
     tokens: LiveIds,
@@ -55,10 +55,9 @@ impl Dependency {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 struct KeyLists {
     agents: OrdMap<AgentId, List>,
-    tenants: OrdMap<Tenant, LiveIds>,
+    tenants: OrdMap<Tenant, List>,
     dependent: OrdMap<(Tenant, AgentId), Counts<Dependency>>,
-    tokens: Counts<Tenant>,
-    bytes: Counts<Tenant>,
+    total_tokens: u64,
 }
 
 /// Builds the lists from tokens that arrive in id order.
@@ -102,12 +101,13 @@ impl ListsBuilder {
         for AgentList { first, tenant, ids, bytes } in self.agents.into_iter().flatten() {
             let key_lists = keys.entry(first.signing_key).or_default();
             let tokens = LiveIds::from(ids.finish());
-            key_lists.tokens.add(tenant, tokens.len() as u64);
-            key_lists.bytes.add(tenant, bytes);
+            key_lists.total_tokens += tokens.len() as u64;
+            key_lists.tenants.entry(tenant).or_default().bytes += bytes;
             key_lists.agents.insert(first.agent, List { tokens, bytes });
         }
         for ((signing_key, tenant), ids) in self.tenants {
-            keys.entry(signing_key).or_default().tenants.insert(tenant, ids.finish().into());
+            let key_lists = keys.entry(signing_key).or_default();
+            key_lists.tenants.entry(tenant).or_default().tokens = ids.finish().into();
         }
 
         TokenLists {
@@ -126,17 +126,17 @@ pub struct TokenLists {
 impl TokenLists {
     /// Returns the bytes charged for `tenant`'s live tokens. O(signing keys).
     pub fn bytes_of_tenant(&self, tenant: Tenant) -> u64 {
-        self.keys.values().map(|key_lists| key_lists.bytes.get(&tenant)).sum()
+        self.of_tenant(tenant).map(|list| list.bytes).sum()
     }
 
     /// Returns the number of live tokens in the cluster. O(signing keys).
     pub fn total(&self) -> u64 {
-        self.keys.values().map(|key_lists| key_lists.tokens.total()).sum()
+        self.keys.values().map(|key_lists| key_lists.total_tokens).sum()
     }
 
-    /// Returns the number of live tokens of `tenant`. O(signing keys).
+    /// Returns the number of live tokens of `tenant`.
     pub fn live_of_tenant(&self, tenant: Tenant) -> u64 {
-        self.keys.values().map(|key_lists| key_lists.tokens.get(&tenant)).sum()
+        self.of_tenant(tenant).map(|list| list.tokens.len() as u64).sum()
     }
 
     /// Returns the number of live tokens of `agent`. O(signing keys).
@@ -161,7 +161,7 @@ impl TokenLists {
     /// Returns the id of every live token, in ascending order.
     pub fn iter(&self) -> impl Iterator<Item = TokenId> {
         let lists = self.keys.values().flat_map(|key_lists| key_lists.tenants.values());
-        merge(lists.map(|ids| ids.iter().map(Reverse))).map(|Reverse(id)| id)
+        merge(lists.map(|list| list.tokens.iter().map(Reverse))).map(|Reverse(id)| id)
     }
 
     /// Returns the ids of tokens older than `after`, newest first, skipping the first `offset`. If
@@ -175,9 +175,7 @@ impl TokenLists {
     ) -> impl Iterator<Item = TokenId> {
         let lists = match agent {
             Some(agent) => self.of_agent(agent).collect(),
-            None => {
-                self.keys.values().filter_map(|key_lists| key_lists.tenants.get(&tenant)).collect()
-            }
+            None => self.of_tenant(tenant).map(|list| &list.tokens).collect(),
         };
         live_ids::newest(lists, after, offset)
     }
@@ -195,6 +193,10 @@ impl TokenLists {
             .values()
             .flat_map(move |key_lists| key_lists.dependent.range(first..=last))
             .flat_map(|(_, counts)| counts.iter())
+    }
+
+    fn of_tenant(&self, tenant: Tenant) -> impl Iterator<Item = &List> {
+        self.keys.values().filter_map(move |key_lists| key_lists.tenants.get(&tenant))
     }
 
     fn of_agent(&self, agent: AgentId) -> impl Iterator<Item = &LiveIds> {
@@ -217,13 +219,14 @@ impl TokenLists {
         }
 
         let key_lists = Arc::make_mut(self.keys.entry(token.signing_key).or_default());
-        let list = key_lists.agents.entry(token.agent).or_default();
-        list.tokens.insert(token.id);
-        list.bytes += bytes;
+        let of_agent = key_lists.agents.entry(token.agent).or_default();
+        let of_tenant = key_lists.tenants.entry(tenant).or_default();
+        for list in [of_agent, of_tenant] {
+            list.tokens.insert(token.id);
+            list.bytes += bytes;
+        }
 
-        key_lists.tenants.entry(tenant).or_default().insert(token.id);
-        key_lists.tokens.add(tenant, 1);
-        key_lists.bytes.add(tenant, bytes);
+        key_lists.total_tokens += 1;
         if let Some(dependency) = Dependency::of(context) {
             key_lists.dependent.entry((tenant, token.agent)).or_default().add(dependency, 1);
         }
@@ -247,8 +250,8 @@ impl TokenLists {
         if list.tokens.len() == 0 {
             key_lists.agents.remove(&token.agent);
         }
-        if let Some(ids) = key_lists.tenants.get_mut(&tenant) {
-            ids.remove(&token.id);
+        if let Some(of_tenant) = key_lists.tenants.get_mut(&tenant) {
+            of_tenant.tokens.remove(&token.id);
         }
 
         if let Some(dependency) = Dependency::of(context)
@@ -278,8 +281,8 @@ impl TokenLists {
 
             key_lists.dependent.remove(&(tenant, agent));
             let tokens = list.tokens.len() as u64;
-            if let Some(ids) = key_lists.tenants.get_mut(&tenant) {
-                ids.remove_all(list.tokens);
+            if let Some(of_tenant) = key_lists.tenants.get_mut(&tenant) {
+                of_tenant.tokens.remove_all(list.tokens);
             }
             self.subtract(tenant, number, tokens, list.bytes);
         }
@@ -293,10 +296,12 @@ impl TokenLists {
     /// Subtracts removed tokens from the counts and drops empty lists.
     fn subtract(&mut self, tenant: Tenant, signing_key: u32, tokens: u64, bytes: u64) {
         let Some(key_lists) = self.keys.get_mut(&signing_key).map(Arc::make_mut) else { return };
-        key_lists.tokens.subtract(tenant, tokens);
-        key_lists.bytes.subtract(tenant, bytes);
+        let Some(of_tenant) = key_lists.tenants.get_mut(&tenant) else { return };
+        key_lists.total_tokens -= tokens;
+        of_tenant.bytes -= bytes;
 
-        if key_lists.tokens.get(&tenant) == 0 {
+        // No token is free, and counting them would visit every set of tombstones.
+        if of_tenant.bytes == 0 {
             key_lists.tenants.remove(&tenant);
         }
         if key_lists.agents.is_empty() {
