@@ -121,8 +121,7 @@ impl Fixture {
         // Measure the records and all their indexes.
         let before = resident_bytes();
         for (hash, record) in &records {
-            state.insert_token(*hash, *record);
-            state.list_token(&details(*hash, record, kid, now_s));
+            state.list_token(*record, &details(*hash, record, kid, now_s));
         }
         let bytes_per_token = (resident_bytes() - before) / count as f64;
 

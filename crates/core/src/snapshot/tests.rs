@@ -34,14 +34,10 @@ fn a_token_block() -> TokenBlock {
     let mut state = State::default();
     state.agents.insert(Arc::new(an_agent()));
     state.signing_keys.insert(Arc::new(a_signing_key()));
-    state.tokens.insert(ALICE_TENANT, hash(3), a_live_token());
     let details = TokenDetails { intent: Some("c".into()), ..a_token() };
-    state.tokens.describe(ALICE_TENANT, &details, details.access(some_secret_holders(), true, 1));
-    state.tokens.insert(
-        ALICE_TENANT,
-        hash(4),
-        LiveToken { id: tok(2), revoked: true, ..a_live_token() },
-    );
+    let access = details.access(some_secret_holders(), true, 1);
+    state.tokens.issue(ALICE_TENANT, a_live_token(), &details, access, None);
+    state.insert_token(hash(4), LiveToken { id: tok(2), revoked: true, ..a_live_token() });
     state.token_blocks().next().expect("a block")
 }
 

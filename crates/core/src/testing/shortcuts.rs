@@ -5,23 +5,30 @@ use std::sync::Arc;
 use crate::{
     Hash, SecretHolders, State,
     collections::{Found, Record, Table},
-    token::{LiveToken, TokenDetails},
+    token::{LiveToken, TokenDetails, TokenRecord},
 };
 
 impl State {
-    /// Inserts the record of a token whose bytes have this hash, if its agent exists.
-    pub fn insert_token(&mut self, hash: Hash, record: LiveToken) {
-        if let Some(tenant) = self.agents.tenant_of(record.agent) {
-            self.tokens.insert(tenant, hash, record);
+    /// Inserts an unlisted record for a token whose bytes have this hash, or updates the token's
+    /// state. Does nothing if its agent does not exist.
+    pub fn insert_token(&mut self, hash: Hash, live: LiveToken) {
+        let Some(tenant) = self.agents.tenant_of(live.agent) else { return };
+        if let Some(record) = self.tokens.records.get_mut(&live.id) {
+            record.live = live;
+            return;
         }
+
+        self.tokens.records.insert(live.id, TokenRecord::new(hash, live));
+        self.tokens.by_expiry.insert((live.expires_at, live.id), ());
+        self.tokens.counts.add(tenant, 1);
     }
 
-    /// Lists an issued token, if its agent exists.
-    pub fn list_token(&mut self, details: &TokenDetails) {
+    /// Issues a token without a command, if its agent exists.
+    pub fn list_token(&mut self, live: LiveToken, details: &TokenDetails) {
         if let Some(tenant) = self.agents.tenant_of(details.agent) {
             let access =
                 details.access(SecretHolders::default(), false, self.policies.epoch(tenant));
-            self.tokens.describe(tenant, details, access);
+            self.tokens.issue(tenant, live, details, access, None);
         }
     }
 }

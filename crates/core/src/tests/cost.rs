@@ -168,7 +168,6 @@ fn large() -> World {
             expires_at: (S0 + 3_600) as u32,
             revoked: false,
         };
-        state.insert_token(hash, record);
         let details = TokenDetails {
             id: record.id,
             agent: agent(1),
@@ -180,18 +179,18 @@ fn large() -> World {
             issued_at: S0,
             expires_at: S0 + 3_600,
         };
-        state.list_token(&details);
+        state.list_token(record, &details);
         // Every agent has a token signed by the key that one command revokes.
         let (id_of_each, hash_of_each) = (tok(new_id(n + MANY)), hash_of(n + 4 * MANY));
         let record = LiveToken { id: id_of_each, agent: id, signing_key: revoked_key, ..record };
-        state.insert_token(hash_of_each, record);
-        state.list_token(&TokenDetails {
+        let details = TokenDetails {
             id: id_of_each,
             agent: id,
             hash: hash_of_each,
             signing_key: sig(3),
             ..details
-        });
+        };
+        state.list_token(record, &details);
         state.denials.insert(
             [n as u8; 16],
             DenialReason::Policy(None),

@@ -192,10 +192,15 @@ mod tests {
                 issued_at: n.into(),
                 expires_at: expires_at.into(),
             };
-            state.tokens.insert(agent.tenant, details.hash, live);
             let by =
                 SecretHolders::default().with(Party::ApiKey(ApiKeyId::from_ulid((n % 2).into())));
-            state.tokens.describe(agent.tenant, &details, details.access(by, n % 5 < 2, 0));
+            state.tokens.issue(
+                agent.tenant,
+                live,
+                &details,
+                details.access(by, n % 5 < 2, 0),
+                None,
+            );
             if n.is_multiple_of(11) {
                 state.tokens.revoke(agent.tenant, id, n.into());
             }

@@ -215,17 +215,13 @@ impl State {
 
         self.usage.tokens.insert(tenant.org, count);
         self.agents.note_token(details.agent, details.issued_at);
-        self.tokens.insert(tenant, details.hash, live);
-        if let Some(context) = context {
-            self.tokens.set_context(tenant, details.id, Arc::clone(context));
-        }
 
         let access = details.access(
             provenance.requesters.clone(),
             provenance.is_replayable,
             self.policies.epoch(tenant),
         );
-        self.tokens.describe(tenant, details, access);
+        self.tokens.issue(tenant, live, details, access, context);
         self.signing_keys.note_expiry(live.signing_key, details.expires_at);
     }
 
@@ -244,15 +240,7 @@ impl State {
     /// Sets a listed token's context.
     pub fn restore_context(&mut self, id: TokenId, context: Arc<TokenContext>) {
         let Some(tenant) = self.tenant_of_token(&id) else { return };
-        if self.tokens.get(&id).is_none_or(|token| token.access.is_none()) {
-            return;
-        }
-
-        // The context changes the bytes charged for the token, so take the token off the lists and
-        // add it again.
-        self.tokens.unlist(tenant, id);
         self.tokens.set_context(tenant, id, context);
-        self.tokens.list(tenant, id);
     }
 
     fn details(&self, record: &TokenRecord) -> Option<TokenDetails> {

@@ -11,9 +11,8 @@ use super::{
     TokenRecord,
 };
 use crate::{
-    Hash, Millis,
+    Millis,
     capacity::{RequestMemory, Writer},
-    codec,
     collections::{Counts, Tree},
     id::{Tenant, TokenId},
     limits,
@@ -30,13 +29,13 @@ fn to_seconds(at: Millis) -> u32 {
 /// All issued tokens, kept until shortly after they expire.
 #[derive(Debug, Clone, Default)]
 pub struct Tokens {
-    pub(super) records: Tree<TokenId, TokenRecord>,
+    pub(crate) records: Tree<TokenId, TokenRecord>,
     /// Interned accesses, with reference counts.
     pub(super) accesses: OrdMap<Arc<TokenAccess>, u64>,
     /// When each individually revoked token was revoked. Descendants look up their ancestors here.
     pub(crate) revoked_at: OrdMap<TokenId, Millis>,
     /// Records in expiry order.
-    pub(super) by_expiry: Tree<(u32, TokenId)>,
+    pub(crate) by_expiry: Tree<(u32, TokenId)>,
     /// The last entry in `by_expiry` that has been unlisted because it expired.
     pub expired_through: (u32, TokenId),
     /// Record counts per tenant, including revoked and expired tokens.
@@ -103,59 +102,59 @@ impl Tokens {
             .map(|(_, id)| id)
     }
 
-    /// Inserts a record, or updates its token's state.
-    pub(crate) fn insert(&mut self, tenant: Tenant, hash: Hash, live: LiveToken) {
-        if let Some(record) = self.records.get_mut(&live.id) {
-            record.live = live;
+    /// Adds the record of a new token, and lists it.
+    pub(crate) fn issue(
+        &mut self,
+        tenant: Tenant,
+        live: LiveToken,
+        details: &TokenDetails,
+        access: TokenAccess,
+        context: Option<&Arc<TokenContext>>,
+    ) {
+        if self.records.contains(&live.id) {
             return;
         }
 
-        self.records.insert(live.id, TokenRecord::new(hash, live));
-        self.by_expiry.insert((live.expires_at, live.id), ());
+        let charge = TokenCharge::new(&access, details.intent.as_deref(), context.map(Arc::as_ref));
+        self.memory.add(tenant.org, Writer::new(live.agent, charge.person()), charge.bytes.into());
         self.counts.add(tenant, 1);
-    }
-
-    /// Gives a new record its details, and lists it.
-    pub(crate) fn describe(&mut self, tenant: Tenant, details: &TokenDetails, access: TokenAccess) {
-        let Some(record) = self.records.get_mut(&details.id) else { return };
-        if record.access.is_none() {
-            record.charge =
-                TokenCharge::new(&access, details.intent.as_deref(), record.context.as_deref());
-            let writer = Writer::new(record.live.agent, record.charge.person());
-            self.memory.add(tenant.org, writer, record.charge.bytes.into());
-
-            record.issued_at = u32::try_from(details.issued_at).unwrap_or(u32::MAX);
-            record.access = Some(Self::intern(&mut self.accesses, access));
-            record.intent.clone_from(&details.intent);
+        if let Some(context) = context {
+            self.relations.insert(tenant, live.id, context);
         }
 
-        self.lists.insert(tenant, record.live, record.context.as_deref(), bytes_of(record));
+        let record = TokenRecord {
+            live,
+            hash: details.hash,
+            issued_at: u32::try_from(details.issued_at).unwrap_or(u32::MAX),
+            access: Some(self.intern(access)),
+            intent: details.intent.clone(),
+            context: context.cloned(),
+            charge,
+        };
+        self.lists.insert(tenant, &record);
+        self.by_expiry.insert((live.expires_at, live.id), ());
+        self.records.insert(live.id, record);
     }
 
-    /// Lists a token that already has its details.
-    pub(super) fn list(&mut self, tenant: Tenant, id: TokenId) {
-        let Some(record) = self.records.get(&id) else { return };
-        self.lists.insert(tenant, record.live, record.context.as_deref(), bytes_of(record));
-    }
-
-    /// Sets the context of a token that is not listed yet.
-    pub(crate) fn set_context(&mut self, tenant: Tenant, id: TokenId, context: Arc<TokenContext>) {
-        if let Some(record) = self.records.get_mut(&id) {
+    /// Sets a token's context. That changes the bytes charged for it, so it is listed anew.
+    pub(super) fn set_context(&mut self, tenant: Tenant, id: TokenId, context: Arc<TokenContext>) {
+        self.unlist(tenant, id);
+        if let Some(record) = self.records.get_mut(&id).filter(|record| record.access.is_some()) {
             self.relations.insert(tenant, id, &context);
             record.context = Some(context);
+            self.lists.insert(tenant, record);
         }
     }
 
     /// Interns a new record's access.
-    fn intern(
-        interned: &mut OrdMap<Arc<TokenAccess>, u64>,
-        access: TokenAccess,
-    ) -> Arc<TokenAccess> {
-        let (shared, records) = match interned.get_key_value(&access) {
-            Some((shared, records)) => (Arc::clone(shared), *records),
-            None => (Arc::new(access), 0),
-        };
-        interned.insert(Arc::clone(&shared), records + 1);
+    fn intern(&mut self, access: TokenAccess) -> Arc<TokenAccess> {
+        if let Some((shared, records)) = self.accesses.get_key_value_mut(&access) {
+            *records += 1;
+            return Arc::clone(shared);
+        }
+
+        let shared = Arc::new(access);
+        self.accesses.insert(Arc::clone(&shared), 1);
         shared
     }
 
@@ -195,21 +194,20 @@ impl Tokens {
             charge.bytes.into(),
         );
 
-        if let Some(access) = access {
-            // Release the interned access once no record refers to it.
-            let references = self.accesses.get(&access).copied().unwrap_or(0);
-            if references > 1 {
-                self.accesses.insert(access, references - 1);
-            } else {
+        // Release the interned access once no record refers to it.
+        let Some(access) = access else { return };
+        match self.accesses.get_mut(&access) {
+            Some(records) if *records > 1 => *records -= 1,
+            Some(_) | None => {
                 self.accesses.remove(&access);
             }
         }
     }
 
-    pub(super) fn unlist(&mut self, tenant: Tenant, id: TokenId) {
+    fn unlist(&mut self, tenant: Tenant, id: TokenId) {
         let Some(record) = self.records.get(&id) else { return };
         if self.lists.contains(&record.live) {
-            self.lists.remove(tenant, record.live, record.context.as_deref(), bytes_of(record));
+            self.lists.remove(tenant, record);
         }
     }
 }
@@ -230,16 +228,3 @@ impl PartialEq for Tokens {
 }
 
 impl Eq for Tokens {}
-
-/// Returns the bytes a live token is charged against its tenant's quota.
-pub(super) fn bytes_of(token: &TokenRecord) -> u64 {
-    // List every field, so that a new one cannot escape the quota.
-    let TokenRecord { access, intent, context, live: _, hash: _, issued_at: _, charge: _ } = token;
-
-    let texts = codec::encoded_len(&(access, intent)) as u64;
-    let mut bytes = limits::TOKEN_FIXED_BYTES + texts + limits::ITEM_INDEX_BYTES;
-    if let Some(context) = context {
-        bytes += codec::encoded_len(context) as u64 + limits::ITEM_INDEX_BYTES;
-    }
-    bytes
-}

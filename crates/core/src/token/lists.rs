@@ -16,8 +16,9 @@ use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
 use imbl::OrdMap;
 
 use super::{
-    LiveToken, TokenContext,
+    LiveToken, TokenContext, TokenRecord,
     live_ids::{self, LiveIds},
+    memory::bytes_of,
 };
 use crate::{
     collections::{Counts, TreeBuilder, merge},
@@ -206,18 +207,10 @@ impl TokenLists {
             .map(|list| &list.tokens)
     }
 
-    /// Adds a token that counts as `bytes` toward the storage quota.
-    pub(crate) fn insert(
-        &mut self,
-        tenant: Tenant,
-        token: LiveToken,
-        context: Option<&TokenContext>,
-        bytes: u64,
-    ) {
-        if self.contains(&token) {
-            return;
-        }
-
+    /// Adds a token that is not listed.
+    pub(crate) fn insert(&mut self, tenant: Tenant, record: &TokenRecord) {
+        let token = &record.live;
+        let bytes = bytes_of(record);
         let key_lists = Arc::make_mut(self.keys.entry(token.signing_key).or_default());
         let of_agent = key_lists.agents.entry(token.agent).or_default();
         let of_tenant = key_lists.tenants.entry(tenant).or_default();
@@ -227,19 +220,15 @@ impl TokenLists {
         }
 
         key_lists.total_tokens += 1;
-        if let Some(dependency) = Dependency::of(context) {
+        if let Some(dependency) = Dependency::of(record.context.as_deref()) {
             key_lists.dependent.entry((tenant, token.agent)).or_default().add(dependency, 1);
         }
     }
 
     /// Removes a listed token.
-    pub(crate) fn remove(
-        &mut self,
-        tenant: Tenant,
-        token: LiveToken,
-        context: Option<&TokenContext>,
-        bytes: u64,
-    ) {
+    pub(crate) fn remove(&mut self, tenant: Tenant, record: &TokenRecord) {
+        let token = &record.live;
+        let bytes = bytes_of(record);
         let Some(key_lists) = self.keys.get_mut(&token.signing_key).map(Arc::make_mut) else {
             return;
         };
@@ -254,7 +243,7 @@ impl TokenLists {
             of_tenant.tokens.remove(&token.id);
         }
 
-        if let Some(dependency) = Dependency::of(context)
+        if let Some(dependency) = Dependency::of(record.context.as_deref())
             && let Some(counts) = key_lists.dependent.get_mut(&(tenant, token.agent))
         {
             counts.subtract(dependency, 1);

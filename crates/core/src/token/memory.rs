@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use super::{TokenAccess, TokenCharge, TokenContext};
+use super::{TokenAccess, TokenCharge, TokenContext, TokenRecord};
 use crate::{codec, id::PersonId, limits};
 
 impl TokenCharge {
@@ -32,4 +32,17 @@ impl TokenCharge {
     pub(crate) fn person(&self) -> Option<PersonId> {
         self.person.as_deref().copied()
     }
+}
+
+/// Returns the bytes a live token is charged against its tenant's quota.
+pub(super) fn bytes_of(token: &TokenRecord) -> u64 {
+    // List every field, so that a new one cannot escape the quota.
+    let TokenRecord { access, intent, context, live: _, hash: _, issued_at: _, charge: _ } = token;
+
+    let texts = codec::encoded_len(&(access, intent)) as u64;
+    let mut bytes = limits::TOKEN_FIXED_BYTES + texts + limits::ITEM_INDEX_BYTES;
+    if let Some(context) = context {
+        bytes += codec::encoded_len(context) as u64 + limits::ITEM_INDEX_BYTES;
+    }
+    bytes
 }

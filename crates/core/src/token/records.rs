@@ -175,7 +175,7 @@ impl TokenDetails {
 
 impl TokenRecord {
     /// Creates a token record without details.
-    pub(super) fn new(hash: Hash, live: LiveToken) -> Self {
+    pub(crate) fn new(hash: Hash, live: LiveToken) -> Self {
         Self {
             live,
             hash,

@@ -9,8 +9,8 @@ use std::{collections::BTreeMap, io, sync::Arc};
 use super::{
     LiveToken, TokenAccess, TokenBlock, TokenFingerprint, TokenLists, TokenRecord, Tokens,
     blocks::{Listed, StoredToken},
-    index::bytes_of,
     lists::ListsBuilder,
+    memory::bytes_of,
 };
 use crate::{
     State,

@@ -93,8 +93,7 @@ fn state_with_token(claims: &Claims<'_>) -> (State, String) {
         expires_at: claims.exp.try_into().expect("seconds in 32 bits"),
         revoked: false,
     };
-    state.insert_token(hash, live);
-    state.list_token(&TokenDetails {
+    let details = TokenDetails {
         id: live.id,
         agent: agent.id,
         hash,
@@ -104,7 +103,8 @@ fn state_with_token(claims: &Claims<'_>) -> (State, String) {
         intent: claims.intent.as_deref().map(Into::into),
         issued_at: claims.iat,
         expires_at: claims.exp,
-    });
+    };
+    state.list_token(live, &details);
     (state, token)
 }
 
