@@ -48,7 +48,7 @@ impl Write {
         let person = self.writer.and_then(Writer::person);
         let is_owners = |token: &&TokenRecord| match owner {
             ShareOwner::Agent => Some(token.live.agent) == agent,
-            ShareOwner::Person => token.charge.person() == person,
+            ShareOwner::Person => tokens.charged_person(&token.live.id) == person,
             ShareOwner::Organization => state
                 .agents
                 .tenant_of(token.live.agent)

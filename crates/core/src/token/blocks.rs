@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, iter, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 
-use super::{TokenAccess, TokenCharge, TokenFingerprint, TokenRecord};
+use super::{TokenAccess, TokenCharge, TokenFingerprint, TokenRecord, Tokens};
 use crate::{
     State,
     id::{AgentId, TokenId},
@@ -91,14 +91,15 @@ impl TokenBlock {
 }
 
 /// The agent and access indexes shared by one snapshot's blocks.
-struct Numbers {
+struct Numbers<'a> {
+    tokens: &'a Tokens,
     agents: Vec<AgentId>,
     /// Each access's index, keyed by pointer. Accesses are interned, so equal ones share an
     /// address.
     accesses: BTreeMap<usize, u32>,
 }
 
-impl Numbers {
+impl Numbers<'_> {
     /// Returns the index of `access`, adding it to `block` on first use.
     fn access_index(&mut self, block: &mut TokenBlock, access: &Arc<TokenAccess>) -> u32 {
         let next = self.accesses.len() as u32;
@@ -110,6 +111,7 @@ impl Numbers {
 
     fn push(&mut self, block: &mut TokenBlock, record: &TokenRecord, is_listed: bool) {
         let live = &record.live;
+        let person = self.tokens.charged_person(&live.id);
         let listed = match &record.access {
             Some(access) if is_listed => Some(Listed {
                 issued_at: record.issued_at,
@@ -129,7 +131,7 @@ impl Numbers {
             expires_at: live.expires_at,
             revoked: live.revoked,
             listed,
-            charge: record.charge.clone(),
+            charge: TokenCharge { bytes: record.charged_bytes, person },
         });
     }
 }
@@ -138,7 +140,7 @@ impl State {
     /// Encodes all tokens as blocks.
     pub(crate) fn token_blocks(&self) -> impl Iterator<Item = TokenBlock> {
         let agents = self.agents.values().map(|agent| agent.id).collect();
-        let mut numbers = Numbers { agents, accesses: BTreeMap::new() };
+        let mut numbers = Numbers { tokens: &self.tokens, agents, accesses: BTreeMap::new() };
         let mut records = self.tokens.iter();
         let mut listed = self.tokens.lists.iter().peekable();
 

@@ -14,7 +14,7 @@ use crate::{
     Millis,
     capacity::{RequestMemory, Writer},
     collections::{Counts, Tree},
-    id::{Tenant, TokenId},
+    id::{PersonId, Tenant, TokenId},
     limits,
     token::relations::RelationIndex,
 };
@@ -41,6 +41,8 @@ pub struct Tokens {
     /// Record counts per tenant, including revoked and expired tokens.
     pub(crate) counts: Counts<Tenant>,
     pub(crate) memory: RequestMemory,
+    /// [`TokenCharge::person`] of the tokens that have one. In the records, it would enlarge all.
+    pub(super) charged_people: Tree<TokenId, PersonId>,
     /// Derived and on-behalf-of tokens.
     pub(super) relations: RelationIndex,
     /// Each agent's live tokens.
@@ -57,6 +59,11 @@ impl Tokens {
     /// does not help recover the token.
     pub fn find(&self, fingerprint: &TokenFingerprint) -> Option<&TokenRecord> {
         self.get(&fingerprint.id).filter(|record| record.hash == fingerprint.hash)
+    }
+
+    /// Returns the person who is charged for a token along with its agent.
+    pub(crate) fn charged_person(&self, id: &TokenId) -> Option<PersonId> {
+        self.charged_people.get(id).copied()
     }
 
     /// Counts all records, including revoked and expired tokens.
@@ -116,8 +123,11 @@ impl Tokens {
         }
 
         let charge = TokenCharge::new(&access, details.intent.as_deref(), context.map(Arc::as_ref));
-        self.memory.add(tenant.org, Writer::new(live.agent, charge.person()), charge.bytes.into());
+        self.memory.add(tenant.org, Writer::new(live.agent, charge.person), charge.bytes.into());
         self.counts.add(tenant, 1);
+        if let Some(person) = charge.person {
+            self.charged_people.insert(live.id, person);
+        }
         if let Some(context) = context {
             self.relations.insert(tenant, live.id, context);
         }
@@ -129,7 +139,7 @@ impl Tokens {
             access: Some(self.intern(access)),
             intent: details.intent.clone(),
             context: context.cloned(),
-            charge,
+            charged_bytes: charge.bytes,
         };
         self.lists.insert(tenant, &record);
         self.by_expiry.insert((live.expires_at, live.id), ());
@@ -176,7 +186,8 @@ impl Tokens {
 
     pub(crate) fn remove(&mut self, tenant: Tenant, id: TokenId) {
         self.unlist(tenant, id);
-        let Some(TokenRecord { live, access, context, charge, .. }) = self.records.remove(&id)
+        let Some(TokenRecord { live, access, context, charged_bytes, .. }) =
+            self.records.remove(&id)
         else {
             return;
         };
@@ -188,11 +199,8 @@ impl Tokens {
         self.by_expiry.remove(&(live.expires_at, id));
 
         self.counts.subtract(tenant, 1);
-        self.memory.subtract(
-            tenant.org,
-            Writer::new(live.agent, charge.person()),
-            charge.bytes.into(),
-        );
+        let person = self.charged_people.remove(&id);
+        self.memory.subtract(tenant.org, Writer::new(live.agent, person), charged_bytes.into());
 
         // Release the interned access once no record refers to it.
         let Some(access) = access else { return };
@@ -223,6 +231,7 @@ impl PartialEq for Tokens {
             && self.expired_through == other.expired_through
             && self.counts == other.counts
             && self.memory == other.memory
+            && self.charged_people == other.charged_people
             && self.lists == other.lists
     }
 }

@@ -2,10 +2,8 @@
 //!
 //! A token is charged from its issuance until its record is removed. Revoking it frees nothing.
 
-use std::sync::Arc;
-
 use super::{TokenAccess, TokenCharge, TokenContext, TokenRecord};
-use crate::{codec, id::PersonId, limits};
+use crate::{codec, limits};
 
 impl TokenCharge {
     /// Estimates a token's memory use. Its `TokenAccess` is counted in full even if other tokens
@@ -25,19 +23,16 @@ impl TokenCharge {
             bytes: u32::try_from(fixed + variable).unwrap_or(u32::MAX),
             person: context
                 .and_then(|context| context.on_behalf_of)
-                .map(|authority| Arc::new(authority.person)),
+                .map(|authority| authority.person),
         }
-    }
-
-    pub(crate) fn person(&self) -> Option<PersonId> {
-        self.person.as_deref().copied()
     }
 }
 
 /// Returns the bytes a live token is charged against its tenant's quota.
 pub(super) fn bytes_of(token: &TokenRecord) -> u64 {
     // List every field, so that a new one cannot escape the quota.
-    let TokenRecord { access, intent, context, live: _, hash: _, issued_at: _, charge: _ } = token;
+    let TokenRecord { access, intent, context, live: _, hash: _, issued_at: _, charged_bytes: _ } =
+        token;
 
     let texts = codec::encoded_len(&(access, intent)) as u64;
     let mut bytes = limits::TOKEN_FIXED_BYTES + texts + limits::ITEM_INDEX_BYTES;

@@ -79,7 +79,8 @@ pub struct TokenRecord {
     pub intent: Option<Arc<str>>,
     /// `None` for a plain agent token, or one without `access`.
     pub context: Option<Arc<TokenContext>>,
-    pub charge: TokenCharge,
+    /// See [`TokenCharge`].
+    pub charged_bytes: u32,
 }
 
 /// The memory charged for a token. The charge is stored rather than recomputed, because snapshots
@@ -87,9 +88,8 @@ pub struct TokenRecord {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TokenCharge {
     pub bytes: u32,
-    /// The person who is charged along with the token's agent. Most tokens have none, and a pointer
-    /// is half the size of an id.
-    pub person: Option<Arc<PersonId>>,
+    /// The person who is charged along with the token's agent.
+    pub person: Option<PersonId>,
 }
 
 /// Extra data for delegated and on-behalf-of tokens.
@@ -183,7 +183,7 @@ impl TokenRecord {
             access: None,
             intent: None,
             context: None,
-            charge: TokenCharge::default(),
+            charged_bytes: 0,
         }
     }
 

@@ -16,7 +16,7 @@ use crate::{
     State,
     capacity::{RequestMemory, Writer},
     collections::{Tree, TreeBuilder},
-    id::{AgentId, Tenant, TokenId},
+    id::{AgentId, PersonId, Tenant, TokenId},
     limits::SNAPSHOT_BLOCK_TOKENS,
 };
 
@@ -30,6 +30,7 @@ pub(crate) struct RestoredTokens<I> {
     /// Memory used by on-behalf-of tokens. For speed, other tokens are summed per agent and added
     /// at the end.
     memory: RequestMemory,
+    charged_people: Vec<(TokenId, PersonId)>,
     /// Whether the last block was partial, so no more may follow.
     has_ended: bool,
     indexer: I,
@@ -120,6 +121,7 @@ impl<I: Indexer> RestoredTokens<I> {
             accesses: Vec::new(),
             records: TreeBuilder::default(),
             memory: RequestMemory::default(),
+            charged_people: Vec::new(),
             has_ended: false,
             indexer: I::start()?,
         })
@@ -169,10 +171,11 @@ impl<I: Indexer> RestoredTokens<I> {
         let mut record = TokenRecord::new(hash, live);
         holder.records += 1;
 
-        record.charge = token.charge.clone();
+        record.charged_bytes = token.charge.bytes;
         let charged = u64::from(token.charge.bytes);
-        match token.charge.person() {
+        match token.charge.person {
             Some(person) => {
+                self.charged_people.push((id, person));
                 self.memory.add(holder.tenant.org, Writer::OnBehalf((holder.id, person)), charged);
             }
             None => holder.own_bytes += charged,
@@ -216,6 +219,7 @@ impl<I: Indexer> RestoredTokens<I> {
             by_expiry,
             lists,
             memory: self.memory,
+            charged_people: self.charged_people.into_iter().collect(),
             ..Tokens::default()
         };
         for (tenant, count) in counts {
