@@ -159,13 +159,13 @@ pub(crate) fn change_plan(
 }
 
 fn check_usage(state: &State, at: Millis, org: OrgId, to: &Plan) -> Result<(), Rejection> {
-    let usage = state.usage_of(org, at);
     let mut excess = Vec::new();
     for quota in Quota::ALL {
         if let Some(limit) = to.limits.of(quota)
-            && usage.of(quota) > limit
+            && let usage = state.quota_usage(org, quota, at)
+            && usage > limit
         {
-            excess.push(Excess { quota, limit, usage: usage.of(quota) });
+            excess.push(Excess { quota, limit, usage });
         }
     }
     if excess.is_empty() {

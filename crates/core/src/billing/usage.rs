@@ -28,18 +28,6 @@ pub struct Usage {
     pub event_bytes_today: u64,
 }
 
-impl Usage {
-    /// Returns the usage of `quota`.
-    pub fn of(&self, quota: Quota) -> u64 {
-        match quota {
-            Quota::Agents => self.agents,
-            Quota::TokensPerMonth => self.tokens_this_month,
-            Quota::Webhooks => self.webhooks,
-            Quota::StateBytes => self.state_bytes,
-        }
-    }
-}
-
 impl State {
     /// Returns an organization's plan. A plan in use is never deleted.
     pub fn plan_of(&self, org: OrgId) -> Option<&Arc<Plan>> {
@@ -48,18 +36,29 @@ impl State {
 
     /// Returns the usage of `org` at `at`, in both environments.
     pub fn usage_of(&self, org: OrgId, at: Millis) -> Usage {
-        let mut agents = 0;
-        for tenant in org.tenants() {
-            agents += self.agents.count(&(tenant, AgentStatus::Active));
-            agents += self.agents.count(&(tenant, AgentStatus::Paused));
-        }
-
         Usage {
-            agents: agents as u64,
-            tokens_this_month: self.usage.tokens_in(org, Period::of(at)),
-            webhooks: self.webhooks.count_of(org) as u64,
-            state_bytes: self.state_bytes(org),
+            agents: self.quota_usage(org, Quota::Agents, at),
+            tokens_this_month: self.quota_usage(org, Quota::TokensPerMonth, at),
+            webhooks: self.quota_usage(org, Quota::Webhooks, at),
+            state_bytes: self.quota_usage(org, Quota::StateBytes, at),
             event_bytes_today: self.usage.events_of_org(org, at).bytes,
+        }
+    }
+
+    /// Returns how much of `quota` is used by `org` at `at`, in both environments.
+    pub(super) fn quota_usage(&self, org: OrgId, quota: Quota, at: Millis) -> u64 {
+        match quota {
+            Quota::Agents => {
+                let mut agents = 0;
+                for tenant in org.tenants() {
+                    agents += self.agents.count(&(tenant, AgentStatus::Active));
+                    agents += self.agents.count(&(tenant, AgentStatus::Paused));
+                }
+                agents as u64
+            }
+            Quota::TokensPerMonth => self.usage.tokens_in(org, Period::of(at)),
+            Quota::Webhooks => self.webhooks.count_of(org) as u64,
+            Quota::StateBytes => self.state_bytes(org),
         }
     }
 
@@ -134,7 +133,7 @@ pub(crate) fn check(
 ) -> Result<(), Rejection> {
     let Some(plan) = state.plan_of(org) else { return Ok(()) };
     let Some(plan_limit) = plan.limits.of(quota) else { return Ok(()) };
-    let usage = state.usage_of(org, at).of(quota);
+    let usage = state.quota_usage(org, quota, at);
     if usage < allowance.max(plan_limit) {
         return Ok(());
     }

@@ -70,20 +70,20 @@ impl Write {
     /// Returns the shares of `kind` that the write counts against, widest first.
     pub(super) fn shares(self, kind: CapacityKind, state: &State, at: Millis) -> Vec<Share> {
         let org = Within::Organization(self.org);
-        let memory = state.capacity.memory_bytes();
-        let plan = state.plan_of(self.org).map(|plan| &plan.limits);
+        let memory = || state.capacity.memory_bytes();
+        let plan = || state.plan_of(self.org).map(|plan| &plan.limits);
         let of_cluster = |used, limit| Share { owner: ShareOwner::Cluster, used, limit };
         let events_of = |writer| state.usage.events_of_writer(writer, at);
 
         match kind {
             CapacityKind::Memory => {
-                let cluster = of_cluster(state.memory_used(), memory);
+                let cluster = of_cluster(state.memory_used(), memory());
                 self.divide(cluster, state.memory_of(org), |writer| state.writer_memory(writer))
             }
             // Objects outlast tokens. They get three quarters of the organization's share, so that
             // there is room left for tokens.
             CapacityKind::Objects => {
-                let cluster = of_cluster(state.memory_used(), memory);
+                let cluster = of_cluster(state.memory_used(), memory());
                 let share = cluster.of_organization(state.memory_of(org), self.allowance);
                 let used = state.object_memory(org);
                 vec![Share { used, limit: share.limit / 4 * 3, ..share }]
@@ -91,7 +91,7 @@ impl Write {
             // Even a rejected request or a revocation consumes a nonce. So nonces have memory of
             // their own, where they neither displace tokens nor are displaced by them.
             CapacityKind::Nonces => {
-                let cluster = of_cluster(state.nonce_memory(Within::Cluster), memory / 4);
+                let cluster = of_cluster(state.nonce_memory(Within::Cluster), memory() / 4);
                 self.divide(cluster, state.nonce_memory(org), |writer| {
                     state.writer_nonce_memory(writer)
                 })
@@ -103,14 +103,16 @@ impl Write {
                 self.divide(cluster, used, |writer| events_of(writer).disk_bytes)
             }
             CapacityKind::StateQuota => {
-                let Some(quota) = plan.and_then(PlanLimits::state_bytes) else { return Vec::new() };
+                let Some(quota) = plan().and_then(PlanLimits::state_bytes) else {
+                    return Vec::new();
+                };
                 // Calls and denials do not count toward the storage quota, so they are still
                 // accepted when other records have filled it.
                 let used = if self.grows { state.state_bytes(self.org) } else { 0 };
                 self.divide_quota(used, quota, |writer| state.writer_memory(writer))
             }
             CapacityKind::EventQuota => {
-                let Some(quota) = plan.and_then(PlanLimits::event_bytes_per_day) else {
+                let Some(quota) = plan().and_then(PlanLimits::event_bytes_per_day) else {
                     return Vec::new();
                 };
                 let used = state.usage.events_of_org(self.org, at).bytes;
