@@ -92,7 +92,9 @@ impl SigningKeys {
 
     /// Records that the key signed a token that expires at `expires_at`.
     pub(crate) fn note_expiry(&mut self, number: u32, expires_at: Seconds) {
-        self.table.amend(&number, |key| key.last_expiry = key.last_expiry.max(expires_at));
+        if self.get(&number).is_some_and(|key| key.last_expiry < expires_at) {
+            self.table.amend(&number, |key| key.last_expiry = expires_at);
+        }
     }
 
     /// Inserts a key, or replaces the one with its number.
