@@ -261,7 +261,7 @@ pub struct Agents {
     pub(crate) revoked: RevokedBytes,
     /// When each agent last got a token, in seconds. This is stored separately so that issuing a
     /// token does not have to copy the agent record.
-    pub(crate) last_token: Tree<AgentId, Seconds>,
+    pub(crate) last_token: Tree<AgentId, (AgentId, Seconds)>,
     hosts: OrdSet<HostEntry>,
 }
 
@@ -291,13 +291,13 @@ impl Agents {
 
     /// Returns when the agent last got a token, or `None` if it never has.
     pub fn last_token_at(&self, id: AgentId) -> Option<Seconds> {
-        self.last_token.get(&id).copied()
+        self.last_token.get(&id).map(|(_, issued_at)| *issued_at)
     }
 
     /// Records that an agent got a token. Changes the state at most once per second per agent.
     pub(crate) fn note_token(&mut self, id: AgentId, issued_at: Seconds) {
         if self.last_token_at(id) < Some(issued_at) {
-            self.last_token.insert(id, issued_at);
+            self.last_token.insert((id, issued_at));
         }
     }
 

@@ -14,5 +14,5 @@ pub(crate) use merge::merge;
 pub use span::{Found, Span};
 pub(crate) use table::deref_to_table;
 pub use table::{Record, Table};
-pub use tree::Tree;
 pub(crate) use tree::TreeBuilder;
+pub use tree::{Keyed, Tree};

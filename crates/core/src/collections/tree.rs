@@ -11,28 +11,45 @@ use std::{fmt, iter, ops::RangeFrom, sync::Arc};
 /// Maximum children per inner node.
 const BRANCH_MAX: usize = 32;
 
-/// An ordered map whose entries can also be addressed by zero-based position.
-#[derive(Clone)]
-pub struct Tree<K, V = ()> {
-    root: Arc<Node<K, V>>,
+/// An entry of a [`Tree`]: a bare key, a key and a value, or a record that contains its key.
+pub trait Keyed<K>: Clone {
+    fn key(&self) -> &K;
 }
 
-enum Node<K, V> {
-    Leaf(Vec<(K, V)>),
-    Branch(Vec<Child<K, V>>),
+impl<K: Copy> Keyed<K> for K {
+    fn key(&self) -> &K {
+        self
+    }
+}
+
+impl<K: Copy, V: Clone> Keyed<K> for (K, V) {
+    fn key(&self) -> &K {
+        &self.0
+    }
+}
+
+/// An ordered map whose entries can also be addressed by zero-based position.
+#[derive(Clone)]
+pub struct Tree<K, E = K> {
+    root: Arc<Node<K, E>>,
+}
+
+enum Node<K, E> {
+    Leaf(Vec<E>),
+    Branch(Vec<Child<K, E>>),
 }
 
 /// A child of an inner node. Never empty.
 #[derive(Clone)]
-struct Child<K, V> {
+struct Child<K, E> {
     /// A lower bound on this node's keys, greater than every key in the previous sibling.
     first: K,
     /// The number of entries in the node.
     len: usize,
-    node: Arc<Node<K, V>>,
+    node: Arc<Node<K, E>>,
 }
 
-impl<K: Ord + Copy, V: Clone> Clone for Node<K, V> {
+impl<K: Ord + Copy, E: Keyed<K>> Clone for Node<K, E> {
     /// Reserves room for one more entry, if it fits, since nodes are only cloned to be modified.
     fn clone(&self) -> Self {
         fn with_room<T: Clone>(items: &[T], max: usize) -> Vec<T> {
@@ -48,13 +65,13 @@ impl<K: Ord + Copy, V: Clone> Clone for Node<K, V> {
     }
 }
 
-impl<K, V> Default for Tree<K, V> {
+impl<K, E> Default for Tree<K, E> {
     fn default() -> Self {
         Self { root: Arc::new(Node::Leaf(Vec::new())) }
     }
 }
 
-impl<K: Ord + Copy, V: Clone> Tree<K, V> {
+impl<K: Ord + Copy, E: Keyed<K>> Tree<K, E> {
     /// Returns the number of entries.
     pub fn len(&self) -> usize {
         self.root.len()
@@ -65,8 +82,8 @@ impl<K: Ord + Copy, V: Clone> Tree<K, V> {
         self.len() == 0
     }
 
-    /// Returns the value of `key`.
-    pub fn get(&self, key: &K) -> Option<&V> {
+    /// Returns the entry with this key.
+    pub fn get(&self, key: &K) -> Option<&E> {
         let mut node = &self.root;
         loop {
             match &**node {
@@ -74,9 +91,8 @@ impl<K: Ord + Copy, V: Clone> Tree<K, V> {
                 Node::Leaf(entries) => {
                     // Leaves are rarely in the CPU cache. A linear scan beats a binary search here,
                     // because it lets the CPU load all the keys in parallel.
-                    let index = entries.iter().filter(|(stored, _)| stored < key).count();
-                    let (stored, value) = entries.get(index)?;
-                    return (stored == key).then_some(value);
+                    let index = entries.iter().filter(|&stored| stored.key() < key).count();
+                    return entries.get(index).filter(|&stored| stored.key() == key);
                 }
             }
         }
@@ -87,8 +103,8 @@ impl<K: Ord + Copy, V: Clone> Tree<K, V> {
         self.get(key).is_some()
     }
 
-    /// Returns a mutable reference to the value of `key`.
-    pub fn get_mut(&mut self, key: &K) -> Option<&mut V> {
+    /// Returns a mutable reference to an entry. Its key must not be changed.
+    pub fn get_mut(&mut self, key: &K) -> Option<&mut E> {
         // Check that the key exists first, because the mutable lookup below copies every shared
         // node on its path.
         self.get(key)?;
@@ -101,20 +117,20 @@ impl<K: Ord + Copy, V: Clone> Tree<K, V> {
                     node = &mut children[index].node;
                 }
                 Node::Leaf(entries) => {
-                    let index = entries.binary_search_by(|(stored, _)| stored.cmp(key)).ok()?;
-                    return entries.get_mut(index).map(|(_, value)| value);
+                    let index = entries.binary_search_by_key(&key, E::key).ok()?;
+                    return entries.get_mut(index);
                 }
             }
         }
     }
 
     /// Returns the entry at `position`.
-    pub fn nth(&self, position: usize) -> Option<(&K, &V)> {
-        self.leaf_from(position).first().map(|(key, value)| (key, value))
+    pub fn nth(&self, position: usize) -> Option<&E> {
+        self.leaf_from(position).first()
     }
 
     /// Returns the entry at `position` and the rest of its leaf.
-    fn leaf_from(&self, mut position: usize) -> &[(K, V)] {
+    fn leaf_from(&self, mut position: usize) -> &[E] {
         let mut node = &self.root;
         loop {
             match &**node {
@@ -135,7 +151,7 @@ impl<K: Ord + Copy, V: Clone> Tree<K, V> {
         loop {
             match &**node {
                 Node::Leaf(entries) => {
-                    return before + entries.partition_point(|(stored, _)| stored < key);
+                    return before + entries.partition_point(|stored| stored.key() < key);
                 }
                 Node::Branch(children) => {
                     let index = child_with(children, key);
@@ -147,24 +163,24 @@ impl<K: Ord + Copy, V: Clone> Tree<K, V> {
     }
 
     /// Iterates in key order, starting at the given position.
-    pub fn range(&self, positions: RangeFrom<usize>) -> impl Iterator<Item = (&K, &V)> {
+    pub fn range(&self, positions: RangeFrom<usize>) -> impl Iterator<Item = &E> {
         let mut next = positions.start;
         let leaves = iter::from_fn(move || {
             let leaf = self.leaf_from(next);
             next += leaf.len();
             (!leaf.is_empty()).then_some(leaf)
         });
-        leaves.flatten().map(|(key, value)| (key, value))
+        leaves.flatten()
     }
 
     /// Iterates in key order.
-    pub fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
+    pub fn iter(&self) -> impl Iterator<Item = &E> {
         self.range(0..)
     }
 
-    /// Inserts an entry, returning the previous value.
-    pub fn insert(&mut self, key: K, value: V) -> Option<V> {
-        let (old, split) = Node::insert(&mut self.root, key, value);
+    /// Inserts an entry, returning the previous one.
+    pub fn insert(&mut self, entry: E) -> Option<E> {
+        let (old, split) = Node::insert(&mut self.root, entry);
         if let Some(right) = split {
             let left = std::mem::replace(&mut self.root, Arc::new(Node::Leaf(Vec::new())));
             let children = [left, right].into_iter().filter_map(Child::of).collect();
@@ -173,8 +189,8 @@ impl<K: Ord + Copy, V: Clone> Tree<K, V> {
         old
     }
 
-    /// Removes the entry with this key, and returns its value.
-    pub fn remove(&mut self, key: &K) -> Option<V> {
+    /// Removes and returns the entry with this key.
+    pub fn remove(&mut self, key: &K) -> Option<E> {
         // Avoid copying shared nodes if there is nothing to remove.
         self.get(key)?;
         let old = Node::remove(&mut self.root, key);
@@ -189,12 +205,12 @@ impl<K: Ord + Copy, V: Clone> Tree<K, V> {
 }
 
 /// Returns the index of the child that would contain `key`.
-fn child_with<K: Ord, V>(children: &[Child<K, V>], key: &K) -> usize {
+fn child_with<K: Ord, E>(children: &[Child<K, E>], key: &K) -> usize {
     children.partition_point(|child| child.first <= *key).saturating_sub(1)
 }
 
 /// Returns the child that holds the entry at `position`, and the entry's position within it.
-fn child_at<K, V>(children: &[Child<K, V>], mut position: usize) -> Option<(&Child<K, V>, usize)> {
+fn child_at<K, E>(children: &[Child<K, E>], mut position: usize) -> Option<(&Child<K, E>, usize)> {
     for child in children {
         if position < child.len {
             return Some((child, position));
@@ -204,17 +220,17 @@ fn child_at<K, V>(children: &[Child<K, V>], mut position: usize) -> Option<(&Chi
     None
 }
 
-impl<K: Copy, V> Child<K, V> {
-    fn of(node: Arc<Node<K, V>>) -> Option<Self> {
+impl<K: Copy, E: Keyed<K>> Child<K, E> {
+    fn of(node: Arc<Node<K, E>>) -> Option<Self> {
         let first = match &*node {
-            Node::Leaf(entries) => entries.first().map(|(key, _)| *key)?,
+            Node::Leaf(entries) => *entries.first()?.key(),
             Node::Branch(children) => children.first()?.first,
         };
         Some(Self { first, len: node.len(), node })
     }
 }
 
-impl<K, V> Node<K, V> {
+impl<K, E> Node<K, E> {
     fn len(&self) -> usize {
         match self {
             Self::Leaf(entries) => entries.len(),
@@ -223,30 +239,28 @@ impl<K, V> Node<K, V> {
     }
 }
 
-impl<K: Ord + Copy, V: Clone> Node<K, V> {
+impl<K: Ord + Copy, E: Keyed<K>> Node<K, E> {
     /// Maximum entries per leaf. The limit is lower for large entries, because each write copies
     /// the leaf. Leaves of large entries are capped at 2 KiB, since the allocator rounds bigger
     /// allocations up by as much as a quarter.
-    const LEAF_MAX: usize = if size_of::<(K, V)>() > 64 { 2_048 / size_of::<(K, V)>() } else { 32 };
+    const LEAF_MAX: usize = if size_of::<E>() > 64 { 2_048 / size_of::<E>() } else { 32 };
 
-    /// Inserts an entry under `node`. Returns the previous value, and the new right sibling if the
+    /// Inserts an entry under `node`. Returns the previous one, and the new right sibling if the
     /// node split.
-    fn insert(node: &mut Arc<Self>, key: K, value: V) -> (Option<V>, Option<Arc<Self>>) {
+    fn insert(node: &mut Arc<Self>, entry: E) -> (Option<E>, Option<Arc<Self>>) {
+        let key = *entry.key();
         match Arc::make_mut(node) {
-            Self::Leaf(entries) => match entries.binary_search_by(|(stored, _)| stored.cmp(&key)) {
-                Ok(index) => {
-                    let (_, slot) = &mut entries[index];
-                    (Some(std::mem::replace(slot, value)), None)
-                }
+            Self::Leaf(entries) => match entries.binary_search_by_key(&&key, E::key) {
+                Ok(index) => (Some(std::mem::replace(&mut entries[index], entry)), None),
                 Err(index) => {
-                    let right = insert_at(entries, index, (key, value), Self::LEAF_MAX);
+                    let right = insert_at(entries, index, entry, Self::LEAF_MAX);
                     (None, right.map(|right| Arc::new(Self::Leaf(right))))
                 }
             },
             Self::Branch(children) => {
                 let index = child_with(children, &key);
                 let child = &mut children[index];
-                let (old, split) = Self::insert(&mut child.node, key, value);
+                let (old, split) = Self::insert(&mut child.node, entry);
                 child.first = child.first.min(key);
                 let Some(right) = split.and_then(Child::of) else {
                     child.len += usize::from(old.is_none());
@@ -261,11 +275,11 @@ impl<K: Ord + Copy, V: Clone> Node<K, V> {
     }
 
     /// Removes the entry for `key`, which must be under `node`.
-    fn remove(node: &mut Arc<Self>, key: &K) -> Option<V> {
+    fn remove(node: &mut Arc<Self>, key: &K) -> Option<E> {
         match Arc::make_mut(node) {
             Self::Leaf(entries) => {
-                let index = entries.binary_search_by(|(stored, _)| stored.cmp(key)).ok()?;
-                let (_, old) = entries.remove(index);
+                let index = entries.binary_search_by_key(&key, E::key).ok()?;
+                let old = entries.remove(index);
                 if entries.len() < entries.capacity() / 2 {
                     entries.shrink_to_fit();
                 }
@@ -307,41 +321,41 @@ fn insert_at<T>(items: &mut Vec<T>, index: usize, item: T, max: usize) -> Option
 }
 
 /// Bulk-loads a tree from entries in ascending key order, filling one leaf at a time.
-pub(crate) struct TreeBuilder<K, V> {
-    full: Vec<Child<K, V>>,
+pub(crate) struct TreeBuilder<K, E = K> {
+    full: Vec<Child<K, E>>,
     /// The last leaf, which is empty only before the first entry.
-    open: Vec<(K, V)>,
+    open: Vec<E>,
 }
 
-impl<K, V> Default for TreeBuilder<K, V> {
+impl<K, E> Default for TreeBuilder<K, E> {
     fn default() -> Self {
         Self { full: Vec::new(), open: Vec::new() }
     }
 }
 
-impl<K: Ord + Copy, V: Clone> TreeBuilder<K, V> {
+impl<K: Ord + Copy, E: Keyed<K>> TreeBuilder<K, E> {
     /// Adds an entry.
     ///
     /// # Errors
     ///
     /// Returns the entry if its key is not greater than all previous keys.
     #[inline]
-    pub(crate) fn push(&mut self, key: K, value: V) -> Result<(), (K, V)> {
-        if self.open.last().is_some_and(|(last, _)| *last >= key) {
-            return Err((key, value));
+    pub(crate) fn push(&mut self, entry: E) -> Result<(), E> {
+        if self.open.last().is_some_and(|last| last.key() >= entry.key()) {
+            return Err(entry);
         }
 
-        if self.open.len() == Node::<K, V>::LEAF_MAX {
+        if self.open.len() == Node::<K, E>::LEAF_MAX {
             let leaf =
-                std::mem::replace(&mut self.open, Vec::with_capacity(Node::<K, V>::LEAF_MAX));
+                std::mem::replace(&mut self.open, Vec::with_capacity(Node::<K, E>::LEAF_MAX));
             self.full.extend(Child::of(Arc::new(Node::Leaf(leaf))));
         }
-        self.open.push((key, value));
+        self.open.push(entry);
         Ok(())
     }
 
     /// Returns the tree with all entries.
-    pub(crate) fn finish(self) -> Tree<K, V> {
+    pub(crate) fn finish(self) -> Tree<K, E> {
         let Self { full: mut nodes, mut open } = self;
         open.shrink_to_fit();
         nodes.extend(Child::of(Arc::new(Node::Leaf(open))));
@@ -356,32 +370,32 @@ impl<K: Ord + Copy, V: Clone> TreeBuilder<K, V> {
     }
 }
 
-impl<K: Ord + Copy, V: Clone> FromIterator<(K, V)> for Tree<K, V> {
+impl<K: Ord + Copy, E: Keyed<K>> FromIterator<E> for Tree<K, E> {
     /// Fast if the keys are ascending.
-    fn from_iter<I: IntoIterator<Item = (K, V)>>(entries: I) -> Self {
+    fn from_iter<I: IntoIterator<Item = E>>(entries: I) -> Self {
         let mut entries = entries.into_iter();
-        let mut builder = TreeBuilder::default();
-        let unordered = entries.find_map(|(key, value)| builder.push(key, value).err());
+        let mut builder = TreeBuilder::<K, E>::default();
+        let unordered = entries.find_map(|entry| builder.push(entry).err());
 
         let mut tree = builder.finish();
-        for (key, value) in unordered.into_iter().chain(entries) {
-            tree.insert(key, value);
+        for entry in unordered.into_iter().chain(entries) {
+            tree.insert(entry);
         }
         tree
     }
 }
 
-impl<K: Ord + Copy, V: Clone + PartialEq> PartialEq for Tree<K, V> {
+impl<K: Ord + Copy, E: Keyed<K> + PartialEq> PartialEq for Tree<K, E> {
     fn eq(&self, other: &Self) -> bool {
-        self.len() == other.len() && iter::zip(self.iter(), other.iter()).all(|(a, b)| a == b)
+        self.len() == other.len() && self.iter().eq(other.iter())
     }
 }
 
-impl<K: Ord + Copy, V: Clone + Eq> Eq for Tree<K, V> {}
+impl<K: Ord + Copy, E: Keyed<K> + Eq> Eq for Tree<K, E> {}
 
-impl<K: Ord + Copy + fmt::Debug, V: Clone + fmt::Debug> fmt::Debug for Tree<K, V> {
+impl<K: Ord + Copy, E: Keyed<K> + fmt::Debug> fmt::Debug for Tree<K, E> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_map().entries(self.iter()).finish()
+        f.debug_set().entries(self.iter()).finish()
     }
 }
 
@@ -400,33 +414,34 @@ mod tests {
         fn a_tree_is_a_sorted_map_with_positions(
             changes in prop::collection::vec((0u16..2_000, 0u8..4), 1..3_000),
         ) {
-            let (mut tree, mut map) = (Tree::default(), BTreeMap::new());
+            let mut tree = Tree::<u16, (u16, u32)>::default();
+            let mut map = BTreeMap::<u16, (u16, u32)>::new();
             for (key, kind) in changes {
                 match kind {
                     0 => prop_assert_eq!(tree.remove(&key), map.remove(&key)),
                     1 if map.contains_key(&key) => {
-                        *tree.get_mut(&key).expect("a value") += 1;
-                        *map.get_mut(&key).expect("a value") += 1;
+                        tree.get_mut(&key).expect("a value").1 += 1;
+                        map.get_mut(&key).expect("a value").1 += 1;
                     }
-                    _ => prop_assert_eq!(tree.insert(key, 0), map.insert(key, 0)),
+                    _ => prop_assert_eq!(tree.insert((key, 0)), map.insert(key, (key, 0))),
                 }
                 prop_assert_eq!(tree.len(), map.len());
                 prop_assert_eq!(tree.get(&key), map.get(&key));
                 prop_assert_eq!(tree.rank(&key), map.range(..key).count());
             }
-            prop_assert!(tree.iter().eq(map.iter()));
-            prop_assert!(tree.range(7..).eq(map.iter().skip(7)));
-            prop_assert_eq!(tree, map.into_iter().collect::<Tree<_, _>>());
+            prop_assert!(tree.iter().eq(map.values()));
+            prop_assert!(tree.range(7..).eq(map.values().skip(7)));
+            prop_assert_eq!(tree, map.into_values().collect::<Tree<u16, _>>());
         }
     }
 
     #[test]
     fn changes_do_not_affect_clones() {
-        let first: Tree<u32> = (0..1_000).map(|key| (key, ())).collect();
+        let first: Tree<u32> = (0..1_000).collect();
         let mut second = first.clone();
         (0..1_000).step_by(2).for_each(|key| assert!(second.remove(&key).is_some()));
-        (1_000..2_000).for_each(|key| assert!(second.insert(key, ()).is_none()));
-        assert!(first.iter().map(|(key, ())| *key).eq(0..1_000));
+        (1_000..2_000).for_each(|key| assert!(second.insert(key).is_none()));
+        assert!(first.iter().copied().eq(0..1_000));
         assert_eq!(second.len(), 1_500);
     }
 
@@ -435,7 +450,7 @@ mod tests {
         let mut tree = Tree::<u32>::default();
         for key in (0..100).chain(200..300).chain(100..200) {
             let _published = tree.clone();
-            tree.insert(key, ());
+            tree.insert(key);
         }
         let Node::Branch(children) = &*tree.root else { panic!("one leaf") };
         for child in children {
@@ -446,10 +461,10 @@ mod tests {
 
     #[test]
     fn ascending_keys_leave_full_leaves() {
-        const LEAF_MAX: usize = Node::<usize, ()>::LEAF_MAX;
-        let entries = (0..LEAF_MAX * BRANCH_MAX).map(|key| (key, ()));
-        let mut grown = Tree::default();
-        entries.clone().for_each(|(key, ())| assert!(grown.insert(key, ()).is_none()));
+        const LEAF_MAX: usize = Node::<usize, usize>::LEAF_MAX;
+        let entries = 0..LEAF_MAX * BRANCH_MAX;
+        let mut grown = Tree::<usize>::default();
+        entries.clone().for_each(|key| assert!(grown.insert(key).is_none()));
         for tree in [grown, entries.collect()] {
             let Node::Branch(children) = &*tree.root else { panic!("one leaf") };
             assert!(children.iter().all(|child| child.len == LEAF_MAX));

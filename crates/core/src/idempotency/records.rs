@@ -68,6 +68,7 @@ pub struct IdempotencyRecord {
 /// A record's expiry and the time at which it was stored. The second keeps a log entry's records
 /// next to each other, so that inserting them copies few nodes.
 type Times = (Millis, Millis);
+type ExpiryKey = (Times, Hash);
 
 impl IdempotencyRecord {
     /// Returns the size charged to the organization's storage quota.
@@ -85,9 +86,9 @@ impl IdempotencyRecord {
 /// All idempotency records.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct IdempotencyRecords {
-    by_expiry: Tree<(Times, Hash), Arc<IdempotencyRecord>>,
+    by_expiry: Tree<ExpiryKey, (ExpiryKey, Arc<IdempotencyRecord>)>,
     /// Ids are random, so every insertion copies a leaf. Plain values keep that cheap.
-    times: Tree<Hash, Times>,
+    times: Tree<Hash, (Hash, Times)>,
     /// The records in each organization's reserve, oldest first.
     reserved: OrdSet<(OrgId, Millis, Hash)>,
     /// The size charged to each organization's storage quota.
@@ -101,7 +102,8 @@ pub struct IdempotencyRecords {
 impl IdempotencyRecords {
     /// Returns the record with this id, expired or not.
     pub fn get(&self, id: &Hash) -> Option<&Arc<IdempotencyRecord>> {
-        self.by_expiry.get(&(*self.times.get(id)?, *id))
+        let (_, times) = self.times.get(id)?;
+        self.by_expiry.get(&(*times, *id)).map(|(_, record)| record)
     }
 
     /// Iterates over all records in expiry order.
@@ -138,13 +140,13 @@ impl IdempotencyRecords {
             }
         }
 
-        self.times.insert(id, (expires_at, stored_at));
-        self.by_expiry.insert(((expires_at, stored_at), id), record);
+        self.times.insert((id, (expires_at, stored_at)));
+        self.by_expiry.insert((((expires_at, stored_at), id), record));
     }
 
     pub(super) fn remove(&mut self, id: &Hash) {
-        let Some(times) = self.times.remove(id) else { return };
-        let Some(old) = self.by_expiry.remove(&(times, *id)) else { return };
+        let Some((_, times)) = self.times.remove(id) else { return };
+        let Some((_, old)) = self.by_expiry.remove(&(times, *id)) else { return };
 
         match old.charge {
             ReplyCharge::Writer(writer) => {

@@ -190,7 +190,7 @@ contents! { state, no_other;
         needs state.tokens.get(id).is_some_and(|token| state.tokens.lists.contains(&token.live)),
         "the context of a token that is not listed";
     15 LastToken((id, at) => (AgentId, Seconds)):
-        state.agents.last_token.iter().map(|(id, at)| (*id, *at)),
+        state.agents.last_token.iter().copied(),
         id.0, state.agents.note_token(id, at),
         needs state.agents.contains(id), "the last token of an unknown agent";
     20 Policy(policy => Arc<Policy>): state.policies.values().cloned(),

@@ -18,8 +18,8 @@ impl State {
             return;
         }
 
-        self.tokens.records.insert(live.id, TokenRecord::new(hash, live));
-        self.tokens.by_expiry.insert((live.expires_at, live.id), ());
+        self.tokens.records.insert(TokenRecord::new(hash, live));
+        self.tokens.by_expiry.insert((live.expires_at, live.id));
         self.tokens.counts.add(tenant, 1);
     }
 

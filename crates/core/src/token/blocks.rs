@@ -224,6 +224,11 @@ mod tests {
     }
 
     #[test]
+    fn seventeen_records_fit_into_a_leaf() {
+        assert!(17 * size_of::<TokenRecord>() <= 2_048);
+    }
+
+    #[test]
     fn impossible_blocks_are_rejected() {
         type Damage = fn(&mut Vec<TokenBlock>);
         let cases: [(&str, Damage); 8] = [

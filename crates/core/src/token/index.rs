@@ -42,7 +42,7 @@ pub struct Tokens {
     pub(crate) counts: Counts<Tenant>,
     pub(crate) memory: RequestMemory,
     /// [`TokenCharge::person`] of the tokens that have one. In the records, it would enlarge all.
-    pub(super) charged_people: Tree<TokenId, PersonId>,
+    pub(super) charged_people: Tree<TokenId, (TokenId, PersonId)>,
     /// Derived and on-behalf-of tokens.
     pub(super) relations: RelationIndex,
     /// Each agent's live tokens.
@@ -63,7 +63,7 @@ impl Tokens {
 
     /// Returns the person who is charged for a token along with its agent.
     pub(crate) fn charged_person(&self, id: &TokenId) -> Option<PersonId> {
-        self.charged_people.get(id).copied()
+        self.charged_people.get(id).map(|(_, person)| *person)
     }
 
     /// Counts all records, including revoked and expired tokens.
@@ -78,12 +78,12 @@ impl Tokens {
 
     /// Iterates over all records in id order.
     pub fn iter(&self) -> impl Iterator<Item = &TokenRecord> {
-        self.records.iter().map(|(_, record)| record)
+        self.records.iter()
     }
 
     /// Iterates over each record's expiry and id, earliest first.
     pub(crate) fn in_expiry_order(&self) -> impl Iterator<Item = (u32, TokenId)> {
-        self.by_expiry.iter().map(|(key, ())| *key)
+        self.by_expiry.iter().copied()
     }
 
     /// Returns expired tokens that are still listed, earliest first.
@@ -93,7 +93,7 @@ impl Tokens {
 
         self.by_expiry
             .range(start..)
-            .map(|(key, ())| *key)
+            .copied()
             .skip_while(|key| *key == self.expired_through)
             .take_while(move |key| *key <= until)
             .map(|(_, id)| id)
@@ -126,7 +126,7 @@ impl Tokens {
         self.memory.add(tenant.org, Writer::new(live.agent, charge.person), charge.bytes.into());
         self.counts.add(tenant, 1);
         if let Some(person) = charge.person {
-            self.charged_people.insert(live.id, person);
+            self.charged_people.insert((live.id, person));
         }
         if let Some(context) = context {
             self.relations.insert(tenant, live.id, context);
@@ -142,8 +142,8 @@ impl Tokens {
             charged_bytes: charge.bytes,
         };
         self.lists.insert(tenant, &record);
-        self.by_expiry.insert((live.expires_at, live.id), ());
-        self.records.insert(live.id, record);
+        self.by_expiry.insert((live.expires_at, live.id));
+        self.records.insert(record);
     }
 
     /// Sets a token's context. That changes the bytes charged for it, so it is listed anew.
@@ -199,7 +199,7 @@ impl Tokens {
         self.by_expiry.remove(&(live.expires_at, id));
 
         self.counts.subtract(tenant, 1);
-        let person = self.charged_people.remove(&id);
+        let person = self.charged_people.remove(&id).map(|(_, person)| person);
         self.memory.subtract(tenant.org, Writer::new(live.agent, person), charged_bytes.into());
 
         // Release the interned access once no record refers to it.

@@ -66,13 +66,13 @@ struct KeyLists {
 pub(super) struct ListsBuilder {
     /// Indexed by agent position, with one list per signing key.
     agents: Vec<Vec<AgentList>>,
-    tenants: BTreeMap<(u32, Tenant), TreeBuilder<TokenId, ()>>,
+    tenants: BTreeMap<(u32, Tenant), TreeBuilder<TokenId>>,
 }
 
 struct AgentList {
     first: LiveToken,
     tenant: Tenant,
-    ids: TreeBuilder<TokenId, ()>,
+    ids: TreeBuilder<TokenId>,
     bytes: u64,
 }
 
@@ -93,8 +93,8 @@ impl ListsBuilder {
 
         lists[index].bytes += bytes;
         // `push` only fails if the ids are not ascending, which the caller has already checked.
-        let _ = lists[index].ids.push(token.id, ());
-        let _ = self.tenants.entry((token.signing_key, tenant)).or_default().push(token.id, ());
+        let _ = lists[index].ids.push(token.id);
+        let _ = self.tenants.entry((token.signing_key, tenant)).or_default().push(token.id);
     }
 
     pub(super) fn finish(self) -> TokenLists {

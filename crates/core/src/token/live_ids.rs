@@ -32,12 +32,12 @@ impl LiveIds {
 
     /// Iterates over live ids, oldest first.
     pub(super) fn iter(&self) -> impl Iterator<Item = TokenId> {
-        let ids = self.ids.iter().map(|(id, ())| *id);
+        let ids = self.ids.iter().copied();
         ids.filter(|id| !self.ended.iter().any(|ended| ended.contains(id)))
     }
 
     pub(super) fn insert(&mut self, id: TokenId) {
-        self.ids.insert(id, ());
+        self.ids.insert(id);
         self.remove_ended();
     }
 
@@ -55,7 +55,7 @@ impl LiveIds {
     fn remove_ended(&mut self) {
         for _ in 0..REMOVED_PER_CHANGE {
             let Some(ended) = self.ended.last_mut() else { return };
-            if let Some(id) = ended.nth(0).map(|(id, ())| *id) {
+            if let Some(id) = ended.nth(0).copied() {
                 ended.remove(&id);
                 self.ids.remove(&id);
             }
@@ -72,7 +72,7 @@ impl LiveIds {
 
     /// Returns the id at `index`, whether it is live or tombstoned.
     fn id_at(&self, index: usize) -> Option<TokenId> {
-        self.ids.nth(index).map(|(id, ())| *id)
+        self.ids.nth(index).copied()
     }
 
     /// Returns the live id at `position`, counted from the oldest.

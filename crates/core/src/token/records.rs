@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Hash, Seconds, SecretHolders,
+    collections::Keyed,
     id::{AgentId, PersonId, SigningKeyId, TokenId},
     person::OnBehalfOf,
 };
@@ -81,6 +82,12 @@ pub struct TokenRecord {
     pub context: Option<Arc<TokenContext>>,
     /// See [`TokenCharge`].
     pub charged_bytes: u32,
+}
+
+impl Keyed<TokenId> for TokenRecord {
+    fn key(&self) -> &TokenId {
+        &self.live.id
+    }
 }
 
 /// The memory charged for a token. The charge is stored rather than recomputed, because snapshots

@@ -38,7 +38,7 @@ fn relations(tenant: Tenant, context: &TokenContext) -> impl Iterator<Item = Rel
 impl RelationIndex {
     pub(super) fn insert(&mut self, tenant: Tenant, id: TokenId, context: &TokenContext) {
         for relation in relations(tenant, context) {
-            self.0.insert((relation, id), ());
+            self.0.insert((relation, id));
         }
     }
 
@@ -56,6 +56,6 @@ impl RelationIndex {
     ) -> impl Iterator<Item = TokenId> {
         let first = self.0.rank(&(relation, TokenId([0; 16])));
         let after = self.0.rank(&(relation, after.unwrap_or(TokenId([u8::MAX; 16]))));
-        (first..after).rev().filter_map(|index| self.0.nth(index).map(|((_, id), ())| *id))
+        (first..after).rev().filter_map(|index| self.0.nth(index).map(|(_, id)| *id))
     }
 }

@@ -88,7 +88,7 @@ impl Indexer for InlineIndexer {
     fn finish(mut self) -> TokenIndexes {
         // This sort is fast on long ascending runs, which tokens with equal lifetimes produce.
         self.by_expiry.sort();
-        let by_expiry = self.by_expiry.into_iter().map(|key| (key, ())).collect();
+        let by_expiry = self.by_expiry.into_iter().collect();
         TokenIndexes { by_expiry, lists: self.lists.finish() }
     }
 }
@@ -191,9 +191,7 @@ impl<I: Indexer> RestoredTokens<I> {
         }
 
         let bytes = token.listed.is_some().then(|| bytes_of(&record));
-        self.records
-            .push(id, record)
-            .map_err(|_| "tokens that are not in the order of their ids")?;
+        self.records.push(record).map_err(|_| "tokens that are not in the order of their ids")?;
         Ok(IndexEntry { live, agent: token.agent as usize, tenant: holder.tenant, bytes })
     }
 
