@@ -123,9 +123,12 @@ impl IdempotencyRecords {
     }
 
     pub(crate) fn insert(&mut self, record: Arc<IdempotencyRecord>) {
-        self.remove(&record.id);
-
         let IdempotencyRecord { id, org, stored_at, expires_at, .. } = *record;
+        let times = (expires_at, stored_at);
+        if let Some((_, old_times)) = self.times.insert((id, times)) {
+            self.release(&(old_times, id));
+        }
+
         match record.charge {
             ReplyCharge::Writer(writer) => {
                 self.bytes.add(org, record.quota_bytes());
@@ -140,13 +143,17 @@ impl IdempotencyRecords {
             }
         }
 
-        self.times.insert((id, (expires_at, stored_at)));
-        self.by_expiry.insert((((expires_at, stored_at), id), record));
+        self.by_expiry.insert(((times, id), record));
     }
 
     pub(super) fn remove(&mut self, id: &Hash) {
         let Some((_, times)) = self.times.remove(id) else { return };
-        let Some((_, old)) = self.by_expiry.remove(&(times, *id)) else { return };
+        self.release(&(times, *id));
+    }
+
+    /// Removes a record from everything but `times`.
+    fn release(&mut self, key: &ExpiryKey) {
+        let Some((_, old)) = self.by_expiry.remove(key) else { return };
 
         match old.charge {
             ReplyCharge::Writer(writer) => {
@@ -158,7 +165,7 @@ impl IdempotencyRecords {
                 self.object_memory.subtract(old.org, old.memory_bytes());
             }
             ReplyCharge::Reserve(_) => {
-                self.reserved.remove(&(old.org, old.stored_at, *id));
+                self.reserved.remove(&(old.org, old.stored_at, old.id));
             }
         }
     }
