@@ -51,7 +51,7 @@ impl Connector {
         caller: &Caller,
     ) -> Result<Arc<Endpoint>, Rejection> {
         if let Some(accounts) = &self.accounts {
-            return accounts.connect(upstream, &self.endpoint, caller).await;
+            return Box::pin(accounts.connect(upstream, &self.endpoint, caller)).await;
         }
 
         Ok(match self.pool() {

@@ -156,19 +156,18 @@ impl Endpoint {
     /// # Errors
     /// If the upstream is unreachable, does not respond in time, or rejects the secret.
     pub async fn send(&self, outgoing: Box<Outgoing>) -> Result<Response, Rejection> {
-        let client = match &self.transport {
-            Transport::Http(remote) => return self.send_to(remote, *outgoing).await,
-            Transport::Stdio(client) => client,
+        let Outgoing { method, url, mut headers, body } = *outgoing;
+        let body = body.unwrap_or_default();
+        let remote = match &self.transport {
+            Transport::Http(remote) => remote,
+            Transport::Stdio(client) => {
+                let on_timeout = || self.timeout_error();
+                return Box::pin(client.send(&method, &headers, &body, self.timeout, on_timeout))
+                    .await;
+            }
         };
 
-        let Outgoing { method, headers, body, .. } = &*outgoing;
-        let body = body.as_deref().unwrap_or_default();
-        Box::pin(client.send(method, headers, body, self.timeout, || self.timeout_error())).await
-    }
-
-    async fn send_to(&self, remote: &Remote, outgoing: Outgoing) -> Result<Response, Rejection> {
-        let Outgoing { method, url, mut headers, body } = outgoing;
-        if body.as_ref().is_some_and(|body| !body.is_empty()) {
+        if !body.is_empty() {
             headers.entry(header::CONTENT_TYPE).or_insert(HeaderValue::from_static(JSON));
         }
         for (name, value) in &remote.headers {
@@ -176,7 +175,7 @@ impl Endpoint {
         }
         headers.entry(header::ACCEPT).or_insert(const { HeaderValue::from_static("*/*") });
 
-        let mut request = Request::new(body.unwrap_or_default());
+        let mut request = Request::new(body);
         *request.method_mut() = method;
         *request.uri_mut() = url
             .map_or_else(|| Ok(remote.uri.clone()), TryInto::try_into)

@@ -86,7 +86,7 @@ impl Channel {
         }
 
         self.exchange.admit_undecided().await?;
-        client.start(&self.peer.headers).await.map(Some)
+        Box::pin(client.start(&self.peer.headers)).await.map(Some)
     }
 
     pub fn has_session(&self) -> bool {
@@ -229,7 +229,8 @@ impl Channel {
         let Sent { head, mut reply, peer } = self.send(outgoing).await?;
         match head.status() {
             status if status.is_success() => {
-                let relay = Relay::new(reply, envelope.clone(), peer).asking(questions, stored);
+                let relay =
+                    Box::new(Relay::new(reply, envelope.clone(), peer).asking(questions, stored));
                 Ok(attach_body(head, relay.is_stream(), relay.into_body().await?))
             }
             // A proxy in front of the upstream returns these if the upstream fails mid-request, so
@@ -240,7 +241,7 @@ impl Channel {
                 Err(peer.endpoint.with_quote(unknown, &reply.start().await?))
             }
             _ => {
-                let body = error_body(reply).await?;
+                let body = Box::pin(error_body(reply)).await?;
                 let body = String::from_utf8_lossy(&body);
                 Ok(head.map(|_| body.replace(&id.to_string(), &envelope.id.to_string()).into()))
             }
@@ -309,7 +310,7 @@ impl Channel {
         let is_stream = relay.is_stream();
         if !is_stream {
             relay.reply.admission.deadline = Some(Instant::now() + self.exchange.upstream.max_call);
-            return Ok(attach_body(sent.head, is_stream, relay.into_body().await?));
+            return Ok(attach_body(sent.head, is_stream, Box::new(relay).into_body().await?));
         }
         Ok(attach_body(sent.head, is_stream, self.listener(Stream::new(relay), session)))
     }

@@ -114,7 +114,7 @@ impl Relay {
     }
 
     /// Returns the caller's body, in the upstream's format.
-    pub async fn into_body(mut self) -> Result<Body, Rejection> {
+    pub async fn into_body(mut self: Box<Self>) -> Result<Body, Rejection> {
         if self.is_stream() {
             return Ok(Body::from_stream(stream::unfold(Some(self), async |relay| {
                 relay?.next_events().await.map(|(events, rest)| (Ok::<_, Rejection>(events), rest))
@@ -128,7 +128,7 @@ impl Relay {
         }
 
         let start = stream::iter([Ok::<_, Rejection>(self.mask(start))]);
-        let rest = stream::try_unfold(self, async |mut relay: Self| {
+        let rest = stream::try_unfold(self, async |mut relay: Box<Self>| {
             Ok(relay.next().await?.map(|chunk| (chunk, relay)))
         });
         Ok(Body::from_stream(start.chain(rest)))
@@ -141,7 +141,7 @@ impl Relay {
 
     /// Returns the next events, plus the relay if more may follow. A stream failure becomes an
     /// error event, so that the client does not have to wait for its own timeout.
-    async fn next_events(mut self) -> Option<(Bytes, Option<Self>)> {
+    async fn next_events(mut self: Box<Self>) -> Option<(Bytes, Option<Box<Self>>)> {
         match self.next().await {
             Ok(events) => Some((events?, Some(self))),
             Err(rejection) => {

@@ -209,7 +209,7 @@ impl Server {
             Kind::Plain => channel.request(message, &[], envelope).await,
             Kind::Notification if channel.has_session() => {
                 let outgoing = channel.peer.post(&message, &[]);
-                channel.deliver(outgoing).await
+                Box::pin(channel.deliver(outgoing)).await
             }
             Kind::Notification => Ok(StatusCode::ACCEPTED.into_response()),
             Kind::Listen => {
