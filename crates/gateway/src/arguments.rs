@@ -28,11 +28,6 @@ impl Arguments {
         self.json.get()
     }
 
-    /// Checks that the arguments do not contain the caller's token.
-    pub fn check_free_of(&self, token: &str) -> Result<(), Rejection> {
-        check_free_of_token(self.json(), token)
-    }
-
     /// Describes a call to `tool`.
     pub fn call<'a>(&'a self, tool: &'a str) -> Call<'a> {
         let call = Call::raw(tool, &self.json);
@@ -42,14 +37,25 @@ impl Arguments {
 
 /// Checks that forwarding `json` would not forward the caller's token.
 pub fn check_free_of_token(json: &str, token: &str) -> Result<(), Rejection> {
-    // Preparing to search for a whole token costs more than searching most bodies for its end.
-    let end = &token[token.floor_char_boundary(token.len().saturating_sub(16))..];
-    if json.contains(end) && json.contains(token) {
+    // Its end is unique, and preparing to search for all of it costs more than most searches.
+    if json.contains(&token[token.floor_char_boundary(token.len().saturating_sub(32))..]) {
         let detail = "The token is never forwarded, so send it only in a header.";
         return Err(Rejection::invalid_arguments(detail));
     }
 
     Ok(())
+}
+
+/// Like [`check_free_of_token`], for every name and string in `value`.
+pub fn check_strings(value: &Value, token: &str) -> Result<(), Rejection> {
+    match value {
+        Value::String(text) => check_free_of_token(text, token),
+        Value::Array(items) => items.iter().try_for_each(|item| check_strings(item, token)),
+        Value::Object(members) => members.iter().try_for_each(|(name, member)| {
+            check_free_of_token(name, token).and_then(|()| check_strings(member, token))
+        }),
+        Value::Null | Value::Bool(_) | Value::Number(_) => Ok(()),
+    }
 }
 
 fn invalid(error: &dyn std::error::Error) -> Rejection {
@@ -71,4 +77,26 @@ pub fn as_text(body: &[u8]) -> Result<&str, Rejection> {
             authrai_json::why_not_json(body, &error)
         ))
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_token_is_found_in_a_value_wherever_its_json_shows_it() {
+        let token = "rai_live_0123456789abcdefghijklmnopqrstuvwxyz";
+        for value in [
+            json!(format!("a {token} b")),
+            json!({"a": [1, {token: null}]}),
+            json!([{"a": token}]),
+            json!(token.replacen('r', "\r", 1)),
+            json!({"a": [token[..40], true]}),
+        ] {
+            let is_shown = value.to_string().contains(token);
+            assert_eq!(check_strings(&value, token).is_err(), is_shown, "{value}");
+        }
+    }
 }

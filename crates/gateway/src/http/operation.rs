@@ -17,7 +17,7 @@ use super::{
     template::Template,
 };
 use crate::{
-    arguments::Arguments,
+    arguments::{Arguments, check_free_of_token},
     config::{BodyLimit, check_scope, one_or_many},
     declared::{DeclaredTool, ToolSettings},
     rejection::{Rejection, quote},
@@ -237,7 +237,7 @@ impl Operation {
         }
 
         let arguments = build_arguments(request.path, &query, &headers.arguments, body.as_ref())?;
-        arguments.check_free_of(request.token)?;
+        check_free_of_token(arguments.json(), request.token)?;
         Ok(Prepared {
             arguments,
             headers: headers.forwarded,

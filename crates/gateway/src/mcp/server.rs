@@ -27,7 +27,7 @@ use super::{
     tool::Tool,
 };
 use crate::{
-    arguments::{Arguments, as_text, check_free_of_token, parse_json},
+    arguments::{Arguments, as_text, check_free_of_token, check_strings, parse_json},
     config::check_scope,
     declared::ToolsFileError,
     exchange::Exchange,
@@ -191,10 +191,10 @@ impl Server {
         envelope: &Envelope,
     ) -> Result<Response, Rejection> {
         // Arguments can be large, so they are searched for the token later, during validation.
-        check_free_of_token(
-            &message.params_json(|name| name != "arguments"),
-            channel.exchange.caller.expose_token(),
-        )?;
+        let params = message.params.as_object().into_iter().flatten();
+        for (_, value) in params.filter(|(name, _)| *name != "arguments") {
+            check_strings(value, channel.exchange.caller.expose_token())?;
+        }
 
         if message.is_answer() {
             return Box::pin(answers::continue_call(channel, &self.scopes, message, envelope))
@@ -318,7 +318,7 @@ impl Server {
 
         let json = message.params_json(|name| name != "_meta");
         let arguments = exchange.validate(|| Arguments::new(json)).await?;
-        arguments.check_free_of(exchange.caller.expose_token())?;
+        check_free_of_token(arguments.json(), exchange.caller.expose_token())?;
 
         let process = channel.reserve_process().await?;
         let call = arguments.call(feature.tool());
@@ -369,7 +369,7 @@ async fn admit_call(
     let validation = exchange.validate(|| {
         let arguments = Arguments::new(message.arguments.as_deref().unwrap_or("{}").to_owned())?;
         tool.schema.check("arguments", message.params.get("arguments").unwrap_or(&json!({})))?;
-        arguments.check_free_of(exchange.caller.expose_token())?;
+        check_free_of_token(arguments.json(), exchange.caller.expose_token())?;
         Ok(arguments)
     });
     let mut arguments = validation.await?;
