@@ -3,10 +3,9 @@
 //! Unknown members are rejected, so `Name` cannot sit next to `name`, and nothing carries input
 //! past the rules. Unknown `_meta` keys are dropped, since hosts add their own.
 
-use authrai_json::verbatim::compact;
+use authrai_json::verbatim::{compact, member};
 use axum::http::StatusCode;
-use serde::Deserialize;
-use serde_json::{Map, Value, json, value::RawValue};
+use serde_json::{Map, Value, json};
 
 use super::form::limit_capabilities;
 use crate::{
@@ -238,21 +237,8 @@ fn to_json(value: &Value) -> String {
 
 /// Returns the text of a message's `params.arguments`, without whitespace.
 fn arguments_in(text: &str) -> Result<String, Rejection> {
-    #[derive(Deserialize)]
-    struct Body<'a> {
-        #[serde(borrow)]
-        params: Params<'a>,
-    }
-
-    #[derive(Deserialize)]
-    struct Params<'a> {
-        #[serde(borrow)]
-        arguments: &'a RawValue,
-    }
-
-    let body: Body<'_> = serde_json::from_str(text)
-        .map_err(|_| invalid_params("The parameter arguments is invalid."))?;
-    Ok(compact(body.params.arguments.get()))
+    let arguments = member(text, "params").and_then(|params| member(params, "arguments"));
+    arguments.map(compact).ok_or_else(|| invalid_params("The parameter arguments is invalid."))
 }
 
 /// Returns a message's ID, or null if it has no valid one.
