@@ -219,14 +219,17 @@ impl Message {
     /// Serializes some of the parameters as an object.
     pub fn params_json(&self, is_wanted: impl Fn(&str) -> bool) -> String {
         let params = self.params.as_object().into_iter().flatten();
-        let members: Vec<_> = params
-            .filter(|(name, _)| is_wanted(name))
-            .map(|(name, value)| match &self.arguments {
-                Some(json) if name == "arguments" => ["\"", name, "\":", json].concat(),
-                Some(_) | None => ["\"", name, "\":", &to_json(value)].concat(),
-            })
-            .collect();
-        ["{", &members.join(","), "}"].concat()
+        let mut json = String::with_capacity(512 + self.arguments.as_ref().map_or(0, String::len));
+        json.push('{');
+        for (name, value) in params.filter(|(name, _)| is_wanted(name)) {
+            let comma = if json == "{" { "" } else { "," };
+            json.extend([comma, "\"", name, "\":"]);
+            match &self.arguments {
+                Some(arguments) if name == "arguments" => json += arguments,
+                Some(_) | None => json += &to_json(value),
+            }
+        }
+        json + "}"
     }
 }
 
