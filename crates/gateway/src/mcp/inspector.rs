@@ -58,13 +58,15 @@ impl Inspector {
     /// Continues the current name or scalar.
     pub fn extend_token(&mut self, bytes: &[u8]) {
         let room = TOKEN_MAX_BYTES - self.token.len();
+        self.token.reserve(room);
         self.token.extend_from_slice(&bytes[..bytes.len().min(room)]);
     }
 
     /// Normalizes a name as lenient clients do: Go ignores case, and Pydantic accepts `snake_case`.
     fn folded_token(&self) -> String {
-        let name: String = serde_json::from_slice(&self.token).unwrap_or_default();
-        name.replace('_', "").to_uppercase().to_lowercase()
+        let mut name: String = serde_json::from_slice(&self.token).unwrap_or_default();
+        name.retain(|c| c != '_');
+        name.to_uppercase().to_lowercase()
     }
 
     /// Checks the current member. Its token is empty if its value is an object or array.

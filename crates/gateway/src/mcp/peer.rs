@@ -66,6 +66,7 @@ impl Peer {
     /// headers.
     pub fn post(&self, message: &Message, params: &[headers::Param]) -> Box<Outgoing> {
         let mut outgoing = self.outgoing(Method::POST, Some(message.to_json()));
+        outgoing.headers.reserve(8);
         outgoing.headers.extend(headers::mirror(message, params));
         outgoing
     }

@@ -215,6 +215,7 @@ impl Scanner {
     fn push_json(&mut self, byte: u8) {
         let is_member = byte == b'{' && self.message.depth == 1 && !self.message.is_in_string;
         if is_member && let Some(name) = self.message.outcome() {
+            self.member.reserve(512);
             self.member.extend(name.bytes().chain(*b":"));
             self.progress = Progress::Reading;
             self.inspector.is_error = name.contains("error");
