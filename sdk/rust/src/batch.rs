@@ -148,7 +148,7 @@ impl Batcher {
     /// Returns exactly one result per item.
     async fn send(&self, items: &[String], opened: Instant) -> Result<Vec<Outcome>, Error> {
         let request = Request {
-            json: Some(format!(r#"{{"{}":[{}]}}"#, self.route.field, items.join(",")).into()),
+            json: Some(["{\"", self.route.field, "\":[", &items.join(","), "]}"].concat().into()),
             timeout: Some(self.timeout.saturating_sub(opened.elapsed())),
             is_once: self.is_once,
             ..Request::new(Method::POST, self.route.path)
