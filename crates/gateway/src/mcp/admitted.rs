@@ -8,13 +8,13 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use authrai_client::Caller;
 use authrai_scheduling::Permit;
 use axum::http::{HeaderValue, StatusCode};
 use tokio::time::Instant;
 
 use super::peer::Peer;
 use crate::{
+    credential::Credential,
     exchange::Exchange,
     rejection::{ANSWER_REJECTED, Rejection},
     shared::{CallerKey, Shared},
@@ -40,9 +40,8 @@ pub struct Admitted {
     /// Why the gateway first canceled one of the call's questions.
     pub why_canceled: OnceLock<&'static str>,
     seq: Option<u64>,
-    caller: Arc<Caller>,
+    credential: Arc<Credential>,
     shared: Arc<Shared>,
-    limit_key: CallerKey,
 }
 
 impl Party {
@@ -64,9 +63,8 @@ impl Admitted {
             watch: shared.watcher.watch(&upstream.stream_verifier, caller),
             why_canceled: OnceLock::new(),
             seq,
-            caller: Arc::clone(caller),
+            credential: Arc::clone(&exchange.credential),
             shared: Arc::clone(shared),
-            limit_key: *exchange.permit.key(),
         })
     }
 
@@ -81,7 +79,7 @@ impl Admitted {
         exchange.require(scope)?;
 
         // The host may have refreshed its token while the person was reading the question.
-        let is_same_token = exchange.caller.token_id == self.caller.token_id;
+        let is_same_token = exchange.caller.token_id == self.credential.caller.token_id;
         if !is_same_token && self.watch.may_be_revoked().await {
             return Err(rejected("the call's own token was revoked, or cannot be verified"));
         }
@@ -95,12 +93,12 @@ impl Admitted {
 
     /// Returns an empty permit for memory that counts against the caller's limit.
     pub fn memory(&self) -> Permit<CallerKey> {
-        self.shared.bodies.empty_permit(self.limit_key)
+        self.shared.bodies.empty_permit(self.credential.keys.overall)
     }
 
     /// Counts one more request against the caller's limit, if it has room.
     pub fn request_permit(&self) -> Option<Permit<CallerKey>> {
-        self.shared.admit(self.limit_key).ok()
+        self.shared.admit(self.credential.keys.overall).ok()
     }
 }
 

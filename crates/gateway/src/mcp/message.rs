@@ -150,7 +150,7 @@ impl Incoming {
         };
         let params =
             members.remove("params").filter(|params| !params.is_null()).unwrap_or(json!({}));
-        check_members(&members, |_| false)?;
+        reject_unknown(members.keys().next())?;
         if name.starts_with("notifications/") != id.is_null() {
             return Err(Rejection::bad_request(
                 "A request needs an id, and a notification has none.",
@@ -168,8 +168,7 @@ impl Incoming {
         let params = parse_params(params, names)?;
         let is_resource_ref = params["ref"]["type"] == "ref/resource";
         let kind = if is_resource_ref { Kind::Browse(Feature::Resources) } else { kind };
-        let arguments =
-            if params.get("arguments").is_some() { Some(arguments_in(text)?) } else { None };
+        let arguments = params.get("arguments").map(|_| arguments_in(text)).transpose()?;
         Ok(Self::Message(Message { id, method, kind, params, arguments }))
     }
 }
@@ -272,11 +271,8 @@ fn parse_response(id: Value, mut members: Map<String, Value>) -> Result<Incoming
     Err(Rejection::bad_request("The message needs a method, or an id and a result or an error."))
 }
 
-fn check_members(
-    members: &Map<String, Value>,
-    is_known: impl Fn(&str) -> bool,
-) -> Result<(), Rejection> {
-    match members.keys().find(|name| !is_known(name)) {
+fn reject_unknown(name: Option<&String>) -> Result<(), Rejection> {
+    match name {
         Some(name) => Err(Rejection::bad_request(format!("{} is not allowed here.", quote(name)))),
         None => Ok(()),
     }
@@ -287,7 +283,7 @@ fn parse_params(params: Value, names: &[&str]) -> Result<Value, Rejection> {
         return Err(invalid_params("The params must be an object."));
     };
 
-    check_members(&params, |name| name == "_meta" || names.contains(&name))?;
+    reject_unknown(params.keys().find(|name| *name != "_meta" && !names.contains(&name.as_str())))?;
 
     params.retain(|name, value| !value.is_null() || name == "_meta");
     if params.contains_key(RESPONSES) && !params.contains_key(STATE) {
