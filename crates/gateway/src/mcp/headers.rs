@@ -93,11 +93,11 @@ fn is_mirror(name: &HeaderName) -> bool {
 }
 
 fn check_version(headers: &HeaderMap, message: &Message) -> Result<(), Rejection> {
-    if headers.get_all(VERSION).iter().count() > 1 {
+    let mut versions = headers.get_all(VERSION).iter();
+    let version = versions.next().map(|header| header.to_str().unwrap_or_default());
+    if versions.next().is_some() {
         return Err(mismatch(&VERSION, "is repeated"));
     }
-
-    let version = headers.get(VERSION).map(|header| header.to_str().unwrap_or_default());
     if message.version().is_some_and(|in_body| version != Some(in_body)) {
         return Err(mismatch(&VERSION, "does not match the version in _meta"));
     }
