@@ -199,7 +199,7 @@ pub struct IssuedToken {
 impl IssuedToken {
     /// Describes a token that `issuer` issued to an agent for itself. A replayed response shows the
     /// original issuer, if the token contains it.
-    pub fn new(issued: &SignedToken, issuer: &str, is_repeated: bool) -> Self {
+    pub fn new(mut issued: SignedToken, issuer: &str, is_repeated: bool) -> Self {
         let delegation_chain = DelegationChain::of_agent(issued.details.agent);
         let mut payload = Vec::new();
         let mut issuer = Cow::Borrowed(issuer);
@@ -210,7 +210,7 @@ impl IssuedToken {
         }
 
         let details = Token::new(&issued.details, &delegation_chain, &issuer);
-        Self { details, token: issued.token.to_string() }
+        Self { details, token: std::mem::take(&mut *issued.token) }
     }
 }
 

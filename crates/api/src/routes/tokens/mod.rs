@@ -165,7 +165,7 @@ fn respond<P>(
     let Completed { index, value, replayed } = completed;
     match value {
         TokenOutcome::Granted(issued) => {
-            let value = IssuedToken::new(&issued, issuer, replayed);
+            let value = IssuedToken::new(issued, issuer, replayed);
             Ok(Reply::created(Completed { index, value, replayed }).into_response())
         }
         TokenOutcome::Pending(approval) => Ok(pending(approval.as_ref().into(), index)),
