@@ -95,14 +95,13 @@ impl ResolvedRequest {
     fn new(view: Arc<View>, request: Request, parties: Parties) -> Self {
         let target = request.to_ref().target_service();
         let baseline = Baseline::of(&view.state, request.to_ref(), &parties);
-        let normal_target = match target::normalized(target) {
-            Cow::Borrowed(_) => None,
-            Cow::Owned(normal) => Some(normal),
-        };
+        let origin = RequestOrigin::new(request.to_ref(), &parties);
 
         let tenant = parties.agent.tenant;
-        let origin = RequestOrigin::new(request.to_ref(), &parties);
         let resource = view.state.resources.at(tenant, target).cloned();
+        let key = resource.as_ref().map(|resource| Cow::Borrowed(&*resource.key));
+        let normal = key.unwrap_or_else(|| target::normalized(target));
+        let normal_target = (normal != target).then(|| normal.into_owned());
         Self { request, tenant, view, parties, origin, at: None, normal_target, resource, baseline }
     }
 
