@@ -68,11 +68,10 @@ impl Key {
         aad: &[u8],
         plaintext: &[u8],
     ) -> Vec<u8> {
-        let mut sealed = vec![SEALED_VERSION];
-        sealed.extend(self.version.to_be_bytes());
-        let associated_data = [&sealed, aad].concat();
-        sealed.extend(encrypt(&self.bytes, nonce, &associated_data, plaintext));
-        sealed
+        let mut head = vec![SEALED_VERSION];
+        head.extend(self.version.to_be_bytes());
+        let associated_data = [&head, aad].concat();
+        encrypt(&self.bytes, &head, nonce.into(), &associated_data, plaintext)
     }
 
     /// Decrypts a secret encrypted with this key.

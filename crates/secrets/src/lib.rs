@@ -23,15 +23,15 @@ use zeroize::Zeroizing;
 
 const NONCE_BYTES: usize = 24;
 
-/// Encrypts with XChaCha20-Poly1305. Returns the nonce, and the ciphertext with its tag.
-fn encrypt(key: &[u8; 32], nonce: [u8; NONCE_BYTES], aad: &[u8], plaintext: &[u8]) -> Vec<u8> {
+/// Encrypts with XChaCha20-Poly1305. Returns `head`, the nonce, and the ciphertext with its tag.
+fn encrypt(key: &[u8; 32], head: &[u8], nonce: XNonce, aad: &[u8], plaintext: &[u8]) -> Vec<u8> {
     let ciphertext = XChaCha20Poly1305::new(key.into())
-        .encrypt(&XNonce::from(nonce), Payload { msg: plaintext, aad })
+        .encrypt(&nonce, Payload { msg: plaintext, aad })
         .expect("only gigabytes are too long to encrypt");
-    [nonce.as_slice(), &ciphertext].concat()
+    [head, &nonce, &ciphertext].concat()
 }
 
-/// Decrypts the output of [`encrypt`]. Returns `None` if authentication fails.
+/// Decrypts the output of [`encrypt`] after its head. Returns `None` if authentication fails.
 fn decrypt(key: &[u8; 32], aad: &[u8], encrypted: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
     let (nonce, msg) = encrypted.split_first_chunk::<NONCE_BYTES>()?;
     let cipher = XChaCha20Poly1305::new(key.into());

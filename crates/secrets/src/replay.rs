@@ -53,8 +53,7 @@ impl ReplayKey {
     }
 
     fn seal_with(&self, nonce: [u8; NONCE_BYTES], plaintext: &[u8]) -> Vec<u8> {
-        let encrypted = encrypt(&self.key, nonce, &self.associated_data(), plaintext);
-        [&[VERSION], encrypted.as_slice()].concat()
+        encrypt(&self.key, &[VERSION], nonce.into(), &self.associated_data(), plaintext)
     }
 
     /// Decrypts the output of [`ReplayKey::seal`]. Returns `None` if it was encrypted with a
