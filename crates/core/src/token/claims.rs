@@ -26,16 +26,16 @@ impl TokenRequest {
         let revealed = revealed.as_deref().cloned().unwrap_or_default();
 
         Claims {
-            jti: id.to_string().into(),
+            jti: id.text().to_string().into(),
             rnd: Claims::encode_rnd(entropy),
             iss: self.source.issuer.as_str().into(),
             sub: delegation_chain.subject().into(),
-            client_id: agent.id.to_string().into(),
+            client_id: agent.id.text().to_string().into(),
             aud: self.target_service.as_str().into(),
             scope: self.scope.join(" ").into(),
             iat: issued_at,
             exp: issued_at.saturating_add(self.ttl_s).min(*expires_by),
-            org: agent.tenant.org.to_string().into(),
+            org: agent.tenant.org.text().to_string().into(),
             env: agent.tenant.environment.as_str().into(),
             intent: self.intent.as_deref().map(Into::into),
             context: Some(Box::new(delegation_chain.claims(self.source.may_act, revealed))),
