@@ -24,14 +24,7 @@ use super::cpu_share::worker_threads;
 use crate::limits;
 
 /// A permit for one token request, released when the last clone is dropped.
-#[derive(Clone)]
-pub(super) struct TokenPermit(Arc<Permit<OrgId>>);
-
-impl TokenPermit {
-    pub(super) fn org(&self) -> OrgId {
-        *self.0.key()
-    }
-}
+pub(super) type TokenPermit = Arc<Permit<OrgId>>;
 
 /// A permit for one call. It counts toward both the organization's and the caller's share.
 pub struct CallPermit {
@@ -63,8 +56,7 @@ impl Default for Admission {
 
 impl Admission {
     pub(super) async fn enter(&self, org: OrgId) -> Result<TokenPermit, Full> {
-        let permit = self.delay_rejection(org, self.requests.enter(org)).await?;
-        Ok(TokenPermit(Arc::new(permit)))
+        self.delay_rejection(org, self.requests.enter(org)).await.map(Arc::new)
     }
 
     /// Admits a call if `caller`, a person or an agent, has not exhausted their share.
@@ -79,7 +71,7 @@ impl Admission {
     /// Combines [`Self::enter_caller`] and [`Self::enter`], without delaying a rejection.
     pub(super) fn try_enter_call(&self, org: OrgId, caller: [u8; 16]) -> Option<CallPermit> {
         let caller = self.callers.enter(caller).ok()?;
-        let request = TokenPermit(Arc::new(self.requests.enter(org).ok()?));
+        let request = Arc::new(self.requests.enter(org).ok()?);
         Some(CallPermit { request, caller })
     }
 

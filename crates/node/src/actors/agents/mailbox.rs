@@ -113,10 +113,10 @@ impl Actor for AgentsActor {
         // would pay the latency of a distant node or slow disk twice.
         let is_overdue = matches!(message, AgentsMessage::Measured(_));
         match message {
-            AgentsMessage::Token(request) => state.queue.push(request.permit.org(), request),
+            AgentsMessage::Token(request) => state.queue.push(*request.permit.key(), request),
             AgentsMessage::Calls(calls) => {
                 for call in calls {
-                    state.queue.push(call.permit.org(), Box::new(call));
+                    state.queue.push(*call.permit.key(), Box::new(call));
                 }
             }
             AgentsMessage::Change(change) => change.start(Arc::clone(&state.node)),

@@ -190,7 +190,7 @@ impl Agents {
 
         let completed = call(&self.slot, |reply| {
             AgentsMessage::Token(Box::new(PendingRequest {
-                permit: permit.clone(),
+                permit: Arc::clone(permit),
                 since: Instant::now(),
                 context: context.clone(),
                 evaluated,
