@@ -11,7 +11,7 @@
 //!
 //! A frame is a u32 length followed by that many bytes.
 
-use std::{array, collections::HashMap, iter, ops::Range};
+use std::{array, collections::BTreeMap, iter, ops::Range};
 
 use authrai_core::{Hash, Millis, audit::chain::split, codec};
 use serde::{Deserialize, Serialize};
@@ -88,7 +88,7 @@ pub struct Summary {
 }
 
 /// Per-column dictionaries from key to index.
-type Numbers = [HashMap<Vec<u8>, u16>; COLUMNS];
+type Numbers = [BTreeMap<Vec<u8>, u16>; COLUMNS];
 
 impl Summary {
     /// Creates an empty summary starting at position `first`.
