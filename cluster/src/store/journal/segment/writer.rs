@@ -149,7 +149,8 @@ impl SegmentWriter {
 
     fn write_index(&mut self) -> Result<(), Fatal> {
         let mut postings = std::mem::take(&mut self.postings);
-        postings.sort_unstable();
+        // The ordinals already ascend, and the sort is stable.
+        postings.sort_by_key(|posting| posting.key);
         // A record may have the same tag twice.
         postings.dedup();
 
