@@ -39,48 +39,28 @@ impl Counts {
     }
 
     pub(in crate::audit) const fn to_array(self) -> [u64; 8] {
-        let Self {
-            issued,
-            denied,
-            revoked,
-            calls_allowed,
-            calls_denied,
-            calls_throttled,
-            calls_held,
-            evaluation_errors,
-        } = self;
         [
-            issued,
-            denied,
-            revoked,
-            calls_allowed,
-            calls_denied,
-            calls_throttled,
-            calls_held,
-            evaluation_errors,
+            self.issued,
+            self.denied,
+            self.revoked,
+            self.calls_allowed,
+            self.calls_denied,
+            self.calls_throttled,
+            self.calls_held,
+            self.evaluation_errors,
         ]
     }
 
     pub(in crate::audit) const fn from_array(fields: [u64; 8]) -> Self {
-        let [
-            issued,
-            denied,
-            revoked,
-            calls_allowed,
-            calls_denied,
-            calls_throttled,
-            calls_held,
-            evaluation_errors,
-        ] = fields;
         Self {
-            issued,
-            denied,
-            revoked,
-            calls_allowed,
-            calls_denied,
-            calls_throttled,
-            calls_held,
-            evaluation_errors,
+            issued: fields[0],
+            denied: fields[1],
+            revoked: fields[2],
+            calls_allowed: fields[3],
+            calls_denied: fields[4],
+            calls_throttled: fields[5],
+            calls_held: fields[6],
+            evaluation_errors: fields[7],
         }
     }
 }
