@@ -25,8 +25,7 @@ pub struct Entry {
 impl Entry {
     /// Parses record `seq` and checks that it links to `prev_hash`.
     pub fn read(seq: u64, prev_hash: Hash, record: &[u8]) -> Result<Self, ChainError> {
-        let hash = chain::check(&prev_hash, record)?;
-        let (_, text) = chain::split(record)?;
+        let (hash, text) = chain::check(&prev_hash, record)?;
         Ok(Self { seq, prev_hash, hash, text: text.to_owned() })
     }
 

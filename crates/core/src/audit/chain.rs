@@ -155,15 +155,14 @@ fn parse_record(record: &[u8]) -> Option<(&Hash, &[Hash], &[u8])> {
     Some((hash, roots.as_chunks().0, text))
 }
 
-/// Checks that a journal record follows the event with hash `prev`, and returns the record's own
-/// hash.
+/// Checks that a journal record follows the event with hash `prev`, and [`split`]s it.
 ///
 /// # Errors
 ///
 /// If the record is corrupt or follows a different event.
-pub fn check(prev: &Hash, record: &[u8]) -> Result<Hash, ChainError> {
+pub fn check<'a>(prev: &Hash, record: &'a [u8]) -> Result<(Hash, &'a str), ChainError> {
     let (hash, text) = split(record)?;
-    if event_hash(prev, text.as_bytes()) == hash { Ok(hash) } else { Err(ChainError::WrongHash) }
+    (event_hash(prev, text.as_bytes()) == hash).then_some((hash, text)).ok_or(ChainError::WrongHash)
 }
 
 /// Returns an event's full JSON: `jcs` plus the two hash fields.
@@ -308,8 +307,8 @@ mod tests {
     fn any_changed_byte_breaks_the_chain() {
         let (head, first) = linked(Head::START, &revoked(7));
         let (next, second) = linked(head.clone(), &revoked(8));
-        assert_eq!(check(&[0; 32], &first.bytes), Ok(head.hash));
-        assert_eq!(check(&head.hash, &second.bytes), Ok(next.hash));
+        assert_eq!(check(&[0; 32], &first.bytes).map(|(hash, _)| hash), Ok(head.hash));
+        assert_eq!(check(&head.hash, &second.bytes).map(|(hash, _)| hash), Ok(next.hash));
         // The first row is missing.
         assert_eq!(check(&[0; 32], &second.bytes), Err(ChainError::WrongHash));
         for place in 0..second.bytes.len() {

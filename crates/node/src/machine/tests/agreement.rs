@@ -93,7 +93,7 @@ impl Replicas {
         for record in records {
             assert!(!self.removed_chains.contains(&record.chain), "a removed chain is written");
             let end = self.chain_ends.entry(record.chain.clone()).or_default();
-            *end = chain::check(end, &record.bytes).expect("a link to the previous record");
+            (*end, _) = chain::check(end, &record.bytes).expect("a link to the previous record");
         }
         let organizations = &self.first.state().organizations;
         let is_removed = |key: &Vec<u8>, _: &mut Hash| {
