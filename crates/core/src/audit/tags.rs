@@ -145,8 +145,15 @@ pub(super) fn of(
     if let Some(policy) = subject.policy {
         add_to_history(&policy.text());
     }
-    if needs_actor_id_tag(actor, fact) {
-        add_to_history(&actor_id);
+    match actor {
+        Actor::Node(_) | Actor::Setup => {}
+        // Token issuance would drown out the rest of the key's history.
+        Actor::ApiKey(_) if matches!(fact, Fact::Token(TokenEvent::Issued(..))) => {}
+        Actor::ApiKey(_)
+        | Actor::Agent(_)
+        | Actor::Operator(_)
+        | Actor::Person(_)
+        | Actor::Provider(_) => add_to_history(&actor_id),
     }
     match provenance(fact) {
         Some(provenance) => for_each_party(provenance, add_to_history),
@@ -162,16 +169,6 @@ pub(super) fn of(
 fn push_new(tags: &mut Vec<Vec<u8>>, tag: Vec<u8>) {
     if !tags.contains(&tag) {
         tags.push(tag);
-    }
-}
-
-fn needs_actor_id_tag(actor: &Actor, fact: &Fact) -> bool {
-    match *actor {
-        // Token issuance would drown out the rest of the key's history.
-        Actor::ApiKey(_) => !matches!(fact, Fact::Token(TokenEvent::Issued(..))),
-        Actor::Agent(id) => fact.subject().agent != Some(id),
-        Actor::Operator(_) | Actor::Person(_) | Actor::Provider(_) => true,
-        Actor::Node(_) | Actor::Setup => false,
     }
 }
 
