@@ -215,7 +215,7 @@ impl IssuedToken {
 }
 
 /// A token needs no escapes. `serde_json` checks raw JSON five times faster than it escapes strings.
-fn serialize_token<S: Serializer>(token: &str, serializer: S) -> Result<S::Ok, S::Error> {
+pub fn serialize_token<S: Serializer>(token: &str, serializer: S) -> Result<S::Ok, S::Error> {
     let quoted = ["\"", token, "\""].concat();
     RawValue::from_string(quoted).map_err(S::Error::custom)?.serialize(serializer)
 }

@@ -203,6 +203,7 @@ fn pending(approval: &Approval) -> Problem {
 /// A successful response (RFC 6749, section 5.1; RFC 8693, section 2.2.1).
 #[derive(Serialize)]
 struct Success<'a> {
+    #[serde(serialize_with = "authrai_api_types::token::serialize_token")]
     access_token: &'a str,
     token_type: &'static str,
     expires_in: u64,
