@@ -94,35 +94,6 @@ impl<const COUNTED_MAX_BYTES: usize> Codec<COUNTED_MAX_BYTES> {
         Ok(bytes)
     }
 
-    /// Encodes `value` without a length limit.
-    ///
-    /// # Panics
-    ///
-    /// If `value` cannot be serialized. Plain structs and this crate's enums always serialize.
-    pub fn encode_unlimited<T: Serialize>(&self, value: &T) -> Vec<u8> {
-        serialize(value).expect("plain values serialize into memory")
-    }
-
-    /// Returns the encoded length of `value` without allocating.
-    ///
-    /// # Panics
-    ///
-    /// See [`Codec::encode_unlimited`].
-    pub fn encoded_len<T: Serialize>(&self, value: &T) -> usize {
-        let (body_bytes, _) = measure(value);
-        1 + body_bytes
-    }
-
-    /// Returns the oldest version that can represent `value`, without allocating.
-    ///
-    /// # Panics
-    ///
-    /// See [`Codec::encode_unlimited`].
-    pub fn version_of<T: Serialize>(&self, value: &T) -> Version {
-        let (_, version) = measure(value);
-        version
-    }
-
     /// Decodes a value that spans all of `bytes`.
     ///
     /// # Errors
@@ -160,6 +131,35 @@ impl<const COUNTED_MAX_BYTES: usize> Codec<COUNTED_MAX_BYTES> {
             bytes => Err(CodecError::Leftover { bytes }),
         }
     }
+}
+
+/// Encodes `value` without a length limit.
+///
+/// # Panics
+///
+/// If `value` cannot be serialized. Plain structs and this crate's enums always serialize.
+pub fn encode<T: Serialize>(value: &T) -> Vec<u8> {
+    serialize(value).expect("plain values serialize into memory")
+}
+
+/// Returns the encoded length of `value` without allocating.
+///
+/// # Panics
+///
+/// See [`encode`].
+pub fn encoded_len<T: Serialize>(value: &T) -> usize {
+    let (body_bytes, _) = measure(value);
+    1 + body_bytes
+}
+
+/// Returns the oldest version that can represent `value`, without allocating.
+///
+/// # Panics
+///
+/// See [`encode`].
+pub fn version_of<T: Serialize>(value: &T) -> Version {
+    let (_, version) = measure(value);
+    version
 }
 
 fn serialize<T: Serialize>(value: &T) -> Result<Vec<u8>, bincode::error::EncodeError> {

@@ -79,13 +79,13 @@ stored_record! {
 
 #[test]
 fn every_kind_of_enum_is_stored_with_its_tag() {
-    assert_eq!(Light::ALL.map(|light| CODEC.encode_unlimited(&light)), [[1, 9], [1, 4]]);
+    assert_eq!(Light::ALL.map(|light| encode(&light)), [[1, 9], [1, 4]]);
     assert_eq!(Light::ALL.map(Light::as_str), ["red", "green"]);
     for (item, bytes) in
         [(Tagged::Number(5), &[1, 7, 5][..]), (Tagged::Text("a".into()), &[1, 251, 44, 1, 1, b'a'])]
     {
         assert_eq!(CODEC.encode(&item).as_deref(), Ok(bytes));
-        assert_eq!(CODEC.encoded_len(&item), bytes.len());
+        assert_eq!(encoded_len(&item), bytes.len());
         assert_eq!(CODEC.decode(bytes), Ok(item));
     }
     for (response, bytes) in [
@@ -108,14 +108,14 @@ fn unknown_tags_and_values_over_a_limit_do_not_decode() {
     assert!(malformed(CODEC.decode::<Response>(&[1, 3, 5, 0]).err()), "a light is missing");
     assert!(malformed(CODEC.decode::<Response>(&[1, 3, 5, 7]).err()));
     assert_eq!(CODEC.decode::<Light>(&[]), Err(CodecError::Empty));
-    let long = CODEC.encode_unlimited(&vec![0_u8; 32]);
+    let long = encode(&vec![0_u8; 32]);
     let too_long = CodecError::TooLong { bytes: 34, limit: 32 };
     assert_eq!(CODEC.encode(&vec![0_u8; 32]), Err(too_long.clone()));
     assert_eq!(CODEC.decode::<Vec<u8>>(&long), Err(too_long));
     // An empty string takes one byte, and bincode counts it as eight.
     for (count, fits) in [(32, false), (31, true)] {
         let texts = vec![String::new(); count];
-        let read = Codec::<256>::new(64).decode(&CODEC.encode_unlimited(&texts));
+        let read = Codec::<256>::new(64).decode(&encode(&texts));
         let expected =
             if fits { Ok(texts) } else { Err(CodecError::DecodedTooLarge { limit: 256 }) };
         assert_eq!(read, expected, "{count}");

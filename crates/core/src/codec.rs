@@ -3,12 +3,12 @@
 //! Encoding has no size limit, but decoding does. To keep undecodable commands out of the log, each
 //! command is test-decoded before it is proposed, under a far stricter limit than stored items get.
 
-use authrai_codec::{Codec, Version};
-use serde::{Serialize, de::DeserializeOwned};
+use authrai_codec::Codec;
+use serde::de::DeserializeOwned;
 
 use crate::limits::{PROPOSED_MAX_BYTES, STORED_ITEM_MAX_BYTES};
 
-pub use authrai_codec::{CodecError, stored_enum, stored_tags};
+pub use authrai_codec::{CodecError, encode, encoded_len, stored_enum, stored_tags, version_of};
 
 /// The codec for stored items. Anything that encodes to at most [`STORED_ITEM_MAX_BYTES`] can be
 /// decoded.
@@ -16,33 +16,6 @@ const STORED: Codec<{ 16 * STORED_ITEM_MAX_BYTES }> = Codec::new(STORED_ITEM_MAX
 
 /// The codec that checks new items before they are proposed.
 const PROPOSED: Codec<PROPOSED_MAX_BYTES> = Codec::new(STORED_ITEM_MAX_BYTES);
-
-/// Encodes `item` without a length limit.
-///
-/// # Panics
-///
-/// If `item` cannot be serialized. Plain structs and stored enums always serialize.
-pub fn encode<T: Serialize>(item: &T) -> Vec<u8> {
-    STORED.encode_unlimited(item)
-}
-
-/// Returns the length of the encoded `item` without encoding it.
-///
-/// # Panics
-///
-/// See [`encode`].
-pub fn encoded_len<T: Serialize>(item: &T) -> usize {
-    STORED.encoded_len(item)
-}
-
-/// Returns the oldest version that can represent `item`.
-///
-/// # Panics
-///
-/// See [`encode`].
-pub fn version_of<T: Serialize>(item: &T) -> Version {
-    STORED.version_of(item)
-}
 
 /// Decodes a stored item, which must occupy all of `bytes`.
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, CodecError> {

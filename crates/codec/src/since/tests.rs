@@ -1,7 +1,9 @@
 //! Tests that two releases agree on every item that both can represent.
 
 use super::*;
-use crate::{Codec, CodecError, stored_enum, stored_record, stored_tags};
+use crate::{
+    Codec, CodecError, encode, encoded_len, stored_enum, stored_record, stored_tags, version_of,
+};
 
 const OLD: Codec<4096> = Codec { newest: Version(1), max_bytes: 256 };
 const NEW: Codec<4096> = Codec { newest: Version(3), max_bytes: 256 };
@@ -37,10 +39,10 @@ fn team(is_external: bool) -> Option<Team> {
 fn an_unused_field_changes_neither_bytes_nor_length() {
     let old = vec![OldAgent { id: 7, epoch: 9 }];
     let new = vec![agent(None)];
-    let bytes = OLD.encode_unlimited(&old);
+    let bytes = encode(&old);
 
-    assert_eq!(NEW.encode_unlimited(&new), bytes);
-    assert_eq!(NEW.encoded_len(&new), bytes.len());
+    assert_eq!(encode(&new), bytes);
+    assert_eq!(encoded_len(&new), bytes.len());
     assert_eq!(NEW.decode(&bytes), Ok(new));
 }
 
@@ -51,16 +53,16 @@ fn an_item_has_the_oldest_version_that_can_represent_it() {
         ([agent(None), agent(team(false))], &[2, 7, 0, 9, 7, 1, 8, 9]),
         ([agent(team(true)), agent(None)], &[3, 7, 1, 8, 1, 9, 7, 0, 9]),
     ] {
-        assert_eq!(NEW.encode_unlimited(&agents), bytes);
-        assert_eq!(NEW.encoded_len(&agents), bytes.len());
-        assert_eq!(NEW.version_of(&agents), Version::of_encoded(bytes));
+        assert_eq!(encode(&agents), bytes);
+        assert_eq!(encoded_len(&agents), bytes.len());
+        assert_eq!(version_of(&agents), Version::of_encoded(bytes));
         assert_eq!(NEW.decode(bytes), Ok(agents));
     }
 }
 
 #[test]
 fn an_older_release_rejects_a_used_field_instead_of_misreading_it() {
-    let bytes = NEW.encode_unlimited(&agent(team(false)));
+    let bytes = encode(&agent(team(false)));
     assert_eq!(OLD.decode::<OldAgent>(&bytes), Err(CodecError::Version { found: 2, supported: 1 }));
 }
 
@@ -101,8 +103,8 @@ fn an_item_cannot_claim_an_older_version_than_its_contents() {
     where
         T: Serialize + serde::de::DeserializeOwned + PartialEq + std::fmt::Debug,
     {
-        assert_eq!(NEW.version_of(old), Version(1));
-        let mut bytes = NEW.encode_unlimited(&new);
+        assert_eq!(version_of(old), Version(1));
+        let mut bytes = encode(&new);
         assert_eq!(bytes[0], 2);
         assert_eq!(NEW.decode(&bytes), Ok(new));
 
@@ -124,7 +126,7 @@ struct Measured(u8);
 
 impl From<u8> for Measured {
     fn from(number: u8) -> Self {
-        assert_eq!(NEW.version_of(&team(true)), Version(3));
+        assert_eq!(version_of(&team(true)), Version(3));
         Self(number)
     }
 }
@@ -132,5 +134,5 @@ impl From<u8> for Measured {
 #[test]
 fn a_nested_item_does_not_affect_the_enclosing_one() {
     let item = (Measured(1), agent(team(false)));
-    assert_eq!(NEW.decode(&NEW.encode_unlimited(&item)), Ok(item));
+    assert_eq!(NEW.decode(&encode(&item)), Ok(item));
 }
