@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::{
     Hash, SecretHolders, State,
     collections::{Found, Record, Table},
-    token::{LiveToken, TokenDetails, TokenRecord},
+    token::{LiveToken, TokenAccess, TokenDetails, TokenRecord},
 };
 
 impl State {
@@ -18,7 +18,15 @@ impl State {
             return;
         }
 
-        self.tokens.records.insert(TokenRecord::new(hash, live));
+        self.tokens.records.insert(TokenRecord {
+            live,
+            hash,
+            issued_at: 0,
+            access: None,
+            intent: None,
+            context: None,
+            charged_bytes: 0,
+        });
         self.tokens.by_expiry.insert((live.expires_at, live.id));
         self.tokens.counts.add(tenant, 1);
     }
@@ -29,6 +37,24 @@ impl State {
             let access =
                 details.access(SecretHolders::default(), false, self.policies.epoch(tenant));
             self.tokens.issue(tenant, live, details, access, None);
+        }
+    }
+}
+
+impl TokenDetails {
+    /// Returns the token's access, given the fields that the API does not show.
+    pub(crate) fn access(
+        &self,
+        requesters: SecretHolders,
+        is_replayable: bool,
+        policy_epoch: u64,
+    ) -> TokenAccess {
+        TokenAccess {
+            target_service: Arc::clone(&self.target_service),
+            scope: Arc::clone(&self.scope),
+            requesters,
+            is_replayable,
+            policy_epoch,
         }
     }
 }

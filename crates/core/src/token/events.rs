@@ -6,8 +6,8 @@ use authrai_token::Actor;
 use serde_json::json;
 
 use super::{
-    Denial, DenialSeries, EffectiveStatus, LiveToken, Provenance, RequestId, TokenContext,
-    TokenDetails, TokenRecord, denial_budget,
+    Denial, DenialSeries, EffectiveStatus, LiveToken, Provenance, RequestId, TokenAccess,
+    TokenContext, TokenDetails, TokenRecord, denial_budget,
 };
 use crate::{
     Hash, Millis, State, Subject,
@@ -216,11 +216,13 @@ impl State {
         self.usage.tokens.insert(tenant.org, count);
         self.agents.note_token(details.agent, details.issued_at);
 
-        let access = details.access(
-            provenance.requesters.clone(),
-            provenance.is_replayable,
-            self.policies.epoch(tenant),
-        );
+        let access = TokenAccess {
+            target_service: Arc::clone(&details.target_service),
+            scope: Arc::clone(&details.scope),
+            requesters: provenance.requesters.clone(),
+            is_replayable: provenance.is_replayable,
+            policy_epoch: self.policies.epoch(tenant),
+        };
         self.tokens.issue(tenant, live, details, access, context);
         self.signing_keys.note_expiry(live.signing_key, details.expires_at);
     }

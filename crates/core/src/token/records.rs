@@ -162,38 +162,7 @@ pub struct TokenDetails {
     pub expires_at: Seconds,
 }
 
-impl TokenDetails {
-    /// Returns the token's access, given the fields that the API does not show.
-    pub(crate) fn access(
-        &self,
-        requesters: SecretHolders,
-        is_replayable: bool,
-        policy_epoch: u64,
-    ) -> TokenAccess {
-        TokenAccess {
-            target_service: Arc::clone(&self.target_service),
-            scope: Arc::clone(&self.scope),
-            requesters,
-            is_replayable,
-            policy_epoch,
-        }
-    }
-}
-
 impl TokenRecord {
-    /// Creates a token record without details.
-    pub(crate) fn new(hash: Hash, live: LiveToken) -> Self {
-        Self {
-            live,
-            hash,
-            issued_at: 0,
-            access: None,
-            intent: None,
-            context: None,
-            charged_bytes: 0,
-        }
-    }
-
     /// Returns the token's ancestors, root first.
     pub fn ancestors(&self) -> &[Ancestor] {
         self.context.as_ref().map_or(&[], |context| &context.ancestors)

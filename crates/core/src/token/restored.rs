@@ -4,7 +4,7 @@
 //! several trees is many times slower than filling each tree's leaves in order. The indexes are
 //! built by an [`Indexer`], which the caller can run in parallel with reading the records.
 
-use std::{collections::BTreeMap, io, sync::Arc};
+use std::{io, sync::Arc};
 
 use super::{
     LiveToken, TokenAccess, TokenBlock, TokenFingerprint, TokenLists, TokenRecord, Tokens,
@@ -15,7 +15,7 @@ use super::{
 use crate::{
     State,
     capacity::{RequestMemory, Writer},
-    collections::{Tree, TreeBuilder},
+    collections::{Counts, Tree, TreeBuilder},
     id::{AgentId, PersonId, Tenant, TokenId},
     limits::SNAPSHOT_BLOCK_TOKENS,
 };
@@ -168,10 +168,17 @@ impl<I: Indexer> RestoredTokens<I> {
             self.agents.get_mut(token.agent as usize).ok_or("a token of an unknown agent")?;
         let live =
             LiveToken { id, agent: holder.id, signing_key, token_epoch, expires_at, revoked };
-        let mut record = TokenRecord::new(hash, live);
+        let mut record = TokenRecord {
+            live,
+            hash,
+            issued_at: 0,
+            access: None,
+            intent: None,
+            context: None,
+            charged_bytes: token.charge.bytes,
+        };
         holder.records += 1;
 
-        record.charged_bytes = token.charge.bytes;
         let charged = u64::from(token.charge.bytes);
         match token.charge.person {
             Some(person) => {
@@ -201,9 +208,9 @@ impl<I: Indexer> RestoredTokens<I> {
     ///
     /// If the same access was stored twice.
     pub(crate) fn restore(mut self, state: &mut State) -> Result<(), &'static str> {
-        let mut counts = BTreeMap::new();
+        let mut counts = Counts::default();
         for holder in &self.agents {
-            *counts.entry(holder.tenant).or_default() += holder.records;
+            counts.add(holder.tenant, holder.records);
             self.memory.add(holder.tenant.org, Writer::Agent(holder.id), holder.own_bytes);
         }
 
@@ -215,14 +222,12 @@ impl<I: Indexer> RestoredTokens<I> {
             records,
             accesses: self.accesses.into_iter().collect(),
             by_expiry,
+            counts,
             lists,
             memory: self.memory,
             charged_people: self.charged_people.into_iter().collect(),
             ..Tokens::default()
         };
-        for (tenant, count) in counts {
-            state.tokens.counts.add(tenant, count);
-        }
 
         if state.tokens.accesses.len() != access_count {
             return Err("an access that occurs twice");
