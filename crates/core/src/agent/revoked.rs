@@ -31,7 +31,7 @@ impl State {
     pub(crate) fn recount_revoked(&mut self, id: AgentId) {
         let revoked = &mut self.agents.revoked;
         if let Some((org, bytes)) = revoked.of_agent.remove(&id) {
-            revoked.of_org.subtract(org, bytes);
+            revoked.of_org.subtract(&org, bytes);
         }
 
         if let Some(agent) = self.agents.get(&id)

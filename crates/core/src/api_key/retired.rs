@@ -32,7 +32,7 @@ impl RetiredSecrets {
 
     pub(crate) fn remove(&mut self, secret: &Hash) {
         if let Some((org, _)) = self.secrets.remove(secret) {
-            self.of_org.subtract(org, 1);
+            self.of_org.subtract(&org, 1);
         }
     }
 }

@@ -343,10 +343,10 @@ impl Approvals {
 
         let (_, bytes) = old.quota();
         for requester in old.charged_to() {
-            self.bytes.subtract(requester, bytes);
+            self.bytes.subtract(&requester, bytes);
             if old.status.is_open() {
                 self.open.remove(&(requester, old.source.is_some(), id));
-                self.open_counts.subtract(requester, 1);
+                self.open_counts.subtract(&requester, 1);
             } else {
                 self.ended.remove(&(requester, old.due(), id));
             }

@@ -70,9 +70,9 @@ impl RequestMemory {
     }
 
     pub(crate) fn subtract(&mut self, org: OrgId, writer: Writer, bytes: u64) {
-        self.of_org.subtract(org, bytes);
+        self.of_org.subtract(&org, bytes);
         for member in writer.with_members() {
-            self.of_writer.subtract(member, bytes);
+            self.of_writer.subtract(&member, bytes);
         }
     }
 }

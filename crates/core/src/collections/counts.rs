@@ -34,27 +34,22 @@ impl<K: Ord + Clone> Counts<K> {
 
     /// Adds `number` to the count of `key`.
     pub fn add(&mut self, key: K, number: u64) {
-        match self.numbers.get_mut(&key) {
-            Some(count) => {
-                *count = count.saturating_add(number);
-                self.total = self.total.saturating_add(number);
-            }
-            None => self.set(key, number),
+        self.total = self.total.saturating_add(number);
+        if let Some(count) = self.numbers.get_mut(&key) {
+            *count = count.saturating_add(number);
+        } else if number > 0 {
+            self.numbers.insert(key, number);
         }
     }
 
     /// Subtracts `number` from the count of `key`.
-    pub fn subtract(&mut self, key: K, number: u64) {
-        let rest = self.get(&key).saturating_sub(number);
-        self.set(key, rest);
-    }
-
-    fn set(&mut self, key: K, number: u64) {
-        let old = match number {
-            0 => self.numbers.remove(&key),
-            _ => self.numbers.insert(key, number),
-        };
-        self.total = self.total.saturating_sub(old.unwrap_or(0)).saturating_add(number);
+    pub fn subtract(&mut self, key: &K, number: u64) {
+        let Some(count) = self.numbers.get_mut(key) else { return };
+        self.total = self.total.saturating_sub(number.min(*count));
+        *count = count.saturating_sub(number);
+        if *count == 0 {
+            self.numbers.remove(key);
+        }
     }
 }
 
@@ -69,5 +64,22 @@ impl Estimate {
     /// Returns the count if it is exact.
     pub const fn exact(self) -> Option<u64> {
         if let Self::Exact(count) = self { Some(count) } else { None }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_count_stops_at_zero_and_is_then_removed() {
+        for (added, subtracted, rest) in [(0, 0, 0), (0, 1, 0), (3, 1, 2), (3, 3, 0), (3, 4, 0)] {
+            let mut counts = Counts::default();
+            counts.add("other", 10);
+            counts.add("key", added);
+            counts.subtract(&"key", subtracted);
+            assert_eq!((counts.get(&"key"), counts.total()), (rest, 10 + rest));
+            assert_eq!(counts.iter().count(), 1 + usize::from(rest > 0));
+        }
     }
 }

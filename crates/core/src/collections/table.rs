@@ -273,7 +273,7 @@ impl<R: Record> Table<R> {
         }
 
         let (org, bytes) = old.quota();
-        self.bytes.subtract(org, bytes);
+        self.bytes.subtract(&org, bytes);
         Some(old)
     }
 }

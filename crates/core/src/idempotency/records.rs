@@ -157,12 +157,12 @@ impl IdempotencyRecords {
 
         match old.charge {
             ReplyCharge::Writer(writer) => {
-                self.bytes.subtract(old.org, old.quota_bytes());
+                self.bytes.subtract(&old.org, old.quota_bytes());
                 self.request_memory.subtract(old.org, writer, old.memory_bytes());
             }
             ReplyCharge::Objects => {
-                self.bytes.subtract(old.org, old.quota_bytes());
-                self.object_memory.subtract(old.org, old.memory_bytes());
+                self.bytes.subtract(&old.org, old.quota_bytes());
+                self.object_memory.subtract(&old.org, old.memory_bytes());
             }
             ReplyCharge::Reserve(_) => {
                 self.reserved.remove(&(old.org, old.stored_at, old.id));

@@ -153,17 +153,17 @@ impl Marks {
         if marks.is_empty() {
             self.tenants.remove(&tenant);
         }
-        self.counts.subtract(tenant, 1);
+        self.counts.subtract(&tenant, 1);
         if matches!(key.target, MarkTarget::Name(_)) {
-            self.freed_names.subtract((tenant, key.kind), 1);
+            self.freed_names.subtract(&(tenant, key.kind), 1);
         }
     }
 
     pub(crate) fn remove_tenant(&mut self, tenant: Tenant) {
         self.tenants.remove(&tenant);
-        self.counts.subtract(tenant, u64::MAX);
+        self.counts.subtract(&tenant, u64::MAX);
         for kind in ObjectKind::ALL {
-            self.freed_names.subtract((tenant, kind), u64::MAX);
+            self.freed_names.subtract(&(tenant, kind), u64::MAX);
         }
     }
 }

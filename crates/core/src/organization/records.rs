@@ -211,7 +211,7 @@ impl Organizations {
 
     pub(crate) fn remove(&mut self, id: OrgId) {
         let Some(old) = self.table.remove(&id) else { return };
-        self.on_plan.subtract(old.plan.clone(), 1);
+        self.on_plan.subtract(&old.plan, 1);
         self.inactive.remove(&id);
         self.deletions.remove(id);
     }
@@ -226,7 +226,7 @@ impl Organizations {
 
         self.on_plan.add(org.plan.clone(), 1);
         if let Some(old) = self.table.insert(org) {
-            self.on_plan.subtract(old.plan.clone(), 1);
+            self.on_plan.subtract(&old.plan, 1);
         }
     }
 }

@@ -169,7 +169,7 @@ impl Policies {
         }
 
         match old {
-            Some(old) => self.steps.subtract(old.tenant, old.active_steps()),
+            Some(old) => self.steps.subtract(&old.tenant, old.active_steps()),
             None => self.windows.adopt(policy.tenant, policy.id),
         }
         self.steps.add(policy.tenant, policy.active_steps());
@@ -180,6 +180,6 @@ impl Policies {
         let Some(policy) = self.table.remove(&id) else { return };
         self.windows.orphan(policy.tenant, id);
         self.rule_digests.remove(&id);
-        self.steps.subtract(policy.tenant, policy.active_steps());
+        self.steps.subtract(&policy.tenant, policy.active_steps());
     }
 }

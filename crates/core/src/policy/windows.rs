@@ -126,9 +126,9 @@ impl Windows {
             return;
         }
 
-        self.of_policy.subtract(key.policy, 1);
+        self.of_policy.subtract(&key.policy, 1);
         if let Some(tenant) = tenant {
-            self.of_tenant.subtract(tenant, 1);
+            self.of_tenant.subtract(&tenant, 1);
         } else if self.of_policy.get(&key.policy) == 0 {
             self.orphaned.remove(&key.policy);
         }
@@ -143,7 +143,7 @@ impl Windows {
     /// Stops counting a deleted policy's windows toward its tenant's usage.
     pub(super) fn orphan(&mut self, tenant: Tenant, policy: PolicyId) {
         let number = self.of_policy.get(&policy);
-        self.of_tenant.subtract(tenant, number);
+        self.of_tenant.subtract(&tenant, number);
         if number > 0 {
             self.orphaned.insert(policy);
         }

@@ -203,7 +203,7 @@ impl ProtectedResources {
         }
         self.by_name.remove(&(old.tenant, folded_name(&old.name)));
         if let Some(agent) = old.agent {
-            self.of_agent.subtract(agent, 1);
+            self.of_agent.subtract(&agent, 1);
         }
     }
 }

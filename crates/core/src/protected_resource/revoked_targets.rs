@@ -75,7 +75,7 @@ impl RevokedTargets {
     pub(super) fn remove(&mut self, tenant: Tenant, key: &Arc<str>) {
         if let Some(old) = self.all.remove(&(tenant, Arc::clone(key))) {
             self.by_time.remove(&(tenant, old.at, Arc::clone(key)));
-            self.counts.subtract(tenant, 1);
+            self.counts.subtract(&tenant, 1);
         }
     }
 }

@@ -198,7 +198,7 @@ impl Tokens {
         self.revoked_at.remove(&id);
         self.by_expiry.remove(&(live.expires_at, id));
 
-        self.counts.subtract(tenant, 1);
+        self.counts.subtract(&tenant, 1);
         let person = self.charged_people.remove(&id).map(|(_, person)| person);
         self.memory.subtract(tenant.org, Writer::new(live.agent, person), charged_bytes.into());
 

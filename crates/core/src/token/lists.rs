@@ -246,7 +246,7 @@ impl TokenLists {
         if let Some(dependency) = Dependency::of(record.context.as_deref())
             && let Some(counts) = key_lists.dependent.get_mut(&(tenant, token.agent))
         {
-            counts.subtract(dependency, 1);
+            counts.subtract(&dependency, 1);
             if counts.total() == 0 {
                 key_lists.dependent.remove(&(tenant, token.agent));
             }

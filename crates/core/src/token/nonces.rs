@@ -54,9 +54,9 @@ impl Nonces {
 
     pub(crate) fn remove(&mut self, tenant: Tenant, agent: AgentId, nonce: Hash) {
         if self.used.remove(&(agent, nonce)).is_some() {
-            self.users.subtract(nonce, 1);
-            self.of_agent.subtract(agent, 1);
-            self.of_tenant.subtract(tenant, 1);
+            self.users.subtract(&nonce, 1);
+            self.of_agent.subtract(&agent, 1);
+            self.of_tenant.subtract(&tenant, 1);
         }
     }
 }

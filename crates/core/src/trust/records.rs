@@ -184,6 +184,6 @@ impl Identities {
     pub(crate) fn remove(&mut self, id: IdentityId) {
         let Some(old) = self.table.remove(&id) else { return };
         self.by_issuer.remove(&(old.issuer, id));
-        self.at_issuer.subtract(old.issuer, 1);
+        self.at_issuer.subtract(&old.issuer, 1);
     }
 }
