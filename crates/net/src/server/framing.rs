@@ -105,7 +105,7 @@ impl Framing {
 
     /// Processes a complete line. Returns whether it makes its request ambiguous.
     fn finish_line(&mut self) -> bool {
-        let kept = std::mem::take(&mut self.line);
+        let kept = self.line.as_slice();
         let is_cut = std::mem::take(&mut self.line_is_cut);
         let line = kept.trim_ascii();
         let is_empty = line.is_empty() && !is_cut;
@@ -117,12 +117,20 @@ impl Framing {
             State::Trailers if kept == b"\r\n" => State::Between,
             State::Between if line.starts_with(b"PRI * HTTP/2") => State::Ignored,
             State::Between => State::Headers,
-            State::Headers if is_empty => return self.finish_head(),
+            State::Headers if is_empty => {
+                self.heads += 1;
+                match std::mem::take(&mut self.head) {
+                    Head { has_length: true, has_coding: true, .. } => return self.stop(),
+                    Head { is_chunked: true, .. } => State::ChunkLength,
+                    Head { length: Some(length @ 1..), .. } => State::Skipping(length, After::Body),
+                    Head { .. } => State::Between,
+                }
+            }
             State::Headers => {
                 self.head.read(line, is_cut);
                 State::Headers
             }
-            State::ChunkLength => match chunk_length(&kept) {
+            State::ChunkLength => match chunk_length(kept) {
                 Some(0) => State::Trailers,
                 Some(length) => State::Skipping(length, After::Chunk),
                 None => return self.stop(),
@@ -133,8 +141,6 @@ impl Framing {
             state @ (State::Skipping(..) | State::Ignored) => state,
         };
 
-        // Reuses the buffer for the next line.
-        self.line = kept;
         self.line.clear();
         false
     }
@@ -143,43 +149,29 @@ impl Framing {
         self.state = State::Ignored;
         true
     }
-
-    fn finish_head(&mut self) -> bool {
-        self.heads += 1;
-        let head = std::mem::take(&mut self.head);
-        if head.has_length && head.has_coding {
-            return self.stop();
-        }
-
-        self.state = match (head.is_chunked, head.length) {
-            (true, _) => State::ChunkLength,
-            (false, Some(length @ 1..)) => State::Skipping(length, After::Body),
-            (false, _) => State::Between,
-        };
-        false
-    }
 }
 
 impl Head {
     fn read(&mut self, line: &[u8], is_cut: bool) {
-        let Some(colon) = memchr(b':', line) else { return };
-        let name = &line[..colon];
-        let value = line[colon + 1..].trim_ascii();
-
-        if name.eq_ignore_ascii_case(b"content-length") {
+        if let Some(value) = value_after(b"content-length:", line) {
             self.has_length = true;
-            self.length = str::from_utf8(value).unwrap_or_default().parse().ok();
+            self.length = value.parse().ok();
             // A truncated line hides the real length, so treat the request as ambiguous.
             self.has_coding |= is_cut;
-        } else if name.eq_ignore_ascii_case(b"transfer-encoding") {
+        } else if let Some(codings) = value_after(b"transfer-encoding:", line) {
             self.has_coding = true;
-            let codings = str::from_utf8(value).unwrap_or_default();
             let last = codings.rsplit(',').next().unwrap_or_default();
             self.is_chunked = last.trim().eq_ignore_ascii_case("chunked");
             // A truncated line hides the final coding, so treat this request as ambiguous too.
             self.has_length |= is_cut;
         }
     }
+}
+
+/// Returns a header's value if its line starts with `name` in any case. Invalid UTF-8 reads as empty.
+fn value_after<'a>(name: &[u8], line: &'a [u8]) -> Option<&'a str> {
+    let (start, value) = line.split_at_checked(name.len())?;
+    start.eq_ignore_ascii_case(name).then(|| str::from_utf8(value.trim_ascii()).unwrap_or_default())
 }
 
 /// Parses a chunk size. Returns `None` if it is invalid or longer than the kept part of the line.
