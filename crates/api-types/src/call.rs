@@ -20,7 +20,7 @@ use authrai_core::{
     verify::VerifyRequest,
 };
 use serde::Serialize;
-use serde_json::value::RawValue;
+use serde_json::{Value, value::RawValue};
 use sha2::{Digest, Sha256};
 use utoipa::ToSchema;
 
@@ -37,7 +37,7 @@ request_body! {
         /// The name of the tool.
         required tool: String as schema::ToolName = rules::string,
         /// The arguments exactly as the tool will receive them.
-        required_verbatim arguments: String as schema::Arguments = rules::source_text,
+        required_verbatim arguments: (Value, String) as schema::Arguments = rules::with_source,
         /// The resource that runs the tool. The token must be for this resource.
         required target_service: String as schema::TargetService = target_service,
         /// The scopes that the call needs, without `*`. If the resource lists the tool, the tool's
@@ -78,13 +78,10 @@ pub struct CallBody {
 impl FromFields for CallBody {
     fn read(fields: &mut Fields) -> Option<Self> {
         let body = DecideCall::read(fields)?;
-        let call = match ToolCall::new(body.tool, &body.arguments, body.call_id) {
-            Ok(call) => call,
-            Err(error) => {
-                fields.add_error(&error.field, error.message);
-                return None;
-            }
-        };
+        let (value, json) = body.arguments;
+        let call = ToolCall::with_value(body.tool, &json, Some(value), body.call_id)
+            .map_err(|error| fields.add_error(&error.field, error.message))
+            .ok()?;
 
         Some(Self {
             call,

@@ -116,9 +116,9 @@ impl<'a> Arguments<'a> {
     }
 
     /// Returns the RFC 8785 form, except that numbers beyond 2^53 stay as written.
-    pub(crate) fn into_canonical(mut self) -> String {
+    pub(crate) fn into_canonical(mut self) -> Verbatim<'a> {
         canonicalize(&mut self.0);
-        self.0.to_string()
+        self.0
     }
 }
 

@@ -6,7 +6,7 @@ pub mod visible;
 use std::sync::Arc;
 
 use authrai_codec::Sha256;
-use serde_json::json;
+use serde_json::Value;
 
 pub use crate::arguments::{ARGUMENTS_DEPTH_MAX, CallError, folded, folds_to, shown_name};
 use crate::{
@@ -59,6 +59,16 @@ impl ToolCall {
     ///
     /// Describes the first invalid value. Its path starts with `tool`, `call_id` or `arguments`.
     pub fn new(tool: String, arguments: &str, call_id: Option<String>) -> Result<Self, CallError> {
+        Self::with_value(tool, arguments, serde_json::from_str(arguments).ok(), call_id)
+    }
+
+    /// Like [`Self::new`], given the result of parsing `arguments`.
+    pub fn with_value(
+        tool: String,
+        arguments: &str,
+        value: Option<Value>,
+        call_id: Option<String>,
+    ) -> Result<Self, CallError> {
         check_tool_name(&tool).map_err(|rule| CallError::new("tool", rule))?;
         let arguments = Arguments::parse(arguments)?;
         if let Some(id) = &call_id {
@@ -66,12 +76,10 @@ impl ToolCall {
         }
 
         let json: Arc<str> = arguments.to_string().into();
-        let visible = Arc::new(Visible::of(&json, arguments.values()));
-        let digest = Sha256::new()
-            .chain_update(format!("[\"{tool}\",{},", json!(call_id)))
-            .chain_update(arguments.into_canonical())
-            .chain_update("]");
-        Ok(Self { tool, call_id, arguments: json, visible, digest: digest.finalize() })
+        let visible = Arc::new(Visible::of(&json, value, arguments.values()));
+        let canonical = serde_json::to_vec(&(&tool, &call_id, arguments.into_canonical()));
+        let digest = Sha256::digest(canonical.expect("parsed JSON can be written"));
+        Ok(Self { tool, call_id, arguments: json, visible, digest })
     }
 }
 
@@ -111,6 +119,12 @@ mod tests {
                 assert_eq!(one.digest, digest, "{canonical}");
             }
         }
+    }
+
+    #[test]
+    fn the_digest_covers_the_escaped_call_id() {
+        let call = ToolCall::new("a/b".into(), "{}", Some("\"é".into())).unwrap();
+        assert_eq!(call.digest, Sha256::digest(r#"["a/b","\"é",{}]"#));
     }
 
     #[test]

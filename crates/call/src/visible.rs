@@ -32,14 +32,12 @@ pub enum Visible {
 }
 
 impl Visible {
-    /// Parses `json` if it is small. `values` is the number of values in it.
-    pub(crate) fn of(json: &Arc<str>, values: usize) -> Self {
-        if values <= PARSED_VALUES_MAX
-            && json.len() <= PARSED_MAX_BYTES
-            && let Ok(arguments) = serde_json::from_str(json)
-        {
-            return Self::Whole(arguments);
+    /// Keeps the parsed `json` if it is small. `values` is the number of values in it.
+    pub(crate) fn of(json: &Arc<str>, parsed: Option<Value>, values: usize) -> Self {
+        let is_small = values <= PARSED_VALUES_MAX && json.len() <= PARSED_MAX_BYTES;
+        match parsed {
+            Some(arguments) if is_small => Self::Whole(arguments),
+            _ => Self::Unparsed { json: Arc::clone(json), values },
         }
-        Self::Unparsed { json: Arc::clone(json), values }
     }
 }

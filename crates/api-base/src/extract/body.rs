@@ -366,7 +366,7 @@ mod tests {
 
         impl FromFields for Source {
             fn read(fields: &mut Fields) -> Option<Self> {
-                fields.required_verbatim("a", rules::source_text).map(Self)
+                fields.required_verbatim("a", rules::with_source).map(|(_, json)| Self(json))
             }
         }
 

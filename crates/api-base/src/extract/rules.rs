@@ -169,9 +169,9 @@ pub fn array<T>(
     }
 }
 
-/// Accepts any value of a verbatim field, and returns its JSON.
-pub fn source_text(_: Value, json: &str) -> Checked<String> {
-    Ok(json.to_owned())
+/// Accepts any value of a verbatim field, and returns it with its JSON.
+pub fn with_source(value: Value, json: &str) -> Checked<(Value, String)> {
+    Ok((value, json.to_owned()))
 }
 
 /// Accepts an [`array()`] without duplicates.

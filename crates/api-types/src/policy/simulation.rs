@@ -84,13 +84,14 @@ request_body! {
         /// The name of the tool.
         required tool: String as schema::ToolName = rules::string,
         /// The arguments that the tool would receive.
-        required_verbatim arguments: String as schema::Arguments = rules::source_text,
+        required_verbatim arguments: (Value, String) as schema::Arguments = rules::with_source,
     }
 }
 
 fn read_call(value: Value, json: &str) -> Checked<ToolCall> {
     let SimulatedCall { tool, arguments } = fields::object_with_source(value, Some(json))?;
-    ToolCall::new(tool, &arguments, None)
+    let (value, json) = arguments;
+    ToolCall::with_value(tool, &json, Some(value), None)
         .map_err(|error| FieldErrors(vec![(format!(".{}", error.field), error.message)]))
 }
 
