@@ -96,13 +96,13 @@ impl FromFields for CallBody {
 }
 
 impl CallBody {
-    /// Returns the conditions that `token` must meet, other than the required scopes.
-    pub fn conditions<'a>(&'a self, token: &'a str) -> VerifyRequest<'a> {
+    /// Returns the conditions that the token must meet, other than the required scopes.
+    pub fn conditions(&self) -> VerifyRequest<'_> {
         VerifyRequest {
             target_service: Some(&self.target_service),
             environment: Some(self.environment),
             organization: Some(self.organization),
-            ..VerifyRequest::of(token)
+            ..VerifyRequest::default()
         }
     }
 }

@@ -30,7 +30,6 @@ use crate::{
 /// A valid access token. It is verified before the request body is read, so its target has not yet
 /// been checked against the call.
 pub struct AccessToken {
-    pub text: String,
     pub tenant: Tenant,
     /// The ID that the call is charged to: the person's, or else the agent's.
     pub caller: [u8; 16],
@@ -52,7 +51,7 @@ impl FromRequestParts<App> for AccessToken {
         }
 
         let holder = holder?;
-        let token = Self::new(text.to_owned(), holder, &parts.extensions);
+        let token = Self::new(holder, &parts.extensions);
         let client = holder.share().charge(app, &mut parts.extensions);
         token.count(app, &parts.extensions)?;
 
@@ -62,10 +61,12 @@ impl FromRequestParts<App> for AccessToken {
 }
 
 impl AccessToken {
-    fn new(text: String, holder: Holder, extensions: &Extensions) -> Self {
+    fn new(holder: Holder, extensions: &Extensions) -> Self {
         let Holder { token, tenant, agent, caller } = holder;
-        let context = context_of(Actor::Agent(agent), tenant.org, extensions);
-        Self { text, tenant, caller, id: token, context }
+        let is_test = tenant.environment == Environment::Test;
+        let mut context = context_of(Actor::Agent(agent), tenant.org, extensions);
+        context.lane = Lane { is_agent: true, is_test, is_urgent: false };
+        Self { tenant, caller, id: token, context }
     }
 
     /// Verifies the token of a batched call. Returns `None` if a single lookup is not enough to
@@ -74,10 +75,10 @@ impl AccessToken {
     /// # Errors
     ///
     /// [`Code::INVALID_TOKEN`], or [`Code::VERIFICATION_UNAVAILABLE`] without a lease.
-    pub fn try_verify(app: &App, text: String, extensions: &Extensions) -> ApiResult<Option<Self>> {
+    pub fn try_verify(app: &App, text: &str, extensions: &Extensions) -> ApiResult<Option<Self>> {
         let verifier = Verifier::for_call(app, Client::anonymous(extensions));
-        let holder = verifier.try_verify(any_target(&text), holder_in)?.transpose()?;
-        Ok(holder.map(|holder| Self::new(text, holder, extensions)))
+        let holder = verifier.try_verify(any_target(text), holder_in)?.transpose()?;
+        Ok(holder.map(|holder| Self::new(holder, extensions)))
     }
 
     /// Counts a call against the caller's rate limit.
@@ -97,7 +98,7 @@ impl AccessToken {
         Arc::clone(&app.views.without_lease())
     }
 
-    /// Checks this token against further `conditions`. `view` should come from [`Self::view`].
+    /// Checks this token against `conditions`, whose `token` is ignored, in a [`Self::view`].
     ///
     /// # Errors
     ///
@@ -124,11 +125,7 @@ impl AccessToken {
 
     /// Returns the context for the caller's commands.
     pub fn context(&self) -> RequestContext {
-        let is_test = self.tenant.environment == Environment::Test;
-        RequestContext {
-            lane: Lane { is_agent: true, is_test, is_urgent: false },
-            ..self.context.clone()
-        }
+        self.context.clone()
     }
 }
 

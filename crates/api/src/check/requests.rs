@@ -14,6 +14,7 @@ use authrai_core::{
     id::{AgentId, TokenId},
     limits::TTL_DEFAULT_S,
     token::{Basis, ClientAuth, GrantType, SignedRequest, TokenRequest, TokenSource},
+    verify::VerifyRequest,
 };
 use authrai_node::actors::{CommandError, Sandbox, SandboxDecision};
 use serde_json::json;
@@ -123,7 +124,8 @@ impl Requests {
         let body: CallBody = fields::read(body).map_err(Problem::invalid)?;
 
         let view = self.sandbox.view();
-        let valid = AccessToken::check(&view, &body.conditions(&token.text))?;
+        let conditions = VerifyRequest { token: &token.text, ..body.conditions() };
+        let valid = AccessToken::check(&view, &conditions)?;
         let request = request_for(&view.state, &valid, body)?;
 
         let decided = self.sandbox.decide(Actor::Agent(request.agent), &request.into());

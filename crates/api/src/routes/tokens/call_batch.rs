@@ -124,7 +124,7 @@ struct Authenticated {
 
 fn authenticate(app: &App, item: &RawValue, extensions: &Extensions) -> ApiResult<Authenticated> {
     let BatchedCall { token, call } = BatchedCall::parse(item)?;
-    let token = AccessToken::try_verify(app, token, extensions)?
+    let token = AccessToken::try_verify(app, &token, extensions)?
         .ok_or_else(|| send_alone("its token is unknown to this node, or is about to expire"))?;
     Ok(Authenticated { token, call })
 }

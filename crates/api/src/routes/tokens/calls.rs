@@ -120,7 +120,7 @@ pub(super) struct CheckedCall<'a> {
 impl<'a> CheckedCall<'a> {
     /// Checks a call in a `view` that was loaded after `token` was verified.
     pub(super) fn new(view: &'a View, token: AccessToken, body: CallBody) -> ApiResult<Self> {
-        let valid = token.recheck(view, &body.conditions(&token.text))?;
+        let valid = token.recheck(view, &body.conditions())?;
         let request = Arc::new(request_for(&view.state, &valid, body)?);
         Ok(Self { token, state: &view.state, valid, request })
     }
@@ -296,8 +296,7 @@ async fn get(
 async fn find(app: &App, token: &AccessToken, id: ApprovalId) -> ApiResult<Arc<Approval>> {
     let look_up = || {
         let view = token.view(app);
-        let conditions =
-            VerifyRequest { is_for_any_target: true, ..VerifyRequest::of(&token.text) };
+        let conditions = VerifyRequest { is_for_any_target: true, ..VerifyRequest::default() };
         let valid = token.recheck(&view, &conditions)?;
         ApiResult::Ok(view.state.approval_for(valid.token_id, id).cloned())
     };
