@@ -8,9 +8,10 @@ use std::borrow::Cow;
 
 use authrai_api_base::extract::{Checked, query_parameters, request_body, rules};
 use authrai_core::{
-    State,
+    ShortText, State,
     id::{AgentId, ApprovalId, GrantId, ResourceId, TokenId},
     limits,
+    rfc3339::short_seconds,
     token::{
         ANY_TARGET, ClientAuth, DelegationChain, GrantType, SignedRequest, TokenDetails,
         TokenRecord, TokenRequest, TokenSearch, TokenSource, TokenSubject,
@@ -22,7 +23,7 @@ use serde::{Deserialize, Serialize, Serializer, ser::Error};
 use serde_json::{Value, value::RawValue};
 use utoipa::ToSchema;
 
-use super::{A_TOKEN_ID, AN_AGENT_ID, schema, time_s};
+use super::{A_TOKEN_ID, AN_AGENT_ID, schema};
 
 request_body! {
     /// A token request.
@@ -117,9 +118,11 @@ pub(super) fn target_service(value: Value) -> Checked<String> {
 #[derive(Debug, Serialize, ToSchema)]
 pub struct Token {
     /// The token's unique identifier, which is also its `jti` claim.
-    pub token_id: schema::TokenId,
+    #[schema(value_type = schema::TokenId)]
+    pub token_id: ShortText,
     /// The ID of the agent that the token was issued to.
-    pub agent_id: schema::AgentId,
+    #[schema(value_type = schema::AgentId)]
+    pub agent_id: ShortText,
     /// The actions that the token allows, such as `db.read`, or `db.*` for everything under `db`.
     #[schema(examples(json!(["secrets.read", "db.write"])))]
     pub scope: Vec<String>,
@@ -129,9 +132,11 @@ pub struct Token {
     #[schema(required)]
     pub intent: Option<String>,
     /// When the token was issued.
-    pub issued_at: schema::Timestamp,
+    #[schema(value_type = schema::Timestamp)]
+    pub issued_at: ShortText,
     /// When the token expires.
-    pub expires_at: schema::Timestamp,
+    #[schema(value_type = schema::Timestamp)]
+    pub expires_at: ShortText,
     /// The token's `iss` claim.
     pub issuer: String,
     /// The token's `sub` claim: the agent or person on whose behalf it acts.
@@ -173,13 +178,13 @@ impl Token {
             parent_token_id: ancestors.last().map(|id| schema::TokenId(id.to_string())),
             root_token_id: ancestors.first().map(|id| schema::TokenId(id.to_string())),
             depth: ancestors.len(),
-            token_id: schema::TokenId(details.id.to_string()),
-            agent_id: schema::AgentId(details.agent.to_string()),
+            token_id: details.id.text(),
+            agent_id: details.agent.text(),
             scope: details.scope.to_vec(),
             target_service: details.target_service.to_string(),
             intent: details.intent.as_deref().map(str::to_owned),
-            issued_at: time_s(details.issued_at),
-            expires_at: time_s(details.expires_at),
+            issued_at: short_seconds(details.issued_at),
+            expires_at: short_seconds(details.expires_at),
         }
     }
 }
