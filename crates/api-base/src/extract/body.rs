@@ -129,10 +129,7 @@ pub async fn read<T: FromFields>(
 ) -> Result<T, Problem> {
     let json_limits = BodyLimit::of(&parts.extensions).json.unwrap_or(limits::SHORT_BODY_JSON);
     let notes = parts.headers.contains_key(&IDEMPOTENCY_KEY).then(|| Notes::of(&parts.extensions));
-    let large = match parts.extensions.get::<LargeBody>() {
-        Some(large) if is_slow_to_parse(&bytes) => Some(large),
-        _ => None,
-    };
+    let large = parts.extensions.get::<LargeBody>().filter(|_| is_slow_to_parse(&bytes));
 
     let work = move || {
         let value = parse(&bytes, json_limits)?;
