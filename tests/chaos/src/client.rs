@@ -1,6 +1,7 @@
 //! The harness's API client, which also classifies each response for the history.
 
 mod gateways;
+mod idempotency;
 pub mod oauth;
 pub mod pages;
 
@@ -17,18 +18,6 @@ const WRITE_MAX: Duration = Duration::from_secs(8);
 /// The lifetime of tokens in the history. It exceeds any run, because the checker assumes they
 /// never expire.
 pub const TTL_S: u64 = 86_400;
-/// How the paths end to which the SDKs post with an `Idempotency-Key`.
-const KEYED_PATHS: &[&str] = &[
-    "/agents",
-    "/api-keys",
-    "/organizations",
-    "/people",
-    "/policies",
-    "/resources",
-    "/sign-in-link",
-    "/tokens",
-    "/webhooks",
-];
 
 /// The result of a write: its outcome and, on success, the response body.
 pub struct Written {
@@ -53,8 +42,7 @@ pub struct Extra {
 impl Extra {
     /// Returns the headers with which an SDK posts to `path`.
     pub fn for_post(path: &str) -> Self {
-        let is_keyed = KEYED_PATHS.iter().any(|end| path.ends_with(end));
-        let idempotency_key = is_keyed.then(|| format!("{:032x}", fastrand::u128(..)));
+        let idempotency_key = idempotency::key_for(path);
         Self { idempotency_key, min_index: None }
     }
 
