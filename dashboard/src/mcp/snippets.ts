@@ -113,6 +113,8 @@ export function gateway(
 /** Each host's instructions and the snippet to copy. */
 export type Hosts = Record<string, [string, string]>;
 
+const UNTESTED = "This setup has not been tested.";
+
 /** `method` is the request that the Inspector sends. */
 export function hosts(
   { name, identifier }: Pick<Server, "name" | "identifier">,
@@ -127,7 +129,7 @@ export function hosts(
       `claude mcp add --transport http ${key} ${url}\nclaude mcp login ${key}\nclaude mcp list`,
     ],
     "Claude.ai and ChatGPT": [
-      "Add this URL as a custom connector. These hosts connect from the internet, so your server and AuthRAI need public HTTPS URLs.",
+      `Add this URL as a custom connector. These hosts connect from the internet, so your server and AuthRAI need public HTTPS URLs. ${UNTESTED}`,
       identifier,
     ],
     Codex: ["Run this command.", `codex mcp add ${key} --url ${url}`],
@@ -136,11 +138,11 @@ export function hosts(
       `gemini mcp add --scope user --transport http ${key} ${url}`,
     ],
     Cursor: [
-      `Save this as .cursor/mcp.json in your project, and connect ${key} in the MCP settings.`,
+      `Save this as .cursor/mcp.json in your project, and connect ${key} in the MCP settings. ${UNTESTED}`,
       `{ "mcpServers": { "${key}": { "url": ${json} } } }`,
     ],
     "VS Code": [
-      `Save this as .vscode/mcp.json in your project, and start ${key}.`,
+      `Save this as .vscode/mcp.json in your project, and start ${key}. ${UNTESTED}`,
       `{ "servers": { "${key}": { "type": "http", "url": ${json} } } }`,
     ],
     Inspector: [

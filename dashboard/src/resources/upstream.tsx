@@ -17,7 +17,7 @@ export function Upstream({ resource }: { resource: Resource }) {
   const how = isOAuth ? "signs in at the upstream" : "enters their own API key";
   return (
     <Panel
-      title="Personal accounts"
+      title="Personal accounts (preview)"
       description={`Each person ${how} when they connect a host. Changing these settings revokes all of the resource's grants.`}
     >
       <Facts

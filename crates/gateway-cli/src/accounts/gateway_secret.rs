@@ -52,7 +52,8 @@ async fn create(setup: &Setup<'_>, config: &Config, name: &str) -> Result<Resour
 
     print(&format!(
         "\nEach person connects their own account when they consent. The gateway fetches their \
-         credentials\nwith the secret in {}, which git ignores.\n",
+         credentials\nwith the secret in {}, which git ignores.\nPersonal accounts are a \
+         preview, and have not been tested with a real vendor.\n",
         path.display()
     ))?;
     Ok(resource)
