@@ -15,7 +15,7 @@ use super::setting::Setting;
 pub const SAMPLE_PLANS: &str = "[\
     { name = 'free', price = 'Free', self_service = true, agents = 25, tokens_per_month = 10000, webhooks = 2, requests_per_second = 20 }, \
     { name = 'team', price = '49 USD a month', self_service = true, agents = 500, tokens_per_month = 1000000, webhooks = 20, requests_per_second = 200 }, \
-    { name = 'enterprise', price = 'On request', agents = 100000, tokens_per_month = 100000000, webhooks = 500, requests_per_second = 2000 }, \
+    { name = 'enterprise', price = 'On request', agents = 100000, tokens_per_month = 100000000, webhooks = 100, requests_per_second = 2000 }, \
     { name = 'unlimited', price = 'Self-hosted', requests_per_second = 1000000 }]";
 
 /// The available plans, each ranked above the previous one.
