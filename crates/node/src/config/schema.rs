@@ -76,8 +76,8 @@ settings! {
         section secrets: Secrets {
             /// The file containing the key that encrypts stored secrets, such as the node's signing
             /// keys. The node creates it with mode 0600 when it bootstraps the cluster. Back it up
-            /// separately from the data directory: a backup of one is useless without the other, to
-            /// a thief and to you.
+            /// separately from the data directory: you need both for a full restore, and a thief
+            /// needs both to read the secrets. Other data is not encrypted.
             key_file: PathBuf = from "`secrets.key` in `data_dir`";
         }
 
@@ -99,7 +99,7 @@ settings! {
             connect_from: Option<IpAddr> = "";
 
             /// A PEM file containing the cluster's CA certificates. `authrai cluster certs` creates
-            /// a CA for testing.
+            /// one.
             ca_file: Option<PathBuf> = "";
 
             /// A PEM file containing this node's certificate, followed by any intermediate
@@ -113,7 +113,7 @@ settings! {
 
             /// Whether this node asks to become a voter, which an operator then approves. A
             /// non-voter (a Raft learner) verifies tokens like any other node and forwards writes,
-            /// but writes never wait for it. This must match the role in the node's certificate.
+            /// but only revocations wait for it. This must match the role in the node's certificate.
             voter: bool = "true";
 
             /// The maximum round-trip time between voters, in milliseconds. Heartbeat, vote and
