@@ -183,7 +183,8 @@ def test_the_offline_examples_accept_only_tokens_for_the_service(language, node,
 
 def test_the_curl_request_prints_the_documented_response(node):
     token = node.token(node.agent()["id"], scope=["db.read"], target_service="reports")["token"]
-    environment = {**os.environ, "AUTHRAI_URL": node.url, "TOKEN": token}
+    organization = node.call("GET", "/v1/session").json()["organization_id"]
+    environment = {**os.environ, "AUTHRAI_URL": node.url, "AUTHRAI_ORGANIZATION": organization, "TOKEN": token}
     done = subprocess.run(["bash", "-c", block("sh")], env=environment, capture_output=True, text=True)
     assert_shows(block("text"), done)
 
