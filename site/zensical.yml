@@ -16,6 +16,7 @@ extra:
     api/: REST API, OpenAPI, Swagger
     api/agents/revoke-agent/: delete agent
     api/tokens/issue-token/: TTL, expires
+    architecture/: code, crates, internals
     approve-one-action/: approvals, human in the loop
     audit-siem/: Splunk, Elastic, OCSF, keep, compliance
     audit/: audit log, tamper, integrity
@@ -23,40 +24,42 @@ extra:
     cluster/: cluster, high availability, HA, failover, replication
     command-line/: command line, shell
     comparison/: alternatives, versus, vs, different
-    concepts/: glossary, terminology, definitions
+    concepts/: glossary, terminology, definitions, difference
     configuration-as-code/: GitOps, configuration as code, YAML, declarative
     configuration/: port, TOML, options, data directory
-    connect-mcp-hosts/: IDE, editor, vscode
+    connect-mcp-hosts/: IDE, editor, vscode, Cursor, Claude
     dashboard/: demo, UI, web console, login
     delegation/: subagent, child, hand off
-    errors/: troubleshoot, status
-    gateway-http/: third-party REST API, gateway, proxy
+    errors/: troubleshoot, status, 400, 401, 403, 404, 409, 422, 500, 503
+    faq/: license, pricing, cloud, SaaS
+    gateway-http/: third-party REST API, gateway, proxy, existing, front
     gateway-mcp/: MCP, existing
     getting-started/: getting started, quickstart, tutorial
-    guarantee/: immediately, instantly, quickly, propagate, consistency
-    http-api/: REST API, HTTP API, curl
-    incidents/: leaked, compromised, breach, emergency, hacked
+    guarantee/: immediately, instantly, quickly, fast, propagate, consistency
+    http-api/: REST API, HTTP API, curl, page
+    incidents/: leaked, compromised, breach, emergency, hacked, kill switch
     install/: download, binary
     kubernetes/: Helm, k8s
     limits/: rate limits, quotas, maximum, throttling
     oauth/: client credentials, PKCE
     observability/: Prometheus, metrics, monitoring, OpenTelemetry, Grafana, alerts, logging
     offboarding/: SCIM, deprovisioning, leaves, left, fired, GDPR
-    performance/: fast, speed, latency, throughput, benchmarks, overhead
+    performance/: fast, speed, latency, throughput, benchmarks, overhead, second, RPS
     plans/: tenants, billing, multi-tenant, pricing
     policies/: policy, allow, deny, access control
     production/: TLS, HTTPS, deploy, Docker, Compose, systemd, self-host
     rules/: CEL, syntax, expression
     runbooks/restore/: backup, disaster recovery
-    sdks/: Python, TypeScript, JavaScript, Rust, library, Node.js
-    security/: threat, safe, encryption
-    single-sign-on/: SSO, OIDC, Okta, Entra, roles, RBAC
+    sdks/: Python, TypeScript, JavaScript, Rust, library, Node.js, FastAPI
+    security/: threat, safe, encryption, hardening
+    single-sign-on/: SSO, OIDC, Okta, Entra, roles, RBAC, invite
     sizing/: hardware, CPU, storage
     slack/: notifications, notify
     support/: rollback, downgrade, Windows, Mac, Linux, compatibility
     test-policies/: dry run, simulate
-    verifying/: locally, JWT, JWKS
+    verifying/: locally, JWT, JWKS, middleware, Express
     webhooks/: webhook
+    workloads/: secretless, long-lived, CI, OIDC
 
 theme:
   custom_dir: theme
@@ -105,6 +108,7 @@ nav:
       - Concepts: concepts.md
       - Dashboard: dashboard.md
       - Compare alternatives: comparison.md
+      - FAQ: faq.md
   - Guides:
       - Protect MCP servers and APIs:
           - Connect Claude, Cursor or VS Code: connect-mcp-hosts.md

@@ -22,7 +22,7 @@ const SYNONYMS = {
   expires: "expiry expiration lifetime last",
   fails: "crash crashes crashed dies died down outage",
   issue: "get mint obtain",
-  leaked: "stolen stole compromised exposed",
+  leaked: "stolen stole steal compromised exposed",
   limits: "max",
   list: "see show view",
   lost: "forgot dead failed broken",
@@ -55,6 +55,8 @@ function meaningfulWords(text) {
     text
       .toLowerCase()
       .replaceAll("’", "'")
+      // Anything can be set up.
+      .replace(/\bset (?:it |this )?up\b/, "")
       .match(/[\p{L}\d]+(?:['_./-]+[\p{L}\d]+)*/gu) ?? [];
   return words.filter((word) => !STOP_WORDS.has(word)).map((word) => word.replace(/'s$/, ""));
 }
