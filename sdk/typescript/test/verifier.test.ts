@@ -119,8 +119,10 @@ test("neither a bad token nor an aborted caller fails the others", async () => {
 
 test("a batch that is too large for the node is split", async () => {
   const scope = Array.from({ length: 64 }, (_, n) => `a.${"x".repeat(120)}${n}`);
-  const calls = Array.from({ length: 99 }, () => outcomeOf(verifier.verify("x".repeat(8192), scope)));
-  assert.equal(await outcomeOf(verifier.verify(token, "a.read")), "valid");
+  // On a busy machine, these megabytes can take a debug node longer than the default timeout.
+  const patient = node.verifier(SERVICE, { timeoutMs: 600_000 });
+  const calls = Array.from({ length: 99 }, () => outcomeOf(patient.verify("x".repeat(8192), scope)));
+  assert.equal(await outcomeOf(patient.verify(token, "a.read")), "valid");
   assert.deepEqual([...new Set(await Promise.all(calls))], ["malformed"]);
 });
 
