@@ -69,7 +69,6 @@ struct Shared {
     nodes: RwLock<Vec<u64>>,
     pool: Mutex<Pool>,
     probes: Arc<Semaphore>,
-    is_paced: AtomicBool,
     stop: AtomicBool,
 }
 
@@ -82,7 +81,6 @@ impl World {
             nodes: RwLock::new(nodes),
             pool: Mutex::default(),
             probes: Arc::new(Semaphore::new(PROBES_MAX)),
-            is_paced: AtomicBool::new(false),
             stop: AtomicBool::new(false),
         }))
     }
@@ -119,16 +117,6 @@ impl World {
 
     fn any_node(&self, rng: &mut fastrand::Rng) -> u64 {
         rng.choice(self.nodes().iter()).copied().unwrap_or(1)
-    }
-
-    /// Sets whether slow nodes get fewer batches to verify. Without that, a debug build among release
-    /// builds can fall so far behind that the leader withholds its lease.
-    pub fn set_paced(&self, is_paced: bool) {
-        self.0.is_paced.store(is_paced, Ordering::Relaxed);
-    }
-
-    fn is_paced(&self) -> bool {
-        self.0.is_paced.load(Ordering::Relaxed)
     }
 
     fn stopped(&self) -> bool {

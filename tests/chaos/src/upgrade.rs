@@ -41,7 +41,6 @@ const BACKUP_KEY_FILE: &str = "old-secrets.key";
 
 /// Runs every phase, and leaves the cluster on the new binary with its version raised.
 pub async fn rehearse(cluster: &mut Cluster, probe_teams: bool) -> io::Result<()> {
-    cluster.world.set_paced(true);
     let start = Instant::now();
     let status = Session::operator(cluster, OLD_VOTER).get("/cluster").await?;
     let old_version = number(&status, "/version")?;
@@ -57,8 +56,6 @@ pub async fn rehearse(cluster: &mut Cluster, probe_teams: bool) -> io::Result<()
         let what = UpgradeEvent::Passed(phase);
         rehearsal.cluster.world.recorder().record(Event::Upgrade { what });
     }
-
-    cluster.world.set_paced(false);
     Ok(())
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 use super::World;
 use crate::history::Event;
@@ -10,8 +10,6 @@ use crate::history::Event;
 /// The batch size, which is the API's maximum.
 pub const BATCH: usize = 100;
 const PAUSE: Duration = Duration::from_millis(25);
-/// The extra pause after a batch while the load is paced, as a multiple of its latency.
-const REST: u32 = 4;
 /// The values of `max_staleness`. Some run out during a fault, and one outlasts every fault.
 const STALENESSES_S: [u64; 4] = [1, 2, 3, 60];
 
@@ -34,11 +32,7 @@ pub async fn verify(world: World, place: usize, mut rng: fastrand::Rng) {
             4..6 => verify_stale(&world, node, &mut rng).await,
             _ => {
                 let batch = world.pool().sample(BATCH, &mut rng);
-                let start = Instant::now();
                 world.verify(node, &batch).await;
-                if world.is_paced() {
-                    sleep(start.elapsed() * REST).await;
-                }
             }
         }
         sleep(PAUSE).await;
