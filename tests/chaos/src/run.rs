@@ -421,9 +421,9 @@ mod tests {
         assert_eq!(again(&long.split(' ').collect::<Vec<_>>()), format!("{start} {long}"));
         assert_eq!(again(&["--kill-cycles", "9"]), format!("{start} --kill-cycles 9"));
         assert_eq!(
-            again(&["--build=--debug", "--upgrade", "b", "--probe-teams"]),
-            "scripts/chaos --debug --seed 7 --nodes 5 --learners 1 --upgrade b --probe-teams \
-             --minutes 2"
+            again(&["--build=--profile dev", "--upgrade", "b", "--probe-teams"]),
+            "scripts/chaos --profile dev --seed 7 --nodes 5 --learners 1 --upgrade b \
+             --probe-teams --minutes 2"
         );
     }
 }
