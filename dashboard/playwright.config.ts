@@ -1,9 +1,9 @@
-// Runs the tests in the locally installed Chromium.
+// Runs the tests in Chromium's headless shell, or in the browser at $CHROMIUM. The full browser takes two thirds more
+// CPU time, because it opens a window for each test.
 
-import { execFileSync } from "node:child_process";
 import { defineConfig } from "@playwright/test";
 
-const chromium = process.env.CHROMIUM ?? execFileSync("which", ["chromium"], { encoding: "utf8" }).trim();
+const chromium = process.env.CHROMIUM ?? "/usr/bin/chromium-headless-shell";
 
 export default defineConfig({
   testDir: "tests",

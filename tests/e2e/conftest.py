@@ -1,14 +1,12 @@
 """Test fixtures: a real node (`authrai dev`, from the binary in AUTHRAI_BIN) and a real browser."""
 
-import os
-import shutil
 import socket
 import threading
 
 import pytest
 from playwright.sync_api import sync_playwright
 
-from support.harness import running_node
+from support.harness import CHROMIUM, running_node
 
 
 def serve_nxdomain(socket_):
@@ -44,9 +42,8 @@ def node(tmp_path_factory, dns):
 # One browser per file, because no test can use asyncio while Playwright runs.
 @pytest.fixture(scope="module")
 def browser():
-    chromium = os.environ.get("CHROMIUM") or shutil.which("chromium")
     with sync_playwright() as playwright:
-        yield playwright.chromium.launch(executable_path=chromium, args=["--disable-background-networking"])
+        yield playwright.chromium.launch(executable_path=CHROMIUM, args=["--disable-background-networking"])
 
 
 @pytest.fixture

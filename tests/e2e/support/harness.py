@@ -17,6 +17,7 @@ import requests
 ROOT = Path(__file__).parents[3]
 PROGRAMS = ROOT / "tests/e2e/programs"
 SCRIPTS = ROOT / "tests/tools/interop/js"
+CHROMIUM = os.environ.get("CHROMIUM", "/usr/bin/chromium-headless-shell")
 TIMEOUT_S = 30
 RESERVED_PORTS = []
 

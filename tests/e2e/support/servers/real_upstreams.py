@@ -2,7 +2,6 @@
 
 import contextlib
 import os
-import shutil
 import sys
 from pathlib import Path
 
@@ -10,7 +9,7 @@ import pytest
 
 from support.deployment.proxies import SERVERS, running
 from support.gateway.gateways import SECRET, eventually
-from support.harness import PROGRAMS, free_port
+from support.harness import CHROMIUM, PROGRAMS, free_port
 
 NODE_BIN = Path(os.environ["NODE_PACKAGES"]) / "node_modules/.bin"
 NIGHTLY_MODULES = Path(os.environ["NODE_PACKAGES"]).with_name("js-nightly") / "node_modules"
@@ -50,9 +49,8 @@ def python_sdk(folder):
 
 def playwright(folder):
     """Playwright's server, with one Chromium context per session. It closes a session that misses a ping."""
-    chromium = os.environ.get("CHROMIUM") or shutil.which("chromium")
     flags = ["--host", "127.0.0.1", "--port", "{port}", "--allowed-hosts", "*", "--output-dir", folder]
-    flags += ["--executable-path", chromium, "--headless", "--isolated", "--no-sandbox"]
+    flags += ["--executable-path", CHROMIUM, "--headless", "--isolated", "--no-sandbox"]
     return serving(folder, f"HOME={folder}", NIGHTLY_MODULES / ".bin/playwright-mcp", *flags)
 
 
