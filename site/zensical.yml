@@ -24,7 +24,7 @@ extra:
     cluster/: cluster, high availability, HA, failover, replication
     command-line/: command line, shell
     comparison/: alternatives, versus, vs, different
-    concepts/: glossary, terminology, definitions, difference
+    concepts/: introduction, glossary, terminology, definitions, difference
     configuration-as-code/: GitOps, configuration as code, YAML, declarative
     configuration/: port, TOML, options, data directory
     connect-mcp-hosts/: IDE, editor, vscode, Cursor, Claude
@@ -34,7 +34,7 @@ extra:
     faq/: license, pricing, cloud, SaaS
     gateway-http/: third-party REST API, gateway, proxy, existing, front
     gateway-mcp/: MCP, existing
-    getting-started/: getting started, quickstart, tutorial
+    getting-started/: introduction, getting started, quickstart, tutorial
     guarantee/: immediately, instantly, quickly, fast, propagate, consistency
     http-api/: REST API, HTTP API, curl, page
     incidents/: leaked, compromised, breach, emergency, hacked, kill switch

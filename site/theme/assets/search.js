@@ -175,10 +175,12 @@ async function rankPage(matches) {
 }
 
 async function search(pagefind, query, options) {
-  const words = [...new Set(meaningfulWords(query))];
   // Pagefind is better at quoted phrases and paths.
-  if (words.length === 0 || /^".+"$|(^| )\//.test(query)) return pagefind.search(query, options);
+  if (/^".+"$|(^| )\//.test(query)) return pagefind.search(query, options);
 
+  const words = [...new Set(meaningfulWords(query))];
+  // A question with no other subject, such as "How does it work?", is about the product.
+  if (words.length === 0) words.push("introduction");
   const asksForDefinition = words.length <= 2 && /^what(?: is|'s) an? |^what .* mean\b/i.test(query);
   if (asksForDefinition) words.push("glossary");
   if (/^how many /i.test(query)) words.push("limits");
