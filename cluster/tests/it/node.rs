@@ -316,12 +316,15 @@ async fn writes_during_a_snapshot_succeed_and_are_not_part_of_it() {
     let writing =
         || snapshot_files(dir.path()).iter().any(|p| p.extension() == Some("writing".as_ref()));
     until("a snapshot begins", writing).await;
+    // The request repeats until it sees a snapshot, so it could start a second, newer one.
+    requested.abort();
+    requested.await.expect_err("is cancelled");
     for id in 1..20 {
         propose(&handle, 1, id).await;
     }
     assert_eq!(handle.status().snapshot_index, None);
     drop(held);
-    requested.await.expect("ends").expect("a snapshot");
+    until("the snapshot ends", || handle.status().snapshot_index.is_some()).await;
     assert_eq!(handle.status().snapshot_index, Some(before));
     node.shutdown().await.expect("stops");
 }
