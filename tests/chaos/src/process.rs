@@ -26,8 +26,11 @@ use crate::{
 pub const LEASE_MS: u64 = 2_000;
 /// How long a process may take to exit after SIGTERM.
 const STOP_MAX: Duration = Duration::from_secs(60);
-/// The size of a node's dedicated disk: enough for an hour of log and audit journal.
-const DISK_BYTES: u64 = 4 * 1024 * 1024 * 1024;
+/// The size of a node's dedicated disk, which takes memory only for what is written.
+///
+/// Records may fill a quarter of it, and the load's tokens outlive the run. At this size, the
+/// machine's memory limits a long run before the disk does. See `docs/sizing.md`.
+const DISK_BYTES: u64 = 256 * 1024 * 1024 * 1024;
 /// The number of entries between snapshots. It is small so that every run tests snapshots and log
 /// truncation, but grows for long runs, whose state is larger.
 pub const SNAPSHOT_EVERY: std::ops::RangeInclusive<u64> = 500..=2_000;
