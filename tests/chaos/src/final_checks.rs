@@ -149,19 +149,14 @@ impl FinalChecks<'_> {
         }
     }
 
-    /// Counts the agents that were created with each idempotency key.
+    /// Lists the agents that were created with an idempotency key.
     async fn created_agents(&mut self) {
         let Some(agents) = self.list("/v1/agents").await else { return };
-        let mut made: BTreeMap<u32, u64> = BTreeMap::new();
-        for agent in &agents {
-            let name = agent["name"].as_str().unwrap_or_default();
-            if let Some(key) = name.strip_prefix(IDEMPOTENT).and_then(|key| key.parse().ok()) {
-                *made.entry(key).or_default() += 1;
-            }
-        }
-        for (key, found) in made {
-            self.world.recorder().record(Event::OnceFound { key, found });
-        }
+        let keys = agents
+            .iter()
+            .filter_map(|agent| agent["name"].as_str()?.strip_prefix(IDEMPOTENT)?.parse().ok())
+            .collect();
+        self.world.recorder().record(Event::OnceFound { keys });
     }
 
     /// Counts usage against each limit: tokens from their audit events, and agents by asking a

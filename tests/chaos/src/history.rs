@@ -225,10 +225,9 @@ pub enum Event {
         key: u32,
         made: Option<String>,
     },
-    /// The final number of objects named after `key`.
+    /// The idempotency key of each agent in the final list that is named after one.
     OnceFound {
-        key: u32,
-        found: u64,
+        keys: Vec<u32>,
     },
     /// The result of a race: how many requests succeeded, and how many distinct refresh tokens they
     /// got.

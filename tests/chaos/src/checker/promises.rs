@@ -22,28 +22,31 @@ pub const PLANS: &str = "plan limits that several clients reached";
 /// response returns it.
 fn once(history: &[Event], verdict: &mut Verdict) {
     let mut made_by: BTreeMap<u32, HashSet<&str>> = BTreeMap::new();
-    let mut found_of = HashMap::new();
+    let mut listed = None;
     for event in history {
         match event {
             Event::IdempotentRequest { outcome: Outcome::Done, key, made: Some(made), .. } => {
                 made_by.entry(*key).or_default().insert(made);
                 verdict.count("responses to idempotent requests");
             }
-            Event::OnceFound { key, found } => {
-                found_of.insert(*key, *found);
-                if *found > 1 {
-                    verdict
-                        .violation(Rule::CreatedTwice, || format!("key {key} made {found} agents"));
-                }
-            }
+            Event::OnceFound { keys } => listed = Some(keys),
             _ => {}
+        }
+    }
+
+    let mut found = HashSet::new();
+    for key in listed.into_iter().flatten() {
+        if !found.insert(*key) {
+            verdict.violation(Rule::CreatedTwice, || format!("key {key} made another agent"));
         }
     }
     for (key, made) in made_by {
         if made.len() > 1 {
             verdict.violation(Rule::CreatedTwice, || format!("key {key} returned {made:?}"));
         }
-        if found_of.get(&key).is_none_or(|found| *found == 0) {
+        if listed.is_none() {
+            verdict.violation(Rule::NotChecked, || format!("the agent of key {key}"));
+        } else if !found.contains(&key) {
             verdict.violation(Rule::WriteLost, || format!("the agent of key {key} is missing"));
         }
     }

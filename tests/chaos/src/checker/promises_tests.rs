@@ -26,16 +26,22 @@ fn once(key: u32, outcome: Outcome, made: Option<&str>) -> Event {
 #[test]
 fn an_idempotency_key_that_created_two_objects_is_caught() {
     let done = |key, made| once(key, Outcome::Done, Some(made));
-    let found = |key, found| Event::OnceFound { key, found };
+    let found = |keys: &[u32]| Event::OnceFound { keys: keys.to_vec() };
     let unknown = once(2, Outcome::Unknown, None);
-    expect(&[done(1, "a"), done(1, "a"), found(1, 1), unknown.clone(), found(2, 1)], &[]);
-    expect(&[unknown.clone(), found(2, 0)], &[]);
-    expect(&[done(1, "a"), done(1, "b"), found(1, 1)], &[Rule::CreatedTwice]);
-    expect(&[done(1, "a"), found(1, 2)], &[Rule::CreatedTwice]);
-    expect(&[unknown, found(2, 2)], &[Rule::CreatedTwice]);
-    expect(&[done(1, "a"), found(1, 0)], &[Rule::WriteLost]);
-    // No agent with this key exists.
-    expect(&[done(1, "a"), found(1, 1), done(7, "b")], &[Rule::WriteLost]);
+    expect(&[done(1, "a"), done(1, "a"), unknown.clone(), found(&[1, 2])], &[]);
+    expect(&[unknown.clone(), found(&[])], &[]);
+    expect(&[done(1, "a"), done(1, "b"), found(&[1])], &[Rule::CreatedTwice]);
+    expect(&[done(1, "a"), found(&[1, 1])], &[Rule::CreatedTwice]);
+    expect(&[unknown, found(&[2, 2])], &[Rule::CreatedTwice]);
+}
+
+#[test]
+fn an_agent_counts_as_lost_only_if_the_final_list_lacks_it() {
+    let done = |key, made| once(key, Outcome::Done, Some(made));
+    let found = |keys: &[u32]| Event::OnceFound { keys: keys.to_vec() };
+    expect(&[done(1, "a"), found(&[])], &[Rule::WriteLost]);
+    expect(&[done(1, "a"), done(7, "b"), found(&[1])], &[Rule::WriteLost]);
+    expect(&[done(1, "a")], &[Rule::NotChecked]);
 }
 
 /// Returns a write to register 3, which takes 5 ms.
