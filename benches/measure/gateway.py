@@ -24,6 +24,8 @@ from wrk import Load, RequestFile
 AGENTS = 100
 CONNECTIONS = 64
 RATE_TIMES, RATE_SECONDS = 3, 10
+#: FastMCP finishes concurrent calls together. On a slow machine, its first ones take over ten seconds.
+FASTMCP_SECONDS = 30
 #: 50 per agent, within the default `requests_per_caller` of 128 and the burst of 200 undecided requests.
 STREAMS = 5_000
 #: How long the gateway is left alone before its memory is read. It verifies the streams' tokens every second.
@@ -149,12 +151,12 @@ def _rate(gateway: Gateway, calls: RequestFile, fastmcp: int, plain: RequestFile
     say("calling a tool through the gateway and FastMCP's proxy")
 
     def theirs() -> float:
-        load = wrk.load(fastmcp, plain, connections=CONNECTIONS, seconds=RATE_SECONDS, expected=RESULT)
+        load = wrk.load(fastmcp, plain, connections=CONNECTIONS, seconds=FASTMCP_SECONDS, expected=RESULT)
         # FastMCP needs seconds for the calls in flight, which count in its favor and must not slow the next round.
-        for _ in range(RATE_SECONDS):
+        for _ in range(FASTMCP_SECONDS):
             if busy_share(1) < 0.2:
                 break
-        return load.rate + CONNECTIONS / RATE_SECONDS
+        return load.rate + CONNECTIONS / FASTMCP_SECONDS
 
     rates = repeat(RATE_TIMES, lambda: gateway.load(calls, CONNECTIONS, RATE_SECONDS).rate, theirs)
     sides = Spread(rates[0], Unit.PER_SECOND), Spread(rates[1], Unit.PER_SECOND)
