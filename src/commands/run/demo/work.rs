@@ -3,7 +3,7 @@
 //! Rejected calls are dropped, so users can pause, revoke and delete whatever they like while the
 //! other agents carry on.
 
-use std::{f64::consts::TAU, iter, time::Duration};
+use std::{f64::consts::TAU, iter, ptr, time::Duration};
 
 use authrai_cli::{
     Failure,
@@ -11,7 +11,7 @@ use authrai_cli::{
 };
 use authrai_core::rfc3339;
 use authrai_sys::clock::now_ms;
-use futures_util::{StreamExt, stream};
+use futures_util::future::join_all;
 use serde_json::Value;
 
 use super::{
@@ -22,8 +22,6 @@ use super::{
 
 /// Maximum routines in the initial burst that populates the lists.
 const BURST_MAX: u64 = 120;
-/// How many routines of the initial burst run concurrently.
-const BURST_AT_ONCE: usize = 24;
 /// The mean delay between routines, if the plan has enough tokens.
 const PAUSE_MS: u64 = 2_500;
 /// The request rate follows a sine wave with this period.
@@ -88,10 +86,16 @@ pub async fn burst(cast: &Cast, script: &Script) -> Result<(), Failure> {
     run_due_jobs(cast, script).await?;
 
     let count = BURST_MAX.min(allowance.requests_per_second).min(allowance.tokens) as usize;
-    let routines = script.routines.iter().chain(iter::from_fn(|| choose(script))).take(count);
-    stream::iter(routines)
-        .for_each_concurrent(BURST_AT_ONCE, |routine| run_routine(cast, routine))
-        .await;
+    let runs: Vec<_> =
+        script.routines.iter().chain(iter::from_fn(|| choose(script))).take(count).collect();
+
+    // Runs of one routine save their responses under the same names, so they must not overlap.
+    let run_all_of = async |routine: &Routine| {
+        for _ in runs.iter().filter(|run| ptr::eq(**run, routine)) {
+            run_routine(cast, routine).await;
+        }
+    };
+    join_all(script.routines.iter().map(&run_all_of)).await;
     Ok(())
 }
 
