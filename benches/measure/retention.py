@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import time
 from dataclasses import dataclass
+from statistics import mean
 
 from client import result
 from cluster import Cluster
 from disk import occupied_bytes
 from figures import Row, Spread, Unit, compared, limited
+from many import SLED_MAX_MB
 from process import resident_bytes
 from progress import say
 from session import Session
@@ -20,7 +22,7 @@ RETENTION_S, ARCHIVE_EVERY_S = 30, 10
 #: The first third of a run must outlast both the retention period and a token's record.
 SECONDS, FULL_SECONDS = 360, 3_600
 SAMPLE_EVERY_S = 2
-#: The allowed growth from the second third to the last. Unbounded growth would be 50%.
+#: The allowed growth from the second third to the last. Unbounded growth would be 67%.
 GROWTH_MAX = 1.1
 JOIN_MAX_S = 10
 
@@ -29,15 +31,15 @@ JOIN_MAX_S = 10
 class Sample:
     """The largest size of any node, in bytes."""
 
-    disk: int
-    journal: int
+    sled: int
+    disk_outside_sled: int
     memory: int
 
     @classmethod
     def of(cls, nodes: Cluster) -> Sample:
         return cls(
-            disk=max(map(occupied_bytes, nodes.data)),
-            journal=max(occupied_bytes(data / "journal") for data in nodes.data),
+            sled=max(occupied_bytes(data / "store") for data in nodes.data),
+            disk_outside_sled=max(occupied_bytes(data) - occupied_bytes(data / "store") for data in nodes.data),
             memory=max(map(resident_bytes, nodes.pids)),
         )
 
@@ -77,19 +79,24 @@ def constant_rate(session: Session) -> list[Row]:
     nodes.stop()
     notes = [
         f"{tokens / seconds:,.0f} tokens per second for {seconds // 60} minutes, with a lifetime of {TTL_S} s and a "
-        f"retention of {RETENTION_S} s. Each figure is the largest of any node in a third of the run."
+        f"retention of {RETENTION_S} s. Each sample is the largest of any node."
     ]
+    # sled needs about ten minutes to level off, so a short run can only hold it to a limit.
+    sled = Spread([max(one.sled for one in samples) / 1e6], Unit.MEGABYTES)
     return [
-        growth("Disk", [one.disk for one in samples], notes),
-        growth("Journal", [one.journal for one in samples], []),
+        growth("Disk outside sled", [one.disk_outside_sled for one in samples], notes),
+        limited("Peak size of sled at a constant rate with a retention", sled, SLED_MAX_MB),
         growth("Memory", [one.memory for one in samples], []),
         limited(f"Join after {tokens:,} tokens with a retention", joined, JOIN_MAX_S),
     ]
 
 
 def growth(what: str, sizes: list[int], notes: list[str]) -> Row:
-    """Returns a row that compares the peak in the last third of `sizes` with that in the second."""
+    """Returns a row that compares the mean of the last third of `sizes` with that of the second.
+
+    Peaks would differ by chance, because a sample can fall into a snapshot or a rewrite of the journal.
+    """
     third = len(sizes) // 3
-    last, second = (Spread([max(part) / 1e6], Unit.MEGABYTES) for part in (sizes[-third:], sizes[third:-third]))
+    last, second = (Spread([mean(part) / 1e6], Unit.MEGABYTES) for part in (sizes[-third:], sizes[third:-third]))
     name = f"{what} at a constant rate with a retention vs. a third of the run earlier"
     return compared(name, (last, second), ("≤", GROWTH_MAX), notes)
