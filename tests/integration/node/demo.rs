@@ -75,11 +75,14 @@ async fn the_demonstration_fills_every_list_and_survives_visitors_and_a_crash() 
     let created = census(&api).await;
     assert!(created.iter().all(|(_, count)| *count > 0), "{created:?}");
     assert!(created.contains(&("approvals?status=pending", 5)), "{created:?}");
-    let (denials, mailer) = (api.events("token.denied").await, agent(&api, "mailer").await);
-    assert!(
-        !denials.is_empty() && denials.iter().all(|it| it["agent_id"] == mailer),
-        "{denials:?}"
-    );
+
+    let mailer = agent(&api, "mailer").await;
+    let denials = api.events("token.denied").await;
+    assert!(!denials.is_empty());
+    for denial in &denials {
+        assert_eq!(denial["agent_id"], mailer, "{denial}");
+    }
+
     let allowed = api.events("call.allowed").await;
     assert!(allowed.iter().any(|it| it["data"]["approved_by"].is_array()), "{allowed:?}");
     assert!(allowed.iter().any(|it| it["data"]["client_name"] == "Claude"), "{allowed:?}");
