@@ -39,6 +39,19 @@ impl<M: Machine> Core<M> {
         false
     }
 
+    /// On the leader, waits until the voters that `is_needed` selects have caught up, or have had
+    /// enough time to. A new leader has not yet heard from the slower voters, and must not mistake
+    /// them for unreachable.
+    pub(crate) async fn wait_for_voters(&self, is_needed: impl Fn(&u64) -> bool + Sync) {
+        let mut metrics = self.raft.metrics();
+        let caught_up = metrics.wait_until(|metrics| {
+            let mut needed = metrics.membership_config.membership().voter_ids().filter(&is_needed);
+            metrics.state != ServerState::Leader || needed.all(|voter| is_caught_up(metrics, voter))
+        });
+        // The caller decides whether it can do without a voter that stays silent.
+        let _ = timeout(limits::MEMBER_SILENCE_MAX, caught_up).await;
+    }
+
     /// Returns whether this node is the leader but has not heard from a quorum recently. A sole
     /// voter always has a quorum.
     pub(crate) fn lacks_quorum(&self) -> bool {

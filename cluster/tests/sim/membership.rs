@@ -199,6 +199,40 @@ fn changes_that_could_strand_an_absent_voter_are_rejected() {
     });
 }
 
+/// Makes node 2 the leader, and keeps it from reaching node 3 for the next half second.
+async fn elect_a_leader_that_reaches_a_voter_late(cluster: &Cluster) {
+    cluster.simulation().world.links().cut(2, 3);
+    let elected =
+        cluster.on(2, |handle, _| async move { handle.transfer_leader(2, DEADLINE).await });
+    assert_eq!(elected.await, Some(Ok(())));
+
+    let cluster = cluster.clone();
+    spawn_on(OUTSIDE, async move {
+        sleep(Duration::from_millis(500)).await;
+        cluster.simulation().world.links().reconnect(2, 3);
+    });
+}
+
+#[test]
+fn a_new_leader_waits_for_a_slow_voter_before_it_judges_a_removal() {
+    simulate(3, |cluster| async move {
+        elect_a_leader_that_reaches_a_voter_late(&cluster).await;
+        let removed =
+            cluster.on(2, |handle, _| async move { handle.remove_member(1, DEADLINE).await });
+        assert_eq!(removed.await, Some(Ok(())));
+    });
+}
+
+#[test]
+fn a_new_leader_waits_for_a_slow_voter_before_it_judges_a_transfer() {
+    simulate(3, |cluster| async move {
+        elect_a_leader_that_reaches_a_voter_late(&cluster).await;
+        let transferred =
+            cluster.on(2, |handle, _| async move { handle.transfer_leader(3, DEADLINE).await });
+        assert_eq!(transferred.await, Some(Ok(())));
+    });
+}
+
 #[test]
 fn a_replacement_loses_its_admission_when_the_old_disk_returns() {
     simulate(3, |cluster| async move {

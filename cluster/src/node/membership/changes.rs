@@ -322,11 +322,18 @@ impl<M: Machine> Core<M> {
 
     /// Executes a change that an operator requested.
     pub(crate) async fn change(&self, change: Change) -> ChangeResponse {
+        let Ok(_guard) = self.changes.try_lock() else { return ChangeResponse::Retry };
+        let is_needed = |voter: &u64| match change {
+            Change::Remove(node) => *voter != node,
+            Change::Transfer(node) => *voter == node,
+            Change::ActivateVersion => false,
+        };
+        self.wait_for_voters(is_needed).await;
+
         let metrics = self.metrics();
         if metrics.state != ServerState::Leader || !has_applied_earlier_terms(&metrics) {
             return ChangeResponse::Retry;
         }
-        let Ok(_guard) = self.changes.try_lock() else { return ChangeResponse::Retry };
 
         match change {
             Change::Remove(node) => self.remove(&metrics, node).await,
