@@ -28,6 +28,7 @@ use crate::{
 };
 
 const BATCH: usize = 100;
+const PROGRESS_EVERY: Duration = Duration::from_secs(10);
 
 /// Queries every node for everything, and reads the archive.
 pub async fn run(cluster: &Cluster, store: &Store) -> io::Result<()> {
@@ -47,7 +48,7 @@ pub async fn run(cluster: &Cluster, store: &Store) -> io::Result<()> {
     let (system_origin, system_length) = checks.held(system, &api.operator_key).await?;
     let (organizations, mut small) = (world.pool().organizations.clone(), Vec::new());
     progress(&format!("the audit logs of {} small organizations", organizations.len()));
-    for Organization { chain, key, .. } in &organizations {
+    for Organization { chain, key, .. } in with_progress("organizations", &organizations) {
         small.push((chain, checks.held(chain, key).await?));
     }
     if let Some(keys) = checks.text(&api.api_key, "/.well-known/audit-keys").await {
@@ -65,7 +66,7 @@ pub async fn run(cluster: &Cluster, store: &Store) -> io::Result<()> {
     let deadline = Instant::now() + RECOVERY_MAX;
     checks.archived(system, &system_origin, system_length, deadline).await?;
     let events = checks.archived(live, &live_origin, live_length, deadline).await?;
-    for (chain, (origin, length)) in small {
+    for (chain, (origin, length)) in with_progress("organizations", small) {
         checks.archived(chain, &origin, length, deadline).await?;
     }
     progress("the limits, calls and webhook deliveries");
@@ -115,15 +116,15 @@ impl FinalChecks<'_> {
             (tokens, pool.keys.clone(), pool.grants.clone())
         };
         let world = self.world;
-        for batch in tokens.chunks(BATCH) {
+        for batch in with_progress("token batches", tokens.chunks(BATCH)) {
             let said = async || world.verify(node, batch).await.iter().copied().all(is_answered);
             self.retry(node, async || said().await.then_some(())).await;
         }
-        for key in keys {
+        for key in with_progress("keys", keys) {
             let said = async || is_answered(world.verify_key(node, key.number, &key.text).await);
             self.retry(node, async || said().await.then_some(())).await;
         }
-        for grant in grants {
+        for grant in with_progress("grants", grants) {
             let said = async || is_answered(world.refresh(node, &grant).await.0);
             self.retry(node, async || said().await.then_some(())).await;
         }
@@ -132,7 +133,7 @@ impl FinalChecks<'_> {
     async fn agents(&mut self, node: u64) {
         let agents = self.world.pool().agents.clone();
         let (api, address) = (self.world.api(), self.world.network().api(node));
-        for (agent, id) in (0..).zip(agents) {
+        for (agent, id) in (0..).zip(with_progress("agents", agents)) {
             let read = async || api.agent_status(address, &id).await;
             if let Some(shown) = self.retry(node, read).await {
                 self.world.recorder().record(Event::AgentSeen { node, agent, shown });
@@ -236,6 +237,23 @@ impl FinalChecks<'_> {
         let told = (all - missing.len()) as u64;
         self.world.recorder().record(Event::Told { told, missing });
     }
+}
+
+/// Yields `items`. While the loop over them lasts, it periodically prints how many are done.
+fn with_progress<T>(
+    name: &str,
+    items: impl IntoIterator<Item = T, IntoIter: ExactSizeIterator>,
+) -> impl Iterator<Item = T> {
+    let items = items.into_iter();
+    let total = items.len();
+    let mut printed = Instant::now();
+    items.enumerate().map(move |(done, item)| {
+        if printed.elapsed() >= PROGRESS_EVERY {
+            println!("         {done} of {total} {name}");
+            printed = Instant::now();
+        }
+        item
+    })
 }
 
 const fn is_answered(said: VerifyResult) -> bool {

@@ -7,7 +7,7 @@ use serde_json::Value;
 use sha2::{Digest, Sha256};
 use tokio::time::{Instant, sleep};
 
-use super::FinalChecks;
+use super::{FinalChecks, with_progress};
 use crate::{
     history::{
         ChainLink, Event,
@@ -130,7 +130,7 @@ impl FinalChecks<'_> {
             sleep(POLL_EVERY).await;
         }
         let mut all = Vec::new();
-        for name in store.list(origin).await? {
+        for name in with_progress("archive objects", store.list(origin).await?) {
             // The log keeps growing, because each prune is itself an event.
             let Some((first, last)) = range(&name, EVENTS).filter(|it| it.0 <= length) else {
                 continue;
