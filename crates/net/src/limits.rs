@@ -41,8 +41,8 @@ pub const ABORTED_RESPONSES_MS: u64 = 500;
 pub const LISTEN_BACKLOG_CONNECTIONS: i32 = 4_096;
 /// The socket send buffer size. The operating system may use twice as much.
 pub const SEND_BUFFER_BYTES: usize = 128 * 1024;
-/// How long an evicted connection has to close.
-pub const EVICTION_MS: u64 = 1_000;
+/// How long a connection has to close gracefully after its idle timeout.
+pub const IDLE_CLOSE_MS: u64 = 1_000;
 /// How many connections to evict when file descriptors run out.
 pub const EVICTED_AT_ONCE: usize = 16;
 /// How long to pause accepting connections after file descriptors run out.

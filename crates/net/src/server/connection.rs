@@ -44,7 +44,7 @@ use crate::{limits, server::shed::ShedReason};
 
 const CLIENT_PAUSE: Duration = Duration::from_millis(limits::CLIENT_PAUSE_MAX_MS);
 const SHUTDOWN_GRACE: Duration = Duration::from_millis(limits::STOP_FOR_CLIENTS_MS);
-const EVICTION_GRACE: Duration = Duration::from_millis(limits::EVICTION_MS);
+const IDLE_CLOSE: Duration = Duration::from_millis(limits::IDLE_CLOSE_MS);
 
 /// Marks a request with ambiguous framing: both `Content-Length` and `Transfer-Encoding`, or
 /// malformed chunks or trailers.
@@ -95,7 +95,6 @@ pub struct Stages {
 enum Signal {
     Draining,
     Closing,
-    Evicted,
     Cut,
 }
 
@@ -117,7 +116,7 @@ enum Action {
 struct Watchdog<'a> {
     state: &'a ConnectionState,
     check_at: Instant,
-    /// The deadline for closing an idle or evicted connection.
+    /// The deadline for closing an idle connection.
     close_by: Option<Instant>,
     is_closing: bool,
 }
@@ -130,8 +129,6 @@ impl<'a> Watchdog<'a> {
     fn on_signal(&mut self, signal: Signal) -> Action {
         match signal {
             Signal::Cut => Action::Abort,
-            Signal::Evicted if self.state.is_new() => Action::Abort,
-            Signal::Evicted => self.evict(Instant::now()),
             // An HTTP/1.1 connection closes with its next response.
             Signal::Draining if !self.state.is_http2() => Action::Continue,
             Signal::Draining => Action::ShutDown,
@@ -162,7 +159,11 @@ impl<'a> Watchdog<'a> {
                 self.check_at = now + delay;
                 Action::Continue
             }
-            Liveness::Idle => self.evict(now),
+            Liveness::Idle => {
+                self.check_at = now + IDLE_CLOSE;
+                self.close_by = Some(self.check_at);
+                Action::ShutDown
+            }
             Liveness::Silent => {
                 connection_shed(ShedReason::Silent);
                 Action::Abort
@@ -178,12 +179,6 @@ impl<'a> Watchdog<'a> {
                 Action::Abort
             }
         }
-    }
-
-    fn evict(&mut self, now: Instant) -> Action {
-        self.check_at = now + EVICTION_GRACE;
-        self.close_by = Some(self.check_at);
-        Action::ShutDown
     }
 
     /// Shuts down gracefully, unless the connection's first request may still be in transit.
@@ -274,7 +269,9 @@ impl ConnectionHandler {
             (&self.stages.draining, Signal::Draining),
             (&self.stages.closing, Signal::Closing),
             (&self.stages.cut, Signal::Cut),
-            (&state.evicted, Signal::Evicted),
+            // An evicted connection no longer counts toward any limit. If it could linger, a flood
+            // would use up the file descriptors.
+            (&state.evicted, Signal::Cut),
         ]
         .into_iter()
         .map(|(token, signal)| signal_of(token.clone(), signal))

@@ -154,7 +154,7 @@ impl Connections {
         self.close(address, newest)
     }
 
-    /// Tells a connection to close once its requests finish. Returns whether it exists.
+    /// Tells a connection to close immediately. Returns whether it exists.
     fn close(&mut self, address: IpAddr, number: u64) -> bool {
         let Some(state) = self.remove(address, number) else { return false };
         state.evicted.cancel();
