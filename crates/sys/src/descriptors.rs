@@ -26,9 +26,16 @@ fn limit() -> usize {
     usize::try_from(limit).unwrap_or(usize::MAX)
 }
 
-/// Returns the number of descriptors available to connections: the limit minus the reserve.
-pub fn for_connections() -> usize {
+fn unreserved() -> usize {
     limit() - DESCRIPTORS_RESERVED_MAX.min(limit() / 2)
+}
+
+/// Returns how many connections may be open: three quarters of the unreserved descriptors.
+///
+/// The process's other files have low numbers too. Without room for them, a new connection would be
+/// [reserved](is_reserved) and rejected before it could evict an old one.
+pub fn for_connections() -> usize {
+    unreserved() / 4 * 3
 }
 
 /// Lowers the limit `most` if this process has few file descriptors. Use this for resources that
@@ -41,7 +48,7 @@ pub fn at_most(most: usize) -> usize {
 /// Whether a newly opened descriptor falls in the reserved range.
 pub fn is_reserved(descriptor: &impl AsRawFd) -> bool {
     let number = usize::try_from(descriptor.as_raw_fd()).unwrap_or(usize::MAX);
-    number >= for_connections()
+    number >= unreserved()
 }
 
 /// Opens a spare descriptor, to be closed when descriptors run out.
@@ -58,7 +65,7 @@ mod tests {
         raise_limit();
         let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
         assert_eq!(current, maximum, "the limit was raised");
-        let (limit, left) = (limit(), limit() - for_connections());
+        let (limit, left) = (limit(), limit() - unreserved());
         assert!(left == DESCRIPTORS_RESERVED_MAX || left == limit / 2, "{left} of {limit}");
         let opened = spare().expect("a descriptor");
         assert!(!is_reserved(&opened), "a test process has few open descriptors");

@@ -289,7 +289,7 @@ settings! {
 
             /// The maximum number of connections to the API. The node raises its open file limit as
             /// far as it can and reserves 4096 descriptors (or half, if the limit is below 8192)
-            /// for storage and peers. If too few remain, it accepts fewer connections. At the
+            /// for storage and peers. Connections get at most three quarters of the rest. At the
             /// maximum, it closes the connection that has been waiting on its client the longest.
             connections_max: u64, in (1..=1_000_000) = "16384";
 

@@ -1,13 +1,13 @@
 //! Hostile connections: silent, idle, slow, or too many.
 
-use std::time::Duration;
+use std::{io, path::Path, time::Duration};
 
 use authrai_net::limits;
 use reqwest::Method;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
-    net::TcpStream,
+    net::{TcpSocket, TcpStream},
     time::timeout,
 };
 
@@ -26,6 +26,29 @@ async fn connect_with(url: &str, bytes: &[u8]) -> TcpStream {
     let mut stream = connect(url).await;
     stream.write_all(bytes).await.expect("sent");
     stream
+}
+
+/// Connects from `127.0.0.{host}`, and returns the connection once it has served a request.
+async fn served_from(url: &str, host: u8) -> io::Result<TcpStream> {
+    let address = url.strip_prefix("http://").expect("a URL").parse().expect("an address");
+    let socket = TcpSocket::new_v4()?;
+    socket.bind(([127, 0, 0, host], 0).into())?;
+    let mut stream = socket.connect(address).await?;
+    stream.write_all(b"GET /healthz HTTP/1.1\r\nHost: a\r\n\r\n").await?;
+    let mut status = [0; 12];
+    stream.read_exact(&mut status).await?;
+    assert_eq!(&status, b"HTTP/1.1 200");
+    Ok(stream)
+}
+
+/// Starts a node that may open only `descriptors` files, and raises the limit of this process.
+async fn start_with_descriptors(data_dir: &Path, descriptors: usize) -> Node {
+    let own = getrlimit(Resource::Nofile).maximum;
+    setrlimit(Resource::Nofile, Rlimit { current: own, maximum: own }).expect("raised");
+    let mut command = authrai(&["dev"]);
+    command.arg("--data-dir").arg(data_dir);
+    command.env("AUTHRAI_STORAGE__SNAPSHOT_EVERY_ENTRIES", "100");
+    Node::spawn(after(&format!("ulimit -n {descriptors}"), &command)).ready().await
 }
 
 /// Reads until the peer closes the connection. Returns `None` if that takes longer than `within`.
@@ -143,7 +166,7 @@ async fn concurrent_requests_are_limited_per_address() {
     busy.get("/healthz").await.expect(200);
     let url = format!("{}/v1/tokens/verify", node.api.url);
     let waiting = [(); limits::REQUESTS_PER_CONNECTION].map(|()| {
-        let never = tokio_stream::pending::<Result<Vec<u8>, std::io::Error>>();
+        let never = tokio_stream::pending::<Result<Vec<u8>, io::Error>>();
         let post = busy.client.post(&url).header("content-type", "application/json");
         tokio::spawn(post.body(reqwest::Body::wrap_stream(never)).send())
     });
@@ -179,7 +202,7 @@ async fn a_request_with_too_many_header_fields_is_rejected_before_its_body_arriv
     for _ in 0..limits::HEADER_FIELDS_MAX {
         request = request.header("x", "");
     }
-    let (_sender, never) = tokio::sync::mpsc::channel::<Result<Vec<u8>, std::io::Error>>(1);
+    let (_sender, never) = tokio::sync::mpsc::channel::<Result<Vec<u8>, io::Error>>(1);
     let never = tokio_stream::wrappers::ReceiverStream::new(never);
     let response =
         request.body(reqwest::Body::wrap_stream(never)).send().await.expect("a response");
@@ -230,20 +253,34 @@ async fn a_starting_node_is_alive_and_not_ready() {
     server.stop().await.expect("stopped");
 }
 
+/// One address reaches its own limit, and four reach the total. In both cases, eviction must free a
+/// descriptor before they run out, because the node then rejects connections from everyone.
+#[tier::extended]
+#[tokio::test]
+async fn idle_connections_keep_out_no_client_of_a_node_with_few_descriptors() {
+    const DESCRIPTORS: usize = 1_024;
+    let folder = tempfile::tempdir().expect("a folder");
+    let mut node = start_with_descriptors(&folder.path().join("data"), DESCRIPTORS).await;
+    let url = node.url();
+
+    let mut held = Vec::new();
+    for hosts in [2..=2, 2..=5] {
+        for host in hosts.cycle().take(DESCRIPTORS) {
+            held.push(served_from(&url, host).await.expect("an idle connection"));
+            served_from(&url, 1).await.expect("another client is served");
+        }
+    }
+    node.stop();
+}
+
 /// A node with few file descriptors continues to serve and to write while a client keeps hundreds
 /// of connections open.
 #[tier::extended]
 #[tokio::test]
 async fn a_lack_of_file_descriptors_stops_neither_the_store_nor_the_api() {
     const DESCRIPTORS: usize = 160;
-    let own = getrlimit(Resource::Nofile).maximum;
-    setrlimit(Resource::Nofile, Rlimit { current: own, maximum: own }).expect("raised");
     let folder = tempfile::tempdir().expect("a folder");
-    let mut command = authrai(&["dev"]);
-    command.arg("--data-dir").arg(folder.path().join("data"));
-    command.env("AUTHRAI_STORAGE__SNAPSHOT_EVERY_ENTRIES", "100");
-    let limited = after(&format!("ulimit -n {DESCRIPTORS}"), &command);
-    let mut node = Node::spawn(limited).ready().await;
+    let mut node = start_with_descriptors(&folder.path().join("data"), DESCRIPTORS).await;
     let api = node.api();
 
     let mut held = Vec::new();

@@ -28,7 +28,7 @@ const LAG_MAX: u64 = 10_000;
 const DISK_FREE_PART: u64 = 10;
 const DISK_FREE_ENOUGH: u64 = 10 << 30;
 /// With an open file limit below this, a node cannot accept the default number of connections.
-const OPEN_FILES_MIN: u64 = 20_480;
+const OPEN_FILES_MIN: u64 = 26_000;
 /// Warn two weeks before a certificate expires.
 const CERTIFICATE_LEFT_MIN_S: u64 = 14 * 24 * 3600;
 
