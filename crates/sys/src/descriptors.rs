@@ -65,8 +65,14 @@ mod tests {
         raise_limit();
         let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
         assert_eq!(current, maximum, "the limit was raised");
-        let (limit, left) = (limit(), limit() - unreserved());
-        assert!(left == DESCRIPTORS_RESERVED_MAX || left == limit / 2, "{left} of {limit}");
+
+        let limit = limit();
+        let reserve = limit - unreserved();
+        assert!(
+            reserve == DESCRIPTORS_RESERVED_MAX || reserve == limit / 2,
+            "{reserve} of {limit}"
+        );
+
         let opened = spare().expect("a descriptor");
         assert!(!is_reserved(&opened), "a test process has few open descriptors");
     }
