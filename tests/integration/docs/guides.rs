@@ -316,8 +316,9 @@ fn a_node_recovers_from_a_full_disk() {
 #[tier::extended]
 #[test]
 fn a_corrupt_store_is_rebuilt_from_the_other_nodes() {
+    // The damage must precede log entries. At the end of the file, it looks like a torn write.
     let failure = "stop 3 -KILL
-        printf damaged | dd of=node-3/store/db bs=1 seek=2000 conv=notrunc status=none";
+        printf damaged | dd of=node-3/store/db bs=1 seek=500 conv=notrunc status=none";
     let then = "grep -q 'this node has been rebuilt' served.log";
     // `cluster/recovery.rs` runs the rest of the page.
     let (repair, _) = split_page("docs/runbooks/damaged-store.md", "## A command that no node");
