@@ -8,13 +8,14 @@ use std::{
     net::{IpAddr, SocketAddr},
     path::{Path, PathBuf},
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc,
         atomic::{AtomicUsize, Ordering},
     },
     time::{Duration, Instant, SystemTime, UNIX_EPOCH},
 };
 
 use clap::Args;
+use parking_lot::Mutex;
 use serde::Serialize;
 use tokio::task::JoinSet;
 
@@ -102,7 +103,7 @@ impl Lines {
     }
 
     fn write(&self, write: impl FnOnce(&mut BufWriter<File>) -> io::Result<()>) -> io::Result<()> {
-        let file = self.0.as_ref().map(|file| file.lock().unwrap_or_else(PoisonError::into_inner));
+        let file = self.0.as_ref().map(|file| file.lock());
         file.map_or(Ok(()), |mut file| write(&mut file))
     }
 }

@@ -1,6 +1,8 @@
 //! In-memory values that the leader attaches to a command. They are never persisted or replicated.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 /// An optional, node-local value that can be taken once. Clones share it. It is not part of the
 /// command, so all instances compare equal.
@@ -14,7 +16,7 @@ impl<T> Attached<T> {
     /// Takes the value. The command stays in the log cache, so a value that was left attached would
     /// stay in memory with it.
     pub(crate) fn take(&self) -> Option<T> {
-        self.0.as_ref()?.lock().unwrap_or_else(PoisonError::into_inner).take()
+        self.0.as_ref()?.lock().take()
     }
 }
 

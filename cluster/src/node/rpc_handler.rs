@@ -4,7 +4,7 @@
 //! that a message's claims match its sender's certificate, and keeps implausible terms away from
 //! the engine.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 use authrai_sys::log_limit::log_limited;
 use hyper::body::Bytes;
@@ -281,7 +281,7 @@ impl<M: Machine> Core<M> {
 
     /// Sets or removes the application that handles queries.
     pub(crate) fn set_application(&self, application: Option<Application>) {
-        *self.application.lock().unwrap_or_else(PoisonError::into_inner) = application;
+        *self.application.lock() = application;
     }
 
     /// Handles a query from the member `from`. An error means that the outcome is unknown.
@@ -292,7 +292,7 @@ impl<M: Machine> Core<M> {
         permit: RequestPermit,
     ) -> Result<QueryResponse, Rejected> {
         let Query { wait_ms, bytes } = query;
-        let application = self.application.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let application = self.application.lock().clone();
         let Some(Application { handler, runtime }) = application else {
             return Ok(QueryResponse::NotAccepted);
         };

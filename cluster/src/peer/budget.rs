@@ -5,8 +5,9 @@
 //! independent quotas: consensus and leases, forwarded client requests, data, and membership.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
@@ -69,7 +70,7 @@ fn kibibytes(bytes: usize) -> u32 {
 
 impl Budgets {
     fn quota(&self, node: u64, rpc: Rpc) -> Quota {
-        let mut budgets = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut budgets = self.0.lock();
         let budget = budgets.entry(node).or_insert_with(|| NodeBudget {
             urgent: Quota::new(PEER_HEARTBEAT_REQUESTS_MAX),
             forwarded: Quota::new(PEER_REQUESTS_MAX),
@@ -113,7 +114,7 @@ impl RequestPermit {
     /// Resizes the reservation to the actual response size. Returns `false` if `bytes` does not
     /// fit.
     pub(super) fn resize(&self, bytes: usize) -> bool {
-        let mut permits = self.0.kibibytes.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut permits = self.0.kibibytes.lock();
         let held = permits.num_permits();
         let needed = kibibytes(bytes) as usize;
         if needed <= held {

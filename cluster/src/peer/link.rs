@@ -7,8 +7,8 @@
 use std::collections::{BTreeSet, HashMap};
 use std::io;
 use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use http_body_util::{BodyExt, Full, Limited};
@@ -16,6 +16,7 @@ use hyper::Request;
 use hyper::body::Bytes;
 use hyper::client::conn::http2::{Builder, SendRequest};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use parking_lot::Mutex;
 use rustls::pki_types::{CertificateDer, DnsName, ServerName};
 use tokio::net::{TcpSocket, TcpStream, lookup_host};
 use tokio::sync::watch;
@@ -189,7 +190,7 @@ impl Links {
 
     /// Records whether `node` responded that this node was removed.
     fn note_removal(&self, node: u64, response: &Result<Bytes, CallError>) {
-        let mut removed_by = self.0.removed_by.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut removed_by = self.0.removed_by.lock();
         if response.is_ok() {
             removed_by.remove(&node);
         } else if matches!(response, Err(CallError::Removed)) {
@@ -200,7 +201,7 @@ impl Links {
     /// Returns the peers whose last response said that this node was removed. They may be wrong or
     /// malicious.
     pub(crate) fn removed_by(&self) -> BTreeSet<u64> {
-        self.0.removed_by.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.0.removed_by.lock().clone()
     }
 
     async fn exchange(
@@ -249,7 +250,7 @@ impl Links {
 
     /// Returns the link for `kind`, replacing it if the peer has moved.
     fn link(&self, target: &Target, kind: ConnectionKind) -> Link {
-        let mut links = self.0.links.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut links = self.0.links.lock();
         let link = links.entry((target.node, kind)).or_insert_with(|| Link::new(target));
         if link.address != target.address {
             *link = Link::new(target);
@@ -299,7 +300,7 @@ impl Links {
 
     /// Drops all connections.
     pub(crate) fn close(&self) {
-        self.0.links.lock().unwrap_or_else(PoisonError::into_inner).clear();
+        self.0.links.lock().clear();
     }
 }
 

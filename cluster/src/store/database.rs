@@ -4,9 +4,9 @@ use std::fs::TryLockError;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{PoisonError, RwLock};
 use std::time::Instant;
 
+use parking_lot::RwLock;
 use serde::{Serialize, de::DeserializeOwned};
 
 use super::data_dir::DataDir;
@@ -74,7 +74,7 @@ impl Store {
 
     /// Runs `f` on the store's trees. Fails if the store is closed.
     pub(crate) fn with<R>(&self, f: impl FnOnce(&Trees) -> Result<R, Fatal>) -> Result<R, Fatal> {
-        let trees = self.trees.read().unwrap_or_else(PoisonError::into_inner);
+        let trees = self.trees.read();
         f(trees.as_ref().ok_or(Fatal::Closed)?)
     }
 
@@ -128,7 +128,7 @@ impl Store {
 
     /// Closes the store for all users and waits until sled has released the file.
     pub(crate) fn close(&self) {
-        let trees = self.trees.write().unwrap_or_else(PoisonError::into_inner).take();
+        let trees = self.trees.write().take();
         if trees.is_none() {
             return;
         }

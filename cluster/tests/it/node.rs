@@ -146,7 +146,7 @@ async fn a_snapshot_and_the_log_after_it_restore_the_same_state() {
     let node = Node::start(config, counter, false).await.expect("starts");
     let handle = node.handle();
     handle.ready().await;
-    let restored = restored.lock().expect("not poisoned").ids.len();
+    let restored = restored.lock().ids.len();
     assert!(restored >= 340, "the state is not from the snapshot");
     assert_eq!(handle.journal().head(&[0]), head);
     assert_eq!(handle.journal().read(&[0], 1, 1000, 1 << 20), before);

@@ -111,11 +111,11 @@ pub fn snapshot_files(dir: &Path) -> Vec<std::path::PathBuf> {
 }
 
 /// Locks `gate` until the returned sender is dropped.
-pub async fn hold(gate: std::sync::Arc<std::sync::Mutex<()>>) -> std::sync::mpsc::Sender<()> {
+pub async fn hold(gate: std::sync::Arc<parking_lot::Mutex<()>>) -> std::sync::mpsc::Sender<()> {
     let (held, holding) = tokio::sync::oneshot::channel();
     let (release, released) = std::sync::mpsc::channel();
     std::thread::spawn(move || {
-        let _held = gate.lock().expect("not poisoned");
+        let _held = gate.lock();
         held.send(()).expect("awaited");
         // `recv` fails when the sender is dropped.
         let _ = released.recv();

@@ -7,12 +7,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 
 use authrai_cluster::{
     Applied, LogPosition, Machine, Record, RetainedRange, Undecodable, Unproposable,
 };
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 /// The chain that records skipped commands.
@@ -223,7 +224,7 @@ impl Machine for Counter {
             }
             Command::Oversized => (0, 5, authrai_cluster::limits::RECORD_MAX_BYTES),
             Command::Gated { id } => {
-                drop(self.gate.lock().expect("not poisoned"));
+                drop(self.gate.lock());
                 (0, id, 0)
             }
             Command::AtTwo { id } => {
@@ -282,7 +283,7 @@ impl Machine for Counter {
 
     fn write_snapshot(frozen: &Frozen, out: &mut dyn io::Write) -> io::Result<()> {
         let Frozen { state, gate } = frozen;
-        let _open = gate.lock().expect("not poisoned");
+        let _open = gate.lock();
         let bytes = bincode::serde::encode_to_vec(state, bincode::config::legacy());
         out.write_all(&bytes.expect("a plain state"))
     }
@@ -311,7 +312,7 @@ impl Machine for Counter {
         if state.ids.contains(&UNREADABLE_ID) {
             return Err(Undecodable("an id that cannot be read back".into()));
         }
-        *self.view.lock().expect("not poisoned") = state.clone();
+        *self.view.lock() = state.clone();
         self.state = state;
         Ok(())
     }

@@ -152,7 +152,7 @@ async fn verify(cluster: &Cluster, node: u64) {
         for _ in 0..between {
             tokio::task::yield_now().await;
         }
-        let state = view.lock().expect("not poisoned").1.clone();
+        let state = view.lock().1.clone();
         Some(if ignores_ancestors { state.is_unrevoked(key) } else { state.is_valid(key) })
     };
     let response = cluster.on(node, work).await;
@@ -173,7 +173,7 @@ async fn read(cluster: &Cluster, node: u64) {
     let before = cluster.history().highest();
     let work = |handle: authrai_cluster::Handle<_>, view: super::vault::View| async move {
         let index = handle.read_index(DEADLINE).await.ok()?;
-        Some((index, view.lock().expect("not poisoned").0))
+        Some((index, view.lock().0))
     };
     let Some(Some((index, seen))) = cluster.on(node, work).await else { return };
     let mut history = cluster.history();

@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::future::Future;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
@@ -94,11 +95,11 @@ impl Cluster {
     }
 
     pub fn history(&self) -> MutexGuard<'_, History> {
-        self.0.history.lock().expect("not poisoned")
+        self.0.history.lock()
     }
 
     pub fn places(&self) -> MutexGuard<'_, BTreeMap<u64, NodeSlot>> {
-        self.0.places.lock().expect("not poisoned")
+        self.0.places.lock()
     }
 
     pub fn disk(&self, node: u64) -> Disk {
@@ -274,7 +275,7 @@ impl Cluster {
     }
 
     fn notice(&self, notice: Notice) {
-        self.0.notices.lock().expect("not poisoned").push_back(notice);
+        self.0.notices.lock().push_back(notice);
         self.simulation().world.news.notify_one();
     }
 
@@ -286,7 +287,7 @@ impl Cluster {
                 self.restart_later(node);
             }
             loop {
-                let notice = self.0.notices.lock().expect("not poisoned").pop_front();
+                let notice = self.0.notices.lock().pop_front();
                 let Some(notice) = notice else { break };
                 self.process(notice);
             }

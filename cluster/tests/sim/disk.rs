@@ -9,7 +9,9 @@ use std::collections::BTreeMap;
 use std::io;
 use std::ops::Bound;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
+
+use parking_lot::{Mutex, MutexGuard};
 
 use super::dice::SimRng;
 use super::executor::current;
@@ -271,7 +273,7 @@ impl Disk {
     }
 
     pub(super) fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().expect("not poisoned")
+        self.0.lock()
     }
 
     pub fn set(&self, change: impl FnOnce(&mut Faults)) {

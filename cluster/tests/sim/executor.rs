@@ -9,9 +9,10 @@
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::{Future, poll_fn};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use std::task::{Context, Poll, Wake, Waker};
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::clocks::Clocks;
@@ -69,7 +70,7 @@ impl Wake for TaskWaker {
 impl Ready {
     fn add(&self, task: u64) {
         let root = {
-            let mut tasks = self.tasks.lock().expect("not poisoned");
+            let mut tasks = self.tasks.lock();
             tasks.0.insert(task);
             tasks.1.take()
         };
@@ -91,7 +92,7 @@ impl Drop for RemoveOnDrop {
     fn drop(&mut self) {
         let simulation = SIMULATION.with(|simulation| simulation.borrow_mut().take());
         if let Some(simulation) = simulation {
-            let tasks = std::mem::take(&mut simulation.inner().tasks);
+            let tasks = std::mem::take(&mut simulation.inner.lock().tasks);
             drop(tasks);
         }
     }
@@ -115,13 +116,13 @@ where
             OUTSIDE,
             Box::pin(async move {
                 let value = main.await;
-                *done.lock().expect("not poisoned") = Some(value);
+                *done.lock() = Some(value);
             }),
         );
         let mut steps = (Instant::now(), 0);
         poll_fn(|cx| {
             loop {
-                if let Some(value) = result.lock().expect("not poisoned").take() {
+                if let Some(value) = result.lock().take() {
                     return Poll::Ready(value);
                 }
                 let now = Instant::now();
@@ -159,27 +160,23 @@ impl Simulation {
         }
     }
 
-    fn inner(&self) -> MutexGuard<'_, Inner> {
-        self.inner.lock().expect("not poisoned")
-    }
-
     /// Returns the nanoseconds since the start of the run.
     pub fn now_ns(&self) -> u64 {
         self.begun.elapsed().as_nanos() as u64
     }
 
     pub fn note(&self, line: std::fmt::Arguments<'_>) {
-        self.trace.lock().expect("not poisoned").note(self.now_ns(), line);
+        self.trace.lock().note(self.now_ns(), line);
     }
 
     /// Draws a random value.
     pub fn chance<T>(&self, draw: impl FnOnce(&mut SimRng) -> T) -> T {
-        draw(&mut self.inner().chance)
+        draw(&mut self.inner.lock().chance)
     }
 
     /// Spawns a task on `node` and returns its id.
     pub fn spawn(&self, node: u64, task: Boxed) -> u64 {
-        let mut inner = self.inner();
+        let mut inner = self.inner.lock();
         if inner.dying == Some(node) {
             drop(inner);
             drop(task);
@@ -194,24 +191,24 @@ impl Simulation {
     }
 
     pub fn abort(&self, task: u64) {
-        let dropped = self.inner().tasks.remove(&task);
+        let dropped = self.inner.lock().tasks.remove(&task);
         drop(dropped);
     }
 
     /// Suspends the tasks of `node` until [`Simulation::resume`].
     pub fn pause(&self, node: u64) {
-        self.inner().paused.insert(node);
+        self.inner.lock().paused.insert(node);
     }
 
     pub fn resume(&self, node: u64) {
-        self.inner().paused.remove(&node);
+        self.inner.lock().paused.remove(&node);
     }
 
     /// Drops every task of `node`.
     pub fn kill(&self, node: u64) {
         let mut dropped = Vec::new();
         {
-            let mut inner = self.inner();
+            let mut inner = self.inner.lock();
             inner.dying = Some(node);
             inner.paused.remove(&node);
             let tasks: Vec<u64> =
@@ -219,32 +216,32 @@ impl Simulation {
             dropped.extend(tasks.iter().map(|id| inner.tasks.remove(id)));
         }
         drop(dropped);
-        self.inner().dying = None;
+        self.inner.lock().dying = None;
     }
 
     /// Schedules `node` to be killed before the next step.
     pub fn schedule_kill(&self, node: u64) {
-        self.inner().to_kill.insert(node);
+        self.inner.lock().to_kill.insert(node);
     }
 
     pub fn set_clocks(&self, node: u64, clocks: Clocks) {
-        self.inner().clocks.insert(node, clocks);
+        self.inner.lock().clocks.insert(node, clocks);
     }
 
     pub fn clocks(&self, node: u64) -> Clocks {
-        self.inner().clocks[&node]
+        self.inner.lock().clocks[&node]
     }
 
     /// Polls one random runnable task. Returns false if no task can run.
     fn step(&self, cx: &Context<'_>) -> bool {
-        let to_kill = self.inner().to_kill.pop_first();
+        let to_kill = self.inner.lock().to_kill.pop_first();
         if let Some(node) = to_kill {
             self.kill(node);
             self.world.crashed(node);
         }
         let (id, mut task) = {
-            let mut inner = self.inner();
-            let mut ready = self.ready.tasks.lock().expect("not poisoned");
+            let mut inner = self.inner.lock();
+            let mut ready = self.ready.tasks.lock();
             let inner = &mut *inner;
             ready.0.retain(|id| inner.tasks.contains_key(id));
             let runs = |id: &&u64| {
@@ -266,7 +263,7 @@ impl Simulation {
             let mut step = std::pin::pin!(tokio::task::unconstrained(task.as_mut()));
             step.as_mut().poll(&mut Context::from_waker(&waker))
         };
-        let mut inner = self.inner();
+        let mut inner = self.inner.lock();
         let dropped = match polled {
             Poll::Ready(()) => {
                 inner.tasks.remove(&id);

@@ -3,10 +3,10 @@
 
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
 use super::clients::client;
@@ -161,7 +161,7 @@ pub async fn compare(cluster: &Cluster) -> Vec<u8> {
         }
         let work = move |handle: Handle<_>, view: super::vault::View| async move {
             handle.wait_applied(highest, Duration::from_secs(10)).await.ok()?;
-            let state = view.lock().expect("not poisoned").1.clone();
+            let state = view.lock().1.clone();
             let mut bytes = state.bytes();
             let journal = handle.journal();
             for (chain, seqs) in state.retained_ranges() {
@@ -223,7 +223,7 @@ fn is_pruned(cluster: &Cluster, node: u64, state: &State) -> bool {
 }
 
 pub fn outcome(cluster: &Cluster, simulation: &Simulation, bytes: Vec<u8>) -> Run {
-    let trace = simulation.trace.lock().expect("not poisoned");
+    let trace = simulation.trace.lock();
     let mut history = cluster.history();
     let mut counts = std::mem::take(&mut history.counts);
     {
@@ -289,7 +289,7 @@ pub fn run_seeds(
                         return;
                     }
                     let counts = run_twice(module, scenario, seed, alone);
-                    let mut totals = totals.lock().expect("no seed failed");
+                    let mut totals = totals.lock();
                     for (what, n) in counts {
                         *totals.entry(what).or_default() += n;
                     }
@@ -297,7 +297,7 @@ pub fn run_seeds(
             });
         }
     });
-    let totals: BTreeMap<&'static str, u64> = totals.into_inner().expect("no seed failed");
+    let totals: BTreeMap<&'static str, u64> = totals.into_inner();
     println!("{count} seeds, each twice, in {:?}", begun.elapsed());
     totals.iter().for_each(|(what, n)| println!("{n:>10} {what}"));
     if count >= SEEDS {

@@ -3,9 +3,10 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use authrai_cluster::{Applied, LogPosition, Machine, Record, RetainedRange, Undecodable};
+use parking_lot::Mutex;
 
 /// The number of chains over which ordinary commands spread their records.
 const CHAINS: u64 = 100;
@@ -247,7 +248,7 @@ impl Machine for Vault {
     }
 
     fn publish(&mut self, index: u64) {
-        *self.view.lock().expect("not poisoned") = (index, Arc::new(self.state.clone()));
+        *self.view.lock() = (index, Arc::new(self.state.clone()));
     }
 
     fn freeze(&self) -> State {

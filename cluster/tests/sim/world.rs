@@ -2,8 +2,8 @@
 //! have died.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard};
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 use super::disk::Disk;
@@ -22,22 +22,22 @@ pub struct Shared {
 
 impl Shared {
     pub fn disk(&self, node: u64) -> Disk {
-        let mut disks = self.disks.lock().expect("not poisoned");
+        let mut disks = self.disks.lock();
         disks.entry(node).or_insert_with(|| Disk::new(node)).clone()
     }
 
     /// Puts `disk` into `node`, which must be down, and returns its previous disk.
     pub fn swap_disk(&self, node: u64, disk: Disk) -> Disk {
-        self.disks.lock().expect("not poisoned").insert(node, disk).expect("it had a disk")
+        self.disks.lock().insert(node, disk).expect("it had a disk")
     }
 
     /// Disables `rule` on every node.
     pub fn without(&self, rule: Rule) {
-        *self.rules.lock().expect("not poisoned") = Rules::without(rule);
+        *self.rules.lock() = Rules::without(rule);
     }
 
     pub fn rules(&self) -> Rules {
-        *self.rules.lock().expect("not poisoned")
+        *self.rules.lock()
     }
 
     /// Counts an event that long runs must produce.
@@ -46,20 +46,20 @@ impl Shared {
     }
 
     pub fn counts(&self) -> MutexGuard<'_, BTreeMap<&'static str, u64>> {
-        self.counts.lock().expect("not poisoned")
+        self.counts.lock()
     }
 
     pub fn links(&self) -> MutexGuard<'_, Links> {
-        self.links.lock().expect("not poisoned")
+        self.links.lock()
     }
 
     /// Reports that `node` died during an operation.
     pub fn crashed(&self, node: u64) {
-        self.crashed.lock().expect("not poisoned").push(node);
+        self.crashed.lock().push(node);
         self.news.notify_one();
     }
 
     pub fn take_crashed(&self) -> Vec<u64> {
-        std::mem::take(&mut *self.crashed.lock().expect("not poisoned"))
+        std::mem::take(&mut *self.crashed.lock())
     }
 }

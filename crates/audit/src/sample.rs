@@ -1,13 +1,12 @@
 //! Sample chains for tests.
 
-use std::sync::Mutex;
-
 use authrai_core::{
     Hash, Head, State,
     audit::chain,
     id::{AgentId, EventId, Tenant, TokenId},
     rfc3339,
 };
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 /// Time of the first event of a sample chain, in milliseconds since the Unix epoch.
@@ -66,7 +65,7 @@ pub struct Link {
 /// The first `length` events of a sample chain, which is built lazily and cached.
 pub fn links(length: u64) -> impl Iterator<Item = Link> {
     static CACHE: Mutex<Vec<Link>> = Mutex::new(Vec::new());
-    let mut cache = CACHE.lock().unwrap();
+    let mut cache = CACHE.lock();
 
     let mut head = cache.last().map_or(Head::START, |link| link.head.clone());
     for seq in head.seq + 1..=length {

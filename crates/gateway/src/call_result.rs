@@ -3,8 +3,8 @@
 use std::{sync::Arc, time::Instant};
 
 use authrai_client::{CallResult, ResultHandle, ResultKind};
-use authrai_sys::mutex::Mutex;
 use axum::http::StatusCode;
+use parking_lot::Mutex;
 
 use crate::upstream::Upstream;
 

@@ -4,7 +4,7 @@
 
 use std::path::{Path, PathBuf};
 
-use authrai_sys::mutex::Mutex;
+use parking_lot::Mutex;
 use sha2::{Digest, Sha256};
 
 use crate::{

@@ -4,8 +4,9 @@ use std::{sync::Arc, time::Instant};
 
 use authrai_call::check_tool_name;
 use authrai_client::Caller;
-use authrai_sys::{log_limit::log_limited, mutex::Mutex};
+use authrai_sys::log_limit::log_limited;
 use axum::{http::Method, response::Response};
+use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
 use serde_json::json;
 use tracing::Span;

@@ -9,8 +9,9 @@ use std::{
 };
 
 use authrai_client::{Caller, Error, ErrorKind, Options, Request, Transport, Verifier};
-use authrai_sys::{log_limit::log_limited, mutex::Mutex};
+use authrai_sys::log_limit::log_limited;
 use axum::http::{HeaderMap, HeaderName, Method, StatusCode, header};
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 use crate::{

@@ -7,8 +7,8 @@ use std::{
 };
 
 use authrai_client::{Caller, Error, ErrorKind, Verifier};
-use authrai_sys::mutex::Mutex;
 use futures_util::future::join_all;
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use crate::limits;

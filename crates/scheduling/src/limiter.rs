@@ -4,7 +4,9 @@
 //! Hahne, 1998). As a result, `n` greedy keys each get 1/(n+1) of the total, which leaves one share
 //! free for a new key.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::{Mutex, MutexGuard};
 
 use super::{
     capacity::Capacity,
@@ -68,7 +70,7 @@ impl<K: Ord + Clone> Limiter<K> {
     }
 
     fn usage(&self) -> MutexGuard<'_, Usage<K>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

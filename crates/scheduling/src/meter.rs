@@ -3,12 +3,9 @@
 //! A key's work runs in turns, and its measured CPU time is taken from a token bucket that refills
 //! at an eighth of a CPU per concurrent turn. A key in debt waits before its next turn.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+use parking_lot::Mutex;
 use rustix::time::{ClockId, clock_gettime};
 use tokio::time::{Instant, sleep};
 
@@ -67,13 +64,10 @@ impl<K: Ord + Clone> CpuMeter<K> {
     /// Returns how long it takes until `key` has CPU time again.
     pub fn time_in_debt(&self, key: &K) -> Duration {
         let covered_until = Instant::now() + self.burst * self.refill_factor;
-        self.buckets()
+        self.full_at
+            .lock()
             .get(key)
             .map_or(Duration::ZERO, |full_at| full_at.saturating_duration_since(covered_until))
-    }
-
-    fn buckets(&self) -> MutexGuard<'_, BTreeMap<K, Instant>> {
-        self.full_at.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -93,7 +87,7 @@ impl<K: Ord + Clone> MeteredTurn<K> {
     /// Deducts `used` CPU time from the key's bucket. The balance may become negative.
     pub fn charge(&self, used: Duration) {
         let now = Instant::now();
-        let mut buckets = self.meter.buckets();
+        let mut buckets = self.meter.full_at.lock();
         buckets.retain(|_, full_at| *full_at > now);
         *buckets.entry(self.key.clone()).or_insert(now) += used * self.meter.refill_factor;
     }

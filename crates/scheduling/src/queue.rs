@@ -13,9 +13,10 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
 };
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::oneshot;
 
 use super::{capacity::Capacity, usage::Usage};
@@ -103,7 +104,7 @@ impl<K: Ord + Clone> FairQueue<K> {
     }
 
     fn lock(&self) -> MutexGuard<'_, Queue<K>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

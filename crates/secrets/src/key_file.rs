@@ -12,10 +12,11 @@ use std::{
     io::{self, Read, Write},
     os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
 };
 
 use arc_swap::ArcSwap;
+use parking_lot::Mutex;
 use rustix::process::{getegid, geteuid, getgroups};
 use zeroize::Zeroizing;
 
@@ -214,7 +215,7 @@ impl KeyFile {
 
     /// Atomically rewrites the file, preserving any keys added since this node read it.
     fn add(&self, new: impl IntoIterator<Item = Key>) -> Result<(), KeyFileError> {
-        let _writing = self.writing.lock().unwrap_or_else(PoisonError::into_inner);
+        let _writing = self.writing.lock();
         let on_disk = read_private(&self.path).and_then(|text| parse(&self.path, text.as_bytes()));
 
         let mut keys = Keys::clone(&self.keys.load());

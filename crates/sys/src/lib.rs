@@ -7,7 +7,6 @@ pub mod descriptors;
 pub mod limits;
 pub mod log_limit;
 pub mod mint;
-pub mod mutex;
 pub mod platform;
 pub mod reload;
 pub mod variables;

@@ -6,8 +6,9 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::limits::{LOG_CAUSES_MAX, LOG_REPEAT_PAUSE};
 
@@ -74,7 +75,7 @@ fn log_summaries(age: Duration) {
 }
 
 fn recent() -> MutexGuard<'static, Recent> {
-    RECENT.lock().unwrap_or_else(PoisonError::into_inner)
+    RECENT.lock()
 }
 
 /// For each message and cause, when it was logged and how often it has occurred since.

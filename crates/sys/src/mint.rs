@@ -1,15 +1,14 @@
 //! Generates random bytes and ULIDs. The ULIDs are monotonic within this process, so sorting by id
 //! also sorts by creation time.
 
-use std::sync::{Mutex, PoisonError};
-
+use parking_lot::Mutex;
 use ulid::Generator;
 
 static GENERATOR: Mutex<Generator> = Mutex::new(Generator::new());
 
 /// Returns a new ULID, greater than all previous ones from this process.
 pub fn ulid() -> u128 {
-    let mut generator = GENERATOR.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut generator = GENERATOR.lock();
     match generator.generate() {
         Ok(ulid) => ulid.into(),
         // Overflow requires 2^80 ids in one millisecond. If it happens, carry into the timestamp.

@@ -23,12 +23,13 @@ mod writing;
 
 use std::{
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError, RwLock,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
 };
 
+use parking_lot::{Mutex, MutexGuard, RwLock};
 use reqwest::Method;
 use serde_json::{Value, json};
 use tokio::{sync::Semaphore, task::JoinSet, time::sleep};
@@ -98,21 +99,21 @@ impl World {
     }
 
     pub fn pool(&self) -> MutexGuard<'_, Pool> {
-        self.0.pool.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.pool.lock()
     }
 
     pub fn nodes(&self) -> Vec<u64> {
-        self.0.nodes.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.0.nodes.read().clone()
     }
 
     /// Moves the clients of `old` to `new`.
     pub fn replace_node(&self, old: u64, new: u64) {
-        let mut nodes = self.0.nodes.write().unwrap_or_else(PoisonError::into_inner);
+        let mut nodes = self.0.nodes.write();
         nodes.iter_mut().filter(|node| **node == old).for_each(|node| *node = new);
     }
 
     fn node(&self, place: usize) -> u64 {
-        self.0.nodes.read().unwrap_or_else(PoisonError::into_inner)[place]
+        self.0.nodes.read()[place]
     }
 
     fn any_node(&self, rng: &mut fastrand::Rng) -> u64 {

@@ -11,10 +11,11 @@ use std::{
     collections::HashMap,
     io,
     net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener as Claim},
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{
@@ -142,28 +143,28 @@ impl Network {
     }
 
     fn watch(&self, from: u64, to: u64) -> watch::Receiver<Link> {
-        let mut links = self.0.links.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut links = self.0.links.lock();
         links.entry((from, to)).or_insert_with(|| watch::Sender::new(Link::Open)).subscribe()
     }
 
     /// Sets the state of the link from one node to another, for connections in both directions.
     pub fn set(&self, from: u64, to: u64, link: Link) {
-        let mut links = self.0.links.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut links = self.0.links.lock();
         links.entry((from, to)).or_insert_with(|| watch::Sender::new(link)).send_replace(link);
     }
 
     /// Sets the round-trip time between any two nodes and returns the previous one. Latency is not
     /// a fault, so [`Network::heal`] keeps it.
     pub fn set_round_trip(&self, to: Duration) -> Duration {
-        std::mem::replace(&mut self.0.round_trip.lock().unwrap_or_else(PoisonError::into_inner), to)
+        std::mem::replace(&mut self.0.round_trip.lock(), to)
     }
 
     pub fn round_trip(&self) -> Duration {
-        *self.0.round_trip.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.0.round_trip.lock()
     }
 
     pub fn heal(&self) {
-        let links = self.0.links.lock().unwrap_or_else(PoisonError::into_inner);
+        let links = self.0.links.lock();
         links.values().for_each(|link| {
             link.send_replace(Link::Open);
         });

@@ -1,13 +1,9 @@
 //! A server that accepts most requests and rejects some, and records the `id` in each body. One
 //! receives the webhook, and another is the gateways' upstream.
 
-use std::{
-    collections::HashMap,
-    io,
-    net::SocketAddr,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::{collections::HashMap, io, net::SocketAddr, sync::Arc};
 
+use parking_lot::{Mutex, MutexGuard};
 use reqwest::StatusCode;
 use serde_json::Value;
 use tokio::{
@@ -61,7 +57,7 @@ impl Receiver {
     }
 
     fn received(&self) -> MutexGuard<'_, HashMap<String, Vec<Received>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     async fn serve(&self, stream: TcpStream) -> io::Result<()> {

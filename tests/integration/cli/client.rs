@@ -2,10 +2,7 @@
 //!
 //! `tests/e2e/sdks/test_sdk_scenarios.py` has the scenarios that all SDKs share.
 
-use std::{
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use authrai_client::{
     Agent, Call, Caller as Verified, Decision, Environment, ErrorKind, Identity, Options, Request,
@@ -20,6 +17,7 @@ use axum::{
     routing::get,
 };
 use futures_util::{FutureExt, future::join_all};
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::{
     net::TcpListener,
@@ -91,7 +89,7 @@ impl Relay {
             let sent = node.request(parts.method, parts.uri.path()).headers(parts.headers.clone());
             let body = axum::body::to_bytes(body, usize::MAX).await.unwrap();
             let response = sent.body(body).send().await.unwrap();
-            seen.lock().unwrap().push(parts.headers);
+            seen.lock().push(parts.headers);
             gate.acquire().await.unwrap().forget();
             Response::from(response)
         };
@@ -100,11 +98,11 @@ impl Relay {
 
     fn header(&self, name: &str) -> Vec<Option<String>> {
         let value = |headers: &HeaderMap| Some(headers.get(name)?.to_str().ok()?.to_owned());
-        self.answered.lock().unwrap().iter().map(value).collect()
+        self.answered.lock().iter().map(value).collect()
     }
 
     fn requests(&self) -> usize {
-        self.answered.lock().unwrap().len()
+        self.answered.lock().len()
     }
 }
 

@@ -1,10 +1,8 @@
 //! Acknowledged writes survive a crash at any moment, and revoked tokens stay revoked.
 
-use std::{
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
+use parking_lot::Mutex;
 use reqwest::Method;
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
@@ -40,7 +38,7 @@ async fn acknowledged_writes_survive_kills_and_revoked_tokens_stay_revoked() {
         for _ in 0..CLIENTS {
             clients.spawn(work(api.clone(), Arc::clone(&acked)));
         }
-        let has_revoked = async || !acked.lock().expect("unpoisoned").revoked.is_empty();
+        let has_revoked = async || !acked.lock().revoked.is_empty();
         until_true("the first revocation", has_revoked).await;
         // Vary the moment of the crash.
         let pause = 40 + (cycle as u64 * 37) % 360;
@@ -51,7 +49,7 @@ async fn acknowledged_writes_survive_kills_and_revoked_tokens_stay_revoked() {
         api.url = node.url();
         check(&api, &acked).await;
     }
-    let acked = acked.lock().expect("no client panicked");
+    let acked = acked.lock();
     println!(
         "{} kills: {} agents, {} live tokens and {} revocations acknowledged, none lost",
         cycles(),
@@ -65,16 +63,16 @@ async fn acknowledged_writes_survive_kills_and_revoked_tokens_stay_revoked() {
 /// Registers an agent, issues tokens to it, and revokes every second one, until the node is killed.
 async fn work(caller: Caller, acked: Arc<Mutex<Acknowledged>>) {
     while let Some(agent) = create(&caller).await {
-        acked.lock().expect("unpoisoned").agents.push(agent.clone());
+        acked.lock().agents.push(agent.clone());
         for number in 0..6 {
             let Some((token, id)) = issue(&caller, &agent).await else { return };
             if number % 2 == 0 {
-                acked.lock().expect("unpoisoned").live.push(token);
+                acked.lock().live.push(token);
                 continue;
             }
             let revoke = json!({"token_id": id});
             let Some(_) = post(&caller, "/v1/tokens/revoke", revoke).await else { return };
-            acked.lock().expect("unpoisoned").revoked.push(token);
+            acked.lock().revoked.push(token);
         }
     }
 }
@@ -97,7 +95,7 @@ async fn issue(caller: &Caller, agent: &str) -> Option<(String, String)> {
 
 async fn check(caller: &Caller, acked: &Mutex<Acknowledged>) {
     let (agents, live, revoked) = {
-        let acked = acked.lock().expect("unpoisoned");
+        let acked = acked.lock();
         (acked.agents.clone(), acked.live.clone(), acked.revoked.clone())
     };
     for agent in &agents {

@@ -1,11 +1,6 @@
 //! Traces, as an OpenTelemetry collector receives them.
 
-use std::{
-    collections::BTreeSet,
-    io::Read,
-    net::SocketAddr,
-    sync::{Arc, Mutex},
-};
+use std::{collections::BTreeSet, io::Read, net::SocketAddr, sync::Arc};
 
 use axum::{
     Router,
@@ -19,6 +14,7 @@ use opentelemetry_proto::tonic::{
     common::v1::{KeyValue, any_value::Value},
     trace::v1::Span,
 };
+use parking_lot::Mutex;
 use prost::Message;
 use reqwest::Method;
 use serde_json::json;
@@ -81,7 +77,7 @@ impl Collector {
             body = plain.into();
         }
         let request = ExportTraceServiceRequest::decode(body).expect("a request of OTLP");
-        let mut received = self.0.lock().expect("not poisoned");
+        let mut received = self.0.lock();
         for of_resource in request.resource_spans {
             let resource = of_resource.resource.expect("a resource");
             assert_eq!(value(&resource.attributes, "service.name").as_deref(), Some("authrai"));
@@ -94,7 +90,7 @@ impl Collector {
 
     /// Returns the spans of the trace [`TRACE`].
     fn trace(&self) -> Vec<Received> {
-        let received = self.0.lock().expect("not poisoned");
+        let received = self.0.lock();
         let of_trace = |it: &&Received| hex::encode(&it.span.trace_id) == TRACE;
         received.iter().filter(of_trace).cloned().collect()
     }
@@ -172,7 +168,7 @@ async fn a_verification_is_recorded_only_as_part_of_a_trace() {
     }
     // A stopping node flushes its remaining spans first.
     node.stop();
-    let all = collector.0.lock().expect("not poisoned").clone();
+    let all = collector.0.lock().clone();
     let verifications = all.iter().filter(|it| it.span.name == "POST /v1/tokens/verify").count();
     assert_eq!((verifications, collector.trace().len()), (1, 1));
 }
@@ -193,7 +189,7 @@ async fn traces_are_exported_with_every_standard_compression_and_an_ignored_valu
         node.api().agent("traced").await;
         node.stop();
 
-        let all = collector.0.lock().expect("not poisoned").clone();
+        let all = collector.0.lock().clone();
         assert_eq!(all.first().map(|span| span.is_gzipped), Some(value == "gzip"), "{value}");
         assert_eq!(node.log().contains(name), is_ignored, "{}", node.log());
     }

@@ -1,10 +1,8 @@
 //! A mock browser with a cookie jar, and local people who sign in with it.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
+use parking_lot::Mutex;
 use reqwest::{Client, Method, RequestBuilder, header::HeaderName, redirect};
 use serde_json::{Value, json};
 
@@ -42,13 +40,13 @@ impl Browser {
 
     /// Returns a separate browser with copies of the cookies, as a thief would have.
     pub fn copy(&self) -> Self {
-        let cookies = self.cookies.lock().expect("the jar").clone();
+        let cookies = self.cookies.lock().clone();
         Self { cookies: Arc::new(Mutex::new(cookies)), ..self.clone() }
     }
 
     /// Returns the value of the `Cookie` header.
     pub fn cookies(&self) -> String {
-        let jar = self.cookies.lock().expect("the jar");
+        let jar = self.cookies.lock();
         jar.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join("; ")
     }
 
@@ -81,7 +79,7 @@ impl Browser {
     /// Sends a request and stores any cookies the response sets.
     pub async fn send(&self, request: RequestBuilder) -> TestResponse {
         let response = TestResponse::to(request).await.expect("a response");
-        let mut jar = self.cookies.lock().expect("the jar");
+        let mut jar = self.cookies.lock();
         for line in response.headers.get_all("set-cookie") {
             let pair = line.to_str().expect("ASCII").split(';').next();
             match pair.and_then(|pair| pair.split_once('=')).expect("a cookie") {

@@ -4,7 +4,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::SocketAddr,
-    sync::{Arc, Mutex},
+    sync::Arc,
 };
 
 use hickory_resolver::proto::{
@@ -14,6 +14,7 @@ use hickory_resolver::proto::{
         rdata::{CNAME, TXT},
     },
 };
+use parking_lot::Mutex;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpListener, TcpStream, UdpSocket},
@@ -71,12 +72,12 @@ impl DnsServer {
     }
 
     pub fn set_mode(&self, mode: Mode) {
-        self.zone.lock().expect("a zone").mode = mode;
+        self.zone.lock().mode = mode;
     }
 
     /// Drops queries for `name`.
     pub fn silence(&self, name: &str) {
-        self.zone.lock().expect("a zone").silenced.insert(name.to_owned());
+        self.zone.lock().silenced.insert(name.to_owned());
     }
 
     /// Sets the TXT records of `name`. With no values, the name exists but has no records.
@@ -87,20 +88,20 @@ impl DnsServer {
 
     /// Sets TXT records that consist of several strings or arbitrary bytes.
     pub fn set_strings(&self, name: &str, records: Vec<Strings>) {
-        self.zone.lock().expect("a zone").texts.insert(name.to_owned(), records);
+        self.zone.lock().texts.insert(name.to_owned(), records);
     }
 
     /// Makes `name` an alias (CNAME) of `target`.
     pub fn alias(&self, name: &str, target: &str) {
-        self.zone.lock().expect("a zone").aliases.insert(name.to_owned(), target.to_owned());
+        self.zone.lock().aliases.insert(name.to_owned(), target.to_owned());
     }
 
     pub fn remove(&self, name: &str) {
-        self.zone.lock().expect("a zone").texts.remove(name);
+        self.zone.lock().texts.remove(name);
     }
 
     pub fn query_count(&self, name: &str) -> usize {
-        self.zone.lock().expect("a zone").asked.iter().filter(|asked| *asked == name).count()
+        self.zone.lock().asked.iter().filter(|asked| *asked == name).count()
     }
 }
 
@@ -157,7 +158,7 @@ async fn serve_stream(mut stream: TcpStream, zone: Arc<Mutex<Zone>>) {
 fn answer(zone: &Mutex<Zone>, query: &[u8], over_udp: bool) -> Option<Vec<u8>> {
     let query = Message::from_vec(query).ok()?;
     let asked = query.queries.first()?.clone();
-    let mut zone = zone.lock().expect("a zone");
+    let mut zone = zone.lock();
     let name = asked.name().to_ascii().trim_end_matches('.').to_lowercase();
     zone.asked.push(name.clone());
     if zone.silenced.contains(&name) {

@@ -1,9 +1,6 @@
 //! A mock OpenID Provider on loopback, whose responses a test can corrupt.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use authrai_secrets::random;
 use authrai_sys::clock;
@@ -18,6 +15,7 @@ use base64::{
     engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD},
 };
 use ed25519_dalek::{Signer, SigningKey};
+use parking_lot::{Mutex, MutexGuard};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use tokio::{net::TcpListener, task::JoinHandle};
@@ -89,7 +87,7 @@ impl Provider {
     }
 
     pub fn script(&self) -> MutexGuard<'_, Script> {
-        self.script.lock().expect("the script")
+        self.script.lock()
     }
 
     /// Signs in a person with `claims`, and returns the node's final response.
@@ -197,7 +195,7 @@ type Shared = State<Arc<Mutex<Script>>>;
 fn routes() -> Router<Arc<Mutex<Script>>> {
     let read = |part: fn(&Script) -> Value| {
         get(move |State(script): Shared| async move {
-            let document = part(&script.lock().expect("the script"));
+            let document = part(&script.lock());
             (
                 if document.is_null() { StatusCode::BAD_GATEWAY } else { StatusCode::OK },
                 Json(document),
@@ -212,7 +210,7 @@ fn routes() -> Router<Arc<Mutex<Script>>> {
 }
 
 async fn keys(State(script): Shared, Form(query): Form<Fields>) -> Json<Value> {
-    let script = script.lock().expect("the script");
+    let script = script.lock();
     let is_hidden =
         script.has_application_key && query.get("appid").is_none_or(|id| id != CLIENT_ID);
     let (kid, key) =
@@ -226,7 +224,7 @@ async fn token(
     headers: HeaderMap,
     Form(form): Form<Fields>,
 ) -> (StatusCode, Json<Value>) {
-    let mut script = script.lock().expect("the script");
+    let mut script = script.lock();
     script.token_requests += 1;
     // If it lists its authentication methods, the provider accepts the secret only in the form
     // body.

@@ -4,7 +4,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::SocketAddr,
-    sync::{Arc, Mutex},
+    sync::Arc,
     time::Duration,
 };
 
@@ -16,6 +16,7 @@ use axum::{
 };
 use base64::{Engine, engine::general_purpose::STANDARD};
 use hmac::{Hmac, KeyInit, Mac};
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use sha2::Sha256;
 use tokio::{net::TcpListener, task::JoinHandle};
@@ -108,17 +109,17 @@ impl Receiver {
     }
 
     pub fn answer_with(&self, reply: Reply) {
-        *self.shared.reply.lock().expect("unpoisoned") = reply;
+        *self.shared.reply.lock() = reply;
     }
 
     pub fn arrived(&self) -> Vec<Arrived> {
-        self.shared.arrived.lock().expect("unpoisoned").clone()
+        self.shared.arrived.lock().clone()
     }
 
     /// Returns how often each message id has arrived.
     pub fn ids(&self) -> BTreeMap<String, usize> {
         let mut ids = BTreeMap::new();
-        for arrived in self.shared.arrived.lock().expect("unpoisoned").iter() {
+        for arrived in self.shared.arrived.lock().iter() {
             *ids.entry(arrived.id.clone()).or_default() += 1;
         }
         ids
@@ -145,8 +146,8 @@ async fn handle(
         value.unwrap_or_else(|| panic!("no {name}")).to_owned()
     };
     assert_eq!(header("content-type"), "application/json");
-    let reply = shared.reply.lock().expect("unpoisoned").clone();
-    shared.arrived.lock().expect("unpoisoned").push(Arrived {
+    let reply = shared.reply.lock().clone();
+    shared.arrived.lock().push(Arrived {
         id: header("webhook-id"),
         timestamp: header("webhook-timestamp"),
         signatures: header("webhook-signature").split(' ').map(str::to_owned).collect(),

@@ -7,10 +7,10 @@
 
 use std::io;
 use std::os::fd::{AsFd, OwnedFd};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use authrai_sys::log_limit::log_limited;
+use parking_lot::{Mutex, MutexGuard};
 use rustix::io::Errno;
 
 use crate::base::limits::{DESCRIPTORS_RESERVED, DESCRIPTORS_WAIT_MAX, RETRY_PAUSE};
@@ -19,7 +19,7 @@ use crate::base::limits::{DESCRIPTORS_RESERVED, DESCRIPTORS_WAIT_MAX, RETRY_PAUS
 static RESERVE: Mutex<Vec<OwnedFd>> = Mutex::new(Vec::new());
 
 fn reserve() -> MutexGuard<'static, Vec<OwnedFd>> {
-    RESERVE.lock().unwrap_or_else(PoisonError::into_inner)
+    RESERVE.lock()
 }
 
 /// Returns whether `error` means that the process or the system is out of descriptors.

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use openraft::Instant as _;
+use parking_lot::Mutex;
 
 use crate::base::limits::{CATCH_UP_SILENCE_MAX, MEMBER_SILENCE_MAX};
 use crate::base::types::Metrics;
@@ -28,17 +28,13 @@ impl LogRetention {
 
     /// Retains the log from index `next` for `node`, which is receiving the preceding snapshot.
     pub(crate) fn sending_snapshot(&self, node: u64, next: u64) {
-        self.transfers().insert(node, next);
-    }
-
-    fn transfers(&self) -> MutexGuard<'_, BTreeMap<u64, u64>> {
-        self.transfers.lock().unwrap_or_else(PoisonError::into_inner)
+        self.transfers.lock().insert(node, next);
     }
 
     /// Returns the lowest index at or after `first` that a responsive member needs. Members that
     /// need an earlier index are ignored, since they get a snapshot anyway.
     pub(in crate::node) fn needed_from(&self, metrics: &Metrics, first: u64) -> Option<u64> {
-        let mut transfers = self.transfers();
+        let mut transfers = self.transfers.lock();
         let caught_up = next_index(metrics.snapshot.as_ref());
         transfers
             .retain(|node, _| next_needed(metrics, *node).is_some_and(|next| next < caught_up));

@@ -5,9 +5,10 @@
 //! reported by a join target or a known voter.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use crate::base::cluster_state::ClusterState;
@@ -57,10 +58,6 @@ impl Members {
         self.state.subscribe()
     }
 
-    fn named_leaders(&self) -> MutexGuard<'_, BTreeSet<NamedLeader>> {
-        self.named_leaders.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Trusts the operator's join targets.
     pub(crate) fn trust_join_targets(&self) {
         self.trusts_join_targets.store(true, Ordering::Release);
@@ -74,20 +71,20 @@ impl Members {
     /// which shows that a leader with a quorum has sent the current membership.
     pub(crate) fn trust_voters_only(&self) {
         self.trusts_join_targets.store(false, Ordering::Release);
-        self.named_leaders().clear();
+        self.named_leaders.lock().clear();
     }
 
     /// Records that a trusted node reported `node` as the leader or as a voter. Without a
     /// `directory`, the report applies to any data directory.
     pub(crate) fn note_named_leader(&self, node: u64, directory: Option<DirectoryId>) {
-        let mut named_leaders = self.named_leaders();
+        let mut named_leaders = self.named_leaders.lock();
         if named_leaders.len() < NAMED_LEADERS_MAX && !self.was_removed(node) {
             named_leaders.insert((node, directory));
         }
     }
 
     pub(crate) fn is_named_leader(&self, node: u64, from: DirectoryId) -> bool {
-        let named_leaders = self.named_leaders();
+        let named_leaders = self.named_leaders.lock();
         named_leaders.contains(&(node, Some(from))) || named_leaders.contains(&(node, None))
     }
 }
@@ -103,7 +100,7 @@ impl AppliedCluster for Members {
 
         // Once this node is a member, it trusts the voters in its membership instead of reported
         // leaders.
-        let mut named_leaders = self.named_leaders();
+        let mut named_leaders = self.named_leaders.lock();
         if before.member(self.own).is_none() && next.member(self.own).is_some() {
             named_leaders.clear();
         }

@@ -1,8 +1,9 @@
 //! Measured round-trip times from this node to the voters.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 /// Samples kept per voter.
 const KEPT: usize = 5;
@@ -14,7 +15,7 @@ pub(crate) struct RoundTrips(Mutex<BTreeMap<u64, VecDeque<Duration>>>);
 impl RoundTrips {
     /// Adds a sample for each voter that responded, and drops all other nodes.
     pub(crate) fn record(&self, samples: impl Iterator<Item = (u64, Duration)>) {
-        let mut by_voter = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut by_voter = self.0.lock();
         let mut before = std::mem::take(&mut *by_voter);
         for (node, round_trip) in samples {
             let mut recent = before.remove(&node).unwrap_or_default();
@@ -27,7 +28,7 @@ impl RoundTrips {
     /// Returns each voter's shortest recent sample, in microseconds. Longer ones include a
     /// handshake or scheduling delay.
     pub(crate) fn shortest_us(&self) -> BTreeMap<u64, u64> {
-        let by_voter = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let by_voter = self.0.lock();
         by_voter
             .iter()
             .filter_map(|(node, recent)| {

@@ -1,7 +1,6 @@
 //! Detects a stuck node by observing it over time.
 
-use std::sync::{Mutex, PoisonError};
-
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::base::limits::STUCK_AFTER;
@@ -13,7 +12,7 @@ pub(crate) struct Stalls(Mutex<Option<(Instant, u64)>>);
 impl Stalls {
     /// Records the last applied index. `waits` means that the node knows a leader but has no lease.
     pub(crate) fn note(&self, now: Instant, applied_index: u64, waits: bool) {
-        let mut idle = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut idle = self.0.lock();
         if !waits {
             *idle = None;
         } else if idle.is_none_or(|(_, last_index)| last_index != applied_index) {
@@ -23,7 +22,7 @@ impl Stalls {
 
     /// If the node is stuck, returns its last applied index and how many seconds it has been stuck.
     pub(crate) fn stuck(&self, now: Instant) -> Option<(u64, u64)> {
-        let stall = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let stall = *self.0.lock();
         let (since, applied_index) = stall?;
         let idle = now.saturating_duration_since(since);
         (idle >= STUCK_AFTER).then_some((applied_index, idle.as_secs()))

@@ -8,7 +8,7 @@
 //! The leader also derives cluster time ([`ClusterTime`]) from a trusted clock. After a restart,
 //! both resume from a [`ClockRecord`].
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use parking_lot::{Mutex, MutexGuard};
 
 use super::cluster_time::ClusterTime;
 use crate::base::clock::{Clock, ClockError, LeaseClock, Reading, WallClock, signed};
@@ -107,7 +107,7 @@ impl Timestamps {
     }
 
     fn update(&self) -> (MutexGuard<'_, State>, u64) {
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock();
         let wall_ms = self.clock.now_ms();
         state.update(self.lease_clock.read(), wall_ms);
         (state, wall_ms)

@@ -5,9 +5,9 @@
 //! data directory.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use authrai_sys::log_limit::log_limited;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::time::Instant;
 
 use crate::base::ids::Fingerprint;
@@ -28,7 +28,7 @@ pub(crate) struct WaitingNodes(Mutex<State>);
 
 impl WaitingNodes {
     fn state(&self) -> MutexGuard<'_, State> {
-        let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.0.lock();
         state.nodes.retain(|_, (requested, _)| requested.elapsed() < WAITING_MAX);
         state
     }

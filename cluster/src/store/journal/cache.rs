@@ -2,8 +2,9 @@
 //! otherwise decode each block many times.
 
 use std::collections::VecDeque;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
+
+use parking_lot::Mutex;
 
 use super::segment::{Block, Segment};
 use crate::base::error::Fatal;
@@ -43,7 +44,7 @@ impl BlockCache {
 
         // An oversized record has a block to itself, which is too large to cache.
         if block.first().is_some_and(|record| record.weight() <= JOURNAL_BLOCK_BYTES)
-            && let Ok(mut blocks) = self.blocks.try_lock()
+            && let Some(mut blocks) = self.blocks.try_lock()
         {
             blocks.push_front((key, block.clone()));
             blocks.truncate(JOURNAL_CACHE_BLOCKS + self.segments.load(Ordering::Relaxed));
@@ -52,7 +53,7 @@ impl BlockCache {
     }
 
     fn take(&self, key: Key) -> Option<Block> {
-        let mut blocks = self.blocks.try_lock().ok()?;
+        let mut blocks = self.blocks.try_lock()?;
         let nth = blocks.iter().position(|(cached, _)| *cached == key)?;
         blocks.remove(nth).map(|(_, block)| block)
     }

@@ -3,10 +3,11 @@
 //! Readers run on low-priority threads, which a busy node may not schedule for seconds. They take
 //! no lock, so applying an entry never waits for one of them.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use imbl::OrdMap;
+use parking_lot::Mutex;
 
 use super::chain::Chain;
 
@@ -56,7 +57,7 @@ impl PublishedChains {
 
     /// Changes a copy of the chains, and publishes it.
     pub(super) fn update<T>(&self, change: impl FnOnce(&mut Chains) -> T) -> T {
-        let writing = self.writing.lock().unwrap_or_else(PoisonError::into_inner);
+        let writing = self.writing.lock();
         let previous = self.load();
         let mut next = Chains::clone(&previous);
         let result = change(&mut next);

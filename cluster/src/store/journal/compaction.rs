@@ -13,12 +13,12 @@
 use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 
+use super::JournalShared;
 use super::cache::BlockCache;
 use super::chain::Run;
 use super::record::RecordRange;
 use super::segment::Segment;
 use super::segment::writer::Written;
-use super::{JournalShared, lock};
 use crate::base::error::Fatal;
 use crate::base::limits::{JOURNAL_DEAD_PART, JOURNAL_MERGE_FACTOR, JOURNAL_SEGMENT_MAX_TAILS};
 
@@ -112,7 +112,7 @@ impl JournalShared {
     /// A segment with only a few dead records (trigger 3) is rewritten only if `may_erase` is set.
     /// This function blocks.
     pub(crate) fn compact(&self, may_erase: bool) -> Result<Compacted, Fatal> {
-        let _compacting = lock(&self.compacting);
+        let _compacting = self.compacting.lock();
         self.check_open()?;
         self.remove_unneeded();
         // Defer any error, so that it does not block erasing records from segments.
@@ -120,7 +120,9 @@ impl JournalShared {
 
         // Read the usage under the lock. A seal holds the same lock while it counts the new
         // segment's live records, so a partial count is never seen.
-        let (segments, usage): (Vec<_>, Vec<_>) = lock(&self.segments)
+        let (segments, usage): (Vec<_>, Vec<_>) = self
+            .segments
+            .lock()
             .iter()
             .map(|segment| (segment.clone(), Usage::of(segment)))
             .unzip();
@@ -175,7 +177,7 @@ impl JournalShared {
             }
         }
 
-        self.update_gaps(&lock(&self.segments));
+        self.update_gaps(&self.segments.lock());
     }
 
     fn rewrite(&self, inputs: &[Arc<Segment>]) -> Result<(), Fatal> {
@@ -227,7 +229,7 @@ impl JournalShared {
         inputs: &[Arc<Segment>],
         copy: Option<Written>,
     ) -> Result<(), Fatal> {
-        let mut segments = lock(&self.segments);
+        let mut segments = self.segments.lock();
         let orders = orders(inputs);
 
         let mut next = segments.clone();

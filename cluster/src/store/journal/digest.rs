@@ -6,8 +6,8 @@
 //! continues the sender's history.
 
 use std::collections::VecDeque;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 
 use super::record::hash;
@@ -44,7 +44,7 @@ pub(crate) struct RecentDigests(Mutex<VecDeque<(u64, Digest)>>);
 
 impl RecentDigests {
     fn lock(&self) -> MutexGuard<'_, VecDeque<(u64, Digest)>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Adds the digests of applied entries, evicting the oldest beyond the limit.

@@ -28,10 +28,11 @@ mod sealing;
 pub(crate) mod segment;
 mod tags;
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use arc_swap::ArcSwap;
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::damage::DamageCell;
@@ -81,10 +82,6 @@ pub(crate) struct JournalShared {
     remnant: Remnant,
     /// Corruption in the node's other files.
     pub damage: DamageCell,
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn disk_usage(segments: &[Arc<Segment>]) -> Arc<(u64, u64)> {
@@ -139,7 +136,7 @@ impl JournalShared {
             damage: DamageCell::default(),
         };
 
-        journal.update_gaps(&lock(&journal.segments));
+        journal.update_gaps(&journal.segments.lock());
         if !journal.incomplete_segments().is_empty() {
             journal.repairs.request();
         }
@@ -157,8 +154,8 @@ impl JournalShared {
         self.is_closed.store(true, Ordering::Release);
 
         // Acquiring the locks waits for a running compaction or seal.
-        let _compacting = lock(&self.compacting);
-        let _sealing = lock(&self.sealing);
+        let _compacting = self.compacting.lock();
+        let _sealing = self.sealing.lock();
         sealed
     }
 
@@ -167,7 +164,7 @@ impl JournalShared {
     }
 
     pub(crate) fn segments(&self) -> Vec<Arc<Segment>> {
-        lock(&self.segments).clone()
+        self.segments.lock().clone()
     }
 
     /// Returns the first position in `chain` that has not been removed.

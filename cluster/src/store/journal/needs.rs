@@ -5,8 +5,9 @@
 //! that were needed when the hold was taken.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 use crate::base::machine::RetainedRange;
@@ -68,7 +69,7 @@ impl Needs {
 
     /// Returns the pinned generations and the newest one.
     fn generations(&self) -> MutexGuard<'_, Vec<Arc<Retained>>> {
-        let mut generations = self.generations.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut generations = self.generations.lock();
         let newest = generations.pop();
         generations.retain(|retained| Arc::strong_count(retained) > 1);
         generations.extend(newest);
@@ -109,7 +110,7 @@ impl Needs {
     /// Returns the oldest generation, if it has changed since the last call.
     pub(super) fn take_change(&self) -> Option<Arc<Retained>> {
         let oldest = self.generations().first().cloned()?;
-        let mut applied = self.applied.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut applied = self.applied.lock();
         let before = std::mem::replace(&mut *applied, Arc::downgrade(&oldest));
         (before.as_ptr() != Arc::as_ptr(&oldest)).then_some(oldest)
     }

@@ -8,12 +8,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::JournalShared;
 use super::chain::Run;
 use super::compaction::Source;
 use super::record::{RecordRange, Slice, StoredRecord, check_limits, damaged};
 use super::segment::Segment;
 use super::segment::writer::{SegmentWriter, Written};
-use super::{JournalShared, lock};
 use crate::base::error::Fatal;
 use crate::base::limits::JOURNAL_FETCH_MAX_BYTES;
 
@@ -38,7 +38,7 @@ impl Salvage {
     /// Starts a repair by finding out which live records of segment `id` are readable. Returns
     /// `None` if a compaction has replaced the segment. All methods of this type do blocking I/O.
     pub(crate) fn begin(journal: Arc<JournalShared>, id: u64) -> Result<Option<Salvage>, Fatal> {
-        let compacting = lock(&journal.compacting);
+        let compacting = journal.compacting.lock();
         let segment = journal.segments().into_iter().find(|segment| segment.file.id == id);
         let Some(segment) = segment else {
             journal.repairs.request();
@@ -109,7 +109,7 @@ impl Salvage {
 
     /// Adds the next batch of lost records.
     pub(crate) fn supply(mut self, slices: Vec<Slice>) -> Result<Salvage, Fatal> {
-        let compacting = lock(&self.journal.compacting);
+        let compacting = self.journal.compacting.lock();
         self.journal.check_open()?;
         let mut patch = match self.patch.take() {
             Some(patch) => patch,
@@ -168,7 +168,7 @@ impl Salvage {
     /// Replaces the corrupt segment, if the supplied records restore every chain exactly.
     pub(crate) fn finish(self, follows: Follows) -> Result<(), Fatal> {
         let Salvage { journal, segment, intact: mut sources, affected, patch, .. } = self;
-        let _compacting = lock(&journal.compacting);
+        let _compacting = journal.compacting.lock();
         journal.check_open()?;
         if !journal.segments().iter().any(|listed| Arc::ptr_eq(listed, &segment)) {
             journal.repairs.request();

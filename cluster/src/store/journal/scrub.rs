@@ -1,8 +1,10 @@
 //! The journal scrubber: a rate-limited background thread that repeatedly verifies every segment's
 //! checksums. It reports corruption but does not repair it.
 
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
+
+use parking_lot::{Condvar, Mutex};
 
 use super::JournalShared;
 use crate::base::environment::tasks::{Tasks, Worker};
@@ -49,25 +51,19 @@ impl Scrub {
         (scrub, worker)
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(crate) fn report(&self) -> ScrubReport {
-        self.state().report.clone()
+        self.state.lock().report.clone()
     }
 
     pub(crate) fn stop(&self) {
-        self.state().must_stop = true;
+        self.state.lock().must_stop = true;
         self.stop.notify_all();
     }
 
     /// Waits for `time`, and returns whether the scrubber should continue.
     fn pause(&self, time: Duration) -> bool {
-        let (state, _) = self
-            .stop
-            .wait_timeout_while(self.state(), time, |state| !state.must_stop)
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock();
+        self.stop.wait_while_for(&mut state, |state| !state.must_stop, time);
         !state.must_stop
     }
 
@@ -84,14 +80,14 @@ impl Scrub {
                     next = resume_at;
                     drop(journal);
 
-                    self.state().report.bytes += bytes;
+                    self.state.lock().report.bytes += bytes;
                     if !self.pause(Duration::from_micros(bytes * 1_000_000 / per_second)) {
                         return;
                     }
                 }
             }
 
-            self.state().report.passes += 1;
+            self.state.lock().report.passes += 1;
             if !self.pause(between) {
                 return;
             }

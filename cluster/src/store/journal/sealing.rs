@@ -8,13 +8,13 @@ use super::manifest::Manifest;
 use super::segment::Segment;
 use super::segment::chunk::SegmentFile;
 use super::segment::writer::SegmentWriter;
-use super::{JournalShared, disk_usage, lock};
+use super::{JournalShared, disk_usage};
 use crate::base::error::Fatal;
 
 impl JournalShared {
     /// Makes every record appended before the call durable. This function blocks.
     pub(crate) fn seal(&self) -> Result<(), Fatal> {
-        let _sealing = lock(&self.sealing);
+        let _sealing = self.sealing.lock();
         self.check_open()?;
 
         // Block appends, so that each record is either sealed now or counted toward the next seal.
@@ -44,7 +44,7 @@ impl JournalShared {
         // are never below the `order` values assigned at startup.
         let (segment, entries) = writer.finish(self.next_id.load(Ordering::Relaxed))?;
 
-        let mut segments = lock(&self.segments);
+        let mut segments = self.segments.lock();
         let next = segments.iter().chain([&segment]).cloned().collect();
         self.commit(&mut segments, next)?;
         for (entry, run) in Run::all(&segment, entries) {

@@ -144,9 +144,9 @@ fn readers_take_no_lock_that_writers_need() {
     open.append_sealed(CHAIN, 1..=5);
     open.append(CHAIN, 6..=9);
 
-    let _compacting = lock(&open.shared.compacting);
-    let _sealing = lock(&open.shared.sealing);
-    let _segments = lock(&open.shared.segments);
+    let _compacting = open.shared.compacting.lock();
+    let _sealing = open.shared.sealing.lock();
+    let _segments = open.shared.segments.lock();
     open.shared.chains.update(|_| {
         assert_eq!(open.read(CHAIN, 1), all(1..=9));
         assert_eq!(open.journal.count(CHAIN, b"third", 1..10), Ok(3));

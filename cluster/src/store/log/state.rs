@@ -4,10 +4,11 @@
 
 use std::collections::VecDeque;
 use std::ops::Range;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Instant;
 
 use openraft::EntryPayload;
+use parking_lot::{Mutex, MutexGuard};
 
 use super::rows::{Position, missing};
 use super::sync_mark::SyncMark;
@@ -159,7 +160,7 @@ impl LogShared {
     }
 
     pub(crate) fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     /// Records that the store contains all entries below `next`.
@@ -335,16 +336,16 @@ pub(crate) struct WriterActivity(Mutex<Option<Instant>>);
 
 impl WriterActivity {
     pub(crate) fn begin(&self) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+        *self.0.lock() = Some(Instant::now());
     }
 
     pub(crate) fn end(&self) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = None;
+        *self.0.lock() = None;
     }
 
     /// Returns the current write's duration in seconds, if it is taking too long.
     pub(crate) fn hanging_secs(&self) -> Option<u64> {
-        let since = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let since = *self.0.lock();
         let elapsed = since?.elapsed();
         (elapsed >= DISK_WRITE_MAX).then_some(elapsed.as_secs())
     }
@@ -360,7 +361,7 @@ mod tests {
         assert_eq!(activity.hanging_secs(), None);
         activity.begin();
         assert_eq!(activity.hanging_secs(), None);
-        *activity.0.lock().expect("not poisoned") = Instant::now().checked_sub(DISK_WRITE_MAX);
+        *activity.0.lock() = Instant::now().checked_sub(DISK_WRITE_MAX);
         assert_eq!(activity.hanging_secs(), Some(DISK_WRITE_MAX.as_secs()));
         activity.end();
         assert_eq!(activity.hanging_secs(), None);

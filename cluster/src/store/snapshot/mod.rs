@@ -11,9 +11,10 @@ pub(crate) mod tail;
 use std::io::{self, BufReader, BufWriter, Read, Seek, Write};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use openraft::RaftSnapshotBuilder;
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -110,7 +111,7 @@ impl Snapshots {
         if let Some(path) = newest {
             let meta = snapshots.read_meta(&path, data_dir)?;
             let bytes = snapshots.files.open(&path).and_then(|file| file.size()).unwrap_or(0);
-            *snapshots.current() = Some(Current { meta, path, bytes });
+            *snapshots.current.lock() = Some(Current { meta, path, bytes });
         }
 
         for superseded in complete {
@@ -137,18 +138,14 @@ impl Snapshots {
         Reader::new(BufReader::new(self.files.open(path)?))
     }
 
-    fn current(&self) -> MutexGuard<'_, Option<Current>> {
-        self.current.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Returns the last entry that the newest snapshot includes.
     pub(crate) fn last_log_id(&self) -> Option<LogId> {
-        self.current().as_ref()?.meta.last_log_id
+        self.current.lock().as_ref()?.meta.last_log_id
     }
 
     /// Returns the size of the newest snapshot, or 0 if there is none.
     pub(crate) fn newest_bytes(&self) -> u64 {
-        self.current().as_ref().map_or(0, |current| current.bytes)
+        self.current.lock().as_ref().map_or(0, |current| current.bytes)
     }
 
     pub(crate) fn last_index(&self) -> Option<u64> {
@@ -157,7 +154,7 @@ impl Snapshots {
 
     pub(crate) fn read(&self) -> Result<Option<(SnapshotMeta, PathBuf, File)>, Fatal> {
         // Hold the lock, because a newer snapshot may replace the file at any time.
-        let current = self.current();
+        let current = self.current.lock();
         let Some(Current { meta, path, .. }) = current.as_ref() else {
             return Ok(None);
         };
@@ -353,7 +350,7 @@ impl Snapshots {
     }
 
     fn replace_current(&self, temp: &Path, meta: &SnapshotMeta) -> io::Result<()> {
-        let _finalizing = self.finalizing.lock().unwrap_or_else(PoisonError::into_inner);
+        let _finalizing = self.finalizing.lock();
         if self.last_log_id() > meta.last_log_id {
             return self.files.remove_file(temp);
         }
@@ -364,7 +361,7 @@ impl Snapshots {
         self.files.sync_dir(&self.dir)?;
 
         let before =
-            self.current().replace(Current { meta: meta.clone(), path: path.clone(), bytes });
+            self.current.lock().replace(Current { meta: meta.clone(), path: path.clone(), bytes });
         if let Some(before) = before
             && before.path != path
             && let Err(e) = self.files.remove_file(&before.path)

@@ -24,7 +24,7 @@ const WRITES_MEANWHILE: u64 = 8;
 /// Starts a client that writes continuously and retries once through another node. Counts writes in
 /// `done`, and returns the number of lost writes and the slowest write's latency.
 fn load(
-    handles: Arc<std::sync::Mutex<Vec<Handle<Counter>>>>,
+    handles: Arc<parking_lot::Mutex<Vec<Handle<Counter>>>>,
     stop: Arc<AtomicBool>,
     done: Arc<AtomicU64>,
 ) -> tokio::task::JoinHandle<(u64, Duration)> {
@@ -33,7 +33,7 @@ fn load(
         while !stop.load(Ordering::Relaxed) {
             let written = done.load(Ordering::Relaxed);
             let id = 100_000 + written;
-            let all = handles.lock().expect("not poisoned").clone();
+            let all = handles.lock().clone();
             let (begun, deadline) = (Instant::now(), Duration::from_secs(5));
             let first = all[written as usize % all.len()].propose(add(9, id), deadline).await;
             if first.is_err() {
@@ -53,7 +53,7 @@ async fn a_rolling_upgrade_loses_no_write_and_a_new_version_waits_for_all_member
     let running = |cluster: &Cluster| {
         cluster.running().into_iter().map(|id| cluster.handle(id)).collect::<Vec<_>>()
     };
-    let handles = Arc::new(std::sync::Mutex::new(running(&cluster)));
+    let handles = Arc::new(parking_lot::Mutex::new(running(&cluster)));
     let stop = Arc::new(AtomicBool::new(false));
     let written = Arc::new(AtomicU64::new(0));
     let writing = load(handles.clone(), stop.clone(), written.clone());
@@ -72,7 +72,7 @@ async fn a_rolling_upgrade_loses_no_write_and_a_new_version_waits_for_all_member
         assert_eq!(through.activate_newest_version(DEADLINE).await, expected);
         // Like a load balancer, drain a node before shutting it down.
         let rest = cluster.running().into_iter().filter(|other| *other != id);
-        *handles.lock().expect("not poisoned") = rest.map(|id| cluster.handle(id)).collect();
+        *handles.lock() = rest.map(|id| cluster.handle(id)).collect();
         cluster.stop(id).await;
         let enough = written.load(Ordering::Relaxed) + WRITES_MEANWHILE;
         until("writes continue", || written.load(Ordering::Relaxed) >= enough).await;
@@ -84,7 +84,7 @@ async fn a_rolling_upgrade_loses_no_write_and_a_new_version_waits_for_all_member
         }
         cluster.restart_on(id, config, newer()).await.expect("starts");
         cluster.ready(id).await;
-        *handles.lock().expect("not poisoned") = running(&cluster);
+        *handles.lock() = running(&cluster);
     }
     stop.store(true, Ordering::Relaxed);
     let (lost, longest) = writing.await.expect("ends");

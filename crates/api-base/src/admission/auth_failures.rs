@@ -10,12 +10,13 @@
 //! Failures are counted per [`RateLimitKey`] and [`Proof`]. So failures at one authorization server
 //! do not affect another, and wrong secrets do not count against signatures.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use authrai_protocol::oauth::Form;
 use authrai_scheduling::FailureCounter;
 use axum::http::{HeaderMap, HeaderName, header};
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::{
@@ -109,7 +110,7 @@ impl AuthFailures {
     pub fn check(&self, limit_key: RateLimitKey, proof: Proof) -> Result<(), Problem> {
         let now = Instant::now();
         if now >= **self.blocking_until.load()
-            || self.addresses().count(&(limit_key, proof), now) < self.limit
+            || self.addresses.lock().count(&(limit_key, proof), now) < self.limit
         {
             return Ok(());
         }
@@ -128,15 +129,11 @@ impl AuthFailures {
             return;
         }
 
-        let mut addresses = self.addresses();
+        let mut addresses = self.addresses.lock();
         let now = Instant::now();
         if addresses.add((limit_key, proof), now) == Some(self.limit) {
             self.blocking_until.store(Arc::new(now + Failures::WINDOW));
         }
-    }
-
-    fn addresses(&self) -> MutexGuard<'_, Failures> {
-        self.addresses.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

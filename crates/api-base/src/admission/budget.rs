@@ -5,7 +5,7 @@
 
 use std::{
     pin::Pin,
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     task::{Context, Poll},
 };
 
@@ -17,6 +17,7 @@ use axum::{
     response::Response,
 };
 use hyper::body::{Frame, SizeHint};
+use parking_lot::Mutex;
 
 use crate::{limits, problem::Problem, request::client::Client};
 
@@ -111,7 +112,7 @@ impl BodyCharge {
     /// Charges the body to `org`'s share for calls and to `caller`, a person or agent ID, instead
     /// of the original client. The body must not have been read yet.
     pub fn move_to(&self, budgets: &Budgets, org: OrgId, caller: [u8; 16]) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Charge {
+        *self.0.lock() = Charge {
             client: budgets.requests.empty_permit(Client::Calls(org)),
             caller: Some(budgets.calls.empty_permit(caller)),
         };
@@ -123,7 +124,7 @@ impl BodyCharge {
     ///
     /// If a limit is reached.
     pub fn add(&self, bytes: usize) -> Result<(), Problem> {
-        let mut charge = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut charge = self.0.lock();
         if let Some(caller) = &mut charge.caller {
             caller.grow(bytes).map_err(too_many_bodies)?;
         }

@@ -3,13 +3,11 @@
 //! Rejecting a request is cheap, but a client that retries immediately can still saturate the
 //! node's threads. A client waiting for a delayed response uses no CPU.
 
-use std::{
-    sync::{Arc, Mutex, PoisonError},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use authrai_scheduling::{FailureCounter, Limiter};
 use axum::http::StatusCode;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::{limits, request::client::Client};
@@ -47,11 +45,7 @@ impl Tarpit {
 
     /// Counts a rejection for `client` and waits until the response may be sent.
     pub async fn delay(&self, client: Client) {
-        let count = self
-            .rejections
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .add(client, Instant::now());
+        let count = self.rejections.lock().add(client, Instant::now());
         if count.is_some_and(|count| count > limits::UNDELAYED_REJECTIONS_PER_SECOND)
             && let Ok(_waiting) = self.delayed.enter(client)
         {

@@ -4,10 +4,7 @@
 //! in flight all share the next round. Organizations and unauthenticated clients use separate
 //! queues with per-client shares, so no client can starve another.
 
-use std::{
-    future::Future,
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::{future::Future, sync::Arc};
 
 use authrai_cluster::Unavailable;
 use authrai_scheduling::{Capacity, Full, Limiter, Permit};
@@ -15,6 +12,7 @@ use futures_util::{
     FutureExt,
     future::{BoxFuture, Shared},
 };
+use parking_lot::Mutex;
 
 use crate::{limits, request::client::Client};
 
@@ -42,7 +40,7 @@ impl<T: Clone + Send + Sync + 'static> Rounds<T> {
         &self,
         round: impl FnOnce() -> F + Send + 'static,
     ) -> Round<T> {
-        let mut next = self.queued.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut next = self.queued.lock();
         if let Some(next) = &*next {
             return next.clone();
         }
@@ -54,7 +52,7 @@ impl<T: Clone + Send + Sync + 'static> Rounds<T> {
             let _in_flight = in_flight.lock().await;
             // Dequeue this round as it starts, so that later requests queue a new one.
             if let Some(queued) = queued.upgrade() {
-                *queued.lock().unwrap_or_else(PoisonError::into_inner) = None;
+                *queued.lock() = None;
             }
             round().await
         };

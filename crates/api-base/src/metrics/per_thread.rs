@@ -6,10 +6,12 @@ use std::{
     array,
     collections::BTreeMap,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc,
         atomic::{AtomicU64, Ordering},
     },
 };
+
+use parking_lot::{Mutex, MutexGuard};
 
 /// `N` counters per key.
 pub struct Counters<K, const N: usize>(Mutex<BTreeMap<K, Vec<Arc<Cells<N>>>>>);
@@ -51,7 +53,7 @@ impl<K: Ord + Clone, const N: usize> Counters<K, N> {
     }
 
     fn all(&self) -> MutexGuard<'_, BTreeMap<K, Vec<Arc<Cells<N>>>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -3,15 +3,13 @@
 //! Anyone can cause a failure, so failures stay in bounded memory and never reach the replicated
 //! log. Each topic has its own bound, so that a flood of one kind cannot evict the others.
 
-use std::{
-    collections::HashMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::{collections::HashMap, sync::Arc};
 
 use authrai_cluster::{QueryFuture, QueryHandler};
 use authrai_core::{Millis, codec, id::ProviderId};
 use authrai_sys::clock;
 use authrai_text::untrusted::shortened;
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 
 use crate::limits::{
@@ -123,7 +121,7 @@ impl FailureLog {
     }
 
     fn lock(&self) -> MutexGuard<'_, HashMap<ProviderId, History>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::io::{self, Read};
-use std::sync::{Mutex, PoisonError};
 
 use authrai_api_base::problem;
 use axum::{
@@ -11,6 +10,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use flate2::bufread::GzDecoder;
+use parking_lot::Mutex;
 
 /// The files decompressed so far, keyed by their compressed content.
 ///
@@ -60,7 +60,7 @@ async fn decompress(response: Response) -> io::Result<Response> {
 }
 
 fn gunzip_cached(compressed: Bytes) -> io::Result<Bytes> {
-    let mut cache = DECOMPRESSED.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut cache = DECOMPRESSED.lock();
     if let Some(content) = cache.get(&compressed) {
         return Ok(content.clone());
     }

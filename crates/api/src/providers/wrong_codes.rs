@@ -4,7 +4,7 @@
 //! exchange and refunded if the provider accepts it. An attacker hits the per-sign-in and
 //! per-address limits first, and cannot lock out an address that has sent no invalid code.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use authrai_api_base::{
     problem::{Code, Problem},
@@ -12,6 +12,7 @@ use authrai_api_base::{
 };
 use authrai_core::id::ProviderId;
 use authrai_scheduling::FailureCounter;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::time::Instant;
 
 use crate::limits::{WRONG_CODES_PER_ADDRESS_PER_SECOND, WRONG_CODES_PER_PROVIDER_PER_SECOND};
@@ -82,7 +83,7 @@ impl CodeExchangeLimiter {
     }
 
     fn charges(&self) -> MutexGuard<'_, FailureCounter<Account>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -7,8 +7,8 @@
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use authrai_scheduling::{Limiter, Permit};
-use authrai_sys::mutex::Mutex;
 use axum::http::{HeaderValue, StatusCode, header};
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::peer::{Peer, ProbeError};

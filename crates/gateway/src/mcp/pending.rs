@@ -7,7 +7,7 @@ use std::{
     hash::{BuildHasher, RandomState},
 };
 
-use authrai_sys::mutex::Mutex;
+use parking_lot::Mutex;
 
 use super::message::Message;
 use crate::{limits, shared::CallerKey};

@@ -8,7 +8,7 @@
 use std::{collections::HashMap, sync::Arc};
 
 use authrai_scheduling::Permit;
-use authrai_sys::mutex::Mutex;
+use parking_lot::Mutex;
 use serde_json::{Value, json, value::RawValue};
 use tokio::runtime::Handle;
 

@@ -10,8 +10,8 @@ use std::{
 };
 
 use authrai_scheduling::Permit;
-use authrai_sys::mutex::Mutex;
 use axum::http::{HeaderMap, Method};
+use parking_lot::Mutex;
 use serde_json::{Map, Value, json};
 use tokio::time::timeout_at;
 use tokio_util::task::AbortOnDropHandle;

@@ -6,12 +6,13 @@
 
 use std::{collections::HashMap, convert::Infallible, sync::Arc};
 
-use authrai_sys::{log_limit::log_limited, mutex::Mutex};
+use authrai_sys::log_limit::log_limited;
 use axum::{
     body::{Body, Bytes},
     http::HeaderValue,
 };
 use futures_util::stream;
+use parking_lot::Mutex;
 use serde_json::json;
 use tokio::{sync::oneshot, time::timeout};
 use tokio_util::sync::CancellationToken;

@@ -2,9 +2,10 @@
 
 use std::{collections::VecDeque, sync::Arc};
 
-use authrai_sys::{log_limit::log_limited, mutex::Mutex};
+use authrai_sys::log_limit::log_limited;
 use authrai_text::untrusted;
 use governor::DefaultDirectRateLimiter;
+use parking_lot::Mutex;
 use tokio::process::ChildStderr;
 
 use super::{

@@ -2,8 +2,9 @@
 
 use std::{collections::HashMap, sync::Arc};
 
-use authrai_sys::{log_limit::log_limited, mutex::Mutex};
+use authrai_sys::log_limit::log_limited;
 use axum::body::Bytes;
+use parking_lot::Mutex;
 use tokio::sync::{
     Semaphore,
     mpsc::{self, UnboundedReceiver, UnboundedSender},

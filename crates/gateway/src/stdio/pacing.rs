@@ -4,7 +4,7 @@
 
 use std::{collections::HashMap, time::Duration};
 
-use authrai_sys::mutex::Mutex;
+use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::{owner::Share, session::Session};

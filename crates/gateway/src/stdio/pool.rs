@@ -2,9 +2,9 @@
 
 use std::{collections::VecDeque, path::PathBuf, sync::Arc, time::Duration};
 
-use authrai_sys::mutex::Mutex;
 use axum::http::{StatusCode, header};
 use governor::{DefaultDirectRateLimiter, RateLimiter};
+use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
 use super::{

@@ -7,8 +7,8 @@ use std::{
     time::Duration,
 };
 
-use authrai_sys::mutex::Mutex;
 use axum::body::Bytes;
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::{
     io::AsyncWriteExt,

@@ -6,17 +6,13 @@
 //! tenant's share until it returns. Concurrent lookups of one name share a thread. Nothing is
 //! cached.
 
-use std::{
-    collections::HashMap,
-    net::IpAddr,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    thread,
-};
+use std::{collections::HashMap, net::IpAddr, sync::Arc, thread};
 
 use authrai_scheduling::Limiter;
 use authrai_sys::log_limit::log_limited;
 use dns_lookup::LookupErrorKind;
 use futures_util::{FutureExt, future::Shared};
+use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use crate::limits;
@@ -89,7 +85,7 @@ impl HostLookup {
     }
 
     fn start_or_join(&self, host: &str) -> Result<PendingLookup, ResolveError> {
-        let mut pending = self.pending();
+        let mut pending = self.pending.lock();
         if let Some(lookup) = pending.get(host) {
             return Ok(lookup.clone());
         }
@@ -101,7 +97,7 @@ impl HostLookup {
         let name = host.to_owned();
         let spawned = thread::Builder::new().name("dns".into()).spawn(move || {
             let result = (this.query)(&name);
-            this.pending().remove(&name);
+            this.pending.lock().remove(&name);
             drop(permit);
             // Every caller may have timed out by now.
             let _ = sender.send(result);
@@ -114,10 +110,6 @@ impl HostLookup {
         let lookup = receiver.shared();
         pending.insert(host.to_owned(), lookup.clone());
         Ok(lookup)
-    }
-
-    fn pending(&self) -> MutexGuard<'_, HashMap<String, PendingLookup>> {
-        self.pending.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -134,7 +126,7 @@ fn query_system(host: &str) -> LookupResult {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::RwLock;
+    use parking_lot::RwLock;
 
     use super::*;
 
@@ -174,7 +166,7 @@ mod tests {
         let find = |tenant, host: &str| runtime.block_on(on_behalf_of(tenant, lookup.find(host)));
         let abandon = |host: &str| on_behalf_of([1; 16], lookup.find(host)).now_or_never();
 
-        let outage = OUTAGE.write().unwrap();
+        let outage = OUTAGE.write();
         let hosts: Vec<_> =
             (0..limits::HOST_LOOKUPS.per_key).map(|number| format!("hung{number}")).collect();
         for host in &hosts {

@@ -13,10 +13,11 @@ use std::{
     cmp::Reverse,
     collections::{BTreeMap, BinaryHeap, HashMap},
     net::IpAddr,
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
 };
 
 use authrai_sys::descriptors;
+use parking_lot::Mutex;
 
 use super::{connection_state::ConnectionState, request_limiter::RequestLimiter};
 use crate::{address::network, server::shed::ShedReason};
@@ -78,7 +79,7 @@ impl ConnectionLimiter {
         address: IpAddr,
     ) -> Result<(ConnectionPermit, Option<ShedReason>), ShedReason> {
         let network = network(address);
-        let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut open = self.open.lock();
         let address_count = open.by_address.get(&network).map_or(0, BTreeMap::len);
 
         let reached = if address_count >= self.address_max {
@@ -106,7 +107,7 @@ impl ConnectionLimiter {
     /// Evicts the connection that has been waiting on its client the longest. Returns whether there
     /// was one.
     pub fn evict(&self) -> bool {
-        self.open.lock().unwrap_or_else(PoisonError::into_inner).evict()
+        self.open.lock().evict()
     }
 }
 
@@ -174,7 +175,7 @@ impl Connections {
 
 impl Drop for ConnectionPermit {
     fn drop(&mut self) {
-        let mut open = self.limiter.open.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut open = self.limiter.open.lock();
         // An evicted connection has already been removed.
         open.remove(self.state.address, self.number);
     }
@@ -211,7 +212,7 @@ mod tests {
         // Released permits are free again, and those of evicted connections are not released twice.
         drop(held);
         drop(fourth);
-        assert_eq!(limiter.open.lock().unwrap().total, 2);
+        assert_eq!(limiter.open.lock().total, 2);
     }
 
     #[tokio::test]

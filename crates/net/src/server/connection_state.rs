@@ -7,12 +7,13 @@
 use std::{
     net::IpAddr,
     sync::{
-        Mutex, MutexGuard, PoisonError, Weak,
+        Weak,
         atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering},
     },
     time::Duration,
 };
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -228,7 +229,7 @@ impl ConnectionState {
 
     /// Returns the responses currently being sent.
     fn active_responses(&self) -> MutexGuard<'_, Vec<Weak<Progress>>> {
-        let mut responses = self.responses.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut responses = self.responses.lock();
         responses.retain(|progress| progress.strong_count() > 0);
         responses
     }

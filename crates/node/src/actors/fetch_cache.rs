@@ -3,17 +3,13 @@
 //! Concurrent cache misses for one document are coalesced into a single fetch. If a fetch fails,
 //! the stale copy may be served for up to a day. The replicated state never depends on this cache.
 
-use std::{
-    cmp::Reverse,
-    collections::HashMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{cmp::Reverse, collections::HashMap, sync::Arc, time::Duration};
 
 use authrai_core::id::OrgId;
 use authrai_net::dns;
 use authrai_scheduling::{Full, Limiter};
 use authrai_sys::log_limit::log_limited;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::discovery::FetchFailure;
@@ -106,10 +102,10 @@ impl<T: Send + Sync + 'static> FetchCache<T> {
         let slot = self.slot(org, url);
         // Only requests that need a newer copy wait for the fetch. Others keep using the cached
         // copy.
-        if slot.cached().needs_fetch(self.on_failure, suffices) {
+        if slot.cached.lock().needs_fetch(self.on_failure, suffices) {
             self.fetch_into(org, &slot, fetch).await?;
         }
-        slot.cached().result()
+        slot.cached.lock().result()
     }
 
     /// Calls `fetch` regardless of what is cached. The caller is responsible for rate limiting.
@@ -126,7 +122,7 @@ impl<T: Send + Sync + 'static> FetchCache<T> {
         let slot = self.slot(org, url);
         self.fetch_into(org, &slot, fetch).await?;
 
-        let cached = slot.cached();
+        let cached = slot.cached.lock();
         match &cached.failure {
             Some(failure) => Err(CacheError::Fetch(failure.clone())),
             None => cached.result(),
@@ -135,15 +131,15 @@ impl<T: Send + Sync + 'static> FetchCache<T> {
 
     /// Returns the document at `url` if a fresh copy is cached.
     pub fn fresh(&self, url: &str) -> Option<Arc<T>> {
-        let mut entries = self.entries();
+        let mut entries = self.entries.lock();
         let entry = entries.get_mut(url)?;
         entry.used_at = Instant::now();
-        entry.slot.cached().fresh().cloned()
+        entry.slot.cached.lock().fresh().cloned()
     }
 
     /// Returns the error from the last fetch of `url`, even if an older copy is still in use.
     pub fn last_failure(&self, url: &str) -> Option<FetchFailure> {
-        self.entries().get(url)?.slot.cached().failure.clone()
+        self.entries.lock().get(url)?.slot.cached.lock().failure.clone()
     }
 
     /// Fetches the document, unless another request did so while this one was waiting for the lock.
@@ -153,10 +149,10 @@ impl<T: Send + Sync + 'static> FetchCache<T> {
         slot: &Arc<Slot<T>>,
         fetch: impl FnOnce() -> F,
     ) -> Result<(), CacheError> {
-        let tried_at = slot.cached().tried_at;
+        let tried_at = slot.cached.lock().tried_at;
         let permit = self.waiting.enter(org).map_err(CacheError::Full)?;
         let guard = Arc::clone(&slot.fetching).lock_owned().await;
-        if slot.cached().tried_at != tried_at {
+        if slot.cached.lock().tried_at != tried_at {
             return Ok(());
         }
 
@@ -174,7 +170,7 @@ impl<T: Send + Sync + 'static> FetchCache<T> {
                     return Err(CacheError::Full(Full::Share));
                 }
             }
-            slot.cached().update(on_failure, fetched);
+            slot.cached.lock().update(on_failure, fetched);
             drop(guard);
             drop(permit);
             Ok(())
@@ -191,7 +187,7 @@ impl<T: Send + Sync + 'static> FetchCache<T> {
 
     /// Returns the slot for `url`, creating an empty one owned by `org` if needed.
     fn slot(&self, org: OrgId, url: &str) -> Arc<Slot<T>> {
-        let mut entries = self.entries();
+        let mut entries = self.entries.lock();
         let used_at = Instant::now();
         if let Some(entry) = entries.get_mut(url) {
             entry.used_at = used_at;
@@ -205,10 +201,6 @@ impl<T: Send + Sync + 'static> FetchCache<T> {
             Arc::new(Slot { cached: Mutex::new(CachedCopy::NOTHING), fetching: Arc::default() });
         entries.insert(url.to_owned(), Entry { slot: Arc::clone(&slot), used_at, owner: org });
         slot
-    }
-
-    fn entries(&self) -> MutexGuard<'_, HashMap<String, Entry<T>>> {
-        self.entries.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -225,12 +217,6 @@ fn evict_lru<T>(entries: &mut HashMap<String, Entry<T>>) {
         .map(|(url, _)| url.clone());
     if let Some(url) = victim {
         entries.remove(&url);
-    }
-}
-
-impl<T> Slot<T> {
-    fn cached(&self) -> MutexGuard<'_, CachedCopy<T>> {
-        self.cached.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -297,7 +283,7 @@ mod tests {
         for n in 1..limits::FETCHED_DOCUMENTS_MAX + 10 {
             cache.slot(attacker, &n.to_string());
         }
-        assert_eq!(cache.entries().len(), limits::FETCHED_DOCUMENTS_MAX);
+        assert_eq!(cache.entries.lock().len(), limits::FETCHED_DOCUMENTS_MAX);
         assert!(Arc::ptr_eq(&slot, &cache.slot(other, "0")));
     }
 

@@ -18,7 +18,7 @@ use std::{
     borrow::Cow,
     collections::BTreeMap,
     ops::Bound,
-    sync::{Arc, LazyLock, Mutex, PoisonError},
+    sync::{Arc, LazyLock},
     time::Duration,
 };
 
@@ -41,6 +41,7 @@ use authrai_scheduling::{CpuMeter, Lane, Limiter, Permit, Scheduler};
 use authrai_sys::clock;
 use authrai_token::target;
 use imbl::OrdMap;
+use parking_lot::Mutex;
 use ractor::{Actor, ActorProcessingErr, ActorRef};
 use tokio::sync::oneshot;
 
@@ -358,7 +359,7 @@ impl CacheEntry {
     /// Returns the compiled policies if they match `epoch`.
     fn compiled_at(&self, epoch: u64) -> Option<Arc<CompiledPolicies>> {
         // If the lock is held, another thread is compiling the policies.
-        let latest = self.latest.try_lock().ok()?;
+        let latest = self.latest.try_lock()?;
         latest.as_ref().filter(|policies| policies.epoch == epoch).cloned()
     }
 
@@ -499,7 +500,7 @@ impl PoliciesState {
 /// thread compiles a tenant's policies at a time; the others wait for its result.
 fn get_or_compile(latest: &LatestPolicies, view: &View, tenant: Tenant) -> Arc<CompiledPolicies> {
     let epoch = view.state.policies.epoch(tenant);
-    let mut latest = latest.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut latest = latest.lock();
     if let Some(cached) = &*latest
         && cached.epoch == epoch
     {

@@ -10,7 +10,7 @@ pub mod topic;
 
 use std::{
     collections::HashMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     time::{Duration, UNIX_EPOCH},
 };
 
@@ -26,6 +26,7 @@ use authrai_net::{
 use authrai_protocol::webhook::{SigningSecret, open_url, signature};
 use authrai_secrets::{KeyFile, OpenError};
 use authrai_sys::{clock, descriptors};
+use parking_lot::Mutex;
 use reqwest::{Method, Response, header};
 use tokio::time::Instant;
 use url::Position;
@@ -123,16 +124,12 @@ impl KeepAliveTargets {
         Self { capacity, targets: Mutex::default() }
     }
 
-    fn targets(&self) -> MutexGuard<'_, HashMap<Lane, Target>> {
-        self.targets.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Returns a permit if a connection to `origin` may be kept alive after a delivery starting
     /// now. A lane serves one delivery at a time. If two competed for a pooled connection, the HTTP
     /// client would open another, untracked one, which a server could stall in its handshake.
     fn keep(&self, origin: &str) -> Option<KeepPermit<'_>> {
         let now = Instant::now();
-        let mut targets = self.targets();
+        let mut targets = self.targets.lock();
         let mut lanes = (0..LANES).map(|index| Lane { origin: origin.to_owned(), index });
         let lane = lanes.find(|lane| targets.get(lane).is_none_or(|entry| !entry.is_in_use))?;
         if targets.len() >= self.capacity && !targets.contains_key(&lane) {
@@ -152,7 +149,7 @@ impl KeepAliveTargets {
 
 impl Drop for KeepPermit<'_> {
     fn drop(&mut self) {
-        if let Some(entry) = self.kept.targets().get_mut(&self.lane) {
+        if let Some(entry) = self.kept.targets.lock().get_mut(&self.lane) {
             entry.is_in_use = false;
         }
     }

@@ -2,12 +2,9 @@
 //! and without its API key, so that they overlap with faults. Any harm shows up in the other
 //! clients' responses.
 
-use std::{
-    collections::VecDeque,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::VecDeque, sync::Arc, time::Duration};
 
+use parking_lot::Mutex;
 use reqwest::Method;
 use serde_json::{Value, json};
 use tokio::{
@@ -142,25 +139,21 @@ impl Attacker {
         let response =
             self.world.api().attack(key, Method::POST, address, "/policies", Some(policy));
         let (status, body) = response.await?;
-        self.policies().extend(body["id"].as_str().map(str::to_owned));
+        self.policies.lock().extend(body["id"].as_str().map(str::to_owned));
         while let Some(old) = self.surplus() {
             let path = format!("/policies/{old}");
             let deleted = self.request(key, Method::DELETE, node, &path, None).await;
             if !matches!(deleted, Some(200 | 404)) {
-                self.policies().push_back(old);
+                self.policies.lock().push_back(old);
                 break;
             }
         }
         Some(status.as_u16())
     }
 
-    fn policies(&self) -> MutexGuard<'_, VecDeque<String>> {
-        self.policies.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Returns the oldest policy if there are more than needed.
     fn surplus(&self) -> Option<String> {
-        let mut policies = self.policies();
+        let mut policies = self.policies.lock();
         if policies.len() > POLICIES_KEPT { policies.pop_front() } else { None }
     }
 
@@ -198,7 +191,7 @@ impl Attacker {
     async fn leave_open(&self, node: u64, request: &str) -> Option<u16> {
         let mut stream = TcpStream::connect(self.world.network().api(node)).await.ok()?;
         timeout(RESPONSE_MAX, stream.write_all(request.as_bytes())).await.ok()?.ok()?;
-        let mut left_open = self.left_open.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut left_open = self.left_open.lock();
         left_open.push_back(stream);
         if left_open.len() > LEFT_OPEN_MAX {
             left_open.pop_front();

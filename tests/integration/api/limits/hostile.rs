@@ -12,13 +12,14 @@ pub mod attacks;
 use std::{
     collections::{BTreeMap, VecDeque},
     sync::{
-        Arc, Mutex,
+        Arc,
         atomic::{AtomicBool, AtomicUsize, Ordering},
     },
     time::{Duration, Instant},
 };
 
 use authrai_node::config::SAMPLE_PLANS;
+use parking_lot::Mutex;
 use reqwest::Method;
 use serde_json::{Value, json};
 use tokio::{
@@ -146,7 +147,7 @@ impl Attacker {
     async fn send(&self, number: usize) {
         let kind = number / BURST % KINDS.len();
         let status = timeout(RESPONSE_MAX, self.ask(kind, number)).await.ok().flatten();
-        let mut responses = self.answers.lock().expect("unpoisoned");
+        let mut responses = self.answers.lock();
         *responses.entry((kind, status.unwrap_or_default())).or_default() += 1;
     }
 
@@ -221,7 +222,7 @@ impl Attacker {
         let request =
             format!("GET {path} HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer {key}\r\n\r\n");
         stream.write_all(request.as_bytes()).await.ok()?;
-        let mut unread = self.unread.lock().expect("unpoisoned");
+        let mut unread = self.unread.lock();
         unread.push_back(stream);
         if unread.len() > UNREAD_MAX {
             unread.pop_front();
@@ -241,7 +242,7 @@ impl Attacker {
 
     /// Returns the number of responses by status, with one line per kind.
     fn report(&self) -> String {
-        let responses = self.answers.lock().expect("unpoisoned");
+        let responses = self.answers.lock();
         let line = |(kind, name): (usize, &&str)| {
             let of_kind = responses.iter().filter(|((of, _), _)| *of == kind);
             let counts: Vec<_> =
@@ -383,7 +384,7 @@ async fn a_hostile_tenant_neither_stops_nor_fills_a_node() {
     println!("{}", attacker.report());
     println!("other organization: verifications: {}", summary(result.verified));
     println!("other organization: issued tokens: {}", summary(result.issued));
-    let internal = attacker.answers.lock().expect("unpoisoned").keys().any(|key| key.1 == 500);
+    let internal = attacker.answers.lock().keys().any(|key| key.1 == 500);
     assert!(!internal, "internal error:\n{}", attacker.report());
     assert!(grown < GROWN_MAX_KIB, "the node grew by {grown} KiB");
 

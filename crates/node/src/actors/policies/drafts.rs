@@ -1,7 +1,7 @@
 //! Validates new rules and dry-runs policy changes on a private copy of this node's state. Nothing
 //! is proposed.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 use authrai_core::{
     id::{OrgId, Tenant},
@@ -106,9 +106,7 @@ impl Policies {
     ) -> impl FnOnce() -> PolicySet + Send + use<> {
         let entry = self.published.load().get(&tenant).cloned();
         move || {
-            let older = entry.and_then(|entry| {
-                entry.latest.lock().unwrap_or_else(PoisonError::into_inner).clone()
-            });
+            let older = entry.and_then(|entry| entry.latest.lock().clone());
             let policies = &view.state.policies;
             CompiledPolicies::new(policies.epoch(tenant), policies.list(&tenant), older.as_deref())
                 .set

@@ -4,7 +4,7 @@
 //! while the approval is pending. So the request is rebuilt and evaluated again. Nothing is decided
 //! here: the core checks everything when the approval is used.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 use authrai_call::visible::Visible;
 use authrai_core::{
@@ -108,8 +108,7 @@ impl Forecaster {
 
     fn evaluate(&self, approval: &Approval, at: Millis, steps: u64) -> Option<Forecast> {
         let resolved = resolve(Arc::clone(&self.view), approval, at)?;
-        let policies =
-            self.latest.as_ref()?.lock().unwrap_or_else(PoisonError::into_inner).clone()?;
+        let policies = self.latest.as_ref()?.lock().clone()?;
         let is_current = policies.epoch == self.view.state.policies.epoch(resolved.tenant);
         if !is_current || policies.set.token_steps(&resolved.input()) > steps {
             return None;

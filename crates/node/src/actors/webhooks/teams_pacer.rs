@@ -5,13 +5,10 @@
 //! can share. A URL does not name its connection, so an organization's webhooks on one host share
 //! one pace.
 
-use std::{
-    collections::HashMap,
-    sync::{Mutex, PoisonError},
-    time::Duration,
-};
+use std::{collections::HashMap, time::Duration};
 
 use authrai_core::id::OrgId;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::limits;
@@ -27,7 +24,7 @@ impl TeamsPacer {
     /// granted in order, so a busy channel cannot starve another.
     pub(super) fn reserve(&self, org: OrgId, origin: &str) -> Duration {
         let now = Instant::now();
-        let mut buckets = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut buckets = self.0.lock();
         buckets.retain(|_, full_at| *full_at > now);
 
         let full_at = buckets.entry((org, origin.to_owned())).or_insert(now);
