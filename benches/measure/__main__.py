@@ -20,7 +20,7 @@ import programs
 import quick
 import report
 from figures import Row
-from plan import GROUPS, PEER_TOOL_GROUPS, Group
+from plan import GROUPS, Group
 from process import busy_share
 from progress import say
 from session import Scale, Selection, Session
@@ -55,17 +55,16 @@ def _arguments() -> argparse.Namespace:
         metavar="N",
         type=int,
         help="of baseline, capacity, ceiling, cluster-overload, gateway-accounts, gateway-results, gateway-stdio, "
-        "idempotency",
+        "retention",
     )
     parser.add_argument("--runs", metavar="N", type=int, help="per binary and case of baseline and gateway-results")
     parser.add_argument("--binary", metavar="PATH", type=Path, help="measure this authrai")
     parser.add_argument("--baseline", metavar="PATH", type=Path, help="also compare speed with this older authrai")
     parser.add_argument("--tools", metavar="PATH", type=Path, help="use this authrai-bench")
-    parser.add_argument("--peers", action="store_true", help="also measure other products")
+    parser.add_argument("--peers", action="store_true", help="also measure etcd, Vault and Cerbos")
     parser.add_argument("--peer-tools", metavar="PATH", type=Path, help="with --peers: use this authrai-peers")
-    parser.add_argument("--full", action="store_true", help="5 M events; long runs of overload and retention")
     parser.add_argument("--organizations", metavar="N", type=int, default=10_000, help="for the orgs-* rows")
-    parser.add_argument("--tokens", metavar="N", type=int, help="for the orgs-* rows [1,000,000; --full: 5,000,000]")
+    parser.add_argument("--tokens", metavar="N", type=int, default=1_000_000, help="for orgs-disk")
     parser.add_argument("--json", metavar="FILE", type=Path, help="also write the table as JSON")
     parser.add_argument("--publish", action="store_true", help="also write benches/results.md and the chart")
     parser.add_argument(
@@ -89,7 +88,6 @@ def _arguments() -> argparse.Namespace:
         parser.error("--peer-tools needs --peers")
     if arguments.accept and not arguments.quick:
         parser.error("--accept needs --quick")
-    arguments.tokens = arguments.tokens or (5_000_000 if arguments.full else 1_000_000)
     if arguments.organizations < 20 or arguments.tokens < arguments.organizations:
         parser.error("--organizations must be at least 20, and --tokens at least --organizations")
     if any(number is not None and number < 1 for number in (arguments.seconds, arguments.runs)):
@@ -107,9 +105,7 @@ def _arguments() -> argparse.Namespace:
 
 def _default(arguments: argparse.Namespace) -> list[str]:
     """Returns the rows to measure by default."""
-    possible = [name for name, group in GROUPS.items() if not group.needs or getattr(arguments, group.needs)]
-    # The in-process benchmark measures the sources, not a given binary.
-    return [name for name in possible if name != "core" or not arguments.binary]
+    return [name for name, group in GROUPS.items() if not group.needs or getattr(arguments, group.needs)]
 
 
 def _measure(session: Session, names: list[str]) -> list[Row]:
@@ -180,7 +176,7 @@ def main() -> int:
     """Runs the command, and returns its exit status."""
     arguments = _arguments()
     signal.signal(signal.SIGTERM, _stop)
-    with_peer_tools = arguments.peers and not PEER_TOOL_GROUPS.isdisjoint(arguments.only)
+    with_peer_tools = arguments.peers and "ceiling" in arguments.only
     built = programs.build(
         arguments.binary, arguments.tools, arguments.peer_tools, with_peer_tools, not arguments.quick
     )
@@ -189,7 +185,7 @@ def main() -> int:
     directory = Path(tempfile.mkdtemp(dir=scratch))
     scale = Scale(arguments.organizations, arguments.tokens)
     selection = Selection(arguments.cases, arguments.seconds, arguments.runs)
-    session = Session(built, arguments.baseline, directory, arguments.full, scale, selection)
+    session = Session(built, arguments.baseline, directory, scale, selection)
     try:
         return 0 if _run(session, arguments) else MISSED
     finally:

@@ -8,7 +8,6 @@ import subprocess
 import time
 from pathlib import Path
 
-from overload import forge
 from tenant import GRANT, Tenant
 from wrk import post, post_form
 
@@ -52,6 +51,12 @@ def unauthenticated(tenant: Tenant, token: str) -> dict[str, list[bytes]]:
         "JWKS": [_get("/.well-known/jwks.json")],
         "metadata": [_get(f"{tenant.server}/.well-known/oauth-authorization-server")],
     }
+
+
+def forge(token: str) -> str:
+    """Changes the first character of the signature."""
+    signed, _, signature = token.rpartition(".")
+    return f"{signed}.{'B' if signature[0] == 'A' else 'A'}{signature[1:]}"
 
 
 def _get(path: str) -> bytes:

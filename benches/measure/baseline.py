@@ -27,11 +27,10 @@ CASES = ["verify/256", "issue/1", "calls/1", "issue/256", "calls/256"]
 
 @dataclass
 class _Runs:
-    """One binary's rate in each run, and its costs per request."""
+    """One binary's rate in each run, and its CPU time per request."""
 
     rates: list[float] = field(default_factory=list)
     cpu_us: list[float] = field(default_factory=list)
-    switches: list[float] = field(default_factory=list)
 
 
 class _Side:
@@ -57,12 +56,10 @@ class _Side:
     def run(self, kind: str, clients: int, runs: _Runs) -> None:
         """Measures one run, and adds it to `runs`."""
         cpu_before = self._process.cpu_seconds()
-        switches_before = self._process.context_switches()
         load = wrk.load(self.node.port, self._requests[kind], connections=clients, seconds=self._seconds)
 
         runs.rates.append(load.rate)
         runs.cpu_us.append((self._process.cpu_seconds() - cpu_before) / load.requests * 1e6)
-        runs.switches.append((self._process.context_switches() - switches_before).total() / load.requests)
 
 
 def _alternate(case: str, sides: list[_Side], times: int) -> list[Row]:
@@ -79,16 +76,14 @@ def _alternate(case: str, sides: list[_Side], times: int) -> list[Row]:
     new, old = runs.values()
     rates = Spread(new.rates, Unit.PER_SECOND), Spread(old.rates, Unit.PER_SECOND)
     cpu = Spread(new.cpu_us, Unit.MICROSECONDS), Spread(old.cpu_us, Unit.MICROSECONDS)
-    switches = Spread(new.switches, Unit.PER_REQUEST), Spread(old.switches, Unit.PER_REQUEST)
     return [
         compared(f"{what} vs. the baseline", rates, ("≥", RATE_MIN)),
         compared(f"{what}, CPU time vs. the baseline", cpu, None),
-        compared(f"{what}, context switches vs. the baseline", switches, None),
     ]
 
 
 def compare(session: Session) -> Iterator[Row]:
-    """Measures the rate, CPU time and context switches of both binaries."""
+    """Measures the rate and CPU time of both binaries."""
     programs = {"new": session.binary, "old": session.baseline}
     sides = [_Side(session, session.node(name, binary)) for name, binary in programs.items()]
     for case in filter(session.selection.includes, CASES):

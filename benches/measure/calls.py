@@ -1,4 +1,4 @@
-"""Tool calls: how fast they are decided, also beside a caller with huge arguments, and whether memory levels off."""
+"""Tool calls: how fast they are decided, also beside a caller with huge arguments."""
 
 from __future__ import annotations
 
@@ -12,9 +12,7 @@ from threading import Event
 from uuid import uuid4
 
 import issue
-import retention
 import wrk
-from cluster import Cluster
 from disk import sync_note
 from figures import Row, Spread, Unit, compared, goal, repeat
 from node import Node
@@ -60,8 +58,6 @@ HEAVY_ARGUMENTS = {
 }
 #: The number of such calls that one caller keeps in flight.
 HEAVY_CONNECTIONS = 8
-#: The number of clients that make calls at a constant rate.
-STEADY_CONNECTIONS = 128
 
 
 def refund(tenant: Tenant) -> dict[str, object]:
@@ -80,7 +76,7 @@ def refund(tenant: Tenant) -> dict[str, object]:
 class Callers:
     """An organization with call rules, in which each agent has a token."""
 
-    def __init__(self, session: Session, node: Node | Cluster, rules: Sequence[object] = RULES) -> None:
+    def __init__(self, session: Session, node: Node, rules: Sequence[object] = RULES) -> None:
         self._port = node.port
         self._tenant = Tenant(node, session.client, "callers")
         self._tenant.fill(AGENTS)
@@ -90,10 +86,10 @@ class Callers:
         requests = (wrk.post("/v1/calls", self._body, token) for token in tokens)
         self.requests = RequestFile.write(node.directory / "calls", requests)
 
-    def rate(self, connections: int, seconds: int, pause_ms: int = 0) -> float:
+    def rate(self, connections: int, seconds: int) -> float:
         """Returns the calls per second. Fails unless each was admitted anew, since denials and retries get 200 too."""
         before = self._admitted()
-        load = wrk.load(self._port, self.requests, connections=connections, seconds=seconds, pause_ms=pause_ms)
+        load = wrk.load(self._port, self.requests, connections=connections, seconds=seconds)
         if (admitted := self._admitted() - before) < load.requests:
             raise RuntimeError(f"only {admitted} of {load.requests} calls were admitted")
         return load.rate
@@ -172,16 +168,3 @@ def beside_heavy_caller(session: Session) -> list[Row]:
 
     node.stop()
     return rows
-
-
-def memory(session: Session) -> list[Row]:
-    """Compares the last third of a run at a constant rate with the second one."""
-    seconds = retention.FULL_SECONDS if session.full else retention.SECONDS
-    nodes = retention.cluster(session, "steady-calls")
-    callers = Callers(session, nodes)
-    with ThreadPoolExecutor(1) as thread:
-        rate = thread.submit(callers.rate, STEADY_CONNECTIONS, seconds, 1_000 * STEADY_CONNECTIONS // retention.RATE)
-        samples = retention.sample(nodes, seconds)
-        notes = [f"{rate.result():,.0f} calls per second on three nodes for {seconds // 60} minutes."]
-    nodes.stop()
-    return [retention.growth("Memory for calls", [one.memory for one in samples], notes)]

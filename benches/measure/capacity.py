@@ -141,7 +141,7 @@ def measure(session: Session) -> Iterator[Row]:
     """Runs each attack with default settings, then restarts a node under the same limit."""
     with ExitStack() as stack:
         first, *others = [stack.enter_context(_memory_limit()) for _ in range(NODES)]
-        voters = Voters(session.binary, session.directory / "capacity", distant=False)
+        voters = Voters(session.binary, session.directory / "capacity")
         stack.callback(voters.stop)
         voters.first.start(wrapper=first)
         for wrapper in others:

@@ -74,6 +74,9 @@ class Client:
 
         `source` is the client's own address. An `idle` client runs only when a CPU is otherwise idle.
         """
+        if requests.is_template():
+            raise ValueError(f"{requests.path.name} would measure retries. Pass its `expanded` requests")
+
         options = {
             "address": f"127.0.0.1:{port}",
             "requests": requests.path,

@@ -7,7 +7,6 @@ import os
 import random
 import socket
 import subprocess
-import time
 from collections.abc import Mapping
 from pathlib import Path
 
@@ -28,8 +27,7 @@ class Cluster:
         self.data = [directory / f"node-{node + 1}" for node in range(NODES)]
         self._environment = {**os.environ, **settings, "AUTHRAI_BIN": str(binary)}
         base = _free_base_port()
-        self._size = "--nodes", str(NODES), "--base-port", str(base)
-        self._script(*self._size)
+        self._script("--nodes", str(NODES), "--base-port", str(base))
         described = json.loads((directory / "cluster.json").read_text())
         self.operator = Api(base, described["operator_key"])
         leader = self.operator.call("GET", "/v1/cluster")["leader"]
@@ -37,16 +35,8 @@ class Cluster:
         #: The processes of all nodes.
         self.pids = [int(node["pid"]) for node in described["nodes"]]
         #: The leader's port.
-        self.port = ports.pop(leader)
-        #: A follower's port.
-        self.follower_port = next(iter(ports.values()))
+        self.port = ports[leader]
         self.operator = Api(self.port, described["operator_key"])
-
-    def add_learner(self) -> float:
-        """Starts and admits a new node, and returns the seconds until it is ready."""
-        begin = time.monotonic()
-        self._script(*self._size, "--learners", "1")
-        return time.monotonic() - begin
 
     def stop(self) -> None:
         """Stops all nodes."""
@@ -58,10 +48,10 @@ class Cluster:
 
 
 def _free_base_port() -> int:
-    """Returns a base port for which all ports of the cluster and one learner are currently free."""
+    """Returns a base port for which all ports of the cluster are currently free."""
     while True:
         base = random.randrange(10_000, 30_000)
-        ports = [base + node + offset for node in range(NODES + 1) for offset in (0, PEER_PORT_OFFSET)]
+        ports = [base + node + offset for node in range(NODES) for offset in (0, PEER_PORT_OFFSET)]
         if all(map(_is_free, ports)):
             return base
 

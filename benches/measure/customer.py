@@ -5,18 +5,23 @@ from __future__ import annotations
 import random
 import string
 import uuid
+from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from node import PATIENT, Api
-from people import EXCHANGE
-from traffic import Request, request
+from node import PATIENT, Api, Node
+from people import EXCHANGE, consented_token
+from traffic import Lane, Request, request, send
 
 AREAS = "crm", "billing", "tickets", "calendar", "warehouse.stock", "repos", "mail", "analytics.events"
 ACTIONS = "read", "write", "list", "export", "comment"
 OWNERS = "support", "platform-engineering", "finance", "Équipe données"
 INTENTS = "Summarize this week's tickets", 'Reply to "Où est ma commande ?"', "sync"
 TTL_S = 3_600
+#: The number of services that a person's token passes through.
+RELAYS = 3
+#: A placeholder for an `Idempotency-Key`, which must be replaced each time that its request is sent.
+NEW_KEY = str(uuid.UUID(int=0))
 #: Larger payments need approval.
 CENTS_MAX = 50_000
 TOKEN_RULES = [
@@ -60,6 +65,8 @@ class Service:
 
     id: str
     url: str
+    #: The agent that runs it.
+    agent: str
     scopes: list[str]
 
     def some_scopes(self) -> list[str]:
@@ -111,12 +118,22 @@ class Customer:
     def _register(self, area: str) -> Service:
         url = f"https://{area}.corp.example{random.choice(['', '/mcp', '/api/v2'])}"
         scopes = [f"{area}.{action}" for action in ACTIONS]
-        body = {"identifier": url, "name": area, "agent_id": self._agents[0], "token_ttl": TTL_S}
+        return self._create_resource(area, url, self._agents[0], scopes)
+
+    def _register_relay(self, number: int) -> Service:
+        """Registers a service with its own agent, which calls the next service on a person's behalf."""
+        url = f"https://relay-{number}.corp.example/mcp"
+        return self._create_resource(f"relay-{number}", url, self._agents[number], self.services[0].scopes)
+
+    def _create_resource(self, name: str, url: str, agent: str, scopes: list[str]) -> Service:
+        body = {"identifier": url, "name": name, "agent_id": agent, "token_ttl": TTL_S}
         body |= {"scopes": [{"name": it} for it in scopes], "allowed_people": "everyone"}
         body |= _some({"token_format": random.choice(["jwt", "prefixed"])}, 0.5)
-        return Service(self.api.call("POST", "/v1/resources", body)["id"], url, scopes)
+        return Service(self.api.call("POST", "/v1/resources", body)["id"], url, agent, scopes)
 
-    def issue(self, into: list[Token] | None = None, **fields: object) -> Request:
+    def issue(
+        self, into: list[Token] | None = None, headers: Mapping[str, str] | None = None, **fields: object
+    ) -> Request:
         """Requests a token with the API key. If it is kept `into` a list, it has a target and outlives the run."""
         agent, service = random.choice(self._agents), random.choice(self.services)
         scopes, kept = service.some_scopes(), {"target_service": service.url, "ttl": TTL_S}
@@ -124,13 +141,11 @@ class Customer:
         body = {"agent_id": agent, "scope": scopes, **_some({"intent": random.choice(INTENTS)}, 0.2)}
         body |= (optional if into is None else kept) | fields
         then = None if into is None else lambda it: into.append(Token(it["token"], agent, service, scopes))
-        return request("POST /v1/tokens", body, key=self.api.key, status=201, then=then)
+        return request("POST /v1/tokens", body, key=self.api.key, headers=headers, status=201, then=then)
 
-    def issue_idempotently(self) -> Request:
-        """Requests a token with an `Idempotency-Key`."""
-        body = {"agent_id": random.choice(self._agents), "scope": random.choice(self.services).some_scopes()}
-        headers = {"Idempotency-Key": str(uuid.uuid4())}
-        return request("POST /v1/tokens", body, key=self.api.key, headers=headers, status=201)
+    def issue_as_sdk(self) -> Request:
+        """Requests a token as our SDKs and the CLI do. A client knows no log index before its first write."""
+        return self.issue(headers={"Idempotency-Key": NEW_KEY, **_some({"AuthRAI-Min-Index": "1"}, 0.9)})
 
     def issue_denied(self) -> Request:
         """Requests a token that a rule denies, or one for an unknown agent if there is no rule."""
@@ -149,14 +164,31 @@ class Customer:
 
     def exchange(self, parent: Token) -> Request:
         """Exchanges a token for a narrower one."""
-        agent, scopes = parent.agent, parent.scopes[:1]
-        form = EXCHANGE | {"subject_token": parent.text, "scope": scopes[0], "resource": parent.service.url}
+        return self._exchange(parent, parent.agent, parent.service, parent.scopes[:1])
+
+    def _exchange(self, parent: Token, agent: str, service: Service, scopes: list[str]) -> Request:
+        form = EXCHANGE | {"subject_token": parent.text, "scope": " ".join(scopes), "resource": service.url}
         form |= {"ttl": str(TTL_S)}
 
         def keep(response: Any) -> None:
-            self.live.append(Token(response["access_token"], agent, parent.service, scopes))
+            self.live.append(Token(response["access_token"], agent, service, scopes))
 
         return request(f"POST {self.server}/oauth/token", form=form, key=(agent, self.secrets[agent]), then=keep)
+
+    def delegate_for_person(self, node: Node, count: int) -> None:
+        """Adds a person's tokens: `count` from their consent, and as many from each service that passes it on."""
+        relays = [self._register_relay(number) for number in range(1, 1 + RELAYS)]
+        targets = [*relays[1:], self.services[0]]
+        rule = {"effect": "allow", "target_services": [target.url for target in targets]}
+        policy = self.api.call("POST", "/v1/policies", {"name": "Exchanges", "rules": [rule]})
+
+        scopes = self.services[0].scopes
+        consented = Token(consented_token(node, self.id, self.api, relays[0].url, scopes), "", relays[0], scopes)
+        self.live += [consented] * count
+        for relay, target in zip(relays, targets, strict=True):
+            exchanges = [self._exchange(parent, relay.agent, target, scopes) for parent in self.live[-count:]]
+            send(Lane(node.port, exchanges, 4))
+        self.api.call("DELETE", f"/v1/policies/{policy['id']}")
 
     def revoke(self, token: Token) -> Request:
         """Revokes a token."""
@@ -203,8 +235,9 @@ class Customer:
 
     def introspect(self) -> Request:
         """Checks a token as an OAuth resource server does."""
-        key = random.choice([self.api.key, (self._agents[0], self.secrets[self._agents[0]])])
-        form = {"token": random.choice(self.live).text, **_some({"token_type_hint": "access_token"}, 0.3)}
+        token = random.choice(self.live)
+        key = random.choice([self.api.key, (token.service.agent, self.secrets[token.service.agent])])
+        form = {"token": token.text, **_some({"token_type_hint": "access_token"}, 0.3)}
         return request(f"POST {self.server}/oauth/introspect", form=form, key=key, expected='"active":true')
 
     def call(self) -> Request:

@@ -18,43 +18,27 @@ VALUE_BYTES = 300
 
 
 @dataclass(frozen=True)
-class Puts:
-    """The result of one run."""
-
-    rate: float
-    p50_ms: float
-
-
-@dataclass(frozen=True)
 class Etcd:
     """A running cluster."""
 
     program: Path
     leader: str
-    #: A follower, or the leader in a single-member cluster.
-    follower: str
-    #: The processes of all members.
-    pids: list[int]
 
-    def put(self, url: str, *, clients: int, seconds: float) -> Puts:
-        """Puts new keys with 300-byte values through the member at `url`."""
+    def run(self, clients: int, seconds: int) -> tuple[float, float]:
+        """Puts new keys through the leader. Returns the rate, and the median response time in milliseconds."""
         options = {
-            "url": url,
+            "url": self.leader,
             "clients": clients,
             "connections": min(clients, CONNECTIONS_MAX),
             "value-bytes": VALUE_BYTES,
             "seconds": seconds,
         }
-        command = [
-            str(self.program),
-            "etcd",
-            *(f"--{name}={value}" for name, value in options.items()),
-        ]
+        command = [str(self.program), "etcd", *(f"--{name}={value}" for name, value in options.items())]
         shown = subprocess.run(command, capture_output=True, text=True, check=False)
         if shown.returncode != 0:
             raise RuntimeError(f"the etcd client failed: {shown.stderr.strip()}")
         result = json.loads(shown.stdout)
-        return Puts(result["rate"], result["p50_ms"])
+        return result["rate"], result["p50_ms"]
 
 
 @contextmanager
@@ -82,8 +66,7 @@ def cluster(program: Path, directory: Path, members: int) -> Iterator[Etcd]:
         for process, client in zip(processes, clients, strict=True):
             wait_for_port(process, int(client.rpartition(":")[2]))
         leader = next(url for url in clients if _leads(url))
-        follower = next((url for url in clients if url != leader), leader)
-        yield Etcd(program, leader, follower, [process.pid for process in processes])
+        yield Etcd(program, leader)
 
 
 def _leads(url: str) -> bool:

@@ -12,7 +12,6 @@ class Unit(Enum):
     """A unit and its display format."""
 
     PER_SECOND = "/s"
-    PER_REQUEST = " per request"
     MILLISECONDS = " ms"
     SECONDS = " s"
     BYTES = " B"

@@ -8,13 +8,12 @@ from __future__ import annotations
 
 import json
 import time
-from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, suppress
 from itertools import islice
 
 import attacks
-from client import Report, result
+from client import result
 from figures import Row, Spread, Unit, compared, goal, repeat
 from node import Node
 from process import running
@@ -80,8 +79,6 @@ class _Flooded:
             for name, requests in named.items()
         }
         node.operator.call("PATCH", f"/v1/organizations/{tenant.id}", {"plan": "free"})
-        #: Each attack's results across all floods.
-        self.reports: dict[str, list[Report]] = {name: [] for name in self._attacks}
         #: The number of revocations that succeeded during each flood.
         self.revoked: list[int] = []
 
@@ -97,7 +94,8 @@ class _Flooded:
             time.sleep(LEAD_S)
             p99 = other.p99(lambda: done.extend(self._revoke(end)))
             for name, flood in floods.items():
-                self.reports[name].append(result(flood))
+                if not result(flood).statuses:
+                    raise RuntimeError(f"an attack got no response: {name}")
         verdicts = (self._tenant.api.call("POST", attacks.VERIFY, {"token": token}) for token in done)
         self.revoked.append(sum(verdict.get("reason") == "revoked" for verdict in verdicts))
         # Let the node finish the attackers' backlog.
@@ -130,15 +128,4 @@ def measure(session: Session) -> list[Row]:
         ),
         goal(compared(f"{what} vs. before", (during, quiet), ("≤", 3))),
         goal(compared(f"{what}, with the flood at a second node vs. before", (elsewhere, quiet), None)),
-        *(_attack(name, reports, control.reports[name]) for name, reports in flooded.reports.items()),
     ]
-
-
-def _attack(name: str, reports: list[Report], control: list[Report]) -> Row:
-    """Returns an attack's rate on both nodes, and the first node's response statuses."""
-    rates = [[sum(run.statuses.values()) / run.seconds for run in runs] for runs in (reports, control)]
-    statuses = sum((Counter(run.statuses) for run in reports), Counter())
-    responses = ", ".join(f"{count:,} × {status}" for status, count in sorted(statuses.items()))
-    note = f"Responses: {responses or 'none'}; {sum(run.errors for run in reports):,} broken connections."
-    ours, theirs = (Spread(rate, Unit.PER_SECOND) for rate in rates)
-    return Row(f"Flood: {name} vs. at the second node", ours, theirs, notes=[note])

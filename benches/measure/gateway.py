@@ -1,4 +1,4 @@
-"""The gateway: its speed with a real MCP server, and its memory with many streams and with a huge response."""
+"""The gateway's setup for all rows, and its memory with many streams and with a huge response."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 
 import wrk
-from figures import Row, Spread, Unit, compared, limited, repeat
-from process import Process, busy_share, free_port, resident_bytes, running, wait_for_port
+from figures import Row, Spread, Unit, limited
+from process import Process, free_port, resident_bytes, running, wait_for_port
 from progress import say
 from session import Session
 from upstreams import Upstreams
@@ -23,9 +23,6 @@ from wrk import Load, RequestFile
 
 AGENTS = 100
 CONNECTIONS = 64
-RATE_TIMES, RATE_SECONDS = 3, 10
-#: FastMCP finishes concurrent calls together. On a slow machine, its first ones take over ten seconds.
-FASTMCP_SECONDS = 30
 #: 50 per agent, within the default `requests_per_caller` of 128 and the burst of 200 undecided requests.
 STREAMS = 5_000
 #: How long the gateway is left alone before its memory is read. It verifies the streams' tokens every second.
@@ -133,36 +130,6 @@ def mcp_request(path: str, method: str, params: dict[str, object], token: str | 
         headers["Mcp-Name"] = str(params["name"])
     body = {"jsonrpc": "2.0", "id": 1, "method": method, "params": {**params, "_meta": META}}
     return wrk.post(path, body, token, headers)
-
-
-def speed(session: Session) -> Iterator[Row]:
-    """Compares the gateway with FastMCP's proxy, both in front of Grafana's MCP server."""
-    gateway = Gateway(session, "gateway")
-    upstreams = Upstreams(session.target, gateway.directory)
-    with upstreams.grafana() as grafana:
-        gateway.add("grafana", f"http://127.0.0.1:{grafana}/mcp")
-        gateway.add_policy("dashboards", RULES)
-        tokens = gateway.tokens(MCP_PATH, MCP_SCOPE, AGENTS)
-        calls, plain = gateway.calls("calls", MCP_PATH, tokens), gateway.calls("plain", "/mcp", [None])
-        with gateway.running(), upstreams.fastmcp(grafana) as fastmcp:
-            yield _rate(gateway, calls, fastmcp, plain)
-    gateway.node.stop()
-
-
-def _rate(gateway: Gateway, calls: RequestFile, fastmcp: int, plain: RequestFile) -> Row:
-    say("calling a tool through the gateway and FastMCP's proxy")
-
-    def theirs() -> float:
-        load = wrk.load(fastmcp, plain, connections=CONNECTIONS, seconds=FASTMCP_SECONDS, expected=RESULT)
-        # FastMCP needs seconds for the calls in flight, which count in its favor and must not slow the next round.
-        for _ in range(FASTMCP_SECONDS):
-            if busy_share(1) < 0.2:
-                break
-        return load.rate + CONNECTIONS / FASTMCP_SECONDS
-
-    rates = repeat(RATE_TIMES, lambda: gateway.load(calls, CONNECTIONS, RATE_SECONDS).rate, theirs)
-    sides = Spread(rates[0], Unit.PER_SECOND), Spread(rates[1], Unit.PER_SECOND)
-    return compared(f"Gateway calls, {CONNECTIONS} clients vs. FastMCP's proxy", sides, ("≥", 20))
 
 
 def memory(session: Session) -> Iterator[Row]:

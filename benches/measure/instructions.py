@@ -19,6 +19,7 @@ from pathlib import Path
 import calls
 import ceiling
 import gateway_overhead
+import people
 import stages
 import verify
 from callgrind import Callgrind
@@ -54,6 +55,14 @@ class _Case:
         node, tenant = self._node()
         tenant.fill(REQUESTS // 2)
         requests = itertools.cycle(tenant.verifications(REQUESTS).read())
+        with self._restarted(node) as process:
+            return self._count(process, node.port, requests, '"valid":true', CLIENTS)
+
+    def delegated(self) -> Counts:
+        """Verifies a person's tokens at depth 3."""
+        node, tenant = self._node()
+        tokens = people.delegated_tokens(node, tenant, self._session.client, REQUESTS // 4)
+        requests = itertools.cycle(tenant.verifications_of(tokens, "delegated").read())
         with self._restarted(node) as process:
             return self._count(process, node.port, requests, '"valid":true', CLIENTS)
 
@@ -161,6 +170,7 @@ def _token_requests(tenant: Tenant) -> Iterator[bytes]:
 
 CASES: dict[str, Callable[[_Case], Counts]] = {
     "verification": _Case.verification,
+    "delegated": _Case.delegated,
     "no-op": _Case.no_op,
     "batched-token": partial(_Case.token, clients=CLIENTS),
     "batched-ceiling": partial(_Case.ceiling, clients=CLIENTS),

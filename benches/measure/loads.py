@@ -8,21 +8,16 @@ import string
 import zlib
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
-from itertools import cycle, islice
-from uuid import uuid4
 
 import calls
-from attacks import BATCH, VERIFY
-from overload import forge
-from tenant import GRANT, Tenant
-from wrk import UNIQUE, get, post, post_form
+from attacks import BATCH, VERIFY, forge
+from tenant import GRANT, TARGET, Tenant
+from wrk import get, post, post_form
 
 #: How many of the tenant's oldest tokens the loads use. They must stay valid.
 TOKENS = 200
 BATCH_TOKENS = 20
 PLANNED_AGENTS = 200
-#: The number of distinct attempts. Any further calls in a run are retries.
-CALLS = 200_000
 CHECKSUM_CHARS = 6
 BASE62 = string.digits + string.ascii_uppercase + string.ascii_lowercase
 
@@ -40,7 +35,8 @@ class Load:
 def _batches(tenant: Tenant) -> Iterator[bytes]:
     tokens = list(tenant.tokens(TOKENS))
     for start in range(0, TOKENS, BATCH_TOKENS):
-        yield post(BATCH, {"tokens": tokens[start : start + BATCH_TOKENS]})
+        batch = tokens[start : start + BATCH_TOKENS]
+        yield post(BATCH, {"tokens": batch, "target_service": TARGET, "organization_id": tenant.id})
 
 
 def _forged_tokens(tenant: Tenant) -> Iterator[bytes]:
@@ -59,10 +55,8 @@ def _unknown_tokens(tenant: Tenant) -> Iterator[bytes]:
 
 
 def _calls(tenant: Tenant) -> Iterator[bytes]:
-    templates = [post("/v1/calls", calls.refund(tenant), token) for token in tenant.tokens(TOKENS)]
-    run = uuid4().hex[:8]
-    for number, template in enumerate(islice(cycle(templates), CALLS)):
-        yield template.replace(UNIQUE.encode(), f"{run}{number:08x}".encode())
+    for token in tenant.tokens(TOKENS):
+        yield post("/v1/calls", calls.refund(tenant), token)
 
 
 def _plans(tenant: Tenant) -> Iterator[bytes]:
@@ -94,7 +88,7 @@ def _scramble(value: str) -> str:
 LOADS = {
     "verify": Load(lambda tenant: tenant.verifications(TOKENS).read(), 200, b'"valid":true'),
     "batch": Load(_batches, 200, b'"valid":true'),
-    "introspect": Load(lambda tenant: tenant.introspections(TOKENS, with_key=False).read(), 200, b'"active":true'),
+    "introspect": Load(lambda tenant: tenant.introspections(TOKENS).read(), 200, b'"active":true'),
     "forged": Load(_forged_tokens, 200, b'"valid":false'),
     "unknown": Load(_unknown_tokens, 200, b'"valid":false'),
     "issue": Load(lambda tenant: tenant.issue.read(), 201, b'"token"'),

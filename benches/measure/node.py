@@ -43,7 +43,6 @@ drain_ms = 0
 PEERS = """
 [peers]
 listen = "127.0.0.1:{port}"
-advertise = "127.0.0.1:{advertised}"
 ca_file = "{certificates}/ca.pem"
 certificate_file = "{certificates}/node-{id}.pem"
 key_file = "{certificates}/node-{id}.key"
@@ -59,8 +58,6 @@ class Peer:
 
     id: int
     port: int
-    #: The port to which the other nodes connect.
-    advertised: int
     certificates: Path
 
 

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import json
 import random
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
 from client import Client, result
-from node import PATIENT, Api, Node
+from node import Node
 from progress import say
 from tenant import POLICY, SCOPE, SHORT_TTL_S, STEP, TARGET, resource
-from wrk import RequestFile, get, post
+from wrk import RequestFile, get, post, sdk_headers
 
 CONNECTIONS = 256
 #: The size of the request file, per organization. The smallest of 10,000 gets 2 of its requests.
@@ -27,13 +27,12 @@ class Organization:
 
     id: str
     key: str
-    resource: str = ""
     agents: list[str] = field(default_factory=list)
 
-    def token_request(self, agent: str, **changes: object) -> bytes:
-        """Returns the request that `Tenant.issue` sends."""
+    def token_request(self, agent: str, headers: Mapping[str, str] | None = None) -> bytes:
+        """Returns a request for a short-lived token."""
         body = {"agent_id": agent, "scope": SCOPE, "target_service": TARGET, "ttl": SHORT_TTL_S}
-        return post("/v1/tokens", {**body, **changes}, self.key)
+        return post("/v1/tokens", body, self.key, headers)
 
 
 class Organizations:
@@ -48,16 +47,13 @@ class Organizations:
         self._send(org.token_request(org.agents[0]) for org in self.all)
         #: The number of tokens that `fill` and the setup have issued.
         self.tokens = count
-        #: Requests for short-lived tokens, in random order.
-        self.issue = RequestFile.write(node.directory / "issue", self._skewed_requests())
-
-    def api(self, rank: int) -> Api:
-        """Returns a client for the organization with this rank, starting at 1."""
-        return Api(self.node.port, self.all[rank - 1].key, PATIENT)
+        #: Requests for short-lived tokens, as our SDKs send them, in random order.
+        self.issue = RequestFile.write(node.directory / "issue", self._skewed_requests(sdk_headers()))
+        self._fill = RequestFile.write(node.directory / "fill", self._skewed_requests(None))
 
     def fill(self, count: int) -> None:
         """Issues short-lived tokens until there are `count`."""
-        self.tokens += self.send(self.issue, count - self.tokens)
+        self.tokens += self.send(self._fill, count - self.tokens)
 
     def send(self, requests: RequestFile, count: int) -> int:
         """Issues at least `count` tokens, retrying after overload. Returns their number."""
@@ -97,17 +93,14 @@ class Organizations:
             for _ in range(max(1, count // 10 // rank))
         ):
             by_name[agent["name"]].agents.append(agent["id"])
-        by_agent = {org.agents[0]: org for org in by_name.values()}
-        registrations = (post("/v1/resources", resource(TARGET, agent), org.key) for agent, org in by_agent.items())
-        for registered in self._send(registrations):
-            by_agent[registered["agent_id"]].resource = registered["id"]
+        self._send(post("/v1/resources", resource(TARGET, org.agents[0]), org.key) for org in by_name.values())
         return list(by_name.values())
 
-    def _skewed_requests(self) -> list[bytes]:
+    def _skewed_requests(self, headers: Mapping[str, str] | None) -> list[bytes]:
         count = len(self.all)
         largest = count * REQUESTS_PER_ORGANIZATION / sum(1 / rank for rank in range(1, count + 1))
         requests = [
-            org.token_request(org.agents[number % len(org.agents)])
+            org.token_request(org.agents[number % len(org.agents)], headers)
             for rank, org in enumerate(self.all, 1)
             for number in range(round(largest / rank))
         ]

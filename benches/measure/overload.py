@@ -13,12 +13,12 @@ from dataclasses import dataclass
 import wrk
 from client import Client, Report, result
 from disk import sync_note
-from figures import Row, Spread, Unit, compared, goal, limited, repeat
+from figures import Row, Spread, Unit, compared, goal
 from node import Node
 from progress import say
 from session import Session
 from tenant import Tenant
-from wrk import RequestFile, post
+from wrk import RequestFile
 
 NODE_CORE, CLIENT_CORE = "0", "1"
 ORGANIZATIONS = 4
@@ -27,16 +27,15 @@ CAPACITY_CONNECTIONS = 256
 CONNECTIONS = 2_048
 #: The request rate, as a multiple of the peak rate.
 EXCESS = 4
-SECONDS, SECONDS_FULL = 30, 600
-#: Seconds until the first memory measurement. In a full run, the first token records have been deleted by then.
-WARM_UP_S, WARM_UP_FULL_S = 3, 180
+SECONDS = 30
+WARM_UP_S = 3
+CAPACITY_SECONDS = 5
+#: More requests than a node issues on one CPU in `CAPACITY_SECONDS`.
+CAPACITY_REQUESTS = 300_000
 VERIFY_CONNECTIONS = 64
 VERIFY_SECONDS = 4
 VERIFY_TIMES = 4
 TOKENS = 20_000
-#: The fraction of the peak rate at which a node counts as recovered.
-RECOVERED = 0.8
-INTERVAL_S = 0.1
 
 
 @dataclass(frozen=True)
@@ -47,15 +46,11 @@ class _Target:
     node: Node
     requests: RequestFile
 
-    def start(self, connections: int, seconds: float, rate: float | None = None) -> subprocess.Popen[str]:
-        """Starts requesting tokens."""
+    def start(self, count: int, connections: int, seconds: float, rate: float | None = None) -> subprocess.Popen[str]:
+        """Starts requesting tokens, with `count` distinct keys. Any further requests are retries."""
+        requests = self.requests.expanded(count)
         return self.client.start(
-            self.node.port,
-            self.requests,
-            connections=connections,
-            seconds=seconds,
-            rate=rate,
-            cores=CLIENT_CORE,
+            self.node.port, requests, connections=connections, seconds=seconds, rate=rate, cores=CLIENT_CORE
         )
 
 
@@ -66,20 +61,19 @@ def issue(session: Session) -> list[Row]:
     valid = tenant.verifications(TOKENS)
     tenants = [tenant, *(Tenant(node, session.client, f"org{n}") for n in range(1, ORGANIZATIONS))]
     requests = RequestFile.write(session.directory / "overload", _in_turn(tenants))
-    process = node.running_on(NODE_CORE)
+    node.running_on(NODE_CORE)
     target = _Target(session.client, node, requests)
-    capacity = result(target.start(CAPACITY_CONNECTIONS, 5))
+
+    capacity = result(target.start(CAPACITY_REQUESTS, CAPACITY_CONNECTIONS, CAPACITY_SECONDS))
     rate = capacity.accepted_count / capacity.seconds
     quiet = [_verify(node, valid) for _ in range(VERIFY_TIMES)]
-    seconds, warm_up = (SECONDS_FULL, WARM_UP_FULL_S) if session.full else (SECONDS, WARM_UP_S)
-    say(f"requesting {EXCESS * rate:,.0f} tokens per second for {seconds} s")
-    flood = target.start(CONNECTIONS, seconds, EXCESS * rate)
-    time.sleep(warm_up)
-    memory = process.resident_bytes()
+
+    say(f"requesting {EXCESS * rate:,.0f} tokens per second for {SECONDS} s")
+    flood = target.start(round(EXCESS * rate * SECONDS), CONNECTIONS, SECONDS, EXCESS * rate)
+    time.sleep(WARM_UP_S)
     loaded = [_verify(node, valid) for _ in range(VERIFY_TIMES)]
     overload = result(flood)
-    growth = (process.resident_bytes() - memory) / 1e6
-    after = result(target.start(CAPACITY_CONNECTIONS, 4))
+
     rejections = _rejections(overload, rate)
     rejections.notes.append(sync_note(session.directory))
     return [
@@ -99,50 +93,13 @@ def issue(session: Session) -> list[Row]:
             (Spread(loaded, Unit.PER_SECOND), Spread(quiet, Unit.PER_SECOND)),
             ("≥", 0.6),
         ),
-        limited("Overload: time to recover", _recovery(after, rate), 1),
-        Row(
-            "Overload: growth of memory",
-            Spread([growth], Unit.MEGABYTES),
-            notes=[f"From second {warm_up} to {seconds}, with the records of all new tokens."],
-        ),
     ]
-
-
-def forged(session: Session) -> list[Row]:
-    """Sends tokens with invalid signatures over as many connections as the valid tokens use."""
-    node, tenant = session.small
-    tenant.fill(TOKENS)
-    valid = tenant.verifications(TOKENS)
-    wrong = (post("/v1/tokens/verify", {"token": forge(token)}) for token in tenant.tokens(TOKENS))
-    requests = RequestFile.write(session.directory / "forged", wrong)
-    node.running_on(NODE_CORE)
-    target = _Target(session.client, node, requests)
-
-    def flooded() -> float:
-        flood = target.start(VERIFY_CONNECTIONS, VERIFY_SECONDS + 2)
-        time.sleep(1)
-        rate = _verify(node, valid)
-        result(flood)
-        return rate
-
-    say("sending forged tokens")
-    loaded, quiet = repeat(VERIFY_TIMES, flooded, lambda: _verify(node, valid))
-    sides = Spread(loaded, Unit.PER_SECOND), Spread(quiet, Unit.PER_SECOND)
-    notes = ["Well-signed tokens that were never issued need the signing key of a node, so only the tests send them."]
-    what = "Flood of forged tokens: valid verifications vs. without it"
-    return [compared(what, sides, ("≥", 0.5), notes)]
 
 
 def _in_turn(tenants: list[Tenant]) -> Iterator[bytes]:
     """Interleaves the organizations' requests round-robin."""
     for requests in zip(*(tenant.issue.read() for tenant in tenants), strict=True):
         yield from requests
-
-
-def forge(token: str) -> str:
-    """Changes the first character of the signature."""
-    signed, _, signature = token.rpartition(".")
-    return f"{signed}.{'B' if signature[0] == 'A' else 'A'}{signature[1:]}"
 
 
 def _verify(node: Node, requests: RequestFile) -> float:
@@ -175,10 +132,3 @@ def _rejections(overload: Report, rate: float) -> Row:
             "connections."
         ],
     )
-
-
-def _recovery(after: Report, rate: float) -> Spread:
-    """Returns the seconds until the node issues tokens at its usual speed."""
-    usual = RECOVERED * rate * INTERVAL_S
-    slow = next((n for n, count in enumerate(after.accepted) if count >= usual), len(after.accepted))
-    return Spread([slow * INTERVAL_S], Unit.SECONDS)

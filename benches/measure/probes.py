@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
 from dataclasses import dataclass
@@ -29,9 +29,9 @@ class Sample:
     seconds: float
 
 
-def verify(api: Api, token: str) -> bool:
+def verify(conditions: Mapping[str, object], api: Api, token: str) -> bool:
     """Returns whether the node reports the token as valid."""
-    return bool(api.call("POST", VERIFY, {"token": token})["valid"])
+    return bool(api.call("POST", VERIFY, {"token": token, **conditions})["valid"])
 
 
 def revoke(api: Api, token: str) -> bool:

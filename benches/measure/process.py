@@ -8,7 +8,6 @@ import signal
 import socket
 import subprocess
 import time
-from collections import Counter
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
@@ -75,15 +74,6 @@ class Process:
     def cpu_times(self) -> tuple[float, float]:
         """Returns the process's user and system CPU time."""
         return cpu_times(self.pid)
-
-    def context_switches(self) -> Counter[str]:
-        """Returns the voluntary and involuntary context switches of each live thread."""
-        switches: Counter[str] = Counter()
-        for thread in Path(f"/proc/{self.pid}/task").iterdir():
-            with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-                lines = (thread / "status").read_text().splitlines()
-                switches[thread.name] = sum(int(line.split()[1]) for line in lines if "ctxt_switches:" in line)
-        return switches
 
     def stop(self, number: signal.Signals = signal.SIGTERM) -> int:
         """Stops the process, and returns its exit status."""

@@ -1,5 +1,5 @@
--- Sends the requests in a file in random order. Arguments: the file, the length of each request in bytes, a seed, the
--- pause before each request in milliseconds, and any text that each response's body must contain.
+-- Sends the requests in a file in random order. Arguments: the file, the length of each request in bytes, a seed that
+-- no other run has, and any text that each response's body must contain.
 -- The file is memory-mapped, because a million requests do not fit in Lua's heap.
 local ffi = require("ffi")
 ffi.cdef [[
@@ -12,30 +12,25 @@ local READ_ONLY, FROM_END, READ, SHARED = 0, 2, 1, 1
 local threads = {}
 function setup(thread)
   table.insert(threads, thread)
-  thread:set("number", #threads)
 end
 
--- The end of a request whose last string is replaced each time. See UNIQUE in wrk.py.
-local UNIQUE_END = string.rep("#", 16) .. '"}'
+-- Replaced with a new string in each request. See UNIQUE in wrk.py.
+local UNIQUE = string.rep("#", 16)
 
-local requests, length, last, seed, is_unique
+local requests, length, last, seed, unique_at
 local sent = 0
 
 function init(arguments)
   length = tonumber(arguments[2])
-  seed = tonumber(arguments[3]) + number
+  seed = tonumber(arguments[3])
   math.randomseed(seed)
   local file = ffi.C.open(arguments[1], READ_ONLY)
   local size = tonumber(ffi.C.lseek(file, 0, FROM_END))
   assert(size >= length and size % length == 0, "not a sequence of requests of this length")
   requests = ffi.cast("const char *", ffi.C.mmap(nil, size, READ, SHARED, file, 0))
   last = size / length - 1
-  is_unique = ffi.string(requests, length):sub(-#UNIQUE_END) == UNIQUE_END
-  local pause = tonumber(arguments[4])
-  if pause > 0 then
-    delay = function() return pause end
-  end
-  local expected = arguments[5]
+  unique_at = ffi.string(requests, length):find(UNIQUE, 1, true)
+  local expected = arguments[4]
   unexpected = 0
   if expected ~= "" then
     response = function(_, _, body)
@@ -46,11 +41,13 @@ end
 
 function request()
   local start = requests + math.random(0, last) * length
-  if not is_unique then
+  if not unique_at then
     return ffi.string(start, length)
   end
   sent = sent + 1
-  return ffi.string(start, length - #UNIQUE_END) .. string.format('%08x%08x"}', seed, sent)
+  local before = unique_at - 1
+  local after = before + #UNIQUE
+  return ffi.string(start, before) .. string.format("%08x%08x", seed, sent) .. ffi.string(start + after, length - after)
 end
 
 function done(summary, latency)

@@ -1,4 +1,4 @@
-"""Three nodes at a constant rate, with retention and an archive: whether usage levels off, and the time to join."""
+"""Three nodes at a constant rate, with retention and an archive: whether their usage levels off."""
 
 from __future__ import annotations
 
@@ -20,11 +20,10 @@ RATE = 2_000
 TTL_S = 10
 RETENTION_S, ARCHIVE_EVERY_S = 30, 10
 #: The first third of a run must outlast both the retention period and a token's record.
-SECONDS, FULL_SECONDS = 360, 3_600
+SECONDS = 360
 SAMPLE_EVERY_S = 2
 #: The allowed growth from the second third to the last. Unbounded growth would be 67%.
 GROWTH_MAX = 1.1
-JOIN_MAX_S = 10
 
 
 @dataclass(frozen=True)
@@ -44,19 +43,19 @@ class Sample:
         )
 
 
-def cluster(session: Session, name: str) -> Cluster:
+def _cluster(session: Session) -> Cluster:
     """Starts three nodes with a retention and an archive."""
-    archive = session.directory / f"{name}-archive"
+    archive = session.directory / "retention-archive"
     archive.mkdir()
     settings = {
         "AUTHRAI_AUDIT__RETENTION": f"{RETENTION_S}s",
         "AUTHRAI_AUDIT__ARCHIVE_URL": archive.as_uri(),
         "AUTHRAI_AUDIT__ARCHIVE_EVERY": f"{ARCHIVE_EVERY_S}s",
     }
-    return session.nodes(name, settings)
+    return session.nodes("retention", settings)
 
 
-def sample(nodes: Cluster, seconds: int) -> list[Sample]:
+def _sample(nodes: Cluster, seconds: int) -> list[Sample]:
     """Measures the nodes repeatedly for this long."""
     samples, end = [], time.monotonic() + seconds
     while time.monotonic() < end:
@@ -68,15 +67,17 @@ def sample(nodes: Cluster, seconds: int) -> list[Sample]:
 
 
 def constant_rate(session: Session) -> list[Row]:
-    """Compares the last third of a run with the second one, and then adds a node."""
-    seconds = FULL_SECONDS if session.full else SECONDS
-    nodes = cluster(session, "retention")
-    requests = Tenant(nodes, session.client).issue_requests(TTL_S)
-    running = session.client.start(nodes.port, requests, connections=128, seconds=seconds, rate=RATE)
-    samples = sample(nodes, seconds)
-    tokens = result(running).accepted_count
-    joined = Spread([nodes.add_learner()], Unit.SECONDS)
+    """Compares the last third of a run with the second one."""
+    seconds = session.selection.seconds or SECONDS
+    nodes = _cluster(session)
+    requests = Tenant(nodes, session.client).issue_requests(TTL_S, with_key=True).expanded(RATE * seconds)
+    running = session.client.start(nodes.port, requests, connections=128, seconds=seconds, rate=RATE, once=True)
+    samples = _sample(nodes, seconds)
+    report = result(running)
     nodes.stop()
+
+    tokens = report.accepted_count
+    rejected = Spread([sum(report.statuses.values()) - tokens], Unit.COUNT)
     notes = [
         f"{tokens / seconds:,.0f} tokens per second for {seconds // 60} minutes, with a lifetime of {TTL_S} s and a "
         f"retention of {RETENTION_S} s. Each sample is the largest of any node."
@@ -84,14 +85,14 @@ def constant_rate(session: Session) -> list[Row]:
     # sled needs about ten minutes to level off, so a short run can only hold it to a limit.
     sled = Spread([max(one.sled for one in samples) / 1e6], Unit.MEGABYTES)
     return [
-        growth("Disk outside sled", [one.disk_outside_sled for one in samples], notes),
+        _growth("Disk outside sled", [one.disk_outside_sled for one in samples], notes),
         limited("Peak size of sled at a constant rate with a retention", sled, SLED_MAX_MB),
-        growth("Memory", [one.memory for one in samples], []),
-        limited(f"Join after {tokens:,} tokens with a retention", joined, JOIN_MAX_S),
+        _growth("Memory", [one.memory for one in samples], []),
+        limited("Rejections at a constant rate with a retention", rejected, 0),
     ]
 
 
-def growth(what: str, sizes: list[int], notes: list[str]) -> Row:
+def _growth(what: str, sizes: list[int], notes: list[str]) -> Row:
     """Returns a row that compares the mean of the last third of `sizes` with that of the second.
 
     Peaks would differ by chance, because a sample can fall into a snapshot or a rewrite of the journal.

@@ -65,7 +65,7 @@ class Session:
     """One benchmark run, with its binaries and its directory."""
 
     def __init__(
-        self, programs: Programs, baseline: Path | None, directory: Path, full: bool, scale: Scale, selection: Selection
+        self, programs: Programs, baseline: Path | None, directory: Path, scale: Scale, selection: Selection
     ) -> None:
         self.target = programs.target
         self.binary = programs.authrai
@@ -75,8 +75,6 @@ class Session:
         #: An older binary to compare with.
         self.baseline = baseline
         self.directory = directory
-        #: Whether to include the long-running measurements.
-        self.full = full
         self.scale = scale
         self.selection = selection
         self.client = Client(self.tools)
@@ -123,11 +121,6 @@ class Session:
         time.sleep(1)
         memory = voters.first.running_on(None).resident_bytes()
         return Shared(Organizations(voters.first, self.client, self.scale.organizations), voters, memory)
-
-    @cached_property
-    def cluster(self) -> Cluster:
-        """Three nodes with hardly any data."""
-        return self.nodes("cluster", {})
 
     def stop(self) -> None:
         """Stops all nodes."""

@@ -30,9 +30,8 @@ def per_token(session: Session) -> list[Row]:
     tenant = Tenant(node, session.client)
     empty = _sizes(node, archive)
     say("issuing tokens, and waiting until their records are gone")
-    expired = len(
-        session.client.responses(node.port, tenant.issue_requests(TTL_S), TOKENS, node.directory / "responses")
-    )
+    requests = tenant.issue_requests(TTL_S, with_key=False)
+    expired = len(session.client.responses(node.port, requests, TOKENS, node.directory / "responses"))
     time.sleep(TTL_S + RECORD_KEPT_S + CALM_S)
     with_events = _sizes(node, archive)
     tenant.fill(TOKENS)

@@ -32,6 +32,8 @@ PATTERNS = {
     "Raft and its log": r"authrai_cluster(?!::base::(codec|compression))|openraft::|sled::",
 }
 STAGES = [*PATTERNS, REST]
+#: A crate's hash, or innermost generic arguments. Neither says what a function does.
+NOISE = re.compile(r"\[[0-9a-f]+\]|(?<=[\w:\]])<[^<>]*>")
 ALLOCATORS = re.compile(r"mi_w?(malloc|zalloc|realloc)(_small|_aligned)?")
 
 
@@ -76,6 +78,13 @@ def split(profile: Profile, requests: int) -> Counts:
     )
 
 
+def _stage_of(name: str) -> str | None:
+    removed = 1
+    while removed:
+        name, removed = NOISE.subn("", name)
+    return next((stage for stage, pattern in PATTERNS.items() if re.search(pattern, name)), None)
+
+
 class _Attribution:
     def __init__(self, callers: dict[str, Counter[str]]) -> None:
         """`callers` has the weight of each function's callers."""
@@ -96,7 +105,7 @@ class _Attribution:
             return self._shares[name]
 
         callers = self._callers.get(name, Counter())
-        stage = next((stage for stage, pattern in PATTERNS.items() if re.search(pattern, name)), None)
+        stage = _stage_of(name)
         if stage or not callers.total():
             self._shares[name] = Counter({stage or REST: 1})
             return self._shares[name]

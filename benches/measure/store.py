@@ -6,15 +6,15 @@ import signal
 import time
 
 import wrk
-from disk import occupied_bytes, settled_bytes
+from disk import settled_bytes
 from figures import Row, Spread, Unit, goal, limited
 from node import Node
 from progress import say
 from session import Session
-from tenant import SHORT_TTL_S, Tenant
+from tenant import Tenant
 
 MILLION = 1_000_000
-#: The number of tokens and events at which startup and issuing are measured.
+#: The number of tokens and events at which startup and disk are measured.
 FULL = 1_200_000
 #: Seconds until a node has released the memory that it needed only under load.
 CALM_S = 5
@@ -23,8 +23,6 @@ STARTS = 3
 LOAD_S = 4
 #: Seconds for which a node keeps the record of an expired token.
 RECORD_KEPT_S = 60
-#: The most memory that a node may use under full load: 398 MB for itself, plus 201 MB for the log's cache.
-MEMORY_MAX_MB = 398 + 201
 
 
 def memory(session: Session) -> list[Row]:
@@ -59,48 +57,21 @@ def disk(session: Session) -> list[Row]:
     return [limited("Disk per audit event", Spread([size / events], Unit.BYTES), 300, notes)]
 
 
-def short_lived(session: Session, count: int = 5 * MILLION) -> list[Row]:
-    """Measures a node's disk and memory usage after `count` short-lived tokens."""
-    node = session.node("short")
-    node.start()
-    tenant = Tenant(node, session.client)
-    tenant.add_events(count)
-    events, size = tenant.events(), settled_bytes(node.data)
-    store = occupied_bytes(node.data / "store")
-    process = node.running_on(None)
-    loaded = process.resident_bytes() / 1e6
-    say("waiting until the tokens have expired")
-    time.sleep(SHORT_TTL_S + RECORD_KEPT_S + CALM_S)
-    calm = process.resident_bytes() / 1e6
-    node.stop()
-    after = f"after {count:,} short-lived tokens"
-    return [
-        limited(
-            f"Disk per event {after}",
-            Spread([size / events], Unit.BYTES),
-            600,
-            [f"The whole data directory at the end of the load; sled has {store / 1e6:,.0f} MB."],
-        ),
-        limited(
-            f"Memory {after}",
-            Spread([loaded], Unit.MEGABYTES),
-            MEMORY_MAX_MB,
-            [f"Resident memory at the end of the load. Once the tokens have expired, it is {calm:,.0f} MB."],
-        ),
-    ]
-
-
 def start(session: Session) -> list[Row]:
     """Measures the time from the start of a process until it serves."""
-    empty = session.node("empty")
-    empty.start()
     large = session.large
     large.tenant.fill(FULL)
-    return [
-        *starts(empty, "no data", 0.3),
-        *starts(large.node, "1.2 M events and live tokens", 1.5),
-        _starts_after_load(large.node, large.tenant),
-    ]
+    return [_starts_after_stop(large.node), _starts_after_load(large.node, large.tenant)]
+
+
+def _starts_after_stop(node: Node) -> Row:
+    say("starting a node after a clean stop")
+    seconds = []
+    for _ in range(STARTS):
+        node.stop()
+        seconds.append(node.start())
+    what = "Start to ready after a clean stop: 1.2 M events and live tokens"
+    return goal(limited(what, Spread(seconds, Unit.SECONDS), 1.5))
 
 
 def _starts_after_load(node: Node, tenant: Tenant) -> Row:
@@ -112,20 +83,6 @@ def _starts_after_load(node: Node, tenant: Tenant) -> Row:
         node.stop(signal.SIGKILL)
         seconds.append(node.start())
     return goal(limited("Start to ready after SIGKILL under full load: the same", Spread(seconds, Unit.SECONDS), 1.5))
-
-
-def starts(node: Node, what: str, most: float) -> list[Row]:
-    """Measures starts after a clean stop and after a kill."""
-    rows = []
-    for how, number in (("a clean stop", signal.SIGTERM), ("SIGKILL", signal.SIGKILL)):
-        say(f"starting a node after {how}: {what}")
-        seconds = []
-        for _ in range(STARTS):
-            node.stop(number)
-            seconds.append(node.start())
-        name = f"Start to ready after {how}: {what}"
-        rows.append(goal(limited(name, Spread(seconds, Unit.SECONDS), most)))
-    return rows
 
 
 def offset(session: Session) -> list[Row]:

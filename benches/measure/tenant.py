@@ -12,7 +12,7 @@ from client import Client
 from cluster import Cluster
 from node import Node
 from progress import say
-from wrk import RequestFile, get, post, post_form
+from wrk import RequestFile, post, post_form, sdk_headers
 
 #: The usual number of agents.
 AGENTS = 10_000
@@ -58,6 +58,13 @@ class Tenant:
         self.id, self.api = node.operator.organization(name)
         #: The path of the organization's OAuth server.
         self.server = f"/o/{self.id}/live"
+        #: All conditions that the documentation recommends for a verification.
+        self.conditions = {
+            "target_service": TARGET,
+            "required_scope": SCOPE[:1],
+            "environment": "live",
+            "organization_id": self.id,
+        }
         self._policy = f"/v1/policies/{self.api.call('POST', '/v1/policies', POLICY)['id']}"
         body = {"name": "crawler", "owner": "search"}
         create = RequestFile.write(self._file("create"), [post("/v1/agents", body, self.api.key)])
@@ -66,10 +73,10 @@ class Tenant:
         self.agents = {agent["id"]: agent["secret_key"] for agent in map(json.loads, responses[:agents])}
         #: The id and the secret of the agent that runs the service.
         self._service = next(iter(self.agents.items()))
-        self._resource = self.register(TARGET, self._service[0])
-        #: Requests that issue short-lived tokens.
-        self.issue = self.issue_requests(SHORT_TTL_S)
-        self._fill = self.issue_requests(LONG_TTL_S)
+        self.register(TARGET, self._service[0])
+        #: Requests for short-lived tokens, as our SDKs send them.
+        self.issue = self.issue_requests(SHORT_TTL_S, with_key=True)
+        self._fill = self.issue_requests(LONG_TTL_S, with_key=False)
         self._tokens = self._file("tokens")
         self._tokens.touch()
         #: The number of live tokens that this object tracks.
@@ -96,12 +103,6 @@ class Tenant:
                 say(f"{self.count:,} of {count:,} live tokens")
         self.api.call("PATCH", self._policy, {"is_active": True})
 
-    def add_events(self, count: int) -> None:
-        """Issues short-lived tokens until there are `count` events."""
-        while (missing := count - self.events()) > 0:
-            self._client.responses(self._node.port, self.issue, min(STEP, missing), self._file("responses"))
-            say(f"{count - missing:,} of {count:,} events")
-
     def tokens(self, count: int) -> Iterator[str]:
         """Returns the oldest `count` long-lived tokens."""
         with self._tokens.open() as tokens:
@@ -112,31 +113,20 @@ class Tenant:
         return self.verifications_of(self.tokens(count), "verify")
 
     def verifications_of(self, tokens: Iterable[str], name: str) -> RequestFile:
-        """Returns a verification of each token, with all conditions that the documentation recommends."""
-        conditions = {
-            "target_service": TARGET,
-            "required_scope": SCOPE[:1],
-            "environment": "live",
-            "organization_id": self.id,
-        }
-        requests = (post("/v1/tokens/verify", {"token": token, **conditions}) for token in tokens)
+        """Returns a verification of each token."""
+        requests = (post("/v1/tokens/verify", {"token": token, **self.conditions}) for token in tokens)
         return RequestFile.write(self._file(name), requests)
 
-    def forward_auths(self, count: int) -> RequestFile:
-        """Returns the same verifications as forward auth requests from a reverse proxy."""
-        path = f"/v1/forward-auth?resource={self._resource}&scope={SCOPE[0]}"
-        return RequestFile.write(self._file("forward"), (get(path, token) for token in self.tokens(count)))
-
-    def introspections(self, count: int, *, with_key: bool) -> RequestFile:
-        """Returns the same verifications as an MCP server's introspections, with its agent's secret or an API key."""
-        credentials = self.api.key if with_key else self._service
+    def introspections(self, count: int) -> RequestFile:
+        """Returns the same verifications as an MCP server's introspections, with its agent's secret."""
         path = f"{self.server}/oauth/introspect"
-        requests = (post_form(path, {"token": token}, credentials) for token in self.tokens(count))
-        return RequestFile.write(self._file(f"introspect-{with_key}"), requests)
+        requests = (post_form(path, {"token": token}, self._service) for token in self.tokens(count))
+        return RequestFile.write(self._file("introspect"), requests)
 
     def plain_requests(self) -> RequestFile:
-        """Returns a `POST /v1/tokens` for each agent, with the fields that docs/http-api.md sends."""
-        requests = (post("/v1/tokens", {"agent_id": agent, "scope": SCOPE}, self.api.key) for agent in self.agents)
+        """Returns an SDK's `POST /v1/tokens` for each agent, with only the required fields."""
+        bodies = ({"agent_id": agent, "scope": SCOPE} for agent in self.agents)
+        requests = (post("/v1/tokens", body, self.api.key, sdk_headers()) for body in bodies)
         return RequestFile.write(self._file("plain"), requests)
 
     def client_credentials(self) -> RequestFile:
@@ -148,14 +138,14 @@ class Tenant:
         """Returns the number of audit events."""
         return int(self.api.call("GET", "/v1/audit?limit=1")["total"])
 
-    def issue_requests(self, ttl_s: int) -> RequestFile:
-        """Returns a request for a token with this lifetime for each agent."""
+    def issue_requests(self, ttl_s: int, *, with_key: bool) -> RequestFile:
+        """Returns a request for a token with this lifetime for each agent, with or without an `Idempotency-Key`."""
 
         def request(agent: str) -> bytes:
             body = {"agent_id": agent, "scope": SCOPE, "target_service": TARGET, "ttl": ttl_s}
-            return post("/v1/tokens", body, self.api.key)
+            return post("/v1/tokens", body, self.api.key, sdk_headers() if with_key else None)
 
-        return RequestFile.write(self._file(f"issue-{ttl_s}"), map(request, self.agents))
+        return RequestFile.write(self._file(f"issue-{ttl_s}-{with_key}"), map(request, self.agents))
 
     def _file(self, name: str) -> Path:
         return self._node.directory / f"{self._name}-{name}"

@@ -21,13 +21,13 @@ import time
 import uuid
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
+from dataclasses import replace
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
-import people
 import wrk
 from client import Client, result
-from customer import ACTIONS, AREAS, Customer, Token
+from customer import ACTIONS, AREAS, NEW_KEY, Customer
 from gateway import META, VERSION
 from node import Node
 from process import Process, free_port, wait_for_port
@@ -44,9 +44,14 @@ CHECKS: Mix = {
     Customer.forward_auth: 11,
     Customer.introspect: 10,
 }
-ISSUING: Mix = {Customer.issue: 75, Customer.client_credentials: 24, Customer.issue_denied: 1}
+ISSUING: Mix = {
+    Customer.issue_as_sdk: 65,
+    Customer.issue: 12,
+    Customer.client_credentials: 22,
+    Customer.issue_denied: 1,
+}
 #: Each of these can be sent only once.
-UNIQUE: Mix = {Customer.call: 2, Customer.issue_idempotently: 1}
+CALLS: Mix = {Customer.call: 1}
 READS: Mix = {Customer.read: 1}
 #: The most distinct requests in a phase. Encoding is slower than sending.
 POOL_MAX = 40_000
@@ -115,9 +120,7 @@ class Training:
         for _ in range(2):
             each(lambda it: [it.exchange(parent) for parent in it.live[-len(self.times(60)) :]])
         for customer in self.customers[:4]:
-            service = customer.services[0]
-            text = people.consented_token(node, customer.id, customer.api, service.url, service.scopes)
-            customer.live += [Token(text, "", service, service.scopes)] * len(self.times(100))
+            customer.delegate_for_person(node, len(self.times(200)))
         each(lambda it: [it.issue(it.revoked) for _ in self.times(100)])
         each(lambda it: [it.revoke(token) for token in it.revoked])
         each(lambda it: [it.call_for_approval() for _ in self.times(30) if it.has_call_rules])
@@ -128,11 +131,16 @@ class Training:
     def requests(self, mix: Mix, count: int) -> list[Request]:
         """Returns random requests. The organization of rank n sends 1/n as many as the largest."""
         count = len(self.times(count))
-        distinct = count if mix is UNIQUE else min(count, POOL_MAX)
+        distinct = count if mix is CALLS else min(count, POOL_MAX)
         kinds = random.choices(list(mix), list(mix.values()), k=distinct)
         customers = random.choices(self.customers, self._weights, k=distinct)
         pool = [kind(customer) for kind, customer in zip(kinds, customers, strict=True)]
-        return pool + random.choices(pool, k=count - distinct)
+        return [_with_new_key(sent) for sent in pool + random.choices(pool, k=count - distinct)]
+
+
+def _with_new_key(sent: Request) -> Request:
+    """Replaces `NEW_KEY`, so that sending a request again is not a retry."""
+    return replace(sent, raw=sent.raw.replace(NEW_KEY.encode(), str(uuid.uuid4()).encode()))
 
 
 def _phase(what: str, *lanes: Lane) -> None:
@@ -170,7 +178,7 @@ def _one_node(binary: Path, directory: Path, share: float) -> None:
         _phase("verifying over HTTP/2", Lane(port, requests({Customer.verify: 1}, 40_000), 8, Http2))
         _phase("issuing", Lane(port, requests(ISSUING, 120_000), 160))
         _phase("issuing, one client", Lane(port, requests(ISSUING, 15_000), 1))
-        _phase("deciding calls", Lane(port, requests(UNIQUE, 40_000), 80))
+        _phase("deciding calls", Lane(port, requests(CALLS, 30_000), 80))
         _gateway(binary, node, training)
         say("exporting and verifying an audit log")
         reads = ["/v1/audit/export", "/v1/audit/export?format=csv", "/v1/audit/verify"]
@@ -178,7 +186,7 @@ def _one_node(binary: Path, directory: Path, share: float) -> None:
         say("restarting on one CPU")
         _stop(node.process)
         node.start(str(min(os.sched_getaffinity(0))))
-        mixes = (CHECKS, 300_000, 32), (ISSUING, 15_000, 12), (UNIQUE, 5_000, 4), (READS, 2_000, 2)
+        mixes = (CHECKS, 300_000, 32), (ISSUING, 15_000, 12), (CALLS, 5_000, 4), (READS, 2_000, 2)
         _phase("mixed traffic", *(Lane(port, requests(mix, count), clients) for mix, count, clients in mixes))
         flood = Lane(port, requests(ISSUING, 40_000), OVERLOAD_CONNECTIONS)
         _phase("overload", Lane(port, requests(CHECKS, 150_000), 40), flood)
@@ -188,19 +196,19 @@ def _one_node(binary: Path, directory: Path, share: float) -> None:
 
 
 def _three_nodes(binary: Path, directory: Path, share: float) -> None:
-    voters = Voters(binary, directory / "cluster", distant=False)
+    voters = Voters(binary, directory / "cluster")
     try:
         voters.first.start()
         training = Training(voters.first, 8, share)
         say("adding two voters")
-        nodes = [voters.first, *(voters.join(JOIN_MAX_S)[0] for _ in range(2))]
+        nodes = [voters.first, *(voters.join(JOIN_MAX_S) for _ in range(2))]
         requests = training.requests
         for number, node in enumerate(nodes, 1):
             _phase(f"issuing at node {number}, one client", Lane(node.port, requests(ISSUING, 5_000), 1))
         _phase("issuing at all nodes", *(Lane(node.port, requests(ISSUING, 25_000), 70) for node in nodes))
         largest, doomed = training.customers[0], []
         send(Lane(nodes[2].port, [largest.issue(doomed) for _ in training.times(1_000)], 8))
-        mixes = (CHECKS, 50_000, 16), (UNIQUE, 4_000, 8), (READS, 200, 1)
+        mixes = (CHECKS, 50_000, 16), (CALLS, 4_000, 8), (READS, 200, 1)
         lanes = [Lane(node.port, requests(mix, count), clients) for node in nodes for mix, count, clients in mixes]
         revocations = [largest.revoke(token) for token in doomed]
         _phase("mixed traffic at all nodes", *lanes, Lane(nodes[1].port, revocations, 2))
@@ -327,7 +335,11 @@ def _tools(binary: Path, directory: Path, share: float) -> None:
     ]
     for arguments, path, body, status, count, clients in servers:
         port, count = free_port(), max(10, round(count * share))
-        pool = [request(f"POST {path}", body(), key="k" * 57, status=status) for _ in range(min(count, POOL_MAX))]
+        extra = {"Idempotency-Key": str(uuid.uuid4()), "AuthRAI-Min-Index": "1"} if body is token_request else {}
+        pool = [
+            request(f"POST {path}", body(), key="k" * 57, headers=extra, status=status)
+            for _ in range(min(count, POOL_MAX))
+        ]
         with _serving([binary, *arguments, f"--listen=127.0.0.1:{port}"], directory / "log", port):
             _phase(arguments[0], Lane(port, random.choices(pool, k=count), clients))
             _phase(f"{arguments[0]}, one client", Lane(port, random.choices(pool, k=count // 10), 1))

@@ -45,8 +45,8 @@ class Upstreams:
 
     @cached_property
     def _bin(self) -> Path:
-        """The directory with the Python servers, which are installed on first use."""
-        say("installing mcp-grafana and FastMCP")
+        """The directory with the Python server, which is installed on first use."""
+        say("installing mcp-grafana")
         subprocess.run([sys.executable, "-m", "venv", self._venv], check=True)
         install = ["install", "--quiet", "--disable-pip-version-check", "-r", str(SOURCE / "requirements.txt")]
         subprocess.run([self._venv / "bin/pip", *install], check=True)
@@ -74,7 +74,7 @@ class Upstreams:
         return self._serving("mcp-proxy", [self._node_bin / "mcp-proxy", *options.split(), "--", server], port)
 
     def grafana(self) -> AbstractContextManager[int]:
-        """Grafana's MCP server, with only a few tools, since FastMCP slows down with each one."""
+        """Grafana's MCP server, with only a few tools."""
         port = free_port()
         options = f"-t streamable-http -address 127.0.0.1:{port} -allowed-hosts * -enabled-tools navigation"
         options += " -usage-stats disabled -log-level error"
@@ -98,11 +98,6 @@ class Upstreams:
             server='location / { proxy_pass http://pool; proxy_http_version 1.1; proxy_set_header Connection ""; }',
             http=f"upstream pool {{ server 127.0.0.1:{upstream}; keepalive 64; keepalive_requests 1000000; }}",
         )
-
-    def fastmcp(self, upstream: int) -> AbstractContextManager[int]:
-        """FastMCP's proxy for `/mcp`."""
-        port, url = free_port(), f"http://127.0.0.1:{upstream}/mcp"
-        return self._serving("fastmcp", [self._bin / "python", SOURCE / "fastmcp_proxy.py", url, str(port)], port)
 
     @contextmanager
     def _serving(self, name: str, command: Sequence[str | Path], port: int) -> Iterator[int]:

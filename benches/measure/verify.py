@@ -1,4 +1,4 @@
-"""The speed of each HTTP method of checking a token.
+"""The speed of verifying a token over HTTP.
 
 The server gets one CPU and the load generator another. Every response must say that the token is valid. Other responses
 are shorter, so they would show up in the mean response length.
@@ -21,7 +21,6 @@ from node import Node
 from process import Process, free_port, running, wait_for_port
 from progress import say
 from session import Session
-from store import MILLION
 from wrk import Load, RequestFile, load
 
 SERVER_CORE, LOAD_CORE = "0", "1"
@@ -52,7 +51,7 @@ class Server:
             response = http.client.HTTPResponse(connection)
             response.begin()
             text = response.read().decode()
-        if response.status != 200 or (text and not text.startswith(('{"valid":true', '{"active":true'))):
+        if response.status != 200 or not text.startswith('{"valid":true'):
             raise RuntimeError(f"a live token is not valid: {response.status} {text}")
         return response.getheaders(), text
 
@@ -84,10 +83,6 @@ def _rates(ours: list[Load], theirs: list[Load]) -> tuple[Spread, Spread]:
     return Spread([run.rate for run in ours], Unit.PER_SECOND), Spread([run.rate for run in theirs], Unit.PER_SECOND)
 
 
-def _p99(loads: list[Load]) -> Spread:
-    return Spread([run.p99_ms for run in loads], Unit.MILLISECONDS)
-
-
 @contextmanager
 def noop(session: Session, node: Node, requests: RequestFile, wrapper: Sequence[str] = ()) -> Iterator[Server]:
     """Runs a server that parses each request, and always sends the node's response to the first."""
@@ -113,28 +108,7 @@ def against_noop(session: Session) -> list[Row]:
     with noop(session, node, server.requests) as minimal:
         ours, theirs = _in_turn(server, minimal)
     what = f"Verify, {TOKENS:,} live tokens vs. a no-op handler"
-    return [
-        goal(compared(what, _rates(ours, theirs), ("≥", 0.82))),
-        compared(f"{what}, p99", (_p99(ours), _p99(theirs)), ("≤", 2)),
-    ]
-
-
-def other_methods(session: Session) -> list[Row]:
-    """Compares forward auth and introspection with verification, using the same tokens."""
-    node, tenant = session.small
-    tenant.fill(TOKENS)
-    methods = {
-        "Forward auth": (tenant.forward_auths(TOKENS), 0.9),
-        "Introspection with an agent's secret": (tenant.introspections(TOKENS, with_key=False), 0.85),
-        "Introspection with an API key": (tenant.introspections(TOKENS, with_key=True), 0.85),
-    }
-    files = [tenant.verifications(TOKENS), *(requests for requests, _ in methods.values())]
-    say("checking the same tokens with other methods")
-    verify, *others = _in_turn(*(Server(node.running_on(SERVER_CORE), node.port, file) for file in files))
-    return [
-        compared(f"{what} vs. verify", _rates(loads, verify), ("≥", least))
-        for (what, (_, least)), loads in zip(methods.items(), others, strict=True)
-    ]
+    return [goal(compared(what, _rates(ours, theirs), ("≥", 0.82)))]
 
 
 def delegated(session: Session) -> list[Row]:
@@ -145,19 +119,4 @@ def delegated(session: Session) -> list[Row]:
     deep = tenant.verifications_of(people.delegated_tokens(node, tenant, session.client, CHAINS), "delegated")
     files = deep, tenant.verifications(CHAINS)
     loads = _in_turn(*(Server(node.running_on(SERVER_CORE), node.port, file) for file in files))
-    return [goal(compared("Verify a person's token at depth 3 vs. a plain one", _rates(*loads), ("≥", 0.9)))]
-
-
-def million(session: Session) -> list[Row]:
-    """Compares 1,000,000 tokens with 100,000."""
-    small, few = session.small
-    few.fill(TOKENS)
-    large = session.large
-    large.tenant.fill(MILLION)
-    say(f"verifying {MILLION:,} tokens")
-    servers = []
-    for node, tenant, count in ((large.node, large.tenant, MILLION), (small, few, TOKENS)):
-        requests = tenant.verifications(count)
-        servers.append(Server(node.running_on(SERVER_CORE), node.port, requests))
-    rates = _rates(*_in_turn(*servers))
-    return [compared(f"Verify, {MILLION:,} live tokens vs. {TOKENS:,}", rates, ("≥", 0.9))]
+    return [goal(compared("Verify a person's token at depth 3 vs. a plain one", _rates(*loads), ("≥", 0.92)))]

@@ -1,4 +1,4 @@
-"""A node that more voters can join over a simulated long-distance link."""
+"""A node that more voters can join."""
 
 from __future__ import annotations
 
@@ -11,7 +11,6 @@ from collections.abc import Callable, Iterator, Sequence
 from http.client import HTTPException
 from pathlib import Path
 
-from distance import Distance
 from node import PATIENT, Api, Node, Peer
 from process import free_port
 
@@ -22,9 +21,7 @@ POLL_S = 0.1
 class Voters:
     """The first node, which is the leader, and the voters that have joined it."""
 
-    def __init__(self, binary: Path, directory: Path, distant: bool = True) -> None:
-        self.distance = Distance()
-        self._distant = distant
+    def __init__(self, binary: Path, directory: Path) -> None:
         self._binary = binary
         self._directory = directory
         certificates = ["cluster", "certs", "--out", directory / "certs", "--nodes", str(NODES)]
@@ -54,16 +51,15 @@ class Voters:
             for directory in [self.first.data, *(node.directory for node in self._others)]:
                 shutil.rmtree(directory)
             self._others.clear()
-            self.distance.round_trip_s = 0
             saved.rename(self.first.data)
             self.first.start()
 
-    def join(self, max_s: float, wrapper: Sequence[str] = ()) -> tuple[Node, float]:
-        """Starts and admits a new node. Returns it, and the seconds until it is a voter and ready."""
+    def join(self, max_s: float, wrapper: Sequence[str] = ()) -> Node:
+        """Starts and admits a new node. Returns it once it is a voter and ready."""
         number, operator = len(self._others) + 2, self.first.operator
         node = Node(self._binary, self._directory / f"node-{number}", self._peer(number), operator.key)
         self._others.append(node)
-        node.spawn("cluster", "join", f"1@127.0.0.1:{self._first_peer.advertised}", wrapper=wrapper)
+        node.spawn("cluster", "join", f"1@127.0.0.1:{self._first_peer.port}", wrapper=wrapper)
 
         def votes() -> bool:
             status = operator.call("GET", "/v1/cluster")
@@ -73,7 +69,8 @@ class Voters:
             Api(node.port).call("GET", "/readyz")
             return any(it["id"] == number and it["voter"] for it in status["members"])
 
-        return node, seconds_until(votes, node, max_s)
+        _wait_until(votes, node, max_s)
+        return node
 
     def leader(self) -> Node:
         """Returns the leader."""
@@ -85,18 +82,17 @@ class Voters:
             node.stop(signal.SIGKILL)
 
     def _peer(self, number: int) -> Peer:
-        port = free_port()
-        return Peer(number, port, self.distance.proxy(port) if self._distant else port, self._directory / "certs")
+        return Peer(number, free_port(), self._directory / "certs")
 
 
-def seconds_until(is_done: Callable[[], bool], node: Node, max_s: float) -> float:
-    """Polls `is_done`, retrying failed requests. Returns the seconds since the start of the node's process."""
+def _wait_until(is_done: Callable[[], bool], node: Node, max_s: float) -> None:
+    """Polls `is_done`, retrying failed requests. `max_s` counts from the start of the node's process."""
     assert node.process
     failure = ""
     while node.process.is_running() and time.monotonic() - node.process.spawned < max_s:
         try:
             if is_done():
-                return time.monotonic() - node.process.spawned
+                return
         except (OSError, HTTPException, RuntimeError) as error:
             failure = f" The last failure: {str(error)[:1000]}"
         time.sleep(POLL_S)

@@ -6,6 +6,7 @@ import base64
 import itertools
 import json
 import subprocess
+import uuid
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -14,7 +15,7 @@ from urllib.parse import urlencode
 from process import pinned
 
 PATH_MAX_CHARS = 64
-#: `wrk` replaces this with a new string in each request. It must be the last value in a JSON body.
+#: `wrk` replaces this with a new string in each request. It must be at the same place in all requests of a file.
 UNIQUE = "#" * 16
 USER_AGENT = "authrai-python/0.1.0"
 _SEEDS = itertools.count(1)
@@ -43,6 +44,24 @@ class RequestFile:
         """Returns the requests."""
         with self.path.open("rb") as file:
             yield from iter(lambda: file.read(self.length), b"")
+
+    def is_template(self) -> bool:
+        """Returns whether the requests contain `UNIQUE`."""
+        return UNIQUE.encode() in next(self.read())
+
+    def expanded(self, count: int) -> RequestFile:
+        """Returns `count` distinct requests, for a client that does not replace `UNIQUE` itself."""
+        run = next(_SEEDS)
+        templates = itertools.islice(itertools.cycle(self.read()), count)
+        requests = (
+            template.replace(UNIQUE.encode(), b"%08x%08x" % (run, number)) for number, template in enumerate(templates)
+        )
+        return RequestFile.write(self.path.with_name(f"{self.path.name}-expanded"), requests)
+
+
+def sdk_headers() -> dict[str, str]:
+    """Returns the headers that our SDKs add to a token request. Each request gets a new key, as long as theirs."""
+    return {"Idempotency-Key": str(uuid.uuid4())[: -len(UNIQUE)] + UNIQUE, "AuthRAI-Min-Index": "1"}
 
 
 def get(path: str, key: str | None) -> bytes:
@@ -96,13 +115,12 @@ def load(
     connections: int,
     seconds: int,
     cores: str | None = None,
-    pause_ms: int = 0,
     expected: str = "",
 ) -> Load:
-    """Sends requests, pausing this long after each response, and fails if any is rejected or lacks `expected`."""
+    """Sends requests, and fails if any is rejected or lacks `expected`."""
     command = ["wrk", "-t1", f"-c{connections}", f"-d{seconds}s", "--timeout", "10s"]
     script = Path(__file__).with_name("requests.lua")
-    arguments = [requests.path, requests.length, next(_SEEDS), pause_ms, expected]
+    arguments = [requests.path, requests.length, next(_SEEDS), expected]
     command += ["-s", str(script), f"http://127.0.0.1:{port}", "--", *map(str, arguments)]
     shown = subprocess.run(pinned(command, cores), capture_output=True, text=True, check=False)
     if shown.returncode != 0:

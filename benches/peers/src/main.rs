@@ -1,7 +1,6 @@
-//! Benchmarks other products for `scripts/bench --peers` and prints one line of JSON.
+//! Benchmarks etcd for `scripts/bench --peers` and prints one line of JSON.
 
 mod etcd;
-mod tokens;
 
 use std::{error::Error, process::ExitCode};
 
@@ -11,19 +10,14 @@ use clap::Parser;
 enum Command {
     /// Write keys to etcd
     Etcd(etcd::Etcd),
-    /// Sign and verify tokens with other libraries
-    Tokens,
 }
 
 type Result<T> = std::result::Result<T, Box<dyn Error + Send + Sync>>;
 
 #[tokio::main]
 async fn main() -> ExitCode {
-    let result = match Command::parse() {
-        Command::Etcd(etcd) => etcd::run(etcd).await,
-        Command::Tokens => tokens::run(),
-    };
-    match result {
+    let Command::Etcd(etcd) = Command::parse();
+    match etcd::run(etcd).await {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("authrai-peers: {error}");
