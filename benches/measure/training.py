@@ -180,9 +180,7 @@ def _one_node(binary: Path, directory: Path, share: float) -> None:
         _phase("issuing, one client", Lane(port, requests(ISSUING, 15_000), 1))
         _phase("deciding calls", Lane(port, requests(CALLS, 30_000), 80))
         _gateway(binary, node, training)
-        say("exporting and verifying an audit log")
-        reads = ["/v1/audit/export", "/v1/audit/export?format=csv", "/v1/audit/verify"]
-        send(Lane(port, [request(f"GET {it}", key=training.customers[-1].api.key) for it in reads], 1))
+        _bulk_work(binary, node, training.customers[-1])
         say("restarting on one CPU")
         _stop(node.process)
         node.start(str(min(os.sched_getaffinity(0))))
@@ -193,6 +191,24 @@ def _one_node(binary: Path, directory: Path, share: float) -> None:
         _stop(node.process)
     finally:
         node.stop(signal.SIGKILL)
+
+
+def _bulk_work(binary: Path, node: Node, customer: Customer) -> None:
+    say("exporting and verifying an audit log and a backup")
+    access = {"AUTHRAI_URL": f"http://127.0.0.1:{node.port}", "AUTHRAI_KEY": customer.api.key or ""}
+    for command in (
+        "audit check",
+        "audit export log.csv",
+        "audit export log.ocsf",
+        "audit export log.jsonl",
+        "audit verify log.jsonl",
+        "audit monitor --state monitor --events",
+    ):
+        arguments = [binary, *command.split()]
+        subprocess.run(arguments, cwd=node.directory, env=os.environ | access, check=True, capture_output=True)
+
+    node.operate("backup", "create", node.directory / "backup")
+    node.operate("backup", "verify", node.directory / "backup")
 
 
 def _three_nodes(binary: Path, directory: Path, share: float) -> None:
