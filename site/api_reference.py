@@ -67,7 +67,7 @@ def render_authentication(operation):
         alternatives.append(name)
 
     requirement = ", or ".join(alternatives) or "no API key is required"
-    return f"<p data-pagefind-ignore=all><b>Authentication:</b> {requirement}.</p>\n\n{details}"
+    return f"<p data-search-exclude=true><b>Authentication:</b> {requirement}.</p>\n\n{details}"
 
 
 def render_parameters(operation, schemas, location):
@@ -83,11 +83,11 @@ def render_request(operation, schemas):
     blocks = []
     for location in ("path", "query"):
         if parameters := render_parameters(operation, schemas, location):
-            blocks += [f"## {location.capitalize()} parameters {{ data-pagefind-ignore=all }}", parameters]
+            blocks += [f"## {location.capitalize()} parameters", parameters]
 
     for content in operation.get("requestBody", {}).get("content", {}).values():
         title = "Body" if operation["requestBody"].get("required") else "Body (optional)"
-        blocks.append(f"## {title} {{ data-pagefind-ignore=all }}")
+        blocks.append(f"## {title}")
         blocks.append(schemas.render(schemas.resolve(content["schema"]), is_request=True))
 
     if headers := render_parameters(operation, schemas, "header"):
@@ -137,17 +137,16 @@ def render_operation(operation, schemas, recording):
         f"# {operation['summary']}",
         '<div class="operation" markdown>',
         "<div markdown>",
-        f'<p data-pagefind-weight="4" class="endpoint" data-pagefind-meta="endpoint">'
-        f"<b>{render_endpoint(operation)}</b></p>",
+        f'<p class="endpoint"><b>{render_endpoint(operation)}</b></p>',
         prose(operation["description"]),
         render_authentication(operation),
         "</div>",
-        '<div class="examples" data-pagefind-ignore="all" markdown>',
+        '<div class="examples" data-search-exclude="true" markdown>',
         *render_examples(operation, recording),
         "</div>",
         "<div markdown>",
         *render_request(operation, schemas),
-        '<div data-pagefind-ignore="all" markdown>',
+        '<div data-search-exclude="true" markdown>',
         *render_responses(operation, schemas),
         "</div>",
         "</div>",
@@ -194,7 +193,7 @@ def add_tag(reference, tag, operations, schemas, recordings):
         entries.append({operation["summary"]: operation["page"]})
 
     blocks = [f"# {tag['name']}", prose(tag["description"]), table(["Operation", "Endpoint"], rows)]
-    reference.add(overview, blocks, unindexed=True)
+    reference.add(overview, blocks, search={"exclude": True})
     reference.navigation.append({tag["name"]: entries})
     return overview
 

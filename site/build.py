@@ -1,4 +1,4 @@
-"""Assembles the site's sources in target/docs, renders them and indexes them. Run it through scripts/docs."""
+"""Assembles the site's sources in target/docs, and renders them. Run it through scripts/docs."""
 
 import json
 import os
@@ -25,7 +25,14 @@ WORK = ROOT / "target/docs"
 PAGES = WORK / "pages"
 CONFIG = WORK / "zensical.yml"
 SITE = WORK / "site"
-FONTS = Path(sys.prefix) / "node_modules/@fontsource-variable"
+PACKAGES = Path(sys.prefix) / "node_modules"
+FONTS = PACKAGES / "@fontsource-variable"
+# Each library's module and license. theme/main.html maps their names to the copies.
+LIBRARIES = {
+    "minisearch": ("dist/es/index.js", "LICENSE.txt"),
+    "stemmer": ("index.js", "license"),
+    "stopword": ("dist/stopword.esm.min.mjs", "dist/3rd-party.txt"),
+}
 
 
 def find_repository():
@@ -84,6 +91,9 @@ def assemble(repository):
     shutil.copytree(DOCS, PAGES)
     shutil.copytree(ROOT / "site/theme", WORK / "theme")
     shutil.copytree(FONTS, PAGES / "fonts", ignore=shutil.ignore_patterns("*.md", "*.json", "*.ts", "scss", "*italic*"))
+    for name, (module, notice) in LIBRARIES.items():
+        write_page(f"lib/{name}/index.js", (PACKAGES / name / module).read_text())
+        write_page(f"lib/{name}/license.txt", (PACKAGES / name / notice).read_text())
     for path in DOCS.rglob("*.md"):
         convert_page(path, repository)
 
@@ -107,19 +117,13 @@ def modification_times():
     return {(path, path.stat().st_mtime_ns) for path in DOCS.rglob("*.md") if path.exists()}
 
 
-def run_tool(*arguments):
-    return subprocess.call([sys.executable, "-m", *arguments]) == 0
-
-
 def render():
-    """Renders the assembled pages and builds their search index. Returns whether both succeeded."""
-    if not run_tool("zensical", "build", "--strict", "--config-file", CONFIG):
-        return False
-    return run_tool("pagefind", "--quiet", "--site", SITE, "--exclude-selectors", ".headerlink")
+    """Renders the assembled pages. Returns whether that succeeded."""
+    return subprocess.call([sys.executable, "-m", "zensical", "build", "--strict", "--config-file", CONFIG]) == 0
 
 
 def serve(repository, address="127.0.0.1:4400"):
-    """Serves the site, and renders it again when a page changes. Zensical's own server would lack the search index."""
+    """Serves the site, and renders it again when a page changes. Zensical's own server would not convert it."""
     host, _, port = address.rpartition(":")
     try:
         server = ThreadingHTTPServer(

@@ -93,14 +93,14 @@ def render_section(section):
     if not body:
         return [render_text(section.heading)]
     if title == "Examples":
-        return ["## Examples { data-pagefind-ignore=all }", fence("sh", body)]
+        return ["## Examples", fence("sh", body)]
     if not section.lists_options():
         return [render_text(section.heading), fence("text", body)]
 
     options = definitions((f"<b>{code(term)}</b>", render_option(text)) for term, text in section.entries().items())
     if section.heading == SHARED_OPTIONS:
         return [folded(f"{title} options", options)]
-    return [f"## {title} {{ data-pagefind-ignore=all }}", options] if options else []
+    return [f"## {title}", options] if options else []
 
 
 def render_command(command, subcommands):
@@ -125,7 +125,7 @@ def render_command(command, subcommands):
             blocks += render_section(section)
 
     guide = link("Using the CLI", "command-line.md")
-    blocks.append(f"<p data-pagefind-ignore=all>{guide} explains connections, output and exit codes.</p>")
+    blocks.append(f"<p data-search-exclude=true>{guide} explains connections, output and exit codes.</p>")
     return blocks
 
 
@@ -133,7 +133,9 @@ def add_command(reference, binary, command):
     """Adds the pages of a command and everything below it. Returns its subcommands' navigation entries, by name."""
     subcommands = read_subcommands(binary, command)
     is_overview = bool(command.words) and command.usage == f"{command.name} <COMMAND>"
-    reference.add(command.page, render_command(command, subcommands), title=command.name, unindexed=is_overview)
+    reference.add(
+        command.page, render_command(command, subcommands), title=command.name, search={"exclude": is_overview}
+    )
 
     entries = {}
     for word, subcommand in subcommands.items():

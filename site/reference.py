@@ -59,13 +59,13 @@ def definitions(entries):
 
 
 def folded(summary, content):
-    return f'<details data-pagefind-ignore="all"><summary>{summary}</summary>{content}</details>'
+    return f'<details data-search-exclude="true"><summary>{summary}</summary>{content}</details>'
 
 
 def table(headings, rows):
     head = "".join(f"<th>{heading}</th>" for heading in headings)
     body = "".join("<tr>" + "".join(f"<td>{cell}</td>" for cell in row) + "</tr>" for row in rows)
-    return f"<table data-pagefind-ignore=all><thead><tr>{head}</tr></thead><tbody>{body}</tbody></table>"
+    return f"<table data-search-exclude=true><thead><tr>{head}</tr></thead><tbody>{body}</tbody></table>"
 
 
 def slug(name):

@@ -5,63 +5,6 @@ copyright: AuthRAI is licensed under Apache-2.0.
 docs_dir: pages
 extra_css: [fonts/inter/index.css, fonts/jetbrains-mono/index.css, assets/site.css]
 
-# Pagefind replaces it. See theme/main.html.
-plugins:
-  - search: { enabled: false }
-
-extra:
-  # Search terms that should lead to a page: synonyms, and topics that many reference pages also mention.
-  keywords:
-    activity/: history, debug, troubleshoot
-    api/: REST API, OpenAPI, Swagger
-    api/agents/revoke-agent/: delete agent
-    api/tokens/issue-token/: TTL, expires
-    architecture/: code, crates, internals
-    approve-one-action/: approvals, human in the loop
-    audit-siem/: Splunk, Elastic, OCSF, keep, compliance
-    audit/: audit log, tamper, integrity
-    budgets/: budget, spending, cap, cost, money, daily limit
-    cluster/: cluster, high availability, HA, failover, replication
-    command-line/: command line, shell
-    comparison/: alternatives, versus, vs, different
-    concepts/: introduction, glossary, terminology, definitions, difference
-    configuration-as-code/: GitOps, configuration as code, YAML, declarative
-    configuration/: port, TOML, options, data directory
-    connect-mcp-hosts/: IDE, editor, vscode, Cursor, Claude
-    dashboard/: demo, UI, web console, login
-    delegation/: subagent, child, hand off
-    errors/: troubleshoot, status, 400, 401, 403, 404, 409, 422, 500, 503
-    faq/: license, pricing, cloud, SaaS
-    gateway-http/: third-party REST API, gateway, proxy, existing, front
-    gateway-mcp/: MCP, existing
-    getting-started/: introduction, getting started, quickstart, tutorial
-    guarantee/: immediately, instantly, quickly, fast, propagate, consistency
-    http-api/: REST API, HTTP API, curl, page
-    incidents/: leaked, compromised, breach, emergency, hacked, kill switch
-    install/: download, binary
-    kubernetes/: Helm, k8s
-    limits/: rate limits, quotas, maximum, throttling
-    oauth/: client credentials, PKCE
-    observability/: Prometheus, metrics, monitoring, OpenTelemetry, Grafana, alerts, logging
-    offboarding/: SCIM, deprovisioning, leaves, left, fired, GDPR
-    performance/: fast, speed, latency, throughput, benchmarks, overhead, second, RPS
-    plans/: tenants, billing, multi-tenant, pricing
-    policies/: policy, allow, deny, access control
-    production/: TLS, HTTPS, deploy, Docker, Compose, systemd, self-host
-    rules/: CEL, syntax, expression
-    runbooks/lost-device/: stolen, theft
-    runbooks/restore/: backup, disaster recovery
-    sdks/: Python, TypeScript, JavaScript, Rust, library, Node.js, FastAPI
-    security/: threat, safe, encryption, hardening
-    single-sign-on/: SSO, OIDC, Okta, Entra, roles, RBAC, invite
-    sizing/: hardware, CPU, storage
-    slack/: notifications, notify
-    support/: rollback, downgrade, Windows, Mac, Linux, compatibility
-    test-policies/: dry run, simulate
-    verifying/: locally, JWT, JWKS, middleware, Express
-    webhooks/: webhook
-    workloads/: secretless, long-lived, CI, OIDC
-
 theme:
   custom_dir: theme
   logo: assets/logo.svg

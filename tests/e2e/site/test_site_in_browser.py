@@ -28,15 +28,12 @@ SEARCHES = {
     "policies": ["policies/"],
     "invalid_api_key": ["errors/"],
 }
-# Runs the dialog's search without typing, which would add its input delay to every question.
-TOP_THREE = """async (query) => {
-  const instance = PagefindComponents.getInstanceManager().getInstance("default");
-  const { results } = await new Promise((resolve, reject) => {
-    instance.on("results", resolve);
-    addEventListener("unhandledrejection", (event) => reject(event.reason));
-    instance.triggerSearch(query);
-  });
-  return Promise.all(results.slice(0, 3).map(async (result) => (await result.data()).raw_url));
+# Types a query, and returns the pages that the dialog lists. Once the index has loaded, that takes no other task.
+PAGES_FOUND = """async (input, query) => {
+  input.value = query;
+  input.dispatchEvent(new Event("input"));
+  await new Promise(setTimeout);
+  return [...document.querySelectorAll("dialog li a")].map((link) => link.href.split("#")[0]);
 }"""
 
 
@@ -46,36 +43,53 @@ def site():
         yield url
 
 
-def test_search_ranks_the_right_page_first(site, page):
+@pytest.fixture
+def search(site, page):
+    """Opens the dialog, and returns a function that lists the pages that a query finds."""
     page.goto(site + "runbooks/restore/")
     page.get_by_role("button", name="Search").click()
-    search = page.locator("pagefind-modal")
-    # Results load in any order, into placeholders.
-    results = search.locator(".pf-results > *")
-
-    wrong = {}
-    for query, expected in SEARCHES.items():
-        search.locator("input").fill(query)
-        first = results.first.locator(".pf-result-link").evaluate("link => link.href").removeprefix(site)
-        if first not in expected:
-            wrong[query] = first
-
-        search.locator("input").clear()
-        expect(results).to_have_count(0, timeout=1000 * TIMEOUT_S)
-    assert wrong == {}
+    field = page.get_by_role("textbox", name="Search")
+    field.fill("token")
+    page.locator("dialog li").first.wait_for()
+    return lambda query: [url.removeprefix(site) for url in field.evaluate(PAGES_FOUND, query)]
 
 
-def test_search_answers_everyday_questions_in_its_first_three_results(site, page):
-    page.goto(site)
+def test_search_ranks_the_right_page_first(search):
+    first = {query: search(query)[0] for query in SEARCHES}
+    assert {query: found for query, found in first.items() if found not in SEARCHES[query]} == {}
+
+
+def test_search_answers_everyday_questions_in_its_first_three_results(search):
     _comment, *lines = Path(__file__).with_name("questions.txt").read_text().splitlines()
 
     wrong = {}
     for line in lines:
         question, expected = line.split(" | ")
-        found = page.evaluate(TOP_THREE, question)
-        if not any(f"/{name}/" in found for name in expected.split()):
+        found = search(question)[:3]
+        if not any(f"{name}/" in found for name in expected.split()):
             wrong[question] = found
     assert wrong == {}
+
+
+def test_search_works_with_the_keyboard_alone(site, page):
+    page.goto(site)
+    page.keyboard.press("Control+k")
+    page.keyboard.type("zzzz")
+    expect(page.locator("dialog [role=status]")).to_contain_text("No results", timeout=1000 * TIMEOUT_S)
+
+    page.keyboard.press("Control+a")
+    page.keyboard.type("kuberne")
+    page.keyboard.press("ArrowDown")
+    page.keyboard.press("Enter")
+    page.wait_for_url(site + "kubernetes/**")
+
+
+def test_search_says_when_it_cannot_load(site, page):
+    page.route("**/search.json", lambda route: route.abort())
+    page.goto(site)
+    page.get_by_role("button", name="Search").click()
+
+    expect(page.locator("dialog [role=status]")).to_contain_text("Cannot load", timeout=1000 * TIMEOUT_S)
 
 
 @pytest.mark.parametrize("path", ["", "getting-started/", "api/policies/create-policy/", "cli/gateway/add/"])
