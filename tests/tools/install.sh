@@ -203,18 +203,22 @@ install_cargo_deny() {
   fi
 }
 
-# Installs Ruff, Biome, and with micromamba also ShellCheck and actionlint, as $linters/bin/NAME.
+# Installs Ruff, mypy, Biome, tsc, and with micromamba also ShellCheck and actionlint, as $linters/bin/NAME.
 install_linters() {
-  local ruff=0.17.9 biome=2.6.13 shellcheck=0.11.0 actionlint=1.7.12
-  local stamp="$ruff $biome $shellcheck $actionlint"
+  local ruff=0.17.9 mypy=2.5.0 biome=2.6.13 typescript=7.1.2 node_types=26.6.13 shellcheck=0.11.0 actionlint=1.7.12
+  local stamp="$ruff $mypy $biome $typescript $node_types $shellcheck $actionlint"
   if [[ "$(cat "$linters/stamp" 2>/dev/null)" != "$stamp" ]]; then
-    echo "Installing Ruff and Biome into $linters"
+    echo "Installing Ruff, mypy, Biome and tsc into $linters"
     rm -rf "$linters"
     "$python" -m venv "$linters"
-    "$linters/bin/pip" install --quiet --disable-pip-version-check "ruff==$ruff"
-    npm install --ignore-scripts --global --prefix "$linters" --no-audit --no-fund --loglevel=error "@biomejs/biome@$biome"
+    "$linters/bin/pip" install --quiet --disable-pip-version-check --no-compile "ruff==$ruff" "mypy==$mypy"
+    npm install --ignore-scripts --global --prefix "$linters" --no-audit --no-fund --loglevel=error \
+      "@biomejs/biome@$biome" "typescript@$typescript" "@types/node@$node_types"
     echo "$stamp" >"$linters/stamp"
   fi
+  # tsc finds the types of Node.js and of the site's libraries relative to this file.
+  echo "{\"extends\": \"$PWD/tests/tools/tsconfig.json\"}" >"$linters/tsconfig.json"
+  install_node_packages site "$linters/site"
   if [[ ! -x "$linters/bin/actionlint" ]] && command -v micromamba >/dev/null; then
     from_conda_forge "$linters/conda" "shellcheck=$shellcheck" "actionlint=$actionlint"
     ln -sf "$linters"/conda/bin/{shellcheck,actionlint} "$linters/bin"

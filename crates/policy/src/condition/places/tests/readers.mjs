@@ -43,5 +43,5 @@ function readings(readers, read, [bound, value]) {
 }
 
 const [readers, read] = process.argv[1] === "Folder" ? [resolvers, readPath] : [parsers, readUrl];
-const pairs = await json(process.stdin);
+const pairs = /** @type {[string, string][]} */ (await json(process.stdin));
 console.log(JSON.stringify(pairs.map((pair) => readings(readers, read, pair))));
