@@ -31,6 +31,7 @@ import sizes
 import store
 import vault
 import verify
+import width
 from figures import Row
 from session import Session
 
@@ -86,6 +87,7 @@ GROUPS = {
     "disk": Group("disk per audit event", store.disk),
     "offset": Group("a page from the end of a long list", store.offset),
     "start": Group("time until a node with 1.2 million tokens serves", store.start),
+    "width": Group("every list, filter and bulk command, at the usual size and at ten times that", width.measure),
     "orgs-idle": Group("memory and CPU time of many idle organizations", many.idle),
     "orgs-issue": Group("tokens issued for many organizations, compared with one", many.issue),
     "orgs-disk": Group("disk per event, and the size of sled, with many organizations", many.disk),
