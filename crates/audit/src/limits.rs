@@ -28,7 +28,5 @@ pub const ARCHIVE_DETAIL_MAX_CHARS: usize = 500;
 pub const SEQ_MAX: u64 = (1 << 53) - 1;
 /// Maximum export row size accepted by offline verification. Leaves room for a reformatted event.
 pub const AUDIT_ROW_MAX_BYTES: usize = 8 * 1024 * 1024;
-/// Maximum JSON values in a row. It bounds the memory of a row with many tiny values.
-pub const AUDIT_ROW_MAX_VALUES: usize = 1_000_000;
 /// How much of an export is read at a time, unless a row is longer.
 pub const AUDIT_READ_BYTES: usize = 64 * 1024;

@@ -4,44 +4,44 @@
 
 use authrai_core::{Hash, Head, audit::chain};
 use authrai_tlog::Checkpoint;
-use serde_json::{Map, Value};
+use faster_hex::CheckCase;
 
-use super::{BadRow, ExportError, RowError, VerifiedExport, canonical};
+use super::{BadRow, ExportError, RowError, VerifiedExport, canonical::Canonical};
 use crate::record::EventFields;
 
 /// Parses a hash from 64 lowercase hexadecimal digits.
 pub fn hash_from_hex(text: &str) -> Option<Hash> {
-    let mut hash = Hash::default();
-    hex::decode_to_slice(text, &mut hash).ok()?;
-    (!text.contains(|character: char| character.is_ascii_uppercase())).then_some(hash)
+    faster_hex::hex_decode_array_with_case(text.as_bytes(), CheckCase::Lower).ok()
 }
 
 /// A full event whose hashes have not been checked yet.
-pub struct Event {
+pub struct Event<'a> {
     pub seq: u64,
     /// The event's canonical JSON (JCS), without `prev_hash` and `hash`.
-    pub text: String,
-    /// In hexadecimal.
-    pub prev_hash: String,
-    /// In hexadecimal.
-    pub hash: String,
+    pub text: &'a str,
+    /// `None` if the string is not a hash.
+    pub prev_hash: Option<Hash>,
+    /// `None` if the string is not a hash.
+    pub hash: Option<Hash>,
 }
 
-impl Event {
-    /// Separates an event from its hashes. The error describes the problem.
-    pub fn parse(event: Value) -> Result<Self, String> {
-        let Value::Object(mut event) = event else { return Err("it is not a JSON object".into()) };
-        let prev_hash = take_string(&mut event, "prev_hash")?;
-        let hash = take_string(&mut event, "hash")?;
+impl<'a> Event<'a> {
+    /// Checks that `row` has an event's fields. The error describes the problem.
+    pub fn parse(row: &'a Canonical) -> Result<Self, String> {
+        let text = str::from_utf8(&row.text).map_err(|error| error.to_string())?;
+        if !text.starts_with('{') {
+            return Err("it is not a JSON object".into());
+        }
 
-        let text = canonical::to_string(&event.into()).map_err(|error| error.to_string())?;
+        let prev_hash = read_hash(row.prev_hash.as_deref(), "prev_hash")?;
+        let hash = read_hash(row.hash.as_deref(), "hash")?;
         Ok(Self { seq: EventFields::parse(text.as_bytes())?.seq, text, prev_hash, hash })
     }
 }
 
-fn take_string(event: &mut Map<String, Value>, field: &str) -> Result<String, String> {
-    match event.remove(field) {
-        Some(Value::String(text)) => Ok(text),
+fn read_hash(json: Option<&[u8]>, field: &str) -> Result<Option<Hash>, String> {
+    match json {
+        Some([b'"', digits @ .., b'"']) => Ok(str::from_utf8(digits).ok().and_then(hash_from_hex)),
         _ => Err(format!("it has no {field}")),
     }
 }
@@ -105,9 +105,9 @@ impl ChainChecker {
     ///
     /// If a row does not match its own hash, it was modified. If it matches its hash but does not
     /// link to the previous row, it is misplaced or forged.
-    pub fn check_row(&self, row: &Event) -> Result<Hash, RowError> {
-        let claimed = hash_from_hex(&row.hash).ok_or(RowError::HashMismatch)?;
-        let previous = hash_from_hex(&row.prev_hash);
+    pub fn check_row(&self, row: &Event<'_>) -> Result<Hash, RowError> {
+        let claimed = row.hash.ok_or(RowError::HashMismatch)?;
+        let previous = row.prev_hash;
         let last = self.last.or(previous).ok_or(RowError::PrevHashMismatch)?;
 
         let follows_last = chain::event_hash(&last, row.text.as_bytes()) == claimed;

@@ -2,18 +2,15 @@
 
 use std::io::Read;
 
-use authrai_json::{JsonError, Limits};
-use serde::de::IgnoredAny;
-use serde_json::{Deserializer, Value};
+use serde::{Deserialize, de::IgnoredAny};
+use serde_json::Deserializer;
 
 use super::{
     ExportError, RowError,
+    canonical::Canonical,
     checker::{ChainChecker, Event},
 };
-use crate::limits::{AUDIT_READ_BYTES, AUDIT_ROW_MAX_BYTES, AUDIT_ROW_MAX_VALUES};
-
-/// serde_json limits the depth by itself.
-const ROW_LIMITS: Limits = Limits { values: AUDIT_ROW_MAX_VALUES, depth: usize::MAX };
+use crate::limits::{AUDIT_READ_BYTES, AUDIT_ROW_MAX_BYTES};
 
 /// Checks every element of the array.
 pub fn read_array(file: impl Read, checker: &mut ChainChecker) -> Result<(), ExportError> {
@@ -80,26 +77,20 @@ impl<R: Read> Rows<'_, R> {
     }
 
     fn check_next(&mut self) -> Result<(), ExportError> {
-        let length = self.row_length()?;
-        let text = &self.buffer[self.start..][..length];
-        let row = authrai_json::parse(text, ROW_LIMITS).map_err(|error| match error {
-            JsonError::TooManyValues(_) => {
-                self.damaged(format!("it has more than {AUDIT_ROW_MAX_VALUES} values"))
-            }
-            error => self.damaged(error),
-        })?;
-
-        self.start += length;
-        read_row(row, self.checker)
+        let row = self.next_row()?;
+        check_row(&row, self.checker)
     }
 
-    /// Buffers the next JSON value without building it, and returns its length.
-    fn row_length(&mut self) -> Result<usize, ExportError> {
+    /// Consumes the next JSON value.
+    fn next_row(&mut self) -> Result<Canonical, ExportError> {
         loop {
             let rest = &self.buffer[self.start..];
-            let mut values = Deserializer::from_slice(rest).into_iter::<IgnoredAny>();
-            match values.next() {
-                Some(Ok(_)) => return Ok(values.byte_offset()),
+            let mut rows = Deserializer::from_slice(rest).into_iter();
+            match rows.next() {
+                Some(Ok(row)) => {
+                    self.start += rows.byte_offset();
+                    return Ok(row);
+                }
                 // serde_json reports a number that is cut off after `-`, `.` or `e` as invalid.
                 Some(Err(error))
                     if !error.is_eof()
@@ -137,19 +128,33 @@ impl<R: Read> Rows<'_, R> {
     }
 }
 
-fn read_row(row: Value, checker: &mut ChainChecker) -> Result<(), ExportError> {
-    let seq = row.get("seq").and_then(Value::as_u64);
-    let has_hash = row.get("prev_hash").or(row.get("hash")).is_some();
-    if checker.next_row() == 1 && row.is_object() && !has_hash {
-        let reason = match row.get("class_uid") {
+fn check_row(row: &Canonical, checker: &mut ChainChecker) -> Result<(), ExportError> {
+    let has_hash = row.prev_hash.is_some() || row.hash.is_some();
+    if checker.next_row() == 1 && row.text.starts_with(b"{") && !has_hash {
+        let Clues { seq, class_uid } = Clues::of(row);
+        let reason = match class_uid {
             Some(_) => "it is OCSF, where the hashes cover only the output of `jq -c .unmapped`",
             None => "its first entry has no hash",
         };
         return Err(checker.bad(seq, RowError::NotAnExport(reason.to_owned())));
     }
 
-    let event = Event::parse(row).map_err(|what| checker.bad(seq, RowError::Damaged(what)))?;
-    let hash = checker.check_row(&event).map_err(|defect| checker.bad(seq, defect))?;
+    let event = Event::parse(row)
+        .map_err(|what| checker.bad(Clues::of(row).seq, RowError::Damaged(what)))?;
+    let hash = checker.check_row(&event).map_err(|defect| checker.bad(Some(event.seq), defect))?;
     checker.append(hash);
     Ok(())
+}
+
+/// The members that help to describe a row that is not an event.
+#[derive(Default, Deserialize)]
+struct Clues {
+    seq: Option<u64>,
+    class_uid: Option<IgnoredAny>,
+}
+
+impl Clues {
+    fn of(row: &Canonical) -> Self {
+        serde_json::from_slice(&row.text).unwrap_or_default()
+    }
 }

@@ -7,10 +7,9 @@ use authrai_core::{
     Head,
     audit::{chain, tree},
 };
-use authrai_json::Strict;
 use authrai_tlog::{Checkpoint, Receipt, VerifierKey};
 
-use super::checker::{Event, hash_from_hex};
+use super::checker::Event;
 use crate::record::Entry;
 
 /// Why a receipt is invalid.
@@ -60,14 +59,14 @@ pub fn head_before(receipt: &Receipt) -> Result<Head, ReceiptError> {
 
 fn included_event(receipt: &Receipt, checkpoint: &Checkpoint) -> Result<Entry, ReceiptError> {
     let Receipt { extra, index, path, .. } = receipt;
-    let Event { seq, text, prev_hash, hash: claimed } = serde_json::from_slice(extra)
-        .map_err(|error| error.to_string())
-        .and_then(|Strict(event)| Event::parse(event))
-        .map_err(ReceiptError::NotAnEvent)?;
+    let row = serde_json::from_slice(extra)
+        .map_err(|error| ReceiptError::NotAnEvent(error.to_string()))?;
+    let Event { seq, text, prev_hash, hash: claimed } =
+        Event::parse(&row).map_err(ReceiptError::NotAnEvent)?;
 
-    let prev_hash = hash_from_hex(&prev_hash).ok_or(ReceiptError::Changed)?;
+    let prev_hash = prev_hash.ok_or(ReceiptError::Changed)?;
     let hash = chain::event_hash(&prev_hash, text.as_bytes());
-    if hash_from_hex(&claimed) != Some(hash) {
+    if claimed != Some(hash) {
         return Err(ReceiptError::Changed);
     }
 
@@ -78,5 +77,5 @@ fn included_event(receipt: &Receipt, checkpoint: &Checkpoint) -> Result<Entry, R
         return Err(ReceiptError::NotIncluded);
     }
 
-    Ok(Entry { seq, prev_hash, hash, text })
+    Ok(Entry { seq, prev_hash, hash, text: text.to_owned() })
 }

@@ -253,17 +253,12 @@ fn endless_row_does_not_exhaust_memory() {
 
 #[test]
 fn an_oversized_row_is_rejected_with_the_limit() {
-    for (data, limit) in [
-        (format!("\"{}\"", "x".repeat(limits::AUDIT_ROW_MAX_BYTES)), "longer than 8 MiB"),
-        (format!("[{}0]", "{},".repeat(130_000)), "more than 1000000 values"),
-    ] {
-        for format in FORMATS {
-            let mut rows = rows(format);
-            rows[1] = format!("{{\"data\":{data}}}");
-            let bad = bad_row(&file(&rows, format), None);
-            assert_eq!(bad.row, 2);
-            assert!(bad.to_string().contains(limit), "{bad}");
-        }
+    for format in FORMATS {
+        let mut rows = rows(format);
+        rows[1] = format!("{{\"data\":\"{}\"}}", "x".repeat(limits::AUDIT_ROW_MAX_BYTES));
+        let bad = bad_row(&file(&rows, format), None);
+        assert_eq!(bad.row, 2);
+        assert!(bad.to_string().contains("longer than 8 MiB"), "{bad}");
     }
 }
 

@@ -70,9 +70,7 @@ impl Call {
     /// Returns the hex SHA-256 of the salt and the digest, which identifies the call in events.
     pub fn hash(&self) -> String {
         let hash = Sha256::new().chain_update(self.salt).chain_update(self.digest).finalize();
-        let mut digits = vec![0; 2 * hash.len()];
-        hex::encode_to_slice(hash, &mut digits).expect("two digits per byte");
-        String::from_utf8(digits).expect("hex digits are ASCII")
+        faster_hex::hex_string(&hash)
     }
 
     /// Checks that every part is within its limit.

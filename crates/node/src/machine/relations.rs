@@ -5,7 +5,7 @@
 //! the resource, and escaping lengthens strings. The cluster crate's `limits` module checks its own
 //! relationships.
 
-use authrai_audit::limits::{AUDIT_ROW_MAX_BYTES, AUDIT_ROW_MAX_VALUES};
+use authrai_audit::limits::AUDIT_ROW_MAX_BYTES;
 use authrai_cluster::limits::{
     COMMAND_MAX_BYTES, QUERY_MAX_BYTES, RECORD_MAX_BYTES, RECORD_TAGS_MAX, REPLY_MAX_BYTES,
     TAG_MAX_BYTES,
@@ -43,7 +43,6 @@ const _: () = assert!(FORWARDED_RESPONSE_MAX_BYTES + HEAD_MAX_BYTES < QUERY_MAX_
 const _: () = assert!(FORWARDED_RESPONSE_MAX_BYTES >= 7 * PROPOSED_MAX_BYTES);
 // Offline verification accepts any exported event, with room for reformatting.
 const _: () = assert!(AUDIT_ROW_MAX_BYTES >= 8 * EVENT_MAX_BYTES);
-const _: () = assert!(AUDIT_ROW_MAX_VALUES >= EVENT_MAX_BYTES);
 // `State::decide` limits events and items to less than half the downstream limits.
 const _: () = assert!(2 * EVENT_MAX_BYTES < RECORD_MAX_BYTES);
 const _: () = assert!(EVENT_TAGS_MAX <= RECORD_TAGS_MAX);

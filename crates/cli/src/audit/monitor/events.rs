@@ -1,5 +1,7 @@
 //! Fetches a log's new events and verifies that they are the leaves of a signed tree.
 
+use std::io::BufRead;
+
 use authrai_audit::{
     limits::AUDIT_ROW_MAX_BYTES,
     offline::{self, ChainChecker, Expected, receipt},
@@ -105,8 +107,8 @@ async fn read(
         response.chunk().await.map_err(|error| interrupted(node, &error, checker, total))?
     {
         bar.set_position(checker.next_row() - 1);
-        for part in chunk.split_inclusive(|byte| *byte == b'\n') {
-            line.extend_from_slice(part);
+        let mut rest = &chunk[..];
+        while rest.read_until(b'\n', &mut line).is_ok_and(|length| length > 0) {
             if line.ends_with(b"\n") || line.len() > AUDIT_ROW_MAX_BYTES {
                 let row = checker.next_row();
                 offline::read_lines(line.as_slice(), checker)
