@@ -4,12 +4,10 @@
 //! tag`, using XChaCha20-Poly1305 (draft-irtf-cfrg-xchacha). The first five bytes and the caller's
 //! associated data are authenticated.
 
-use hkdf::Hkdf;
-use hmac::{Hmac, KeyInit, Mac};
-use sha2::Sha256;
+use ring::hmac;
 use zeroize::Zeroizing;
 
-use super::{NONCE_BYTES, decrypt, encrypt, random};
+use super::{NONCE_BYTES, decrypt, derive_key, encrypt, random};
 
 const SEALED_VERSION: u8 = 1;
 const HEAD_BYTES: usize = 5;
@@ -82,26 +80,47 @@ impl Key {
 
     /// Returns the HMAC-SHA-256 of `parts`, using a subkey derived for `purpose`.
     pub fn mac(&self, purpose: &str, parts: &[&[u8]]) -> [u8; 32] {
-        self.hmac(purpose, parts).finalize().into_bytes().into()
+        let mut mac = [0; 32];
+        mac.copy_from_slice(hmac::sign(&self.subkey(purpose), &joined(parts)).as_ref());
+        mac
     }
 
     /// Verifies `mac` against [`Key::mac`] in constant time.
     pub fn has_mac(&self, purpose: &str, parts: &[&[u8]], mac: &[u8]) -> bool {
-        self.hmac(purpose, parts).verify_slice(mac).is_ok()
+        hmac::verify(&self.subkey(purpose), &joined(parts), mac).is_ok()
     }
 
-    fn hmac(&self, purpose: &str, parts: &[&[u8]]) -> Hmac<Sha256> {
-        let mut key = Zeroizing::new([0; 32]);
-        Hkdf::<Sha256>::new(None, self.bytes.as_slice())
-            .expand(purpose.as_bytes(), key.as_mut())
-            .expect("HKDF gives 32 bytes");
+    fn subkey(&self, purpose: &str) -> hmac::Key {
+        let subkey = derive_key(self.bytes.as_slice(), &[purpose.as_bytes()]);
+        hmac::Key::new(hmac::HMAC_SHA256, subkey.as_slice())
+    }
+}
 
-        let mut hmac = Hmac::<Sha256>::new_from_slice(key.as_slice()).expect("HMAC takes any key");
-        // Length prefixes make the encoding unambiguous.
-        for part in parts {
-            hmac.update(&(part.len() as u64).to_be_bytes());
-            hmac.update(part);
-        }
-        hmac
+/// Concatenates `parts`. Length prefixes make the result unambiguous.
+fn joined(parts: &[&[u8]]) -> Zeroizing<Vec<u8>> {
+    let length = parts.iter().map(|part| size_of::<u64>() + part.len()).sum();
+    let mut message = Zeroizing::new(Vec::with_capacity(length));
+    for part in parts {
+        message.extend_from_slice(&(part.len() as u64).to_be_bytes());
+        message.extend_from_slice(part);
+    }
+    message
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Stored links and client IDs contain MACs. Python's `hmac` computed this one.
+    #[test]
+    fn the_mac_of_given_input_never_changes() {
+        let key = Key::new(1, Zeroizing::new([7; 32]));
+        let mac = key.mac("purpose", &[b"ab", b"c"]);
+
+        let expected = "8ddb1624fd7b07c93beb92401a6cb27d719dd13c697d0c9a740e288f6c9192a8";
+        assert_eq!(hex::encode(mac), expected);
+        assert!(key.has_mac("purpose", &[b"ab", b"c"], &mac));
+        assert!(!key.has_mac("purpose", &[b"a", b"bc"], &mac));
+        assert!(!key.has_mac("purpose", &[b"ab", b"c"], &mac[..16]));
     }
 }

@@ -15,20 +15,44 @@ pub use key_file::{ActiveKeyMissing, KeyFile, KeyFileError};
 pub use key_hash::KeyHash;
 pub use replay::ReplayKey;
 
+use std::sync::LazyLock;
+
 use chacha20poly1305::{
     KeyInit, XChaCha20Poly1305, XNonce,
-    aead::{Aead, Payload},
+    aead::{Aead, AeadInOut, Payload},
 };
+use ring::hkdf::{HKDF_SHA256, Salt};
 use zeroize::Zeroizing;
 
 const NONCE_BYTES: usize = 24;
+/// The length of the authentication tag that every encrypted secret ends with.
+pub const TAG_BYTES: usize = 16;
+
+/// Derives a key for `info` from `secret`, with HKDF-SHA256 (RFC 5869).
+///
+/// Token requests and calls each need one. Without SHA instructions, `ring` takes half the time of
+/// the `hkdf` crate.
+fn derive_key(secret: &[u8], info: &[&[u8]]) -> Zeroizing<[u8; 32]> {
+    static NO_SALT: LazyLock<Salt> = LazyLock::new(|| Salt::new(HKDF_SHA256, &[]));
+
+    let mut key = Zeroizing::new([0; 32]);
+    NO_SALT
+        .extract(secret)
+        .expand(info, HKDF_SHA256)
+        .and_then(|output| output.fill(key.as_mut()))
+        .expect("HKDF can return 32 bytes");
+    key
+}
 
 /// Encrypts with XChaCha20-Poly1305. Returns `head`, the nonce, and the ciphertext with its tag.
 fn encrypt(key: &[u8; 32], head: &[u8], nonce: XNonce, aad: &[u8], plaintext: &[u8]) -> Vec<u8> {
-    let ciphertext = XChaCha20Poly1305::new(key.into())
-        .encrypt(&nonce, Payload { msg: plaintext, aad })
+    let mut sealed = [head, &nonce, plaintext, &[0; TAG_BYTES]].concat();
+    let (text, tag) = sealed[head.len() + NONCE_BYTES..].split_at_mut(plaintext.len());
+    let computed = XChaCha20Poly1305::new(key.into())
+        .encrypt_inout_detached(&nonce, aad, text.into())
         .expect("only gigabytes are too long to encrypt");
-    [head, &nonce, &ciphertext].concat()
+    tag.copy_from_slice(&computed);
+    sealed
 }
 
 /// Decrypts the output of [`encrypt`] after its head. Returns `None` if authentication fails.

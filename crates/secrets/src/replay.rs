@@ -5,19 +5,12 @@
 //! API key can decrypt it. The cipher is XChaCha20-Poly1305 with a random nonce, since concurrent
 //! requests encrypt different secrets under one key.
 
-use std::sync::LazyLock;
-
-use ring::hkdf::{HKDF_SHA256, Salt};
 use zeroize::Zeroizing;
 
-use super::{NONCE_BYTES, decrypt, encrypt};
+use super::{NONCE_BYTES, decrypt, derive_key, encrypt};
 
 const VERSION: u8 = 1;
 const PURPOSE: &[u8] = b"authrai idempotent replay";
-
-/// Every token that an SDK requests needs a key. Without SHA instructions, `ring` derives it in half
-/// the time of the `hkdf` crate.
-static NO_SALT: LazyLock<Salt> = LazyLock::new(|| Salt::new(HKDF_SHA256, &[]));
 
 /// One record's encryption key. Zeroized on drop.
 #[derive(Clone)]
@@ -28,18 +21,8 @@ pub struct ReplayKey {
 
 impl ReplayKey {
     /// Derives the key for `record` from `secret`, an API key or operator key.
-    ///
-    /// # Panics
-    ///
-    /// Never panics: 32 bytes is a valid HKDF output length.
     pub fn derive(secret: &str, record: [u8; 32]) -> Self {
-        let mut key = Zeroizing::new([0; 32]);
-        NO_SALT
-            .extract(secret.as_bytes())
-            .expand(&[PURPOSE, &record], HKDF_SHA256)
-            .and_then(|output| output.fill(key.as_mut()))
-            .expect("HKDF can return 32 bytes");
-        Self { key, record }
+        Self { key: derive_key(secret.as_bytes(), &[PURPOSE, &record]), record }
     }
 
     /// The record's id.
@@ -49,7 +32,8 @@ impl ReplayKey {
 
     /// Encrypts `plaintext`.
     pub fn seal(&self, plaintext: &[u8]) -> Vec<u8> {
-        self.seal_with(*super::random(), plaintext)
+        // Every token that an SDK requests needs a nonce, and this generator makes no system call.
+        self.seal_with(rand::random(), plaintext)
     }
 
     fn seal_with(&self, nonce: [u8; NONCE_BYTES], plaintext: &[u8]) -> Vec<u8> {

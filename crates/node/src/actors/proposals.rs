@@ -47,8 +47,8 @@ pub(super) struct Proposal {
 struct ReplyReader {
     secret: Option<ReplySecret>,
     idempotency: Option<IdempotentRequest>,
-    /// The encrypted secret in the command.
-    sealed: Vec<u8>,
+    /// The authentication tag of the encrypted secret in the command.
+    tag: Option<[u8; authrai_secrets::TAG_BYTES]>,
 }
 
 /// A proposal that has passed admission control.
@@ -278,8 +278,9 @@ impl Proposal {
             (Some(request), Some(secret)) => request.key.seal(secret.as_bytes()),
             _ => Vec::new(),
         };
+        let tag = sealed.last_chunk().copied();
         let claim = idempotency.as_ref().map(|IdempotentRequest { key, request }| {
-            IdempotencyClaim { record: key.record(), request: *request, sealed: sealed.clone() }
+            IdempotencyClaim { record: key.record(), request: *request, sealed }
         });
 
         let command = Command {
@@ -292,7 +293,7 @@ impl Proposal {
             checked_in,
             client_address,
         };
-        Self { command, reader: ReplyReader { secret, idempotency, sealed } }
+        Self { command, reader: ReplyReader { secret, idempotency, tag } }
     }
 
     /// Rejects a command that needs a newer version than the `active` one. The cluster would reject
@@ -317,9 +318,9 @@ impl ReplyReader {
         match reply {
             Ok(Outcome::Replayed(stored)) => {
                 // If this node retried the command after an unknown outcome, the stored reply may
-                // come from its own first attempt. That does not count as a replay. Ciphertexts are
-                // unique, so an identical ciphertext identifies this case.
-                let replayed = stored.sealed.is_empty() || stored.sealed != self.sealed;
+                // come from its own first attempt. That does not count as a replay. Nonces are
+                // random, so an identical tag identifies this case.
+                let replayed = self.tag.is_none_or(|tag| !stored.sealed.ends_with(&tag));
                 Ok(Completed {
                     index,
                     value: replay(self.idempotency.as_ref(), &stored)?,
