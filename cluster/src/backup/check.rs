@@ -163,7 +163,7 @@ struct ChainCheck {
     next: u64,
     /// The position of the last record according to the state.
     head: u64,
-    /// The previous record, or `None` at the start of the retained range.
+    /// The last record of the previous slice, or `None` at the start of the retained range.
     previous: Option<StoredRecord>,
     /// Checks invariants that span many records. It needs to see every record, so it is dropped at
     /// the first lost one.
@@ -186,9 +186,13 @@ impl<M: Machine> JournalCheck<'_, M> {
         }
 
         let current = self.current.insert(current);
+        let before = current.previous.take();
+        let mut previous = before.as_ref();
         for record in records {
-            current.push(self.machine, record)?;
+            current.push(self.machine, previous, record)?;
+            previous = Some(record);
         }
+        current.previous = records.last().cloned();
         Ok(())
     }
 
@@ -239,7 +243,12 @@ impl<M: Machine> JournalCheck<'_, M> {
 
 impl ChainCheck {
     /// Checks the next record.
-    fn push<M: Machine>(&mut self, machine: &M, record: &StoredRecord) -> Result<(), String> {
+    fn push<M: Machine>(
+        &mut self,
+        machine: &M,
+        previous: Option<&StoredRecord>,
+        record: &StoredRecord,
+    ) -> Result<(), String> {
         let seq = self.next;
         let name = self.chain.escape_ascii();
         if seq > self.head {
@@ -253,7 +262,7 @@ impl ChainCheck {
 
         // The checker covers the link too. A link cannot be checked if the record on either side of
         // it is lost.
-        let follows = match &self.previous {
+        let follows = match previous {
             _ if matches_state == Some(true) || record.is_lost() => true,
             Some(previous) => {
                 previous.is_lost() || M::follows(Some(&previous.bytes), &record.bytes)
@@ -270,7 +279,6 @@ impl ChainCheck {
         }
 
         self.next = seq.saturating_add(1);
-        self.previous = Some(record.clone());
         Ok(())
     }
 }

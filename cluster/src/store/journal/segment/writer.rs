@@ -81,7 +81,7 @@ impl SegmentWriter {
 
         // Cache the index keys. Most tags recur, and a lookup is much faster than computing the
         // key.
-        let mut keys: HashMap<&[u8], u64> = HashMap::new();
+        let mut keys = HashMap::with_hasher(foldhash::fast::RandomState::default());
         for record in records {
             let ordinal = self.footer.records;
             for tag in record.tags.iter() {
