@@ -82,20 +82,18 @@ pub struct PersonClaims {
 
 /// An agent that acts on behalf of another party.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Actor {
+pub struct Actor<Id = String> {
     /// The agent's ID.
-    pub sub: String,
+    pub sub: Id,
     /// The previous actor, from which this one got its token.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub act: Option<Box<Actor>>,
+    pub act: Option<Box<Self>>,
 }
 
-impl Actor {
+impl<Id> Actor<Id> {
     /// Builds the nested claim from `agents`, earliest first.
-    pub fn chain<T: ToString>(agents: &[T]) -> Option<Self> {
-        agents.iter().fold(None, |earlier, agent| {
-            Some(Self { sub: agent.to_string(), act: earlier.map(Box::new) })
-        })
+    pub fn chain(agents: impl Iterator<Item = Id>) -> Option<Self> {
+        agents.fold(None, |earlier, sub| Some(Self { sub, act: earlier.map(Box::new) }))
     }
 }
 

@@ -25,19 +25,20 @@ pub fn normalized(target: &str) -> Cow<'_, str> {
 /// which would take 2% of a token request's time.
 fn is_plain_url(target: &str) -> bool {
     let Some(rest) = target.strip_prefix("https://") else { return false };
-    let (host, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+    let rest = rest.as_bytes();
+    let (host, path) = rest.split_at(rest.iter().position(|c| *c == b'/').unwrap_or(rest.len()));
 
-    host.split('.').all(is_plain_label)
-        && path != "/"
-        && path.bytes().all(|c| c.is_ascii_alphanumeric() || b"/_-".contains(&c))
+    host.split(|c| *c == b'.').all(is_plain_label)
+        && path != b"/"
+        && path.iter().all(|c| c.is_ascii_alphanumeric() || matches!(c, b'/' | b'_' | b'-'))
 }
 
-fn is_plain_label(label: &str) -> bool {
+fn is_plain_label(label: &[u8]) -> bool {
     // Leave two cases to the URL parser: a leading digit may indicate an IP address, and `--` may
     // indicate an internationalized name.
-    label.starts_with(|c: char| c.is_ascii_lowercase())
-        && label.bytes().all(|c| matches!(c, b'a'..=b'z' | b'0'..=b'9' | b'-'))
-        && !label.contains("--")
+    label.first().is_some_and(u8::is_ascii_lowercase)
+        && label.iter().all(|c| matches!(c, b'a'..=b'z' | b'0'..=b'9' | b'-'))
+        && !label.array_windows().any(|pair| pair == b"--")
 }
 
 /// Whether two targets refer to the same resource.

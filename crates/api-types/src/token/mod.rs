@@ -144,7 +144,7 @@ pub struct Token {
     /// The agent acting on behalf of the subject (RFC 8693, section 4.1), or null if the subject is
     /// acting for itself.
     #[schema(required, value_type = Option<schema::Act>)]
-    pub act: Option<Actor>,
+    pub act: Option<Actor<authrai_core::ShortText>>,
     /// The ID of the grant that the token derives from, or null.
     #[schema(required)]
     pub grant_id: Option<schema::GrantId>,
@@ -173,7 +173,7 @@ impl Token {
         Self {
             issuer: issuer.to_owned(),
             subject: delegation_chain.subject(),
-            act: Actor::chain(delegation_chain.actors()),
+            act: delegation_chain.act(),
             grant_id: delegation_chain.grant().map(|id| schema::GrantId(id.to_string())),
             parent_token_id: ancestors.last().map(|id| schema::TokenId(id.to_string())),
             root_token_id: ancestors.first().map(|id| schema::TokenId(id.to_string())),

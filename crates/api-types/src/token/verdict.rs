@@ -81,7 +81,7 @@ pub struct ValidToken<'a> {
     /// subject.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, value_type = Option<schema::Act>)]
-    pub act: Option<Actor>,
+    pub act: Option<Actor<ShortText>>,
     /// The ID of the grant that the token derives from. Omitted if there is none.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, value_type = Option<schema::GrantId>)]
@@ -190,7 +190,7 @@ impl<'a> ValidToken<'a> {
     pub fn new(valid: &Valid<'a>, state: &'a State, stale_seconds: Option<u64>) -> Self {
         let agent = valid.agent;
         let chain = valid.delegation_chain.as_ref();
-        let act = chain.and_then(|chain| Actor::chain(chain.actors()));
+        let act = chain.and_then(DelegationChain::act);
         let subject =
             if act.is_some() { chain.and_then(DelegationChain::subject_text) } else { None };
 

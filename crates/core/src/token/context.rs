@@ -76,6 +76,11 @@ impl DelegationChain {
         }
     }
 
+    /// Returns the `act` claim, which nests [`Self::actors`].
+    pub fn act(&self) -> Option<Actor<ShortText>> {
+        Actor::chain(self.actors().iter().map(|agent| agent.text()))
+    }
+
     /// Returns the grant the token derives from.
     pub fn grant(&self) -> Option<GrantId> {
         self.on_behalf_of?.grant
@@ -85,8 +90,8 @@ impl DelegationChain {
     /// [`State::revealed`].
     pub fn claims(&self, may_act: Option<AgentId>, person: PersonClaims) -> ContextClaims {
         ContextClaims {
-            act: Actor::chain(self.actors()),
-            may_act: Actor::chain(may_act.as_slice()),
+            act: Actor::chain(self.actors().iter().map(ToString::to_string)),
+            may_act: Actor::chain(may_act.iter().map(ToString::to_string)),
             grant_id: self.grant().map(|id| id.to_string()),
             person,
             anc: self.ancestors.iter().map(ToString::to_string).collect(),

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use authrai_token::Actor;
 use serde_json::json;
 
 use super::{
@@ -80,7 +79,7 @@ fn issued_data(details: &TokenDetails, provenance: &Provenance) -> Fields {
 
     let mut data = Fields::new();
     // Converting to a `Value` sorts the nested fields.
-    data.set("act", json!(Actor::chain(chain.actors())));
+    data.set("act", json!(chain.act()));
     data.set("client_auth", provenance.client_auth.as_str());
     data.set_text("expires_at", rfc3339::short_seconds(details.expires_at));
     data.set("external_subject", workload.map(|(_, subject)| subject));

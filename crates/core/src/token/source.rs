@@ -1,7 +1,6 @@
 //! How a token was requested: grant type, client authentication, and any parent token or external
 //! proof.
 
-use authrai_token::Actor;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -193,7 +192,7 @@ impl Provenance {
     pub(crate) fn add_to(&self, data: &mut Fields, ttl_s: Option<Seconds>) {
         let chain = &self.delegation_chain;
         if let Some(call) = &self.call {
-            data.set_some("act", Actor::chain(chain.actors()).map(|act| json!(act)));
+            data.set_some("act", chain.act().map(|act| json!(act)));
             call.add_shared_to(data);
             data.set_text("grant_id", chain.grant().map(GrantId::text));
         } else {

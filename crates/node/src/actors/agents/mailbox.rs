@@ -164,7 +164,7 @@ impl AgentsState {
     }
 
     fn start_batch(&mut self, actor: ActorRef<AgentsMessage>, max_requests: usize) {
-        let mut requests = Vec::new();
+        let mut requests = Vec::with_capacity(max_requests.min(self.queue.len()));
         let mut bytes = 0;
         while requests.len() < max_requests
             && bytes < limits::TOKEN_BATCH_MAX_BYTES
