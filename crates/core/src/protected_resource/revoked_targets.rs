@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use authrai_token::target::normalized;
-use imbl::OrdSet;
+use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -38,44 +38,45 @@ impl Expires for TargetRevocation {
 pub struct RevokedTargets {
     /// By tenant and normalized URL.
     pub(crate) all: Expiring<(Tenant, Arc<str>), TargetRevocation>,
-    by_time: OrdSet<(Tenant, Millis, Arc<str>)>,
+    /// Each tenant's newest revocation, which is also its last to expire.
+    latest: OrdMap<Tenant, TargetRevocation>,
     pub(crate) counts: Counts<Tenant>,
 }
 
 impl RevokedTargets {
-    /// Whether no tenant has a revoked target.
-    pub(crate) fn is_empty(&self) -> bool {
-        self.all.is_empty()
-    }
-
     /// Whether the tokens and approvals that `tenant` issued for `target` during `policy_epoch`
     /// have been revoked.
     pub fn revokes(&self, tenant: Tenant, target: &str, policy_epoch: u64) -> bool {
-        if self.counts.get(&tenant) == 0 {
+        if self.latest(tenant).is_none_or(|latest| policy_epoch >= latest.policy_epoch) {
             return false;
         }
 
-        let latest = self.all.get(&(tenant, normalized(target).as_ref().into()));
-        latest.is_some_and(|revocation| policy_epoch < revocation.policy_epoch)
+        let revocation = self.all.get(&(tenant, normalized(target).as_ref().into()));
+        revocation.is_some_and(|revocation| policy_epoch < revocation.policy_epoch)
     }
 
-    /// Returns the time of `tenant`'s latest revocation.
-    pub(crate) fn latest(&self, tenant: Tenant) -> Option<Millis> {
-        let of_tenant = (tenant, 0, Arc::from(""))..(tenant, Millis::MAX, Arc::from(""));
-        self.by_time.range(of_tenant).next_back().map(|(_, at, _)| *at)
+    /// Returns `tenant`'s latest revocation.
+    pub(crate) fn latest(&self, tenant: Tenant) -> Option<&TargetRevocation> {
+        self.latest.get(&tenant)
     }
 
     pub(crate) fn insert(&mut self, tenant: Tenant, key: Arc<str>, revocation: TargetRevocation) {
         self.remove(tenant, &key);
-        self.by_time.insert((tenant, revocation.at, Arc::clone(&key)));
         self.counts.add(tenant, 1);
         self.all.insert((tenant, key), revocation);
+
+        // A snapshot lists revocations by URL, not by age.
+        if self.latest(tenant).is_none_or(|latest| latest.policy_epoch < revocation.policy_epoch) {
+            self.latest.insert(tenant, revocation);
+        }
     }
 
     pub(super) fn remove(&mut self, tenant: Tenant, key: &Arc<str>) {
-        if let Some(old) = self.all.remove(&(tenant, Arc::clone(key))) {
-            self.by_time.remove(&(tenant, old.at, Arc::clone(key)));
+        if self.all.remove(&(tenant, Arc::clone(key))).is_some() {
             self.counts.subtract(&tenant, 1);
+        }
+        if self.counts.get(&tenant) == 0 {
+            self.latest.remove(&tenant);
         }
     }
 }

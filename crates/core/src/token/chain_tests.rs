@@ -87,6 +87,31 @@ fn revoking_anything_in_a_chain_revokes_its_descendants() {
 }
 
 #[test]
+fn deleting_the_target_of_any_token_in_a_chain_revokes_its_descendants() {
+    for place in 4..7 {
+        // Each token is older than the next one's resource, and newer than its own.
+        let mut world = world();
+        for n in 4..7 {
+            let service = Some(agent(n + 1));
+            world.events(ALICE, CreateResource { agent: service, ..new_resource(n as u8) }.into());
+
+            let target = format!("https://R{n}.example/");
+            let token = new_token(n, n, S0, 300).with(|request| request.target_service = target);
+            let token = world.current(hashed(token));
+            let token = if n > 4 { exchanged(token, tok(n - 1)) } else { token };
+            world.events(ALICE, token.into());
+        }
+        assert!((4..7).all(|n| effective_status(&world, n) == EffectiveStatus::Valid));
+
+        world.events(ALICE, DeleteResource(res(place)).into());
+        for n in 4..7 {
+            let is_valid = effective_status(&world, n) == EffectiveStatus::Valid;
+            assert_eq!(is_valid, n < place, "token {n} after {place}");
+        }
+    }
+}
+
+#[test]
 fn no_snapshot_revives_the_descendants_of_a_revoked_token() {
     let mut world = world_with_chain();
     world.events(ALICE, RevokeToken(TokenRef::Id(tok(6))).into());

@@ -131,13 +131,20 @@ impl State {
 
     /// Like [`Self::is_target_revoked`], for the token or any of its ancestors.
     fn has_revoked_target(&self, token: &TokenRecord) -> bool {
-        if self.revoked_targets.is_empty() {
-            return false;
-        }
+        let Some(tenant) = self.agents.tenant_of(token.live.agent) else { return false };
+        let Some(latest) = self.revoked_targets.latest(tenant) else { return false };
 
-        let mut ancestors =
+        // A chain stays in one tenant and runs from old to new, so the search usually ends at
+        // the root.
+        let ancestors =
             token.ancestors().iter().filter_map(|ancestor| self.tokens.get(&ancestor.id));
-        self.is_target_revoked(token) || ancestors.any(|record| self.is_target_revoked(record))
+        ancestors
+            .chain([token])
+            .filter_map(|record| record.access.as_deref())
+            .take_while(|access| access.policy_epoch < latest.policy_epoch)
+            .any(|access| {
+                self.revoked_targets.revokes(tenant, &access.target_service, access.policy_epoch)
+            })
     }
 
     /// Returns a token's validity as determined by its target and its context.

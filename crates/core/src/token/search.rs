@@ -167,9 +167,9 @@ impl State {
         tenant: Tenant,
         agent: Option<AgentId>,
     ) -> impl Iterator<Item = TokenId> {
-        self.revoked_targets.latest(tenant).into_iter().flat_map(move |at| {
+        self.revoked_targets.latest(tenant).into_iter().flat_map(move |latest| {
             // A token id starts with a timestamp from the issuing node, so allow for clock skew.
-            let ms = at.saturating_add(2 * limits::ISSUED_AT_SKEW_MAX_S * 1000);
+            let ms = latest.at.saturating_add(2 * limits::ISSUED_AT_SKEW_MAX_S * 1000);
             let first_later = TokenId::from_ulid(u128::from(ms) << ULID_RANDOM_BITS);
             self.tokens.lists.newest(tenant, agent, Some(first_later), 0)
         })
