@@ -1,7 +1,6 @@
 //! The CLI, with one file per command. Parses flags and configuration, runs the command, and turns
 //! its result into a message and an exit code.
 
-mod aliases;
 mod backup;
 mod certs;
 mod cluster;
@@ -232,7 +231,7 @@ fn command() -> clap::Command {
 /// Builds enough of the tree to parse a command line that starts with `word`.
 fn parser_for(word: &str) -> clap::Command {
     let program = command_with(Some(word));
-    // If `word` is not a command name, it is an alias, a flag or a typo. Those need the full tree.
+    // If `word` is not a command name, it is a flag or a typo. Those need the full tree.
     let is_command = program.get_subcommands().any(|subcommand| subcommand.get_name() == word);
     if is_command { program } else { command() }
 }
@@ -253,7 +252,7 @@ fn command_with(only: Option<&str>) -> clap::Command {
         program = program.mut_subcommand("call", |group| group.subcommand(agent::call::command()));
     }
 
-    aliases::add_to(help::add_to(program))
+    help::add_to(program)
 }
 
 /// Prints the help, the version or a usage error, and returns the exit code.
@@ -352,15 +351,14 @@ docs man openapi schema
 
     #[tier::extended]
     #[test]
-    fn every_command_and_alias_is_parsed_as_in_the_full_tree() {
+    fn every_command_is_parsed_as_in_the_full_tree() {
         // A command's position depends on how many come before it.
         let described = |it: &clap::Command| format!("{:?}", it.clone().display_order(0));
         for full in command().get_subcommands() {
-            for word in full.get_all_aliases().chain([full.get_name()]) {
-                let parser = parser_for(word);
-                let partial = parser.find_subcommand(word).unwrap();
-                assert!(described(partial) == described(full), "{word}");
-            }
+            let word = full.get_name();
+            let parser = parser_for(word);
+            let partial = parser.find_subcommand(word).unwrap();
+            assert!(described(partial) == described(full), "{word}");
         }
     }
 
@@ -410,13 +408,26 @@ docs man openapi schema
         }
     }
 
+    #[test]
+    fn the_help_shows_every_spelling() {
+        for (path, command) in tree(&command(), "authrai".into()) {
+            assert!(!command.is_hide_set() && command.get_all_aliases().next().is_none(), "{path}");
+            for arg in command.get_arguments() {
+                let hidden_aliases = arg.get_aliases().unwrap_or_default();
+                assert!(
+                    !arg.is_hide_set() && hidden_aliases.is_empty(),
+                    "{path}: {}",
+                    arg.get_id()
+                );
+            }
+        }
+    }
+
     /// clap checks this only with debug assertions, which our profiles disable.
     #[test]
-    fn no_alias_shadows_a_command_or_a_flag() {
+    fn no_name_shadows_a_command_or_a_flag() {
         for (path, command) in tree(&command(), "authrai".into()) {
-            let verbs = command
-                .get_subcommands()
-                .flat_map(|it| it.get_all_aliases().chain([it.get_name()]));
+            let verbs = command.get_subcommands().map(clap::Command::get_name);
             let flags = command
                 .get_arguments()
                 .flat_map(|it| it.get_all_aliases().into_iter().flatten().chain(it.get_long()));

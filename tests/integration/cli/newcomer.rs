@@ -10,18 +10,18 @@ use crate::testkit::{
 /// A shell command, its exit code, and a string that must appear exactly once in its output. Later
 /// lines depend on earlier ones.
 const LINES: &str = r#"
-authrai agents ls --json | 0 | "name": "crawler"
-authrai agent describe CRAWLER -o json | 0 | "owner"
-authrai agent delete crawler | 64 | This revokes the agent crawler
-authrai delete agents crawler | 64 | 'agent revoke'
+authrai agents list | 64 | 'agent'
+authrai agent ls | 64 | 'list'
+authrai agent list --json | 0 | "name": "crawler"
+authrai agent get CRAWLER -o json | 0 | "owner"
+authrai agent revoke crawler | 64 | This revokes the agent crawler
+authrai revoke agent crawler | 64 | 'agent revoke'
 authrai offboard ada@example.com | 64 | 'person offboard'
 authrai doctor | 64 | 'cluster doctor'
-authrai domains list | 64 | 'org domain'
-authrai org domains ls | 0 | authrai org domain add
+authrai domain list | 64 | 'org domain'
+authrai org domain list | 0 | authrai org domain add
 authrai agent pause crawler | 0 | crawler is paused
 authrai token verify "$TOKEN" | 1 | authrai agent resume
-authrai agent enable crawler --json | 0 | "status": "active"
-authrai agent disable crawler --json | 0 | "status": "paused"
 authrai agent resume crawler --json | 0 | "status": "active"
 authrai person remove ada@example.com --yes | 64 | unrecognized subcommand 'remove'
 authrai webhook pause example.com | 64 | unrecognized subcommand 'pause'
@@ -48,21 +48,21 @@ authrai policy get "$AGENT" | 64 | is an agent, but this command needs a policy
 AUTHRAI_KEY=$TEST_KEY authrai agent get crawler | 1 | in the test environment
 AUTHRAI_KEY=$NARROW_KEY authrai token issue crawler --scope a | 1 | If you pass an ID, only the command
 AUTHRAI_KEY=$NARROW_KEY authrai token issue "$AGENT" --scope a --target-service b -q | 0 | rai_live_
-authrai agent add twin --owner y -q | 0 | already belongs to another agent
+authrai agent create twin --owner y -q | 0 | already belongs to another agent
 authrai agent revoke twin | 64 | Use the ID of one of these 2
 authrai agent revoke "$TWIN" --yes -q && authrai agent get twin -o json | 0 | "status": "active"
-authrai token issue crawler --scopes 'a b' --scope c --ttl 1h -o json | 0 | "c"
+authrai token issue crawler --scope 'a b' --scope c --ttl 1h -o json | 0 | "c"
 authrai token issue crawler --scope a --ttl soon | 64 | such as 90s
 authrai token issue crawler --scope a --ttl 2d | 1 | --ttl: must
 authrai token verify "Bearer \"$TOKEN\"" -o json | 0 | "valid": true
 authrai token verify - -o json <<< "Bearer $TOKEN" | 0 | "valid": true
-authrai token verify "$TOKEN" --scope other | 1 | insufficient_scope
-authrai audit list --token "$TOKEN" --since 2h -o json | 0 | "token.issued"
+authrai token verify "$TOKEN" --required-scope other | 1 | insufficient_scope
+authrai audit list --token-id "$TOKEN" --since 2h -o json | 0 | "token.issued"
 authrai audit list --agent crawler --to 2h -o json | 0 | "data": []
 authrai audit list --event token.isued | 1 | token.issued
 authrai search "Bearer $TOKEN" -q | 0 | tok_
 authrai key get "$TEST_KEY" -o json | 0 | "environment": "test"
-authrai person create Ada --email ada@example.com --role admn | 64 | Did you mean admin?
+authrai person create Ada --email ada@example.com --roles admn | 64 | Did you mean admin?
 authrai person get ada@example.com -o json | 0 | "name": "Ada Lovelace"
 authrai resource create https://files.example.com --name Files --scopes a,b -q | 0 | res_
 authrai token issue crawler --scope a --resource Files -o json | 0 | "https://files.example.com"
@@ -71,7 +71,7 @@ authrai token issue crawler --scope a --resource files -o json | 0 | "https://fi
 authrai token issue crawler --scope a --resource Fiels -q | 64 | Did you mean "Files"?
 authrai audit list --resource Fiels | 1 | Did you mean "Files"?
 authrai token list --target-service plain | 0 | No active tokens match
-authrai person grant list --resource Files -o json | 0 | "data": []
+authrai person grant list --resource-id Files -o json | 0 | "data": []
 authrai call decide t --token "$TOKEN" --resource Fiels | 64 | Did you mean "Files"?
 authrai token issue crawler --scope a,z --resource Files -q | 0 | Files does not define the scope 'z'
 authrai audit list --resource https://file.example.com | 1 | Did you mean "Files"?
@@ -82,6 +82,8 @@ authrai resource update Files --add-scope c --remove-scope b --json | 0 | "name"
 authrai policy create p --rules '[{"effect":"deny","scopes":["a b"]}]' | 1 | in 'a b'
 authrai policy create p --rules '[{effect: deny}]' | 64 | single-quote the whole value
 authrai key create spare --environment live -q && authrai key delete spare --yes | 0 | Deleted the API key spare
+authrai audit tail -f | 64 | unexpected argument '-f'
+authrai agent create x --owner y --scope a | 64 | unexpected argument '--scope'
 authrai search deploy-7 | 0 | --request-id
 authrai apply policies.yaml | 64 | --file <PATH>
 authrai agent create -f - <<< '[1]' | 65 | one object
@@ -94,7 +96,7 @@ authrai agent list --url "https${AUTHRAI_URL#http}" | 69 | needs http://
 authrai agent list --url "$NOBODY" | 69 | `authrai dev` starts one
 authrai cluster version | 0 | node    0.
 authrai cluster version --url "$NOBODY" | 0 | No response from
-authrai org settings set --default-effect allow --json | 0 | "default_effect": "allow"
+authrai org settings update --default-effect allow --json | 0 | "default_effect": "allow"
 authrai token verify token.txt | 1 | - < FILE
 authrai token issue crawler --scope a -o json|authrai token verify - | 1 | add -q
 authrai audit export - | 64 | cannot write to standard output

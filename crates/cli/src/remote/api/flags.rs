@@ -34,7 +34,7 @@ pub fn with_output(command: Command) -> Command {
                 .default_value_if("json", "true", "json")
                 .help("Output format"),
         )
-        .arg(flag::switch("json", "Same as --output json").conflicts_with("output").hide(true))
+        .arg(flag::switch("json", "Same as --output json").conflicts_with("output"))
         .arg(flag::switch("quiet", "Print only IDs, or the new secret or token").short('q'))
 }
 

@@ -37,7 +37,7 @@ struct Input<'a> {
 /// Flags that every command has.
 const RESERVED: [&str; 6] = ["url", "context", "ca-file", "output", "quiet", "file"];
 
-/// The flag that names a resource, and the hidden flag that accepts any target string.
+/// The flag that names a resource, and the one that accepts any target string.
 pub(super) const RESOURCE: &str = "resource";
 const TARGET_SERVICE: &str = "target-service";
 
@@ -51,6 +51,17 @@ impl Input<'_> {
         // `--q` would be too close to `-q`.
         let name = if self.name == "q" { "search".into() } else { self.name.replace('_', "-") };
         if RESERVED.contains(&name.as_str()) { format!("new-{name}") } else { name }
+    }
+
+    /// Returns the flag's second name, if it has one.
+    fn alias(&self) -> Option<&'static str> {
+        match self.name {
+            "agent_id" => Some("agent"),
+            "person_id" => Some("person"),
+            "policy_id" => Some("policy"),
+            "from" => Some("since"),
+            _ => None,
+        }
     }
 
     /// Returns the input's name as shown in help: `--owner` or `NAME`.
@@ -84,7 +95,7 @@ impl Input<'_> {
         let arg = if self.is_positional {
             arg.value_name(self.label())
         } else {
-            arg.long(self.flag()).value_name(self.kind.value_name())
+            arg.long(self.flag()).visible_aliases(self.alias()).value_name(self.kind.value_name())
         };
 
         match &self.kind {
@@ -110,7 +121,7 @@ impl Input<'_> {
         }
 
         let help = "Like --resource, but also takes a name that is not registered";
-        Some(flag::with_value(TARGET_SERVICE, "TEXT", help).conflicts_with(RESOURCE).hide(true))
+        Some(flag::with_value(TARGET_SERVICE, "TEXT", help).conflicts_with(RESOURCE))
     }
 
     /// Returns the flag's value, with names resolved to IDs or URLs.

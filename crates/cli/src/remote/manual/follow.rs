@@ -33,19 +33,19 @@ const EARLIER_EVENTS: u8 = 10;
 /// `authrai audit tail`
 pub fn tail_command() -> Command {
     let lines = "Start with this many past events [default: 10, or 0 with -o or -q]";
-    let lines = flag::with_value("lines", "NUMBER", lines).short('n').alias("limit");
-    let after = flag::with_value("after", "SEQ", "Start after this event").alias("after-seq");
+    let lines = flag::with_value("lines", "NUMBER", lines).short('n');
+    let after = flag::with_value("after", "SEQ", "Start after this event");
     let event = "Only show these events, such as token.denied or 'policy.*'";
+    let agent = flag::with_value("agent-id", "AGENT", "Only show this agent's events");
 
     Command::new("tail")
         .about("Print the latest audit events and follow new ones")
         .arg(
             flag::with_value("event", "LIST", event).action(ArgAction::Append).value_delimiter(','),
         )
-        .arg(flag::with_value("agent-id", "AGENT", "Only show this agent's events"))
+        .arg(agent.visible_alias("agent"))
         .arg(lines.value_parser(value_parser!(u8).range(..=100)).conflicts_with("after"))
         .arg(after.value_parser(value_parser!(u64)))
-        .arg(flag::switch("follow", "No effect: tail always follows").short('f').hide(true))
 }
 
 /// The events that a tail shows.

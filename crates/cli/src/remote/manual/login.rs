@@ -31,7 +31,7 @@ pub fn command() -> Command {
              in the process list.",
         )
         .arg(url.env(access::URL).default_value(access::DEFAULT_URL))
-        .arg(name.alias("context").default_value("default"))
+        .arg(name.default_value("default"))
         .args(Trust::flags())
 }
 

@@ -166,8 +166,8 @@ fn explain_empty_page(
     let is_filtered = request.query.iter().any(|(name, _)| !PAGING.contains(&name.as_str()));
     if operation.noun == "search" {
         let message = "No matches among the objects this key can read. For events, expired tokens \
-                       and deleted objects, use `authrai audit list` with --request-id, --token \
-                       or --about.";
+                       and deleted objects, use `authrai audit list` with --request-id, \
+                       --token-id or --about.";
         return Text::from(message).wrapped(room);
     }
     if is_filtered || page["has_more"] == true {
