@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::fs;
 
-use super::imports::is_word;
 use super::sources::{assert_none, production_files, root};
 
 /// Packages that a crate must not depend on, even indirectly or in its tests.
@@ -12,6 +11,7 @@ const FORBIDDEN: &[(&str, &[&str])] = &[
     ("authrai-cli", &["openraft", "ractor", "sled"]),
     ("authrai-gateway", &["authrai-cluster", "authrai-core"]),
     ("authrai-gateway-cli", &["openraft", "ractor", "sled"]),
+    ("authrai-logging", &["authrai-cli"]),
     ("authrai-net", &["authrai-core", "openraft", "ractor", "sled"]),
 ];
 
@@ -86,6 +86,10 @@ fn no_crate_has_a_forbidden_dependency() {
             assert!(!found.contains(package), "{name} depends on {package}");
         }
     }
+}
+
+fn is_word(character: char) -> bool {
+    character.is_alphanumeric() || character == '_'
 }
 
 /// Returns whether `code` contains `word` as a whole word.

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use super::imports::{Imports, cycles, has_glob_export};
-use super::sources::{CRATES, assert_none, production_files};
+use super::imports::{Imports, cycles};
+use super::sources::{assert_none, module, production_files};
 
 /// The layers of a folder, lowest first. Each lists its modules, and `*` stands for all others. A
 /// module may import only from its own layer and lower ones.
@@ -41,12 +41,6 @@ fn edges(imports: &Imports) -> impl Iterator<Item = (&str, &str)> {
     imports.iter().flat_map(|(from, all)| all.iter().map(move |to| (from.as_str(), to.as_str())))
 }
 
-/// Returns the segments of a file's module, starting at the repository root.
-fn module(file: &str) -> Vec<&str> {
-    let own_file = ["/mod.rs", "/lib.rs", "/main.rs", ".rs"];
-    own_file.iter().find_map(|end| file.strip_suffix(end)).unwrap_or(file).split('/').collect()
-}
-
 /// Returns the imports between sibling modules at every level. A module includes its folder.
 fn between_siblings(imports: &Imports) -> Imports {
     let mut siblings = Imports::new();
@@ -59,32 +53,28 @@ fn between_siblings(imports: &Imports) -> Imports {
     siblings
 }
 
-#[test]
-fn no_files_import_each_other_in_a_cycle() {
-    let found = CRATES.iter().flat_map(|member| cycles(&member.imports));
-    assert_none(&found.map(|files| format!("cycle: {}", files.join(", "))).collect::<Vec<_>>());
-}
-
-#[test]
-fn no_sibling_folders_import_each_other_in_a_cycle() {
-    let found = CRATES.iter().flat_map(|member| cycles(&between_siblings(&member.imports)));
+/// Describes each cycle between files or sibling folders, and each import from a higher layer.
+pub fn violations(imports: &Imports) -> Vec<String> {
     let is_noun = |module: &str| module.rsplit_once('/').is_some_and(|(dir, _)| dir == CORE);
-    let found = found.filter(|modules| !is_noun(&modules[0]));
-    assert_none(&found.map(|modules| format!("cycle: {}", modules.join(", "))).collect::<Vec<_>>());
-}
+    let mut found = cycles(&between_siblings(imports));
+    found.retain(|modules| !is_noun(&modules[0]));
+    found.extend(cycles(imports));
+    let mut violations: Vec<_> =
+        found.iter().map(|cycle| format!("cycle: {}", cycle.join(", "))).collect();
 
-#[test]
-fn a_cycle_between_folders_is_found_even_if_no_files_form_one() {
-    let imports = [("p/a/x.rs", "p/b/mod.rs"), ("p/b/y.rs", "p/a.rs"), ("p/mod.rs", "p/b/y.rs")];
-    let imports = imports.map(|(from, to)| (from.to_owned(), [to.to_owned()].into())).into();
-    assert_eq!(cycles(&imports), [[""; 0]; 0]);
-    assert_eq!(cycles(&between_siblings(&imports)), [["p/a", "p/b"]]);
+    for (dir, layers) in LAYERS {
+        violations.extend(upward_imports(imports, |file| layer(layers, child_of(dir, file)?)));
+    }
+    violations.extend(upward_imports(imports, |file| {
+        layer(CORE_FILES, file.strip_prefix(CORE)?.rsplit('/').next()?)
+    }));
+    violations
 }
 
 /// Returns the name of the module directly below `dir` that contains `file`.
 fn child_of<'a>(dir: &str, file: &'a str) -> Option<&'a str> {
-    let depth = dir.split('/').count();
-    module(file).get(depth).copied().filter(|_| file.starts_with(&format!("{dir}/")))
+    file.strip_prefix(dir)?.strip_prefix('/')?;
+    module(file).get(dir.split('/').count()).copied()
 }
 
 /// Returns the layer that lists `name`, or else the one that lists `*`.
@@ -94,22 +84,9 @@ fn layer(layers: &[&str], name: &str) -> Option<usize> {
 }
 
 /// Describes each import of a file with a higher rank. Ignores files without a rank.
-fn upward_imports(rank: impl Fn(&str) -> Option<usize>) -> Vec<String> {
-    let all = CRATES.iter().flat_map(|member| edges(&member.imports));
-    let upward = all.filter(|(from, to)| rank(from).is_some() && rank(from) < rank(to));
+fn upward_imports(imports: &Imports, rank: impl Fn(&str) -> Option<usize>) -> Vec<String> {
+    let upward = edges(imports).filter(|(from, to)| rank(from).is_some() && rank(from) < rank(to));
     upward.map(|(from, to)| format!("{from}: imports {to} from a higher layer")).collect()
-}
-
-#[test]
-fn layers_import_only_lower_ones() {
-    let in_folder = |(dir, layers): &(&str, &[&str])| {
-        upward_imports(|file| layer(layers, child_of(dir, file)?))
-    };
-    let mut violations: Vec<_> = LAYERS.iter().flat_map(in_folder).collect();
-    violations.extend(upward_imports(|file| {
-        layer(CORE_FILES, file.strip_prefix(CORE)?.rsplit('/').next()?)
-    }));
-    assert_none(&violations);
 }
 
 #[test]
@@ -123,20 +100,6 @@ fn the_layers_list_exactly_the_modules_that_exist() {
         let listed = layers.iter().flat_map(|layer| layer.split(' '));
         let missing = listed.filter(|name| *name != "*" && !modules.contains(name));
         violations.extend(missing.map(|name| format!("{dir}/{name} does not exist")));
-    }
-    assert_none(&violations);
-}
-
-#[test]
-fn paths_show_where_an_item_lives() {
-    let mut violations = Vec::new();
-    for file in production_files() {
-        if has_glob_export(&file.text) {
-            violations.push(format!("{}: name each re-exported item", file.path));
-        }
-        if file.code().contains("super::super::") {
-            violations.push(format!("{}: write `crate::…`, not `super::super::…`", file.path));
-        }
     }
     assert_none(&violations);
 }

@@ -1,10 +1,11 @@
 //! Reads the workspace's Rust files, and separates production code from tests.
 
+use std::collections::HashSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
-use super::imports::{Crate, Imports};
+use regex::Regex;
 
 pub struct Source {
     /// Relative to the repository root.
@@ -34,32 +35,44 @@ impl Source {
     }
 }
 
-/// One of the crates that make up the binary.
-pub struct Member {
-    /// The files that are not test-only.
-    pub files: Vec<Source>,
-    pub imports: Imports,
-}
-
-pub static CRATES: LazyLock<Vec<Member>> = LazyLock::new(|| {
-    let entries = fs::read_dir(root().join("crates")).unwrap();
-    let dirs = entries.map(|entry| format!("crates/{}/src", entry.unwrap().file_name().display()));
-    dirs.chain(["src", "cluster/src", "sdk/rust/src"].map(str::to_owned))
-        .map(|dir| member(&dir))
-        .collect()
+/// Matches the declaration of a test-only module, as rustfmt writes it.
+static TEST_MODULE: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r"\n#\[cfg\((?:any\()?test.*\n(?:#\[.*\n)*(?:pub\S* )?mod (\w+);").unwrap()
 });
 
-fn member(dir: &str) -> Member {
-    let mut files = sources(&[dir]);
-    let inside = files.iter().map(|file| (&file.path[dir.len() + 1..], file.text.as_str()));
-    let imports = Crate::new(dir, inside).imports();
-    files.retain(|file| imports.contains_key(&file.path));
-    Member { files, imports }
+static PRODUCTION_FILES: LazyLock<Vec<Source>> = LazyLock::new(|| {
+    let mut files = sources(&["src", "cluster/src", "crates", "sdk/rust/src"]);
+    files.retain(|file| module(&file.path).contains(&"src"));
+    without_test_files(files)
+});
+
+/// Returns the files of the binary's crates that are not test-only.
+pub fn production_files() -> impl Iterator<Item = &'static Source> {
+    PRODUCTION_FILES.iter()
 }
 
-/// Returns the files of all [`CRATES`] that are not test-only.
-pub fn production_files() -> impl Iterator<Item = &'static Source> {
-    CRATES.iter().flat_map(|member| &member.files)
+/// Removes the modules whose names end in `tests` or that only tests compile, with their children.
+pub fn without_test_files(mut files: Vec<Source>) -> Vec<Source> {
+    let mut test_modules = HashSet::new();
+    for file in &files {
+        for declaration in TEST_MODULE.captures_iter(&file.text) {
+            test_modules.insert(format!("{}/{}", module(&file.path).join("/"), &declaration[1]));
+        }
+    }
+
+    files.retain(|file| {
+        let module = module(&file.path);
+        let is_declared =
+            (1..=module.len()).any(|end| test_modules.contains(&module[..end].join("/")));
+        !is_declared && !module.iter().any(|segment| segment.ends_with("tests"))
+    });
+    files
+}
+
+/// Returns the segments of a file's module, starting at the repository root.
+pub fn module(file: &str) -> Vec<&str> {
+    let own_file = ["/mod.rs", "/lib.rs", "/main.rs", ".rs"];
+    own_file.iter().find_map(|end| file.strip_suffix(end)).unwrap_or(file).split('/').collect()
 }
 
 pub fn root() -> &'static Path {
