@@ -22,7 +22,7 @@ use std::process::ExitCode;
 
 use authrai_cli::output::print;
 use authrai_cli::{Exit, Failure, agent, audit, completions, key, output, remote, usage};
-use authrai_sys::variables;
+use authrai_sys::{output::within_timeout, variables};
 use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand, error::ErrorKind};
 use clap_complete::{CompleteEnv, Shell};
 
@@ -273,7 +273,7 @@ fn report(result: Result<(), Failure>) -> ExitCode {
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(Failure { exit, message, .. }) => {
-            output::within_timeout(move || output::note(&message));
+            within_timeout(move || output::note(&message));
             ExitCode::from(exit as u8)
         }
     }

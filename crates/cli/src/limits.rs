@@ -1,9 +1,6 @@
-//! Limits on CLI output and the audit monitor.
+//! Limits on the audit monitor.
 //!
 //! Each name includes its unit.
-
-/// How long a node waits on blocked output before it continues or exits.
-pub const OUTPUT_PATIENCE_MS: u64 = 1_500;
 
 /// How long a signed checkpoint may remain unproven, for example while all nodes are lagging.
 pub const MONITOR_PATIENCE_S: u64 = 300;

@@ -6,11 +6,9 @@ use std::{
     io::{self, BufReader, Write},
     os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
-    sync::mpsc,
-    thread,
-    time::Duration,
 };
 
+use authrai_sys::output::within_timeout;
 pub use authrai_text::units::counted;
 use authrai_text::untrusted;
 use clap::builder::{PathBufValueParser, TypedValueParser};
@@ -18,7 +16,6 @@ use indicatif::ProgressBarIter;
 use tempfile::NamedTempFile;
 
 use super::{Exit, Failure, progress};
-use crate::limits::OUTPUT_PATIENCE_MS;
 
 const READ_AHEAD_BYTES: usize = 256 * 1024;
 
@@ -85,21 +82,6 @@ pub fn new_file() -> impl TypedValueParser<Value = PathBuf> {
         }
         Ok(path)
     })
-}
-
-/// Runs `write` on its own thread, returning `None` on timeout. Without the timeout, writing to a
-/// full pipe that nobody reads would block the process forever.
-pub fn within_timeout<T: Send + 'static>(write: impl FnOnce() -> T + Send + 'static) -> Option<T> {
-    let (sender, receiver) = mpsc::channel();
-    thread::Builder::new()
-        .name("output".to_owned())
-        .spawn(move || {
-            // The receiver is gone after the timeout.
-            let _ = sender.send(write());
-        })
-        .ok()?;
-
-    receiver.recv_timeout(Duration::from_millis(OUTPUT_PATIENCE_MS)).ok()
 }
 
 /// Writes `text` to stdout from a running node. A failure is logged and does not stop the node;

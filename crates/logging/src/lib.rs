@@ -15,8 +15,9 @@ use std::io::{self, IsTerminal};
 use std::panic;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use authrai_cli::{Failure, output::within_timeout};
 use authrai_sys::log_limit::{self, log_limited};
+use authrai_sys::output::within_timeout;
+use authrai_sys::variables::InvalidVariables;
 use json_subscriber::JsonLayer;
 use opentelemetry_sdk::trace::SdkTracerProvider;
 use tracing::{Level, Subscriber, subscriber::with_default};
@@ -64,7 +65,11 @@ impl Drop for LogGuard {
 ///
 /// # Errors
 /// If the trace export variables are invalid.
-pub fn start(node: Option<u64>, format: Format, level: Level) -> Result<LogGuard, Failure> {
+pub fn start(
+    node: Option<u64>,
+    format: Format,
+    level: Level,
+) -> Result<LogGuard, InvalidVariables> {
     let queue = NonBlockingBuilder::default()
         .lossy(true)
         .buffered_lines_limit(LOG_LINES_WAITING_MAX)

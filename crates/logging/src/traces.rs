@@ -4,8 +4,7 @@
 //! `OTEL_EXPORTER_OTLP_ENDPOINT` or its traces variant is set. If the collector is slow or down,
 //! spans are dropped; requests are never delayed.
 
-use authrai_cli::{Exit, Failure};
-use authrai_sys::variables;
+use authrai_sys::variables::{self, InvalidVariables};
 use opentelemetry::{KeyValue, global, trace::TracerProvider};
 use opentelemetry_otlp::SpanExporter;
 use opentelemetry_sdk::{
@@ -24,7 +23,7 @@ const ENDPOINTS: [&str; 2] = ["OTEL_EXPORTER_OTLP_ENDPOINT", "OTEL_EXPORTER_OTLP
 ///
 /// # Errors
 /// If the exporter rejects a variable's value.
-pub fn provider(node: Option<u64>) -> Result<Option<SdkTracerProvider>, Failure> {
+pub fn provider(node: Option<u64>) -> Result<Option<SdkTracerProvider>, InvalidVariables> {
     // The library does not read these two switches, and would default to a collector on localhost.
     let is_off = env_or_empty("OTEL_SDK_DISABLED").eq_ignore_ascii_case("true")
         || env_or_empty("OTEL_TRACES_EXPORTER").eq_ignore_ascii_case("none")
@@ -35,10 +34,9 @@ pub fn provider(node: Option<u64>) -> Result<Option<SdkTracerProvider>, Failure>
 
     variables::check(variables::PROXIES)?;
     let exporter = SpanExporter::builder().with_http().build().map_err(|error| {
-        Failure::new(
-            Exit::Config,
-            format!("cannot export traces: {error}. Check the OTEL_EXPORTER_OTLP_* variables"),
-        )
+        InvalidVariables(format!(
+            "cannot export traces: {error}. Check the OTEL_EXPORTER_OTLP_* variables"
+        ))
     })?;
     let provider = SdkTracerProvider::builder()
         .with_batch_exporter(exporter)

@@ -14,7 +14,7 @@ pub struct Rule(&'static str, Format);
 /// One line per invalid variable.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
-pub struct InvalidVariables(String);
+pub struct InvalidVariables(pub String);
 
 /// The async runtime.
 pub const RUNTIME: &[Rule] = &[Rule("TOKIO_WORKER_THREADS", Format::Threads)];
