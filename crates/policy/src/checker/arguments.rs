@@ -13,10 +13,10 @@ use authrai_core::{
 use super::{
     Level,
     budget::{Budget, OverBudget},
-    coverage::{Coverage, EntryMatch, is_catch_all},
     grouping::{self, Group, Member, Role},
     inventory::Inventory,
     issue::{Cause, Issue},
+    tool_matches::{EntryMatch, ToolMatches, is_catch_all},
     tools::explain_missing_list,
     typing::{self, Fix, Outcome, Site, TypeError, TypeErrorKind},
     wording::{Speller, list, quoted_list},
@@ -33,7 +33,7 @@ pub struct Expression<'r, 'a> {
     pub outline: &'r Outline,
     /// For a cost: the rule's condition, which may prove that an argument is present.
     pub given: Option<&'r Outline>,
-    pub coverage: &'r Coverage<'a>,
+    pub matched: &'r ToolMatches<'a>,
 }
 
 /// The outcomes of one check across all tools.
@@ -61,7 +61,7 @@ impl<'a> Expression<'_, 'a> {
         let throttle = self.rule.throttle().filter(|_| self.field == "cost");
         let cost = throttle.and_then(|throttle| throttle.cost.as_deref());
         let groups =
-            grouping::group(self.outline, cost.is_some(), self.coverage, inventory, budget)?;
+            grouping::group(self.outline, cost.is_some(), self.matched, inventory, budget)?;
         let mut tallies: BTreeMap<Site, Tally<'_, 'a>> = BTreeMap::new();
         let mut without_schema = Vec::new();
 
@@ -122,7 +122,7 @@ impl<'a> Expression<'_, 'a> {
             TypeErrorKind::Doubtful if has_named => {}
             _ if tally.has_pass => verdict.level = Level::Note,
             TypeErrorKind::Doubtful => {}
-            _ if tally.is_undecided || !self.coverage.is_fully_listed() => {}
+            _ if tally.is_undecided || !self.matched.is_fully_listed() => {}
             // Keep this a warning, so that a tool can be hidden even if a rule still refers to its
             // old schema.
             _ if has_hidden_tool => verdict.is_excused = true,
@@ -194,7 +194,7 @@ impl<'a> Expression<'_, 'a> {
             Fix::Name { given, object, is_top_level } => {
                 let mut advice = suggest_name(given, *object, *is_top_level, verdict, speller);
                 let is_shared_rule =
-                    self.coverage.picks().count() > members(&verdict.groups).count();
+                    self.matched.picks().count() > members(&verdict.groups).count();
                 if verdict.is_named && is_shared_rule {
                     advice += " If it is meant for another tool, split the rule, or compare \
                                call.tool first.";
@@ -220,11 +220,11 @@ impl<'a> Expression<'_, 'a> {
         let has_catch_all = entries.iter().any(|entry| is_catch_all(entry));
         let has_warning = entries
             .iter()
-            .zip(&self.coverage.entries)
-            .any(|(entry, matched)| *matched == EntryMatch::Nothing && !is_catch_all(entry));
-        if has_catch_all && !has_warning && !self.coverage.is_fully_listed() {
+            .zip(&self.matched.entries)
+            .any(|(entry, found)| *found == EntryMatch::Nothing && !is_catch_all(entry));
+        if has_catch_all && !has_warning && !self.matched.is_fully_listed() {
             let message =
-                format!("The arguments are unchecked, {}", explain_missing_list(self.coverage));
+                format!("The arguments are unchecked, {}", explain_missing_list(self.matched));
             issues.push(Issue::warning(self.field, message));
         }
     }

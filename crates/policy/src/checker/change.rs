@@ -12,7 +12,7 @@ use authrai_core::{
 use super::{
     Checker, Finding, Level, Subject,
     budget::{Budget, OverBudget, VALUE_STEPS},
-    escapes,
+    coverage,
     inventory::Inventory,
     issue::{Cause, Issue},
     references,
@@ -52,7 +52,7 @@ pub(super) fn check_within(
         classifier.classify(task, issues, checker)
     });
 
-    escapes::check(before, &resources, agents, &mut checker, &mut report);
+    coverage::check(before, &resources, agents, &mut checker, &mut report);
 
     checker.advise(&affected.in_changed_policies, &mut report);
     report.finish()

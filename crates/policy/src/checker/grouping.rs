@@ -6,8 +6,8 @@ use authrai_core::protected_resource::{ProtectedResource, Tool};
 
 use super::{
     budget::{Budget, OverBudget, VALUE_STEPS},
-    coverage::Coverage,
     inventory::{Inventory, ListedTool, ROOT},
+    tool_matches::ToolMatches,
     wording::fold_name,
 };
 use crate::condition::{Matcher, Outline};
@@ -74,7 +74,7 @@ impl Partition {
 pub fn group<'a>(
     outline: &Outline,
     is_cost: bool,
-    coverage: &Coverage<'a>,
+    matched: &ToolMatches<'a>,
     inventory: &mut Inventory<'a>,
     budget: &mut Budget,
 ) -> Result<Vec<Group<'a>>, OverBudget> {
@@ -87,7 +87,7 @@ pub fn group<'a>(
 
     let mut partition = Partition::default();
     let mut groups: Vec<Option<Group<'a>>> = Vec::new();
-    for selection in coverage.listed.iter().filter(|selection| !selection.picks.is_empty()) {
+    for selection in matched.listed.iter().filter(|selection| !selection.picks.is_empty()) {
         let listing = &selection.listing;
         let index = inventory.arguments(listing, budget)?;
         budget.spend(names.len() * VALUE_STEPS + listing.tools.len() / VALUE_STEPS)?;

@@ -12,7 +12,6 @@ mod catalog;
 mod change;
 mod contradictions;
 mod coverage;
-mod escapes;
 mod finding;
 mod grouping;
 mod inventory;
@@ -30,6 +29,7 @@ mod task;
 #[cfg(test)]
 mod tests;
 mod token_only;
+mod tool_matches;
 mod tools;
 mod typing;
 mod wording;
@@ -44,7 +44,7 @@ use self::{
 };
 pub use self::{
     change::check_change,
-    escapes::describe_coverage,
+    coverage::describe_coverage,
     finding::{Finding, Level, Subject},
     known::Known,
     task::Duty,

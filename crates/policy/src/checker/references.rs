@@ -5,10 +5,10 @@ use authrai_core::{policy::Rule, protected_resource::ProtectedResource, token::A
 use super::{
     Level, arguments,
     budget::{Budget, OverBudget},
-    coverage::{Coverage, is_catch_all},
     inventory::Inventory,
     issue::{Cause, Issue},
     outlines::{Outlines, expressions},
+    tool_matches::{ToolMatches, is_catch_all},
     tools::ToolNames,
 };
 use crate::condition::Test;
@@ -45,22 +45,22 @@ pub fn check<'a>(
         return Ok(());
     }
 
-    let coverage = Coverage::of(rule, inventory, budget)?;
-    if coverage.has_missing_resource && coverage.listed.is_empty() {
+    let matched = ToolMatches::of(rule, inventory, budget)?;
+    if matched.has_missing_resource && matched.listed.is_empty() {
         return Ok(());
     }
-    ToolNames { rule, coverage: &coverage, inventory, budget, issues }.check_lists()?;
+    ToolNames { rule, matched: &matched, inventory, budget, issues }.check_lists()?;
 
     // The condition is visited first, so the cost can be checked assuming that the condition holds.
     let mut given = None;
     for (field, text) in relevant_expressions(rule) {
         let outline = outlines.get(text, budget)?;
-        let mut names = ToolNames { rule, coverage: &coverage, inventory, budget, issues };
+        let mut names = ToolNames { rule, matched: &matched, inventory, budget, issues };
         names.check_expression(field, outline)?;
 
         if outline.reads_arguments() {
             let expression =
-                arguments::Expression { rule, field, outline, given, coverage: &coverage };
+                arguments::Expression { rule, field, outline, given, matched: &matched };
             expression.check(inventory, budget, issues)?;
         }
         given = Some(outline);

@@ -11,8 +11,8 @@ use authrai_core::{
 
 use super::{
     budget::{Budget, OverBudget, VALUE_STEPS, pattern_steps},
-    coverage::ToolPattern,
     outlines::mentions,
+    tool_matches::ToolPattern,
 };
 
 /// The strongest effect that a change can have on a rule.

@@ -5,9 +5,9 @@ use authrai_core::{glob::Glob, policy::Rule};
 use super::{
     Level,
     budget::{Budget, OverBudget, pattern_steps},
-    coverage::{Coverage, EntryMatch, is_catch_all},
     inventory::Inventory,
     issue::Issue,
+    tool_matches::{EntryMatch, ToolMatches, is_catch_all},
     wording::{format_resources, quoted_list},
 };
 use crate::condition::{Matcher, Outline, Test};
@@ -15,7 +15,7 @@ use crate::condition::{Matcher, Outline, Test};
 /// Checks the tool names in one rule.
 pub struct ToolNames<'r, 'a> {
     pub rule: &'r Rule,
-    pub coverage: &'r Coverage<'a>,
+    pub matched: &'r ToolMatches<'a>,
     pub inventory: &'r mut Inventory<'a>,
     pub budget: &'r mut Budget,
     pub issues: &'r mut Vec<Issue<'a>>,
@@ -31,14 +31,14 @@ impl ToolNames<'_, '_> {
     }
 
     fn check_tools(&mut self) {
-        let coverage = self.coverage;
+        let matched = self.matched;
         let entries = self.rule.tools.as_deref().unwrap_or_default();
         let matches_nothing = !entries.iter().any(|entry| is_catch_all(entry))
-            && coverage.entries.iter().all(|matched| *matched == EntryMatch::Nothing);
+            && matched.entries.iter().all(|found| *found == EntryMatch::Nothing);
 
-        for (index, (entry, matched)) in entries.iter().zip(&coverage.entries).enumerate() {
+        for (index, (entry, found)) in entries.iter().zip(&matched.entries).enumerate() {
             let field = format!("tools[{index}]");
-            match matched {
+            match found {
                 EntryMatch::Nothing if !is_catch_all(entry) => {
                     let is_error = matches_nothing || !entry.contains('*');
                     let issue = self.unmatched_tool_issue(field, entry, is_error);
@@ -57,17 +57,15 @@ impl ToolNames<'_, '_> {
 
         // Warn about missing tool lists only if the rule has `resources`. Otherwise, assume that a
         // tool name refers to the resource that lists it.
-        let is_reported = coverage.entries.contains(&EntryMatch::Nothing);
+        let is_reported = matched.entries.contains(&EntryMatch::Nothing);
         let names_tools = entries.iter().any(|entry| !is_catch_all(entry));
         if self.rule.resources.is_some()
-            && !coverage.unlisted.is_empty()
+            && !matched.unlisted.is_empty()
             && !is_reported
             && names_tools
         {
-            let message = format!(
-                "The rule's tools are partly unchecked, {}",
-                explain_missing_list(coverage)
-            );
+            let message =
+                format!("The rule's tools are partly unchecked, {}", explain_missing_list(matched));
             self.issues.push(Issue::warning("tools", message));
         }
     }
@@ -80,15 +78,15 @@ impl ToolNames<'_, '_> {
         entry: &str,
         is_error: bool,
     ) -> Issue<'static> {
-        let coverage = self.coverage;
-        let names = coverage.all_tools().map(|tool| tool.name.as_str());
+        let matched = self.matched;
+        let names = matched.all_tools().map(|tool| tool.name.as_str());
         let mut hint = self.inventory.speller.hint(entry, names);
         if entry.contains(".*") {
             hint =
                 format!(" It is not a regular expression; write {:?}.", entry.replace(".*", "*"));
         }
 
-        if !coverage.is_fully_listed() {
+        if !matched.is_fully_listed() {
             if is_error && self.is_mistyped(entry) {
                 let message = format!(
                     "No resource lists the tool {entry:?}.{hint} If it belongs to a resource \
@@ -97,14 +95,12 @@ impl ToolNames<'_, '_> {
                 return Issue::new(Level::Error, field, message);
             }
 
-            let message = format!(
-                "The tool {entry:?} is unchecked, {}{hint}",
-                explain_missing_list(coverage)
-            );
+            let message =
+                format!("The tool {entry:?} is unchecked, {}{hint}", explain_missing_list(matched));
             return Issue::warning(field, message);
         }
 
-        let resources = format_resources(&coverage.listed_resources());
+        let resources = format_resources(&matched.listed_resources());
         let fix = if hint.is_empty() { self.fix_without_hint(entry) } else { hint };
         let level = if is_error { Level::Error } else { Level::Warning };
         Issue::new(level, field, format!("{entry:?} matches no tool of {resources}.{fix}"))
@@ -112,7 +108,7 @@ impl ToolNames<'_, '_> {
 
     /// Whether the entry is probably a typo, rather than a tool of a resource without a tool list.
     fn is_mistyped(&mut self, entry: &str) -> bool {
-        let names = self.coverage.all_tools().map(|tool| tool.name.as_str());
+        let names = self.matched.all_tools().map(|tool| tool.name.as_str());
         self.rule.resources.is_none() && self.inventory.speller.correct_typo(entry, names).is_some()
     }
 
@@ -127,23 +123,22 @@ impl ToolNames<'_, '_> {
             }
         }
 
-        let count =
-            self.coverage.listed.iter().map(|selection| selection.listing.tools.len()).sum();
+        let count = self.matched.listed.iter().map(|selection| selection.listing.tools.len()).sum();
         if count == 0 {
             return " Add the tool to the resource first.".to_owned();
         }
 
-        let names = quoted_list(count, self.coverage.all_tools().map(|tool| tool.name.as_str()));
+        let names = quoted_list(count, self.matched.all_tools().map(|tool| tool.name.as_str()));
         format!(" Choose from {names}, or add the tool to its resource first.")
     }
 
     fn check_scopes(&mut self) {
-        let coverage = self.coverage;
-        let is_empty = coverage.is_fully_listed()
-            && coverage.picks().next().is_none()
-            && !coverage.entries.contains(&EntryMatch::Nothing);
+        let matched = self.matched;
+        let is_empty = matched.is_fully_listed()
+            && matched.picks().next().is_none()
+            && !matched.entries.contains(&EntryMatch::Nothing);
 
-        let message = match coverage.outside_scopes {
+        let message = match matched.outside_scopes {
             Some(tool) => format!(
                 "The rule skips the tool {:?}, whose scope is {:?}. Add that, or omit scopes.",
                 tool.name, tool.scope
@@ -157,16 +152,16 @@ impl ToolNames<'_, '_> {
     }
 
     fn check_except_tools(&mut self) {
-        let coverage = self.coverage;
-        let entries = self.rule.except_tools.iter().flatten().zip(&coverage.used_exceptions);
+        let matched = self.matched;
+        let entries = self.rule.except_tools.iter().flatten().zip(&matched.used_exceptions);
         for (index, (entry, is_used)) in entries.enumerate() {
             if *is_used || is_catch_all(entry) {
                 continue;
             }
 
-            let names = coverage.picks().map(|(_, tool)| tool.name.as_str());
+            let names = matched.picks().map(|(_, tool)| tool.name.as_str());
             let hint = self.inventory.speller.hint(entry, names);
-            let message = if coverage.is_fully_listed() {
+            let message = if matched.is_fully_listed() {
                 format!(
                     "{entry:?} exempts none of the tools that the rule selects.{hint} Correct or \
                      remove it; exceptions are case-sensitive."
@@ -174,7 +169,7 @@ impl ToolNames<'_, '_> {
             } else {
                 format!(
                     "The exception {entry:?} is unchecked, {}{hint}",
-                    explain_missing_list(coverage)
+                    explain_missing_list(matched)
                 )
             };
             self.issues.push(Issue::warning(format!("except_tools[{index}]"), message));
@@ -182,22 +177,22 @@ impl ToolNames<'_, '_> {
     }
 
     fn check_except_scopes(&mut self) -> Result<(), OverBudget> {
-        let coverage = self.coverage;
+        let matched = self.matched;
         for (index, entry) in self.rule.except_scopes.iter().flatten().enumerate() {
             let glob = Glob::new(entry);
-            let results = scopes(coverage).map(|scope| glob.matches(scope));
+            let results = scopes(matched).map(|scope| glob.matches(scope));
             if self.budget.any(pattern_steps([entry]), results)? {
                 continue;
             }
 
-            let message = if coverage.listed.is_empty() {
+            let message = if matched.listed.is_empty() {
                 format!(
                     "{entry:?} can only exempt listed tools, and is unchecked {}",
-                    explain_missing_list(coverage)
+                    explain_missing_list(matched)
                 )
             } else {
-                let resources = format_resources(&coverage.listed_resources());
-                let hint = self.inventory.speller.hint(entry, scopes(coverage));
+                let resources = format_resources(&matched.listed_resources());
+                let hint = self.inventory.speller.hint(entry, scopes(matched));
                 format!("{entry:?} matches no scope of {resources}.{hint} Correct or remove it.")
             };
             self.issues.push(Issue::warning(format!("except_scopes[{index}]"), message));
@@ -207,7 +202,7 @@ impl ToolNames<'_, '_> {
 
     /// Reports exceptions that leave nothing for the rule to match.
     fn check_exemptions(&mut self) -> Result<(), OverBudget> {
-        let coverage = self.coverage;
+        let matched = self.matched;
         let tools = self.rule.tools.as_deref().unwrap_or_default();
         let names = self.rule.except_tools.as_deref().unwrap_or_default();
         let exempt_scopes = self.rule.except_scopes.as_deref().unwrap_or_default();
@@ -218,7 +213,7 @@ impl ToolNames<'_, '_> {
         let is_canceled =
             tools.iter().all(|entry| name_globs.iter().any(|name| name.matches(entry)));
         let exempts_all_listed =
-            coverage.picks().next().is_some() && coverage.picks().all(|(pick, _)| pick.is_exempt);
+            matched.picks().next().is_some() && matched.picks().all(|(pick, _)| pick.is_exempt);
         if !is_canceled && !exempts_all_listed {
             return Ok(());
         }
@@ -226,7 +221,7 @@ impl ToolNames<'_, '_> {
         // An allowlist may exempt every current tool, and still restrict future ones.
         let scope_globs: Vec<_> = exempt_scopes.iter().map(|scope| Glob::new(scope)).collect();
         let unexempt =
-            scopes(coverage).map(|scope| !scope_globs.iter().any(|glob| glob.matches(scope)));
+            scopes(matched).map(|scope| !scope_globs.iter().any(|glob| glob.matches(scope)));
         let can_match_new_tool = !is_canceled
             && tools.iter().any(|entry| entry.contains('*'))
             && self.budget.any(1 + pattern_steps(exempt_scopes), unexempt)?;
@@ -259,14 +254,14 @@ impl ToolNames<'_, '_> {
         field: &str,
         matcher: Matcher<'_>,
     ) -> Result<Option<Issue<'static>>, OverBudget> {
-        let coverage = self.coverage;
-        let selected = coverage.picks().map(|(_, tool)| matcher.matches(&tool.name));
+        let matched = self.matched;
+        let selected = matched.picks().map(|(_, tool)| matcher.matches(&tool.name));
         if self.budget.any(matcher.steps(), selected)? {
             return Ok(None);
         }
 
         let text = matcher.text;
-        let listed = coverage.all_tools().map(|tool| matcher.matches(&tool.name));
+        let listed = matched.all_tools().map(|tool| matcher.matches(&tool.name));
         if self.budget.any(matcher.steps(), listed)? {
             let message = format!(
                 "{text:?} only matches tools that the rule does not select. Add them to tools, or \
@@ -285,21 +280,21 @@ impl ToolNames<'_, '_> {
 }
 
 /// Returns the scopes of the resources that list their tools.
-fn scopes<'a>(coverage: &Coverage<'a>) -> impl Iterator<Item = &'a str> {
-    let resources = coverage.listed.iter().map(|selection| selection.listing.resource);
+fn scopes<'a>(matched: &ToolMatches<'a>) -> impl Iterator<Item = &'a str> {
+    let resources = matched.listed.iter().map(|selection| selection.listing.resource);
     resources.flat_map(|resource| &resource.scopes).map(|scope| scope.name.as_str())
 }
 
 /// Returns the "because …" clause and the fix for a warning about a missing tool list.
-pub fn explain_missing_list(coverage: &Coverage<'_>) -> String {
-    if coverage.unlisted.is_empty() {
+pub fn explain_missing_list(matched: &ToolMatches<'_>) -> String {
+    if matched.unlisted.is_empty() {
         return "because the rule covers no registered resource that lists it. Register the \
                 resource with its tools."
             .to_owned();
     }
 
-    let resources = format_resources(&coverage.unlisted);
-    let narrow = if coverage.listed.is_empty() { "" } else { ", or narrow the rule's resources" };
+    let resources = format_resources(&matched.unlisted);
+    let narrow = if matched.listed.is_empty() { "" } else { ", or narrow the rule's resources" };
     format!(
         "because there is no tool list for {resources}. Add one (`authrai resource tools URL` \
          prints it){narrow}."

@@ -1,4 +1,5 @@
-//! One write cannot both take something out of a restricting rule and add something outside it.
+//! The coverage rule: one write cannot both take something out of a restricting rule and add
+//! something outside it.
 //!
 //! A rule covers the agents and callable tools that it selects, each tool with the declarations
 //! that the rule reads. Unless the write edits the rule, losing a member while a new or changed one

@@ -1,4 +1,4 @@
-//! Finds the resources and tools that a call rule covers.
+//! Finds the resources and tools that a call rule matches.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use super::{
     inventory::{Inventory, Listing},
 };
 
-pub struct Coverage<'a> {
+pub struct ToolMatches<'a> {
     pub listed: Vec<Selection<'a>>,
     /// The resources without a tool list.
     pub unlisted: Vec<&'a ProtectedResource>,
@@ -85,7 +85,7 @@ pub fn is_catch_all(pattern: &str) -> bool {
     !pattern.is_empty() && pattern.bytes().all(|byte| byte == b'*')
 }
 
-impl<'a> Coverage<'a> {
+impl<'a> ToolMatches<'a> {
     pub fn of(
         rule: &Rule,
         inventory: &mut Inventory<'a>,
@@ -101,7 +101,7 @@ impl<'a> Coverage<'a> {
         };
 
         let patterns = ToolPattern::all_of(rule);
-        let mut coverage = Self {
+        let mut matched = Self {
             listed: Vec::new(),
             unlisted: Vec::new(),
             has_missing_resource: rule
@@ -115,14 +115,14 @@ impl<'a> Coverage<'a> {
 
         for resource in resources {
             match inventory.listing(resource, budget)? {
-                Some(listing) => coverage.select(rule, &patterns, listing, budget)?,
-                None => coverage.unlisted.push(resource),
+                Some(listing) => matched.select(rule, &patterns, listing, budget)?,
+                None => matched.unlisted.push(resource),
             }
         }
 
-        coverage.apply_scopes(rule, budget)?;
-        coverage.apply_exceptions(rule, budget)?;
-        Ok(coverage)
+        matched.apply_scopes(rule, budget)?;
+        matched.apply_exceptions(rule, budget)?;
+        Ok(matched)
     }
 
     fn select(
@@ -134,7 +134,7 @@ impl<'a> Coverage<'a> {
     ) -> Result<(), OverBudget> {
         let mut picks = Vec::new();
         let entries = rule.tools.iter().flatten().zip(&mut self.entries);
-        for (pattern, (entry, matched)) in patterns.iter().zip(entries) {
+        for (pattern, (entry, found)) in patterns.iter().zip(entries) {
             let tools = &listing.tools;
             if pattern.glob.matches_all() {
                 budget.spend(2 * VALUE_STEPS + tools.len() * pattern.steps)?;
@@ -145,7 +145,7 @@ impl<'a> Coverage<'a> {
                     is_exempt: false,
                 }));
                 if !tools.is_empty() {
-                    *matched = EntryMatch::Something;
+                    *found = EntryMatch::Something;
                 }
                 continue;
             }
@@ -164,9 +164,9 @@ impl<'a> Coverage<'a> {
                 }
                 picks.push(Pick { position, is_named: pattern.is_name, is_exempt: false });
                 if !pattern.is_name || listed.tool.name == *entry {
-                    *matched = EntryMatch::Something;
-                } else if *matched == EntryMatch::Nothing {
-                    *matched = EntryMatch::OtherCase(&listed.tool.name);
+                    *found = EntryMatch::Something;
+                } else if *found == EntryMatch::Nothing {
+                    *found = EntryMatch::OtherCase(&listed.tool.name);
                 }
             }
         }
