@@ -131,7 +131,7 @@ pub async fn run(add: &Add, flags: &ArgMatches) -> Result<(), Failure> {
         let config = Box::pin(setup.extend(name, Some(add.operations(&before)?))).await?;
         (config, format!("Updated {name} in {file}"))
     } else if add.only_admits_people(&before, &entry)? {
-        let config = Box::pin(setup.admit_people(name)).await?;
+        let config = Box::pin(setup.extend(name, None)).await?;
         (config, format!("Updated {name} in {file}"))
     } else {
         (Box::pin(add.create(&setup, entry)).await?, format!("Added {name} to {file}"))

@@ -183,12 +183,6 @@ impl<'a> Setup<'a> {
             && config.upstreams[name].protocol == ProtocolName::Mcp
     }
 
-    /// Gives the people selected by `--allow-group` or `--allow-everyone` access to an existing
-    /// upstream.
-    pub async fn admit_people(&self, name: &str) -> Result<Config, Failure> {
-        self.extend(name, None).await
-    }
-
     /// Writes an existing upstream's new tools file, if any, and applies its resource. If the upstream
     /// has no `allowed_people` yet, sets that from the flags.
     pub async fn extend(&self, name: &str, tools: Option<Draft>) -> Result<Config, Failure> {

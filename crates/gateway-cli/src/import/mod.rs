@@ -331,7 +331,7 @@ async fn add(setup: &Setup<'_>, server: &Server, entry: Entry) -> Result<(), Fai
 
 /// Sets `allowed_people` on an upstream that an earlier import added without it.
 async fn admit_people(setup: &Setup<'_>, name: &str) -> Result<(), Failure> {
-    Box::pin(setup.admit_people(name)).await?;
+    Box::pin(setup.extend(name, None)).await?;
     print(&format!("People can now connect to {name}.\n"))
 }
 
