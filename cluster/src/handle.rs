@@ -135,7 +135,11 @@ impl<M: Machine> Handle<M> {
         let now = self.core.now();
         let gate = &self.core.leasing.gate;
         // The bounds are only valid during their lease, so read them before checking the lease.
-        let bounds = gate.time_bounds(now);
+        let mut bounds = gate.time_bounds(now);
+        let advanced_ms = authrai_sys::clock::advanced_ms();
+        bounds.earliest_ms += advanced_ms;
+        bounds.latest_ms += advanced_ms;
+
         (self.core.serving.load(Ordering::Acquire) && gate.usable(now)).then_some(bounds)
     }
 
@@ -145,7 +149,9 @@ impl<M: Machine> Handle<M> {
     /// diverged.
     pub fn staleness(&self) -> Option<Staleness> {
         let core = &self.core;
-        let staleness = core.leasing.gate.staleness(core.now())?;
+        let mut staleness = core.leasing.gate.staleness(core.now())?;
+        staleness.latest_ms += authrai_sys::clock::advanced_ms();
+
         let is_removed = core.members.state().removed.contains(&core.identity.node)
             || core.removed_by().is_some();
         (core.serving.load(Ordering::Acquire) && !is_removed).then_some(staleness)

@@ -10,6 +10,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+use authrai_sys::clock::{advanced_ms, system_ms};
 use rustix::time::Timespec;
 
 use super::platform;
@@ -149,14 +150,21 @@ impl WallClock {
         WallClock(Arc::new(read_ms))
     }
 
+    /// Returns the time as the log records it.
     pub(crate) fn now_ms(&self) -> u64 {
+        self.system_ms() + advanced_ms()
+    }
+
+    /// Returns the time without a test's advance, which would look like a jump. Cluster time runs
+    /// on this reading, and the advance is added to the timestamps and bounds derived from it.
+    pub(crate) fn system_ms(&self) -> u64 {
         (self.0)()
     }
 }
 
 impl Default for WallClock {
     fn default() -> WallClock {
-        WallClock::new(authrai_sys::clock::now_ms)
+        WallClock::new(system_ms)
     }
 }
 

@@ -7,13 +7,13 @@
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use authrai_client::{Caller, Error, ErrorKind, Request, Transport};
-use authrai_sys::log_limit::log_limited;
+use authrai_sys::{clock::Instant, log_limit::log_limited};
 use axum::http::{StatusCode, header};
 use parking_lot::Mutex;
 use secrecy::{ExposeSecret, SecretString};
 use serde::Deserialize;
 use serde_json::json;
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 
 use crate::{
     config::{Config, ConfigError},

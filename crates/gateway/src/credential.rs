@@ -5,12 +5,10 @@
 //! caller, which never changes, and verifies the token later, once per request. For a tool call,
 //! the node verifies the token while it decides the call. Verdicts are never cached.
 
-use std::{
-    sync::{Arc, OnceLock},
-    time::Instant,
-};
+use std::sync::{Arc, OnceLock};
 
 use authrai_client::{Caller, Error, ErrorKind};
+use authrai_sys::clock::Instant;
 use axum::http::HeaderMap;
 
 use crate::{limits, rejection::Rejection, shared::CallerKeys, upstream::Upstream};

@@ -4,12 +4,13 @@ use std::{pin::pin, sync::Arc};
 
 use authrai_client::{Call, Caller, Decision, HeldCall};
 use authrai_scheduling::{FairQueue, Permit, Slot};
+use authrai_sys::clock::Instant;
 use axum::{
     body::Body,
     http::{HeaderMap, StatusCode},
 };
 use futures_util::StreamExt;
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 use tracing::{Instrument, debug_span};
 
 use crate::{

@@ -4,6 +4,7 @@
 use std::{pin::pin, sync::Arc};
 
 use authrai_scheduling::Permit;
+use authrai_sys::clock::{Instant, timeout_at};
 use axum::{
     body::{Body, Bytes, HttpBody},
     http::{HeaderMap, HeaderValue, StatusCode},
@@ -11,7 +12,6 @@ use axum::{
 };
 use futures_util::{StreamExt, stream};
 use http_body_util::BodyExt;
-use tokio::time::{Instant, timeout_at};
 
 use crate::{
     endpoint::{Endpoint, Outgoing, next_chunk},
@@ -48,7 +48,7 @@ impl Admission {
             match self.deadline {
                 None => Some(work.await),
                 Some(deadline) if Instant::now() >= deadline => None,
-                Some(deadline) => timeout_at(deadline, work).await.ok(),
+                Some(deadline) => timeout_at(deadline, work).await,
             }
         };
 

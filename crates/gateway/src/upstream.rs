@@ -5,11 +5,11 @@ use std::{
     borrow::Cow,
     collections::{BTreeSet, HashMap},
     sync::Arc,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use authrai_client::{Caller, Error, ErrorKind, Options, Request, Transport, Verifier};
-use authrai_sys::log_limit::log_limited;
+use authrai_sys::{clock::Instant, log_limit::log_limited};
 use axum::http::{HeaderMap, HeaderName, Method, StatusCode, header};
 use parking_lot::Mutex;
 use serde_json::{Value, json};

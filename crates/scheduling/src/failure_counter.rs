@@ -3,7 +3,7 @@
 
 use std::{collections::HashMap, hash::Hash, time::Duration};
 
-use tokio::time::Instant;
+use authrai_sys::clock::Instant;
 
 /// Recent failures by key. It has no internal lock, so that a caller can check and charge several
 /// keys while holding a single lock.

@@ -5,23 +5,31 @@ use std::{
     hash::Hash,
     num::NonZeroU32,
     sync::atomic::{AtomicU64, Ordering},
+    time::{Duration, Instant},
 };
 
 use authrai_sys::clock;
 use governor::{
-    Quota,
-    clock::{Clock, DefaultClock},
-    middleware::StateInformationMiddleware,
-    state::keyed::DashMapStateStore,
+    Quota, clock::Clock, middleware::StateInformationMiddleware, state::keyed::DashMapStateStore,
 };
 
 /// How often idle keys are evicted from a rate limiter's table.
 const RATES_SWEEP_EVERY_MS: u64 = 1_000;
 
+/// The monotonic clock, including a test's advance.
+struct RateClock;
+
+impl Clock for RateClock {
+    type Instant = Instant;
+
+    fn now(&self) -> Instant {
+        Instant::now() + Duration::from_millis(clock::advanced_ms())
+    }
+}
+
 /// Limits each key to the same rate.
 pub struct RateLimiter<K: Hash + Eq + Clone> {
-    buckets:
-        governor::RateLimiter<K, DashMapStateStore<K>, DefaultClock, StateInformationMiddleware>,
+    buckets: governor::RateLimiter<K, DashMapStateStore<K>, RateClock, StateInformationMiddleware>,
     swept_at_ms: AtomicU64,
 }
 
@@ -43,7 +51,7 @@ impl<K: Hash + Eq + Clone> RateLimiter<K> {
 
     fn new(quota: Quota) -> Self {
         Self {
-            buckets: governor::RateLimiter::dashmap(quota).with_middleware(),
+            buckets: governor::RateLimiter::dashmap_with_clock(quota, RateClock).with_middleware(),
             swept_at_ms: AtomicU64::new(clock::now_ms()),
         }
     }
@@ -58,7 +66,7 @@ impl<K: Hash + Eq + Clone> RateLimiter<K> {
         match self.buckets.check_key(key) {
             Ok(state) => Ok(state.remaining_burst_capacity()),
             Err(not_yet) => {
-                let wait = not_yet.wait_time_from(DefaultClock::default().now());
+                let wait = not_yet.wait_time_from(RateClock.now());
                 Err((wait.as_millis().div_ceil(1000) as u64).max(1))
             }
         }
@@ -98,8 +106,6 @@ impl<K: Hash + Eq + Clone> RateLimiter<K> {
 
 #[cfg(test)]
 mod tests {
-    use std::time::{Duration, Instant};
-
     use super::*;
 
     #[test]

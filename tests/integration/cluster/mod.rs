@@ -6,6 +6,7 @@ mod calls;
 mod cascading_revocation;
 mod certificates;
 mod checked_rules;
+mod clock;
 mod evidence;
 mod failover;
 mod hanging_disk;

@@ -1,6 +1,7 @@
 //! Shared fixtures: nodes, clusters, clients, and mocks of the systems that a node talks to.
 
 pub mod browser;
+pub mod clock;
 pub mod cluster;
 pub mod dns;
 pub mod fixtures;

@@ -7,6 +7,7 @@ use std::process::{Child, Command, ExitStatus, Output, Stdio};
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
+use authrai_sys::clock;
 use reqwest::Method;
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
@@ -19,7 +20,8 @@ pub fn program() -> String {
     std::env::var("AUTHRAI_BIN").unwrap_or_else(|_| env!("CARGO_BIN_EXE_authrai").to_owned())
 }
 
-/// Returns an `authrai` command that does not inherit the test's `AUTHRAI_` variables.
+/// Returns an `authrai` command that inherits none of the test's `AUTHRAI_` variables but its
+/// clock.
 pub fn authrai(arguments: &[&str]) -> Command {
     let mut command = Command::new(program());
     command.args(arguments).stdin(Stdio::null());
@@ -28,7 +30,7 @@ pub fn authrai(arguments: &[&str]) -> Command {
         command.env("XDG_CONFIG_HOME", env!("CARGO_TARGET_TMPDIR"));
     }
     for (name, _) in std::env::vars_os() {
-        if name.to_string_lossy().starts_with("AUTHRAI_") {
+        if name.to_string_lossy().starts_with("AUTHRAI_") && name != clock::testing::VARIABLE {
             command.env_remove(name);
         }
     }

@@ -8,6 +8,7 @@
 //! The leader also derives cluster time ([`ClusterTime`]) from a trusted clock. After a restart,
 //! both resume from a [`ClockRecord`].
 
+use authrai_sys::clock::advanced_ms;
 use parking_lot::{Mutex, MutexGuard};
 
 use super::cluster_time::ClusterTime;
@@ -96,7 +97,7 @@ impl Timestamps {
         let mut state = State::default();
         if let Some(record) = record {
             let now = lease_clock.read();
-            let wall_ms = clock.now_ms();
+            let wall_ms = clock.system_ms();
             let since = record.since(boot_id, now);
             state.may_have_been_off = since.may_have_been_off();
             state.note_jump(since.jump_ms(wall_ms));
@@ -108,7 +109,7 @@ impl Timestamps {
 
     fn update(&self) -> (MutexGuard<'_, State>, u64) {
         let mut state = self.state.lock();
-        let wall_ms = self.clock.now_ms();
+        let wall_ms = self.clock.system_ms();
         state.update(self.lease_clock.read(), wall_ms);
         (state, wall_ms)
     }
@@ -125,7 +126,8 @@ impl Timestamps {
     /// to a timestamp has therefore also expired according to every lease.
     pub(crate) fn stamp(&self, newest_ms: u64) -> Result<u64, ClockError> {
         let (state, wall_ms) = self.update();
-        let behind_ms = newest_ms.saturating_sub(wall_ms);
+        let advanced_ms = advanced_ms();
+        let behind_ms = newest_ms.saturating_sub(wall_ms + advanced_ms);
 
         if let Some(by_ms) = state.jumped_ms {
             Err(ClockError::Jumped { by_ms })
@@ -134,9 +136,9 @@ impl Timestamps {
         } else if behind_ms > WALL_SKEW_MAX_MS && newest_ms > state.behind_until_ms {
             Err(ClockError::Behind { by_ms: behind_ms })
         } else if state.leads {
-            Ok(wall_ms.min(state.time.bounds().earliest_ms))
+            Ok(wall_ms.min(state.time.bounds().earliest_ms) + advanced_ms)
         } else {
-            Ok(wall_ms)
+            Ok(wall_ms + advanced_ms)
         }
     }
 

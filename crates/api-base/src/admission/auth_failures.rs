@@ -15,9 +15,9 @@ use std::sync::Arc;
 use arc_swap::ArcSwap;
 use authrai_protocol::oauth::Form;
 use authrai_scheduling::FailureCounter;
+use authrai_sys::clock::Instant;
 use axum::http::{HeaderMap, HeaderName, header};
 use parking_lot::Mutex;
-use tokio::time::Instant;
 
 use crate::{
     limits,

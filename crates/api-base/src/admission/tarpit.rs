@@ -6,9 +6,9 @@
 use std::{sync::Arc, time::Duration};
 
 use authrai_scheduling::{FailureCounter, Limiter};
+use authrai_sys::clock::Instant;
 use axum::http::StatusCode;
 use parking_lot::Mutex;
-use tokio::time::Instant;
 
 use crate::{limits, request::client::Client};
 

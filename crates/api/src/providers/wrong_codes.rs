@@ -12,8 +12,8 @@ use authrai_api_base::{
 };
 use authrai_core::id::ProviderId;
 use authrai_scheduling::FailureCounter;
+use authrai_sys::clock::Instant;
 use parking_lot::{Mutex, MutexGuard};
-use tokio::time::Instant;
 
 use crate::limits::{WRONG_CODES_PER_ADDRESS_PER_SECOND, WRONG_CODES_PER_PROVIDER_PER_SECOND};
 

@@ -9,8 +9,8 @@ use std::{
 };
 
 use authrai_scheduling::Permit;
+use authrai_sys::clock::Instant;
 use axum::http::{HeaderValue, StatusCode};
-use tokio::time::Instant;
 
 use super::peer::Peer;
 use crate::{

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use authrai_sys::clock::Instant;
 use axum::{
     body::Body,
     http::{HeaderMap, HeaderValue, Method, StatusCode, header},
@@ -9,7 +10,7 @@ use axum::{
 };
 use futures_util::TryFutureExt;
 use serde_json::Value;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 use tracing::Instrument;
 
 use super::{

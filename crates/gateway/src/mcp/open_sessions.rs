@@ -7,9 +7,9 @@
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use authrai_scheduling::{Limiter, Permit};
+use authrai_sys::clock::Instant;
 use axum::http::{HeaderValue, StatusCode, header};
 use parking_lot::Mutex;
-use tokio::time::Instant;
 
 use super::peer::{Peer, ProbeError};
 use crate::{exchange::Exchange, limits, rejection::Rejection, shared::CallerKey};

@@ -10,10 +10,10 @@ use std::{
 };
 
 use authrai_scheduling::Permit;
+use authrai_sys::clock::timeout_at;
 use axum::http::{HeaderMap, Method};
 use parking_lot::Mutex;
 use serde_json::{Map, Value, json};
-use tokio::time::timeout_at;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::{

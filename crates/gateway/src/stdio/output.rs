@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
+use authrai_sys::clock::Instant;
 use axum::body::Bytes;
 use serde::{Deserialize, de::IgnoredAny};
 use serde_json::{Value, json};
 use tokio::{
     process::ChildStdout,
     sync::{OwnedSemaphorePermit, Semaphore},
-    time::Instant,
 };
 
 use super::{

@@ -7,6 +7,7 @@ use std::{
     time::Duration,
 };
 
+use authrai_sys::clock::Instant;
 use axum::body::Bytes;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
@@ -14,7 +15,6 @@ use tokio::{
     io::AsyncWriteExt,
     process::ChildStdin,
     sync::{SetOnce, mpsc},
-    time::Instant,
 };
 use tokio_util::sync::CancellationToken;
 

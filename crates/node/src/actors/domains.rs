@@ -17,7 +17,6 @@ use authrai_net::dns::{self, NoResponse};
 use authrai_sys::{clock, mint};
 use futures_util::future::join_all;
 use ractor::ActorProcessingErr;
-use tokio::time::sleep;
 use tracing::{debug, warn};
 
 use super::{CommandError, Completed, NodeContext, RequestContext};
@@ -97,7 +96,7 @@ pub(super) async fn run(node: Arc<NodeContext>) -> Result<(), ActorProcessingErr
     let mut state = RechecksState { node, position: START, pass_started_at: clock::now_ms() };
 
     loop {
-        sleep(ROUND_EVERY).await;
+        clock::sleep(ROUND_EVERY).await;
         if state.node.handle.leads() {
             state.run_round().await;
         }

@@ -8,9 +8,8 @@ use std::{cmp::Reverse, collections::HashMap, sync::Arc, time::Duration};
 use authrai_core::id::OrgId;
 use authrai_net::dns;
 use authrai_scheduling::{Full, Limiter};
-use authrai_sys::log_limit::log_limited;
+use authrai_sys::{clock::Instant, log_limit::log_limited};
 use parking_lot::Mutex;
-use tokio::time::Instant;
 
 use super::discovery::FetchFailure;
 use crate::limits;

@@ -6,8 +6,9 @@
 use std::time::Duration;
 
 use authrai_audit::archive::{Archive, ArchiveError};
+use authrai_sys::clock::sleep;
 use metrics::counter;
-use tokio::{sync::watch, time::sleep};
+use tokio::sync::watch;
 use tokio_util::task::AbortOnDropHandle;
 use tracing::{error, info};
 

@@ -19,8 +19,8 @@ mod upload;
 
 use std::{sync::Arc, time::Duration};
 
+use authrai_sys::clock::{Instant, sleep_until};
 use ractor::ActorProcessingErr;
-use tokio::time::{Instant, sleep_until};
 
 use self::{access::ArchiveProber, pruning::Pruning, upload::Upload};
 use super::NodeContext;

@@ -9,11 +9,9 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use authrai_core::{Millis, State, id::Tenant};
 use authrai_scheduling::RoundRobin;
+use authrai_sys::clock::{Instant, sleep, timeout_at};
 use metrics::counter;
-use tokio::{
-    task::{JoinError, JoinSet},
-    time::{Instant, sleep, timeout_at},
-};
+use tokio::task::{JoinError, JoinSet};
 use tracing::{debug, error, info};
 
 use super::{report::ARCHIVE_FAILURES_METRIC, scan::ChainScan};
@@ -133,7 +131,7 @@ impl<J: LeaderJob> JobScheduler<J> {
                 self.start(tenant);
             }
 
-            let Ok(Some(ended)) = timeout_at(end, self.running.join_next()).await else { break };
+            let Some(Some(ended)) = timeout_at(end, self.running.join_next()).await else { break };
             let (tenant, progress, result) = ended?;
             self.record(tenant, progress, result);
             self.queue.push_if_idle(tenant, ());

@@ -12,9 +12,12 @@ use authrai_core::{
     id::{OrgId, WebhookId},
     webhook::{AttemptResult, DeliveryAttempt, Webhook, WebhookFormat},
 };
-use authrai_sys::{clock, log_limit::log_limited};
-use ractor::{Actor, ActorProcessingErr, ActorRef, MessagingErr};
-use tokio::{sync::mpsc, task::JoinSet, time::Instant};
+use authrai_sys::{
+    clock::{self, Instant},
+    log_limit::log_limited,
+};
+use ractor::{Actor, ActorProcessingErr, ActorRef};
+use tokio::{sync::mpsc, task::JoinSet};
 use tokio_util::task::{AbortOnDropHandle, task_tracker::TaskTrackerToken};
 use tracing::warn;
 
@@ -66,7 +69,7 @@ pub(super) struct EndpointState {
     reported_at: Millis,
     /// Whether a progress report, which contains no delivery attempt, is waiting to be committed.
     is_reporting: bool,
-    timer: Option<AbortOnDropHandle<Result<(), MessagingErr<EndpointMessage>>>>,
+    timer: Option<AbortOnDropHandle<()>>,
     /// No event is read or sent before this time.
     paused_until: Instant,
     /// No message is sent to a chat before this time. Events are still read, for the next batch.
@@ -160,9 +163,8 @@ impl EndpointState {
             self.updated_at = view.webhook.updated_at;
             self.throttle = Throttle::new();
         }
-        let pause = self.start_attempts(myself, &view);
-        if !pause.is_zero() {
-            self.set_timer(myself, pause);
+        if let Some(resume_at) = self.start_attempts(myself, &view) {
+            self.set_timer(myself, resume_at);
             return Ok(());
         }
 
@@ -172,10 +174,11 @@ impl EndpointState {
             self.position_due_at(&view),
         ];
         if let Some(due_at) = due.into_iter().flatten().min() {
+            let now = Instant::now();
             let wait = Duration::from_millis(due_at.saturating_sub(clock::now_ms()));
             // Wait at least `PAUSE` even if a retry is overdue. Such a retry is waiting for a free
             // slot, and starts as soon as another attempt finishes.
-            self.set_timer(myself, wait.clamp(PAUSE, TIMER_MAX));
+            self.set_timer(myself, now + wait.clamp(PAUSE, TIMER_MAX));
         }
         Ok(())
     }
@@ -265,36 +268,35 @@ impl EndpointState {
         Ok(())
     }
 
-    /// Starts the attempts that are due. If they have to wait, returns for how long.
+    /// Starts the attempts that are due. If they have to wait, returns until when.
     fn start_attempts(
         &mut self,
         myself: &ActorRef<EndpointMessage>,
         view: &EndpointView,
-    ) -> Duration {
+    ) -> Option<Instant> {
         let resume_at = self.paused_until.max(self.quiet_until).max(self.throttle.until);
-        let pause = resume_at.saturating_duration_since(Instant::now());
-        if !pause.is_zero() {
-            return pause;
+        if Instant::now() < resume_at {
+            return Some(resume_at);
         }
 
         self.queue.withheld_slots = self.throttle.withheld_slots;
         let planned = self.queue.start(&view.outbox, clock::now_ms());
         if !planned.is_empty()
-            && let Some(wait) = self.wait_for_turn(&view.webhook)
+            && let Some(turn_at) = self.next_turn(&view.webhook)
         {
             self.requeue(planned);
-            return wait;
+            return Some(turn_at);
         }
 
         let per_message = if self.queue.combines { usize::MAX } else { 1 };
         for planned in planned.chunks(per_message) {
             self.start_attempt(myself, planned.to_vec());
         }
-        Duration::ZERO
+        None
     }
 
-    /// Returns how long the next message must wait for its turn, or `None` if it can be sent now.
-    fn wait_for_turn(&mut self, webhook: &Webhook) -> Option<Duration> {
+    /// Returns when the next message has its turn, or `None` if it can be sent now.
+    fn next_turn(&mut self, webhook: &Webhook) -> Option<Instant> {
         if webhook.format != WebhookFormat::Teams || mem::take(&mut self.has_turn) {
             return None;
         }
@@ -302,7 +304,7 @@ impl EndpointState {
         let wait = self.context.teams_pacer.reserve(self.org, &webhook.url);
         self.quiet_until = Instant::now() + wait;
         self.has_turn = !wait.is_zero();
-        self.has_turn.then_some(wait)
+        self.has_turn.then_some(self.quiet_until)
     }
 
     fn start_attempt(&mut self, myself: &ActorRef<EndpointMessage>, planned: Vec<PlannedAttempt>) {
@@ -406,8 +408,13 @@ impl EndpointState {
     }
 
     /// Resets the timer that triggers the next check for due attempts.
-    fn set_timer(&mut self, myself: &ActorRef<EndpointMessage>, wait: Duration) {
-        let timer = myself.send_after(wait, || EndpointMessage::Check);
+    fn set_timer(&mut self, myself: &ActorRef<EndpointMessage>, deadline: Instant) {
+        let myself = myself.clone();
+        let timer = tokio::spawn(async move {
+            clock::sleep_until(deadline).await;
+            // An error means that the actor has stopped.
+            let _ = myself.send_message(EndpointMessage::Check);
+        });
         self.timer = Some(AbortOnDropHandle::new(timer));
     }
 }

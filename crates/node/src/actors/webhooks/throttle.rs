@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use tokio::time::Instant;
+use authrai_sys::clock::Instant;
 
 use crate::limits;
 
@@ -65,12 +65,12 @@ impl Throttle {
 
 #[cfg(test)]
 mod tests {
-    use tokio::time::sleep_until;
+    use authrai_sys::clock::sleep_until;
 
     use super::*;
 
     fn pause_s(throttle: &Throttle) -> u64 {
-        (throttle.until - Instant::now()).as_secs()
+        throttle.until.remaining().as_secs()
     }
 
     #[tokio::test(start_paused = true)]

@@ -1,8 +1,0 @@
-//! This node's wall clock.
-
-use std::time::{SystemTime, UNIX_EPOCH};
-
-/// Returns milliseconds since the Unix epoch, or 0 if the clock is set to an earlier time.
-pub fn now_ms() -> u64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as u64)
-}
