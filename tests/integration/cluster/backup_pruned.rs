@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use crate::{
     cluster::backup::{ended, run},
     testkit::{
+        clock::{Clock, HOUR, MINUTE},
         harness::{Caller, TestNode, assert_fields, text, until_true},
         process::{Node, authrai, word_in},
     },
@@ -46,12 +47,13 @@ async fn assert_receipts(api: &Caller, first: u64, keys: &[VerifierKey]) {
 }
 
 /// Returns a node that has pruned the start of its chains and retains the next 35 events.
-async fn pruned_node() -> TestNode {
-    let node = TestNode::start_with(&[("audit.retention", "1s")]).await;
+async fn pruned_node(clock: Clock) -> TestNode {
+    let node = TestNode::start_with(&[("audit.retention", "1h")]).await;
     for _ in 0..20 {
         node.api.agent("pruned").await;
     }
-    until_true("the pruning", async || first_seq(&node.api).await > 20).await;
+    clock.advance(2 * HOUR);
+    clock.run_until(MINUTE, "the pruning", async || first_seq(&node.api).await > 20).await;
     node.update_settings(serde_json::json!({"audit_retention": "forever"})).await;
     let node = node.restart().await;
     for _ in 0..35 {
@@ -78,7 +80,9 @@ pub fn copy_key_file(from: &Path, data_dir: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_pruned_log_is_restored_with_its_tree_and_its_key_under_a_new_origin() {
-    let (node, folder) = (pruned_node().await, tempfile::tempdir().expect("a folder"));
+    let Some(clock) = Clock::own() else { return };
+    let node = pruned_node(clock).await;
+    let folder = tempfile::tempdir().expect("a folder");
     let path = |name: &str| format!("{}/{name}", folder.path().display());
     let (api, keys) = (node.api.clone(), log_keys(&node.api).await);
     let (first, before) = (first_seq(&api).await, checkpoint(&api, &keys).await);

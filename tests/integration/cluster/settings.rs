@@ -5,6 +5,7 @@ use serde_json::json;
 use crate::{
     cluster::{backup::ended, backup_pruned::first_seq},
     testkit::{
+        clock::{Clock, HOUR},
         harness::{TestNode, until_true},
         process::{Node, authrai, operate, output_of, word_in},
     },
@@ -50,27 +51,27 @@ async fn a_stale_configuration_changes_nothing_and_gets_a_warning() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn shortening_a_retention_counts_the_events_and_needs_confirmation() {
+    let Some(clock) = Clock::own() else { return };
     let node = TestNode::start().await;
     let ((org, api), operator) = (node.tenant("Acme", "live").await, &node.operator);
     api.agent("a").await;
     let (path, body) =
-        (format!("/v1/organizations/{org}"), json!({"audit_retention": "1s", "name": "Renamed"}));
-    until_true("both events to be older than a second", async || {
-        let problem = operator.patch(&path, &body).await;
-        problem.expect_problem(409, "confirmation_required");
-        problem.text.contains("2 of 2 audit events will be permanently deleted")
-    })
-    .await;
+        (format!("/v1/organizations/{org}"), json!({"audit_retention": "1h", "name": "Renamed"}));
+    clock.advance(2 * HOUR);
+    let problem = operator.patch(&path, &body).await.expect_problem(409, "confirmation_required");
+    let warning = "2 of 2 audit events will be permanently deleted";
+    assert!(problem.to_string().contains(warning), "{problem}");
+
     let run = async |line: &str, code| {
         ended(&operate(operator, &line.split(' ').collect::<Vec<_>>()).await, code)
     };
     let shown = run("org update Acme --audit-retention 30d", USAGE).await;
     assert!(shown.contains("from forever to 30d. 0 of 2") && shown.contains("--yes"), "{shown}");
-    run("cluster update-settings --audit-retention 1s --default-plan free", USAGE).await;
+    run("cluster update-settings --audit-retention 1h --default-plan free", USAGE).await;
     assert_eq!(operator.get(SETTINGS).await.expect(200)["default_plan"], "unlimited");
 
     run("org update Acme --audit-retention forever", 0).await;
-    let shown = run("cluster update-settings --audit-retention 1s --yes", 0).await;
+    let shown = run("cluster update-settings --audit-retention 1h --yes", 0).await;
     assert!(shown.contains("permanently deleted"), "{shown}");
     until_true("the pruning", async || first_seq(&node.api).await > 1).await;
     let inherit = operator.patch(&path, &json!({"audit_retention": null})).await;

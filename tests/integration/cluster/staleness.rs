@@ -7,6 +7,7 @@ use reqwest::Method;
 use serde_json::{Value, json};
 
 use crate::testkit::{
+    clock::{Clock, MINUTE},
     cluster::{Script, caller, has_ended, signal},
     harness::{Caller, TestNode, TestResponse, assert_fields, text, until, until_true},
     process::{Node, authrai},
@@ -97,6 +98,7 @@ async fn check_forward_auth(node: &Caller, live: &str, revoked: &str) {
 #[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_without_a_lease_is_only_as_stale_as_the_request_allows() {
+    let Some(clock) = Clock::own() else { return };
     let dir = tempfile::tempdir().expect("a directory");
     let script = Script::new(dir.path());
     let cluster = script.start();
@@ -106,7 +108,7 @@ async fn a_node_without_a_lease_is_only_as_stale_as_the_request_allows() {
     let (revoked, id) = api[0].token(&agent, &["db.read"]).await;
     api[0].post("/v1/tokens/revoke", &json!({"token_id": id})).await.expect(200);
     let (service, last) = (api[2].with_key(None), 2);
-    let short = json!({"agent_id": agent, "scope": ["db.read"], "ttl": 5});
+    let short = json!({"agent_id": agent, "scope": ["db.read"], "ttl": 120});
     let short = text(&api[last].post("/v1/tokens", &short).await.expect(201), "token");
     assert_eq!(service.verdict(&short).await, "valid");
 
@@ -130,10 +132,9 @@ async fn a_node_without_a_lease_is_only_as_stale_as_the_request_allows() {
     elsewhere.stop().await;
     assert_unavailable(&verify(&service, &foreign, 60).await);
 
-    let expired = until("the expiry of a token", || async {
-        Some(verify(&service, &short, 60).await.expect(200)).filter(|it| it["valid"] == false)
-    });
-    assert_eq!(expired.await["reason"], "expired");
+    assert_eq!(verify(&service, &short, 60).await.expect(200)["valid"], true);
+    clock.advance(2 * MINUTE);
+    assert_eq!(verify(&service, &short, 60).await.expect(200)["reason"], "expired");
     until_true("an age of two seconds", async || {
         stale_seconds(&verify(&service, &live, 60).await.expect(200)) >= 2
     })

@@ -7,7 +7,7 @@ use std::process::Command;
 use serde_json::json;
 
 use crate::testkit::{
-    harness::{text, until_true},
+    clock::{Clock, HOUR},
     process::{Node, after, authrai, output_of, run_to_end},
 };
 
@@ -24,14 +24,13 @@ async fn dev(folder: &Path) -> Node {
 
 #[tokio::test]
 async fn a_development_node_expires_tokens_and_keeps_a_revocation_across_a_crash() {
+    let Some(clock) = Clock::own() else { return };
     let folder = tempfile::tempdir().expect("a folder");
     let mut node = dev(folder.path()).await;
     let mut api = node.api();
     let agent = api.agent("crawler").await;
     let (live, _) = api.token(&agent, &["db.read"]).await;
     let (revoked, id) = api.token(&agent, &["db.read"]).await;
-    let short = json!({"agent_id": agent, "scope": ["db.read"], "ttl": 1});
-    let short = text(&api.post("/v1/tokens", &short).await.expect(201), "token");
     api.post("/v1/tokens/revoke", &json!({"token_id": id})).await.expect(200);
     node.kill();
 
@@ -39,7 +38,8 @@ async fn a_development_node_expires_tokens_and_keeps_a_revocation_across_a_crash
     api.url = node.url();
     assert_eq!(api.verdict(&live).await, "valid");
     assert_eq!(api.verdict(&revoked).await, "revoked");
-    until_true("the expiry", async || api.verdict(&short).await == "expired").await;
+    clock.advance(HOUR);
+    assert_eq!(api.verdict(&live).await, "expired");
 
     let mut list = authrai(&["agent", "list"]);
     list.env("AUTHRAI_URL", node.url()).env("AUTHRAI_KEY", api.key.as_deref().expect("a key"));

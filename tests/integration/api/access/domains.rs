@@ -3,22 +3,21 @@
 use serde_json::{Value, json};
 
 use crate::testkit::{
+    clock::{Clock, DAY},
     dns::{DnsServer, Mode},
-    harness::{
-        Caller, TestNode, TestResponse, as_own_resource, assert_fields, text, until, until_true,
-    },
+    harness::{Caller, TestNode, TestResponse, as_own_resource, assert_fields, text, until_true},
 };
 
 const RECORD: &str = "_authrai-challenge.acme.example";
 
 async fn start(dns: &DnsServer) -> TestNode {
-    start_with(dns, "1000", &[]).await
+    start_with(dns, "1000").await
 }
 
-async fn start_with(dns: &DnsServer, timeout_ms: &str, more: &[(&str, &str)]) -> TestNode {
+async fn start_with(dns: &DnsServer, timeout_ms: &str) -> TestNode {
     let servers = dns.setting();
     let settings = [("dns.servers", servers.as_str()), ("dns.timeout_ms", timeout_ms)];
-    TestNode::start_with(&[&settings[..], more].concat()).await
+    TestNode::start_with(&settings).await
 }
 
 async fn add(api: &Caller, name: &str) -> Value {
@@ -176,7 +175,7 @@ async fn an_unavailable_dns_server_is_a_502_and_changes_nothing() {
 #[tokio::test(flavor = "multi_thread")]
 async fn one_organizations_domain_checks_do_not_block_others() {
     let dns = DnsServer::start().await;
-    let node = start_with(&dns, "10000", &[]).await;
+    let node = start_with(&dns, "10000").await;
     let (_, other) = node.tenant("Other", "live").await;
     let (ours, theirs) = (add(&node.api, "acme.example").await, add(&other, "b.example").await);
     dns.set_mode(Mode::Silent);
@@ -227,20 +226,19 @@ async fn the_next_dns_server_is_queried_when_one_times_out() {
 
 #[tokio::test]
 async fn a_domain_without_its_record_is_unverified_until_the_record_returns() {
+    let Some(clock) = Clock::own() else { return };
     let dns = DnsServer::start().await;
-    let node = start_with(&dns, "500", &[("dns.recheck_interval_s", "1")]).await;
+    let node = start_with(&dns, "500").await;
     let domain = verified(&node.api, &dns).await;
     let never = add(&node.api, "never.example").await;
     let has_status = async |status: &str| {
-        until(status, || async {
-            let now = get(&node.api, &domain).await;
-            (now["status"] == status).then_some(now)
-        })
-        .await
+        let has_changed = async || get(&node.api, &domain).await["status"] == status;
+        clock.run_until(DAY, status, has_changed).await;
+        get(&node.api, &domain).await
     };
     let checked_again = async || {
         let before = dns.query_count(RECORD);
-        until_true("another check", async || dns.query_count(RECORD) > before + 1).await;
+        clock.run_until(DAY, "another check", async || dns.query_count(RECORD) > before + 1).await;
     };
     checked_again().await;
     for mode in [Mode::Fails, Mode::Silent] {

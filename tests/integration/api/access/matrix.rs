@@ -8,7 +8,10 @@ use authrai_secrets::{KeyKind, Secret};
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 
-use crate::testkit::harness::{Caller, TestNode, TestResponse, text, until_true};
+use crate::testkit::{
+    clock::{Clock, HOUR},
+    harness::{Caller, TestNode, TestResponse, text},
+};
 
 /// Returns the route's path, filled with nonexistent ids.
 fn path(route: &Route) -> String {
@@ -64,18 +67,18 @@ async fn key_of(maker: &Caller, more: &Value) -> (String, Caller) {
     (format!("/v1/api-keys/{}", text(&made, "id")), maker.with_key(made["key"].as_str()))
 }
 
-async fn expired(node: &TestNode) -> Caller {
-    let end = authrai_core::rfc3339::seconds(authrai_sys::clock::now_ms() / 1000 + 2);
+async fn expired(clock: Clock, node: &TestNode) -> Caller {
+    let end = authrai_core::rfc3339::seconds(authrai_sys::clock::now_ms() / 1000 + 3_600);
     let (_, key) = key_of(&node.api, &json!({"expires_at": end})).await;
-    until_true("the key's end", async || {
-        key.get("/v1/agents").await.status == StatusCode::UNAUTHORIZED
-    })
-    .await;
+    key.get("/v1/agents").await.expect(200);
+    clock.advance(2 * HOUR);
     key
 }
 
 /// Returns a client for each kind of invalid key, with its description.
-async fn invalid_callers(node: &TestNode) -> Vec<(&'static str, Caller)> {
+async fn invalid_callers(clock: Clock, node: &TestNode) -> Vec<(&'static str, Caller)> {
+    // This comes first, so that nothing else expires.
+    let expired = expired(clock, node).await;
     let (api, all) = (&node.api, json!({}));
     let disable = json!({"enabled": false});
     let (deleted, deleted_key) = key_of(api, &all).await;
@@ -112,7 +115,7 @@ async fn invalid_callers(node: &TestNode) -> Vec<(&'static str, Caller)> {
         ("a disabled key", own_key),
         ("a child of a disabled key", below_disabled),
         ("the old secret of a rotated key", rotated_key),
-        ("an expired key", expired(node).await),
+        ("an expired key", expired),
         ("a deleted operator key", gone),
     ]
 }
@@ -163,9 +166,10 @@ async fn check_api_keys(node: &TestNode, route: &Route, permissions: &[String]) 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_route_accepts_only_the_callers_in_its_description() {
+    let Some(clock) = Clock::own() else { return };
     let node = TestNode::start().await;
     let nobody = node.api.with_key(None);
-    let invalid = invalid_callers(&node).await;
+    let invalid = invalid_callers(clock, &node).await;
     let (mut cells, mut routes) = (0, 0);
     for route in route_table() {
         let Access {

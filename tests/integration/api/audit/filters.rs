@@ -6,7 +6,8 @@ use serde_json::{Value, json};
 
 use crate::testkit::{
     browser::Person,
-    harness::{Caller, TestNode, text, until_true},
+    clock::{Clock, SECOND},
+    harness::{Caller, TestNode, text},
     mcp_host::{Host, RESOURCE, resource},
     process::{authrai, output_of},
 };
@@ -27,6 +28,7 @@ async fn request(api: &Caller, agent: &str, scope: Value, target: &str, status: 
 
 #[tokio::test]
 async fn a_resource_is_found_by_id_identifier_and_name_even_after_its_deletion() {
+    let Some(clock) = Clock::own() else { return };
     let node = TestNode::start().await;
     let api = &node.api;
     let (id, agent) = (text(&resource(api).await, "id"), api.agent("mailer").await);
@@ -76,7 +78,8 @@ async fn a_resource_is_found_by_id_identifier_and_name_even_after_its_deletion()
     request(api, &agent, json!(["files.delete"]), RESOURCE, 403).await;
     request(api, &agent, json!(["files.delete"]), RESOURCE, 403).await;
     let denials = format!("/v1/audit?resource={id}&scope=files.delete");
-    until_true("the count", async || api.get(&denials).await.expect(200)["total"] == 2).await;
+    let is_written = async || api.get(&denials).await.expect(200)["total"] == 2;
+    clock.run_until(SECOND, "the count", is_written).await;
     node.stop().await;
 }
 

@@ -9,14 +9,15 @@ use serde_json::{Value, json};
 use crate::{
     api::audit::log::Stream,
     testkit::{
+        clock::{Clock, HOUR, MINUTE},
         harness::{Caller, TestNode, TestResponse, assert_fields, text, until, until_true},
         receiver::{Arrived, Receiver, Reply, deliveries, register},
     },
 };
 
-/// A retention so short that only a webhook holds events back, for as long as the test needs them.
-const SHORT_RETENTION: [(&str, &str); 2] =
-    [("audit.retention", "1s"), ("webhooks.retry_schedule", "3600")];
+/// A failing webhook holds its events back for far longer than this retention.
+const RETENTION: [(&str, &str); 2] =
+    [("audit.retention", "10m"), ("webhooks.retry_schedule", "86400")];
 
 fn number(value: &Value, field: &str) -> u64 {
     value[field].as_u64().unwrap_or_else(|| panic!("no number {field} in {value}"))
@@ -26,11 +27,12 @@ async fn length(api: &Caller) -> u64 {
     number(&api.get("/v1/audit/verify").await.expect(200), "length")
 }
 
-async fn until_pruned(api: &Caller, seq: u64) {
-    until_true("pruned events", async || {
-        number(&api.get("/v1/audit").await.expect(200), "first_seq") > seq
-    })
-    .await;
+async fn until_pruned(clock: Clock, api: &Caller, seq: u64) {
+    clock
+        .run_until(MINUTE, "pruned events", async || {
+            number(&api.get("/v1/audit").await.expect(200), "first_seq") > seq
+        })
+        .await;
 }
 
 /// Verifies the signature of `note` against the node's keys.
@@ -48,7 +50,7 @@ pub async fn checkpoint_of(api: &Caller, export: &TestResponse) -> Checkpoint {
 
 /// Makes a webhook fail on three new agents, and waits until all earlier events are pruned. Returns
 /// the webhook id and the `seq` of the first failed event.
-async fn held_by_a_webhook(api: &Caller, receiver: &Receiver) -> (String, u64) {
+async fn held_by_a_webhook(clock: Clock, api: &Caller, receiver: &Receiver) -> (String, u64) {
     api.agent("pruned").await;
     receiver.answer_with(Reply::status(500));
     let (webhook, _) = register(api, &receiver.url(), &["agent.created"]).await;
@@ -58,19 +60,20 @@ async fn held_by_a_webhook(api: &Caller, receiver: &Receiver) -> (String, u64) {
     }
     let page = api.get(&format!("/v1/audit?agent_id={first}")).await.expect(200);
     let held = number(&page["data"][0], "seq");
-    until_pruned(api, held - 1).await;
+    until_pruned(clock, api, held - 1).await;
     until_true("three failures", async || deliveries(api, &webhook).await.len() == 3).await;
     (webhook, held)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_reader_begins_at_first_seq_and_rejects_an_earlier_position() {
+    let Some(clock) = Clock::own() else { return };
     let archive = tempfile::tempdir().expect("a folder");
     let url = format!("file://{}", archive.path().display());
-    let settings = [SHORT_RETENTION.as_slice(), &[("audit.archive_url", url.as_str())]].concat();
+    let settings = [RETENTION.as_slice(), &[("audit.archive_url", url.as_str())]].concat();
     let (node, receiver) = (TestNode::start_with(&settings).await, Receiver::start().await);
     let api = &node.api;
-    let (_, first_seq) = held_by_a_webhook(api, &receiver).await;
+    let (_, first_seq) = held_by_a_webhook(clock, api, &receiver).await;
 
     for (query, name) in [
         ("", "held"),
@@ -113,15 +116,16 @@ async fn every_reader_begins_at_first_seq_and_rejects_an_earlier_position() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_webhook_enabled_after_pruning_reports_what_it_missed() {
-    let (node, receiver) = (TestNode::start_with(&SHORT_RETENTION).await, Receiver::start().await);
+    let Some(clock) = Clock::own() else { return };
+    let (node, receiver) = (TestNode::start_with(&RETENTION).await, Receiver::start().await);
     let api = &node.api;
     // An endpoint that subscribes to none of the events must not hold them back.
     register(api, &receiver.url(), &["token.denied"]).await;
-    let (webhook, held) = held_by_a_webhook(api, &receiver).await;
+    let (webhook, held) = held_by_a_webhook(clock, api, &receiver).await;
     let last_held = number(&api.newest("agent.created").await, "seq");
     let path = format!("/v1/webhooks/{webhook}");
     api.patch(&path, &json!({"enabled": false})).await.expect(200);
-    until_pruned(api, last_held).await;
+    until_pruned(clock, api, last_held).await;
     let gone = api.get("/v1/audit?after_seq=0").await.expect_problem(410, "audit_pruned");
     assert!(text(&gone, "detail").contains("has no archive"), "{gone}");
 
@@ -142,9 +146,8 @@ async fn a_webhook_enabled_after_pruning_reports_what_it_missed() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_checkpoint_is_retried_across_a_restart_and_the_next_one_follows_new_events() {
-    let every_second = ["1"; 32].join(",");
-    let hourly = [("webhooks.retry_schedule", every_second.as_str())];
-    let node = TestNode::start_with(&hourly).await;
+    let Some(clock) = Clock::own() else { return };
+    let node = TestNode::start_with(&[("webhooks.retry_schedule", "600")]).await;
     let (receiver, of_events) = (Receiver::start().await, Receiver::start().await);
     register(&node.api, &of_events.url(), &["*"]).await;
     receiver.answer_with(Reply::status(500));
@@ -154,18 +157,21 @@ async fn a_checkpoint_is_retried_across_a_restart_and_the_next_one_follows_new_e
     assert_eq!(note, node.api.get("/v1/audit/checkpoint").await.text);
     assert!(first.kind() == "audit.checkpoint" && first.is_signed_with(&secret));
     node.api.agent("new").await;
+    until_true("the failure", async || !deliveries(&node.api, &webhook).await.is_empty()).await;
 
-    let node = node.restart_with(&hourly).await;
+    let node = node.restart().await;
     receiver.answer_with(Reply::status(204));
+    clock.advance(10 * MINUTE);
     until("the delivery", || async {
         deliveries(&node.api, &webhook).await.into_iter().find(|it| it["status"] == "delivered")
     })
     .await;
     assert!(receiver.arrived().iter().all(|one| one.raw == first.raw), "the hour is not over");
 
-    let node = node.restart_with(&[("webhooks.checkpoint_interval_s", "1")]).await;
+    clock.advance(HOUR);
     receiver.until_arrived(2).await;
     node.api.agent("newer").await;
+    clock.advance(HOUR);
     let last = receiver.until_arrived(3).await.pop().expect("a message").body();
     let size = opened(&node.api, &text(&last["data"], "checkpoint")).await.size;
     assert_eq!((number(&last["data"], "size"), length(&node.api).await), (size, size));

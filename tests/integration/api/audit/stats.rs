@@ -7,7 +7,10 @@ use authrai_node::limits::SUMMARY_BEHIND_MAX_RECORDS;
 use futures_util::{StreamExt, stream};
 use serde_json::{Value, json};
 
-use crate::testkit::harness::{Caller, TestNode, assert_fields, text, until_true};
+use crate::testkit::{
+    clock::{Clock, HOUR, SECOND},
+    harness::{Caller, TestNode, assert_fields, text, until_true},
+};
 
 async fn stats(api: &Caller, query: &str) -> Value {
     api.get(&format!("/v1/stats?{query}")).await.expect(200)
@@ -144,10 +147,12 @@ async fn a_period_is_not_rounded_and_has_a_limited_number_of_buckets() {
 #[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn counts_equal_the_log_after_a_restart_and_after_pruning_which_last_token_at_outlasts() {
+    let Some(clock) = Clock::own() else { return };
     let node = TestNode::start_with(&[("storage.snapshot_every_entries", "100")]).await;
     let api = &node.api;
     let [mailer, ..] = work(api).await;
     let (newest, _) = api.token(&mailer, &["mail.send"]).await;
+    let verdict = api.post("/v1/tokens/verify", &json!({"token": newest})).await.expect(200);
     let idle = api.agent("idle").await;
     let denials = (0..SUMMARY_BEHIND_MAX_RECORDS).map(|n| {
         // Identical denials would share one event.
@@ -167,19 +172,21 @@ async fn counts_equal_the_log_after_a_restart_and_after_pruning_which_last_token
 
     let node = node.restart().await;
     let path = format!("/v1/audit?event=token.denied&agent_id={mailer}");
-    until_true("the coalesced denials", async || {
-        crate::api::tokens::denials::count_in(&node.api, &path).await == 3
-    })
-    .await;
+    clock
+        .run_until(SECOND, "the coalesced denials", async || {
+            crate::api::tokens::denials::count_in(&node.api, &path).await == 3
+        })
+        .await;
     assert_equal_to_log(&node.api).await;
 
-    node.update_settings(json!({"audit_retention": "1s"})).await;
+    node.update_settings(json!({"audit_retention": "1h"})).await;
     let api = &node.api;
-    until_true("the pruning", async || counts(&stats(api, "").await["totals"]) == [0; 3]).await;
+    clock.advance(HOUR);
+    let is_pruned = async || counts(&stats(api, "").await["totals"]) == [0; 3];
+    clock.run_until(SECOND, "the pruning", is_pruned).await;
     assert!(stats(api, "").await["complete_from"].is_string());
     until_true("the removal of the summary", async || summaries() == 0).await;
 
-    let verdict = api.post("/v1/tokens/verify", &json!({"token": newest})).await.expect(200);
     let agent = api.get(&format!("/v1/agents/{mailer}")).await.expect(200);
     assert_eq!(text(&agent, "last_token_at"), text(&verdict, "issued_at"));
     let page = api.get("/v1/agents").await.expect(200);

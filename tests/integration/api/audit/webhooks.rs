@@ -1,6 +1,9 @@
 //! Webhooks: the received messages, their signatures, and the handling of failed deliveries.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use authrai_core::limits;
 use futures_util::{StreamExt, stream};
@@ -8,13 +11,14 @@ use reqwest::Method;
 use serde_json::{Value, json};
 
 use crate::testkit::{
+    clock::{Clock, DAY, MINUTE},
     harness::{Caller, TIMEOUT, TestNode, assert_fields, free_address, text, until, until_true},
     receiver::{Arrived, Receiver, Reply, deliveries, register},
 };
 
-/// Retries every second, many times.
-const RETRY_EVERY_SECOND: &[(&str, &str)] =
-    &[("webhooks.retry_schedule", "1,1,1,1,1,1,1,1,1,1,1,1,1,1,1,1,1,1,1,1,1,1,1,1,1,1,1,1,1,1")];
+/// Two retries, which come only when a test advances the clock by [`RETRY_DELAY`].
+const TWO_RETRIES: &[(&str, &str)] = &[("webhooks.retry_schedule", "600,600")];
+const RETRY_DELAY: Duration = Duration::from_secs(600);
 
 async fn audit(api: &Caller) -> BTreeMap<String, Value> {
     let page = api.get("/v1/audit?limit=100").await.expect(200);
@@ -159,7 +163,8 @@ async fn an_endpoint_receives_only_subscribed_events_of_its_own_tenant() {
 
 #[tokio::test]
 async fn a_failed_delivery_is_retried_with_the_same_id_and_its_response_is_stored() {
-    let node = TestNode::start_with(RETRY_EVERY_SECOND).await;
+    let Some(clock) = Clock::own() else { return };
+    let node = TestNode::start_with(TWO_RETRIES).await;
     let receiver = Receiver::start().await;
     receiver.answer_with(Reply { body: "x".repeat(5_000), ..Reply::status(500) });
     let (webhook, secret) = register(&node.api, &receiver.url(), &["agent.created"]).await;
@@ -175,10 +180,13 @@ async fn a_failed_delivery_is_retried_with_the_same_id_and_its_response_is_store
     let health = async || node.api.get(&format!("/v1/webhooks/{webhook}")).await.expect(200);
     let failing = health().await;
     assert_eq!(failing["last_error"], "the server responded with status 500");
-    until_true("a second attempt", async || receiver.arrived().len() >= 2).await;
+    clock.advance(RETRY_DELAY);
+    let attempts = async || delivery_with(&node.api, &webhook, "pending").await["attempts"].take();
+    until_true("a second attempt", async || attempts().await == 2).await;
     let listed = node.api.get("/v1/webhooks").await.expect(200);
     assert_eq!(listed["data"][0]["failing_since"], text(&failing, "failing_since"));
     receiver.answer_with(Reply::status(200));
+    clock.advance(RETRY_DELAY);
     let delivered = delivery_with(&node.api, &webhook, "delivered").await;
     let arrived = receiver.arrived();
     let expected = json!({"id": failed["id"], "response_body": null, "attempts": arrived.len()});
@@ -191,11 +199,14 @@ async fn a_failed_delivery_is_retried_with_the_same_id_and_its_response_is_store
 
 #[tokio::test]
 async fn a_delivery_fails_after_its_last_retry_and_can_be_retried_manually() {
-    let node = TestNode::start_with(&[("webhooks.retry_schedule", "1")]).await;
+    let Some(clock) = Clock::own() else { return };
+    let node = TestNode::start_with(&[("webhooks.retry_schedule", "600")]).await;
     let receiver = Receiver::start().await;
     receiver.answer_with(Reply::status(404));
     let (webhook, _) = register(&node.api, &receiver.url(), &["agent.created"]).await;
     node.api.agent("x").await;
+    delivery_with(&node.api, &webhook, "pending").await;
+    clock.advance(RETRY_DELAY);
     let failed = delivery_with(&node.api, &webhook, "failed").await;
     assert_fields(&failed, json!({"attempts": 2, "next_attempt_at": null}));
     receiver.answer_with(Reply::status(204));
@@ -215,7 +226,8 @@ async fn a_delivery_fails_after_its_last_retry_and_can_be_retried_manually() {
 
 #[tokio::test]
 async fn a_410_disables_the_endpoint_with_its_reason_and_keeps_the_event() {
-    let node = TestNode::start_with(RETRY_EVERY_SECOND).await;
+    let Some(clock) = Clock::own() else { return };
+    let node = TestNode::start_with(TWO_RETRIES).await;
     let receiver = Receiver::start().await;
     receiver.answer_with(Reply::status(410));
     let (webhook, _) = register(&node.api, &receiver.url(), &["agent.created"]).await;
@@ -234,6 +246,7 @@ async fn a_410_disables_the_endpoint_with_its_reason_and_keeps_the_event() {
 
     receiver.answer_with(Reply::status(204));
     node.api.patch(&path, &json!({"enabled": true})).await.expect(200);
+    clock.advance(RETRY_DELAY);
     assert_eq!(delivery_with(&node.api, &webhook, "delivered").await["attempts"], 2);
     node.stop().await;
 }
@@ -246,21 +259,24 @@ fn retry_after(status: u16, value: &str) -> Reply {
 
 #[tokio::test]
 async fn a_brief_429_uses_up_no_retry() {
-    let node = TestNode::start_with(&[("webhooks.retry_schedule", "3600")]).await;
+    let Some(clock) = Clock::own() else { return };
+    let node = TestNode::start_with(TWO_RETRIES).await;
     let receiver = Receiver::start().await;
-    receiver.answer_with(retry_after(429, "1"));
+    receiver.answer_with(retry_after(429, "30"));
     let (webhook, _) = register(&node.api, &receiver.url(), &["agent.created"]).await;
     node.api.agent("x").await;
     receiver.until_arrived(1).await;
 
     receiver.answer_with(Reply::status(204));
+    clock.run_until(MINUTE, "another attempt", async || receiver.arrived().len() == 2).await;
     assert_eq!(delivery_with(&node.api, &webhook, "delivered").await["attempts"], 1);
     node.stop().await;
 }
 
 #[tokio::test]
 async fn retry_after_pauses_the_whole_endpoint_until_the_webhook_is_updated() {
-    let node = TestNode::start_with(RETRY_EVERY_SECOND).await;
+    let Some(clock) = Clock::own() else { return };
+    let node = TestNode::start_with(TWO_RETRIES).await;
     for reply in [retry_after(429, "3000"), retry_after(503, "Fri, 31 Dec 9999 23:59:59 GMT")] {
         let paused = Receiver::start().await;
         let other = Receiver::start().await;
@@ -271,8 +287,10 @@ async fn retry_after_pauses_the_whole_endpoint_until_the_webhook_is_updated() {
 
         // Another endpoint's retry shows that this one's would have been due too.
         other.answer_with(Reply::status(500));
-        register(&node.api, &other.url(), &["agent.created"]).await;
+        let (other_webhook, _) = register(&node.api, &other.url(), &["agent.created"]).await;
         let during = node.api.agent("during").await;
+        delivery_with(&node.api, &other_webhook, "pending").await;
+        clock.advance(RETRY_DELAY);
         until_true("a retry", async || other.arrived().len() >= 2).await;
         assert_eq!(paused.arrived().len(), 1);
 
@@ -286,7 +304,8 @@ async fn retry_after_pauses_the_whole_endpoint_until_the_webhook_is_updated() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_target_receives_all_events_after_an_outage() {
-    let node = TestNode::start_with(RETRY_EVERY_SECOND).await;
+    let Some(clock) = Clock::own() else { return };
+    let node = TestNode::start_with(TWO_RETRIES).await;
     let address = free_address();
     let url = format!("http://{address}/hook");
     let (webhook, _) = register(&node.api, &url, &["agent.created"]).await;
@@ -297,8 +316,8 @@ async fn a_target_receives_all_events_after_an_outage() {
     })
     .await;
     let receiver = Receiver::start_at(address).await;
-    let arrived = receiver.until_arrived(made.len()).await;
-    assert_eq!(agents_in(&arrived), made);
+    clock.run_until(RETRY_DELAY, "all events", async || receiver.ids().len() >= made.len()).await;
+    assert_eq!(agents_in(&receiver.arrived()), made);
     assert!(receiver.ids().values().all(|times| *times == 1));
     node.stop().await;
 }
@@ -306,8 +325,8 @@ async fn a_target_receives_all_events_after_an_outage() {
 #[tier::extended]
 #[tokio::test(flavor = "multi_thread")]
 async fn events_beyond_the_limit_of_open_retries_are_delivered_later() {
-    // Long enough for a slow machine to attempt each event once before the first retry.
-    let node = TestNode::start_with(&[("webhooks.retry_schedule", "6,6,6,6,6,6,6,6,6,6")]).await;
+    let Some(clock) = Clock::own() else { return };
+    let node = TestNode::start_with(TWO_RETRIES).await;
     let address = free_address();
     register(&node.api, &format!("http://{address}/hook"), &["agent.created"]).await;
     let made = agents(&node.api, limits::WEBHOOK_OPEN_RETRIES_MAX + 200).await;
@@ -317,8 +336,8 @@ async fn events_beyond_the_limit_of_open_retries_are_delivered_later() {
     })
     .await;
     let receiver = Receiver::start_at(address).await;
-    let arrived = receiver.until_arrived(made.len()).await;
-    assert_eq!(agents_in(&arrived), made);
+    clock.run_until(RETRY_DELAY, "all events", async || receiver.ids().len() >= made.len()).await;
+    assert_eq!(agents_in(&receiver.arrived()), made);
     assert!(receiver.ids().values().all(|times| *times == 1));
     node.stop().await;
 }
@@ -376,6 +395,7 @@ async fn a_disabled_endpoint_never_receives_events_from_while_it_was_disabled() 
 
 #[tokio::test]
 async fn both_secrets_sign_after_a_rotation_until_the_old_one_expires() {
+    let Some(clock) = Clock::own() else { return };
     let node = TestNode::start().await;
     let receiver = Receiver::start().await;
     let (webhook, first) = register(&node.api, &receiver.url(), &["agent.created"]).await;
@@ -388,11 +408,17 @@ async fn both_secrets_sign_after_a_rotation_until_the_old_one_expires() {
     let both = receiver.until_arrived(1).await.remove(0);
     assert_eq!(both.signatures.len(), 2);
     assert!(both.is_signed_with(&first) && both.is_signed_with(&second));
+
+    clock.advance(DAY);
+    node.api.agent("a day later").await;
+    let later = receiver.until_arrived(2).await.remove(1);
+    assert!(later.signatures.len() == 1 && later.is_signed_with(&second));
+
     let again = node.api.post(&path, &json!({"grace_seconds": 0})).await.expect(200);
     let third = text(&again, "secret");
     assert_eq!(again["previous_secret_expires_at"], Value::Null);
     node.api.agent("y").await;
-    let one = receiver.until_arrived(2).await.remove(1);
+    let one = receiver.until_arrived(3).await.remove(2);
     assert_eq!(one.signatures.len(), 1);
     assert!(one.is_signed_with(&third) && !one.is_signed_with(&second));
     let far = json!({"grace_seconds": 10_000_000});

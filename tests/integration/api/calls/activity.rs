@@ -7,7 +7,8 @@ use crate::{
     api::contract::pagination::walk,
     testkit::{
         browser::Person,
-        harness::{Caller, assert_fields, text, until_true},
+        clock::{Clock, SECOND},
+        harness::{Caller, assert_fields, text},
         mcp_host::{self, Host},
         tool_caller::{PAY, ToolCaller, approval_above, budget, decided},
     },
@@ -55,6 +56,7 @@ async fn totals(caller: &Caller, filter: &str) -> [u64; 4] {
 
 #[tokio::test]
 async fn totals_agree_with_the_rows_for_every_filter() {
+    let Some(clock) = Clock::own() else { return };
     let rules = [deny_if("call.arguments.cents == 13"), approval_above(100), budget(1_000)];
     let shop = shop(&rules).await;
     for (decision, cents) in [("allowed", 5), ("denied", 13), ("pending", 101), ("throttled", 999)]
@@ -83,11 +85,13 @@ async fn totals_agree_with_the_rows_for_every_filter() {
     }
 
     // Repeats are listed at once, and their ID still works when their event has been written.
-    until_true("the repeats' event", async || {
-        let written = calls(&shop.api, "/v1/audit?event=call.denied&order=desc&limit=1").await;
-        written[0]["data"]["repeat_of"].is_u64() && written[0]["id"] == newest(&shop).await["id"]
-    })
-    .await;
+    clock
+        .run_until(SECOND, "the repeats' event", async || {
+            let written = calls(&shop.api, "/v1/audit?event=call.denied&order=desc&limit=1").await;
+            written[0]["data"]["repeat_of"].is_u64()
+                && written[0]["id"] == newest(&shop).await["id"]
+        })
+        .await;
     assert_fields(&get(&shop, &repeats).await, json!({"count": repeats["count"], "rule": 0}));
     assert_eq!(totals(&shop.api, "").await, [1, 5, 1, 1]);
 

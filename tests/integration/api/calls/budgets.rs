@@ -8,7 +8,8 @@ use super::shop::{Shop, assert_mentions, deny_if};
 use crate::{
     api::people::actions::with,
     testkit::{
-        harness::{assert_fields, until_true},
+        clock::{Clock, MINUTE},
+        harness::assert_fields,
         mcp_host::open_resource,
         tool_caller::{PAY, ToolCaller, approval_above, budget, budgets, decided},
     },
@@ -155,6 +156,7 @@ async fn per_decides_who_shares_a_counter() {
 
 #[tokio::test]
 async fn edits_keep_what_was_spent_until_the_window_ends() {
+    let Some(clock) = Clock::own() else { return };
     let shop = Shop::with(&[budget(100)]).await;
     decided("allowed", shop.caller.refund(100).await);
     let edits = json!({"tools": ["refund*"], "message": "Ask finance for more."});
@@ -162,10 +164,10 @@ async fn edits_keep_what_was_spent_until_the_window_ends() {
     let expected = json!({"remaining": 50, "message": "Ask finance for more."});
     assert_fields(&shop.caller.refund(51).await, expected);
 
-    shop.set_rules(&[with(&budget(100), &json!({"name": "brief", "window_seconds": 1}))]).await;
+    shop.set_rules(&[with(&budget(100), &json!({"name": "brief", "window_seconds": 60}))]).await;
     decided("allowed", shop.caller.refund(100).await);
-    until_true("a new window", async || shop.caller.refund(100).await["decision"] == "allowed")
-        .await;
+    clock.advance(MINUTE);
+    decided("allowed", shop.caller.refund(100).await);
     shop.stop().await;
 }
 

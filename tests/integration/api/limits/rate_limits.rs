@@ -8,7 +8,10 @@ use tokio::task::JoinSet;
 
 use crate::{
     api::audit::log::Stream,
-    testkit::harness::{Caller, TestNode, TestResponse, text, until, until_true},
+    testkit::{
+        clock::{Clock, MINUTE, SECOND},
+        harness::{Caller, TestNode, TestResponse, text, until},
+    },
 };
 
 const PLANS: &str = "[\
@@ -83,10 +86,11 @@ async fn only_responses_to_a_valid_key_contain_its_rate_limit() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_key_over_its_rate_gets_a_429_and_other_keys_are_not_affected() {
+    let Some(clock) = Clock::own() else { return };
     let node = node_on("slow").await;
     // Requests made during startup count too.
-    let other = node.api.clone();
-    until_true("a full bucket", async || rate_limit(&other.get("/v1/agents").await).0 == 4).await;
+    clock.advance(MINUTE);
+    assert_eq!(rate_limit(&node.api.get("/v1/agents").await).0, 4);
     let rejected = rejected(std::slice::from_ref(&node.api), 40).await;
     assert!(rejected.len() <= 36, "the full bucket permits four requests");
     // The rate limit is checked before permissions.
@@ -98,7 +102,8 @@ async fn a_key_over_its_rate_gets_a_429_and_other_keys_are_not_affected() {
     empty.expect_problem(429, "rate_limited");
     node.operator.get("/v1/organizations").await.expect(200);
     node.api.with_key(Some("rai_pk_live_x")).get("/v1/agents").await.expect(401);
-    until_true("a success", async || node.api.get("/v1/agents").await.status == 200).await;
+    clock.advance(SECOND);
+    node.api.get("/v1/agents").await.expect(200);
     node.stop().await;
 }
 
@@ -142,11 +147,11 @@ async fn an_event_stream_does_not_count_toward_its_keys_rate_limit() {
 
 #[tokio::test]
 async fn a_plan_change_updates_the_rate_limit_immediately() {
+    let Some(clock) = Clock::own() else { return };
     let node = node_on("slow").await;
-    until_true("a success", async || {
-        node.api.put("/v1/billing/plan", &json!({"plan": "quick"})).await.status == 200
-    })
-    .await;
+    // Requests made during startup count too.
+    clock.advance(SECOND);
+    node.api.put("/v1/billing/plan", &json!({"plan": "quick"})).await.expect(200);
     for _ in 0..20 {
         assert_eq!(rate_limit(&node.api.get("/v1/agents").await).1, 100_000);
     }

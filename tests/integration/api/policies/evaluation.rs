@@ -6,8 +6,9 @@ use futures_util::{StreamExt, stream};
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
-use crate::testkit::harness::{
-    Caller, TestNode, TestResponse, assert_fields, text, until, until_true,
+use crate::testkit::{
+    clock::{Clock, HOUR},
+    harness::{Caller, TestNode, TestResponse, assert_fields, text, until, until_true},
 };
 
 async fn policy(api: &Caller, rule: Value) -> String {
@@ -297,6 +298,7 @@ async fn approvals_show_the_current_agent_and_go_stale_when_it_changes() {
 
 #[tokio::test]
 async fn an_approval_expires_and_is_voided_when_its_rule_changes() {
+    let Some(clock) = Clock::own() else { return };
     let node = TestNode::start().await;
     let agent = node.api.agent("careful").await;
     let approver = node.key("live", &["approvals:read", "approvals:write"]).await;
@@ -307,7 +309,7 @@ async fn an_approval_expires_and_is_voided_when_its_rule_changes() {
     approver.post(&format!("{path}/approve"), &json!({})).await.expect(200);
     let collect = json!({"agent_id": agent, "scope": ["a"], "approval_id": approval});
     let policy_path = format!("/v1/policies/{id}");
-    let changed = json!({"rules": [{"effect": "require_approval", "approval_ttl": 1}]});
+    let changed = json!({"rules": [{"effect": "require_approval", "approval_ttl": 1800}]});
     node.api.patch(&policy_path, &changed).await.expect(200);
     node.api.post("/v1/tokens", &collect).await.expect_problem(409, "approval_stale");
     let denies = json!({"rules": [{"effect": "deny"}]});
@@ -316,8 +318,9 @@ async fn an_approval_expires_and_is_voided_when_its_rule_changes() {
     node.api.patch(&policy_path, &changed).await.expect(200);
     let short = text(&ask(&node.api, &agent, "a").await.expect(202), "approval_id");
     let short = format!("/v1/approvals/{short}");
-    let is_expired = async || approver.get(&short).await.expect(200)["status"] == "expired";
-    until_true("the expiry of the approval", is_expired).await;
+    assert_eq!(approver.get(&short).await.expect(200)["status"], "pending");
+    clock.advance(HOUR);
+    assert_eq!(approver.get(&short).await.expect(200)["status"], "expired");
     let late = approver.post(&format!("{short}/approve"), &json!({})).await;
     late.expect_problem(409, "approval_expired");
     let long = json!({"rules": [{"effect": "require_approval"}]});

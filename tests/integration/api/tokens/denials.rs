@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use crate::{
     api::{people::actions::Bot, tokens::oauth},
     testkit::{
+        clock::{Clock, MINUTE, SECOND},
         cluster::{Script, caller},
         harness::{Caller, TestNode, assert_fields, text, until_true},
     },
@@ -55,12 +56,15 @@ async fn flood(api: &Caller, agent: &str, max_bytes: u64) -> Vec<u16> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_flood_of_varied_denials_is_counted_without_spending_the_quota() {
+    let Some(clock) = Clock::own() else { return };
     let (node, rogue) = small_node("deny").await;
     assert_eq!(flood(&node.api, &rogue, 512 * 1024).await, [403; 300]);
     assert_eq!(denied(&node.api, &rogue).await, 300);
     let node = node.restart().await;
     let (api, path) = (&node.api, "/v1/audit?event=token.denied&limit=100");
-    until_true("every denial in the log", async || count_in(api, path).await == 300).await;
+    clock
+        .run_until(MINUTE, "every denial in the log", async || count_in(api, path).await == 300)
+        .await;
     assert_eq!(api.newest("token.denied").await["data"]["reason"], "summarized");
     assert_eq!(denied(api, &rogue).await, 300);
     let replay = replay_allowing_all(api).await;
@@ -77,13 +81,16 @@ async fn replay_allowing_all(api: &Caller) -> Value {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replay_counts_repeated_denials_before_and_after_they_are_flushed() {
+    let Some(clock) = Clock::own() else { return };
     let (node, rogue) = small_node("deny").await;
     let (api, path) = (&node.api, "/v1/audit?event=token.denied");
     for _ in 0..20 {
         api.post("/v1/tokens", &json!({"agent_id": rogue, "scope": ["a"]})).await.expect(403);
     }
     assert_fields(&replay_allowing_all(api).await, json!({"examined": 20, "changed": 20}));
-    until_true("the repeats in the log", async || count_in(api, path).await == 20).await;
+    clock
+        .run_until(SECOND, "the repeats in the log", async || count_in(api, path).await == 20)
+        .await;
     assert_fields(&replay_allowing_all(api).await, json!({"examined": 20, "changed": 20}));
     let events = api.events("token.denied").await;
     assert_eq!(events[1]["data"]["repeat_of"], events[0]["seq"]);

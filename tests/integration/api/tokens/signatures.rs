@@ -10,7 +10,10 @@ use serde_json::json;
 
 use crate::{
     docs::pages::blocks,
-    testkit::harness::{Caller, TestNode, TestResponse, text, until},
+    testkit::{
+        clock::{Clock, SECOND},
+        harness::{Caller, TestNode, TestResponse, text},
+    },
 };
 
 const PAGE: &str = include_str!("../../../../docs/agent-signatures.md");
@@ -55,6 +58,7 @@ async fn agent(node: &TestNode) -> (String, String) {
 #[tier::extended]
 #[tokio::test]
 async fn a_signature_of_the_shell_example_is_accepted_once_and_replayed_only_while_it_is_valid() {
+    let Some(clock) = Clock::own() else { return };
     let node = TestNode::start().await;
     let (agent, key) = agent(&node).await;
     let body = json!({"agent_id": agent, "scope": ["db.read"]}).to_string();
@@ -69,18 +73,12 @@ async fn a_signature_of_the_shell_example_is_accepted_once_and_replayed_only_whi
         headers.insert("idempotency-key", HeaderValue::from_static("once"));
         headers
     };
-    let logged = once(";expires=$(($(date +%s) + 5))");
+    let logged = once(";expires=$(($(date +%s) + 30))");
     let issued = send(&node.api, logged.clone(), &body).await;
     issued.expect(201);
-    until("the expiry of the signature", || async {
-        let again = send(&node.api, logged.clone(), &body).await;
-        if again.status == 201 {
-            assert_eq!(again.text, issued.text);
-            return None;
-        }
-        Some(again.expect_problem(401, "invalid_signature"))
-    })
-    .await;
+    assert_eq!(send(&node.api, logged.clone(), &body).await.text, issued.text);
+    clock.advance(31 * SECOND);
+    send(&node.api, logged, &body).await.expect_problem(401, "invalid_signature");
     // A new signature makes the replay possible again.
     assert_eq!(send(&node.api, once(""), &body).await.text, issued.text);
     node.stop().await;

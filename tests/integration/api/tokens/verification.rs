@@ -7,7 +7,8 @@ use crate::{
     api::people::actions::Bot,
     testkit::{
         browser::Person,
-        harness::{Caller, TestNode, TestResponse, text, until},
+        clock::{Clock, SECOND},
+        harness::{Caller, TestNode, TestResponse, text},
         identity_provider::changed,
         mcp_host::{Host, RESOURCE, resource},
     },
@@ -138,16 +139,17 @@ async fn with_epoch(api: &Caller, token: &str) -> Value {
 
 #[tokio::test]
 async fn an_expired_token_shows_later_revocations_of_its_agent_person_and_grant() {
+    let Some(clock) = Clock::own() else { return };
     let node = TestNode::start().await;
     let api = &node.api;
     let files = format!("/v1/resources/{}", text(&resource(api).await, "id"));
-    api.patch(&files, &json!({"token_ttl": 1})).await.expect(200);
+    api.patch(&files, &json!({"token_ttl": 600})).await.expect(200);
     let host = Host::register(api).await;
 
     let mut cases = Vec::new();
     for (method, action) in [(Method::POST, "/revoke-tokens"), (Method::DELETE, "")] {
         let bot = Bot::new(api, "bot").await;
-        let body = json!({"agent_id": bot.id, "scope": ["files.read"], "ttl": 1});
+        let body = json!({"agent_id": bot.id, "scope": ["files.read"], "ttl": 600});
         let token = text(&api.post("/v1/tokens", &body).await.expect(201), "token");
         cases.push((token, method, format!("/v1/agents/{}{action}", bot.id)));
     }
@@ -164,11 +166,9 @@ async fn an_expired_token_shows_later_revocations_of_its_agent_person_and_grant(
         });
     }
 
+    clock.advance(601 * SECOND);
     for (token, method, path) in cases {
-        let before = until("the token to expire", || async {
-            Some(with_epoch(api, &token).await).filter(|verdict| verdict["valid"] == false)
-        })
-        .await;
+        let before = with_epoch(api, &token).await;
         assert!(before["reason"] == "expired" && before["epoch"].is_u64(), "{path}: {before}");
 
         api.send(method, &path, None).await.expect(200);

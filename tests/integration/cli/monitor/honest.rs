@@ -15,6 +15,7 @@ use crate::{
         backup_pruned::{copy_key_file, first_seq, restored},
     },
     testkit::{
+        clock::{Clock, HOUR},
         harness::{TestNode, text, until_true},
         process::{Node, operate},
     },
@@ -70,20 +71,20 @@ async fn the_monitor_follows_growth_a_new_key_and_a_restore_without_loss() {
 
 /// Returns a node that has archived its live log as several objects in `archive`, pruned those
 /// events, and retains later ones. The tenant's monitor has seen only the second event.
-async fn pruned_node(archive: &str) -> (TestNode, Tenant) {
+async fn pruned_node(clock: Clock, archive: &str) -> (TestNode, Tenant) {
     let node = TestNode::start().await;
     let tenant = Tenant::of(&node.api);
     node.api.agent("seen").await;
     tenant.monitor(&node.api.url, &["--events", "--copy", "copy"], 0).await;
     let url = format!("file://{archive}");
-    node.update_settings(json!({"archive_url": url, "audit_retention": "1s"})).await;
+    node.update_settings(json!({"archive_url": url, "audit_retention": "1h"})).await;
     for _object in 0..3 {
         for _ in 0..3 {
             node.api.agent("pruned").await;
         }
         let end = node.api.get("/v1/audit/checkpoint").await.text;
         let end = Checkpoint::unverified(&end).expect("a checkpoint").size;
-        until_true("the pruning", async || first_seq(&node.api).await > end).await;
+        clock.run_until(HOUR, "the pruning", async || first_seq(&node.api).await > end).await;
     }
     node.update_settings(json!({"archive_url": null, "audit_retention": "forever"})).await;
     let node = node.restart().await;
@@ -111,9 +112,10 @@ async fn assert_all_proofs(chain: &ArchivedChain) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn pruned_events_are_proved_by_the_archive_or_not_at_all() {
+    let Some(clock) = Clock::own() else { return };
     let store = tempfile::tempdir().expect("a folder");
     let archive = store.path().to_str().expect("a name");
-    let (node, tenant) = pruned_node(archive).await;
+    let (node, tenant) = pruned_node(clock, archive).await;
     let (url, pruned) = (node.api.url.as_str(), first_seq(&node.api).await - 1);
     let seen: Value = serde_json::from_slice(&fs::read(tenant.path("state")).unwrap()).unwrap();
     fs::write(tenant.path("seen"), text(&seen, "checkpoint")).expect("written");

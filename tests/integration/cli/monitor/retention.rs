@@ -7,7 +7,10 @@ use serde_json::json;
 use super::Tenant;
 use crate::{
     cluster::backup_pruned::first_seq,
-    testkit::harness::{TestNode, until_true},
+    testkit::{
+        clock::{Clock, HOUR},
+        harness::{TestNode, until_true},
+    },
 };
 
 const DATA: i32 = 65;
@@ -22,28 +25,20 @@ async fn watched(retention: &str) -> (TestNode, Tenant) {
     (node, tenant)
 }
 
-async fn erase_and_return_to(node: &TestNode, retention: &str) {
-    node.update_settings(json!({"audit_retention": "1s"})).await;
+async fn erase_and_return_to(clock: Clock, node: &TestNode, retention: &str) {
+    clock.advance(2 * HOUR);
+    node.update_settings(json!({"audit_retention": "1h"})).await;
     until_true("the pruning", async || first_seq(&node.api).await > 2).await;
     node.update_settings(json!({"audit_retention": retention})).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn early_pruning_fails_until_it_is_accepted_and_the_copy_keeps_the_events() {
+    let Some(clock) = Clock::own() else { return };
     for retention in ["30d", "forever"] {
         let (node, tenant) = watched(retention).await;
         let url = &node.api.url;
-        // If one prune covered only the first event, the next could remove its `audit.pruned`
-        // event.
-        until_true("both events to be older than a second", async || {
-            let body = json!({"audit_retention": "1s"});
-            let org =
-                node.operator.get("/v1/organizations").await.expect(200)["data"][0]["id"].take();
-            let path = format!("/v1/organizations/{}", org.as_str().expect("an id"));
-            node.operator.patch(&path, &body).await.text.contains("2 of 2")
-        })
-        .await;
-        erase_and_return_to(&node, retention).await;
+        erase_and_return_to(clock, &node, retention).await;
         for flags in [&["--events"][..], &["--copy", "copy"], &[]] {
             let printed = tenant.monitor(url, flags, 1).await;
             assert!(
@@ -55,7 +50,7 @@ async fn early_pruning_fails_until_it_is_accepted_and_the_copy_keeps_the_events(
         assert!(copy.contains("evidence") && copy.contains("audit.pruned"), "{copy}");
 
         let alarmed = fs::read(tenant.path("state")).expect("a state file");
-        tenant.monitor(url, &["--retention", "1s"], 0).await;
+        tenant.monitor(url, &["--retention", "1h"], 0).await;
         fs::write(tenant.path("state"), alarmed).expect("written");
         tenant.monitor(url, &["--accept-retention"], 0).await;
         tenant.monitor(url, &["--events"], 0).await;

@@ -13,6 +13,7 @@ use crate::{
     cli::remote::User,
     testkit::{
         browser::Person,
+        clock::{Clock, HOUR, MINUTE},
         harness::{Caller, TestNode, assert_fields, text, until},
         identity_provider::changed,
         mcp_host::{self, Host},
@@ -181,13 +182,16 @@ async fn a_replay_uses_current_agents_and_people() {
 
 #[tokio::test]
 async fn a_replay_reports_where_pruning_truncated_its_period() {
-    let node = TestNode::start_with(&[("audit.retention", "1s")]).await;
+    let Some(clock) = Clock::own() else { return };
+    let node = TestNode::start_with(&[("audit.retention", "1h")]).await;
     let api = &node.api;
     api.token(&api.agent("a").await, &["a"]).await;
-    let replayed = until("the token's event to be pruned", || async {
-        Some(denying_all(api, json!({})).await).filter(|it| it["examined"] == 0)
-    })
-    .await;
+    assert_eq!(denying_all(api, json!({})).await["examined"], 1);
+
+    clock.advance(HOUR);
+    let is_pruned = async || denying_all(api, json!({})).await["examined"] == 0;
+    clock.run_until(MINUTE, "the token's event to be pruned", is_pruned).await;
+    let replayed = denying_all(api, json!({})).await;
     assert!(replayed["pruned"]["first_seq"].as_u64() > Some(2), "{replayed}");
     node.stop().await;
 }
