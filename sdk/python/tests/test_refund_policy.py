@@ -25,7 +25,6 @@ from langgraph.checkpoint.memory import InMemorySaver
 from mcp.client.client import Client
 from mcp.client.streamable_http import streamable_http_client
 from mcp_servers import protected, serving
-
 from services import service_app
 
 PAY, SCOPE = "https://pay.example", "refunds.create"

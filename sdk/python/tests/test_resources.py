@@ -21,7 +21,6 @@ from authrai import (
 from authrai.testing import DevNode
 from pydantic import BaseModel, Field
 from relay import Relay
-
 from services import sender
 
 SCOPE = "store.refund"

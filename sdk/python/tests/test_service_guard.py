@@ -14,7 +14,6 @@ from authrai.langchain import guarded_tool
 from authrai.testing import DevNode
 from langchain_core.tools import StructuredTool
 from relay import Relay, serving
-
 from services import sender
 
 TILL = "https://till.example"

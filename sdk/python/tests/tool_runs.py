@@ -19,7 +19,6 @@ from authrai import Agent, Verifier
 from authrai.auth import Auth
 from fastapi import Header
 from fastapi.testclient import TestClient
-
 from services import service_app
 
 BANK = "https://bank.tools.example"
