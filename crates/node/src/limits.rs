@@ -77,8 +77,11 @@ pub const PROPOSAL_DEADLINE_MS: u64 = 10_000;
 pub const KEY_ROTATION_STEP_MS: u64 = 5_000;
 /// A command costs one extra unit in the proposal queue per this many encoded bytes.
 pub const COMMAND_BYTES_PER_COST_UNIT: usize = 256;
-/// Maximum response size for a request forwarded by a non-voter.
+/// Maximum size on the wire of the response to a request forwarded by a non-voter. A larger one,
+/// such as the plan of a large environment, is compressed.
 pub const FORWARDED_RESPONSE_MAX_BYTES: usize = 8 * 1024 * 1024;
+/// Maximum size of such a response before compression.
+pub const FORWARDED_UNCOMPRESSED_MAX_BYTES: usize = 256 * 1024 * 1024;
 
 /// Maximum snapshot blocks that have been read but not yet indexed.
 pub const RESTORED_BLOCKS_WAITING_MAX: usize = 16;
@@ -203,6 +206,9 @@ pub const REPLAY_GROUP_MAX_EXAMPLES: usize = 3;
 pub const STATS_GROUPS_MAX_BYTES: usize = 8 * 1024 * 1024;
 /// Maximum events scanned to list calls. If a period has more, the oldest are left out.
 pub const ACTIVITY_SCAN_MAX_EVENTS: u64 = 10_000_000;
+/// Maximum stretches scanned for a page of calls after a cursor, if it is filtered by result.
+/// Finding a stretch's results costs ten times as much as scanning it.
+pub const ACTIVITY_RESULT_MAX_STRETCHES: usize = 2;
 /// Maximum held calls that an activity scan tracks while it looks for their outcomes.
 pub const ACTIVITY_UNSETTLED_MAX: usize = 200_000;
 /// Maximum offset in a list of calls.

@@ -32,7 +32,8 @@ use super::{
     stats::STEP_COST,
 };
 use crate::limits::{
-    ACTIVITY_OFFSET_MAX, ACTIVITY_SEARCH_MAX_BYTES, AUDIT_CHUNK_MAX_RECORDS, AUDIT_SCAN_MAX_RECORDS,
+    ACTIVITY_OFFSET_MAX, ACTIVITY_RESULT_MAX_STRETCHES, ACTIVITY_SEARCH_MAX_BYTES,
+    AUDIT_CHUNK_MAX_RECORDS, AUDIT_SCAN_MAX_RECORDS,
 };
 use page::Progress;
 use reader::CallReader;
@@ -68,13 +69,16 @@ impl AuditLog {
         }
 
         let _permit = self.waiting_permit(tenant)?;
+        // A client that passes an offset relies on full pages.
+        let may_end_early = filter.result.is_some() && span.offset == 0;
+        let stretches_max = if may_end_early { ACTIVITY_RESULT_MAX_STRETCHES } else { usize::MAX };
         loop {
             let reader = CallReader::new(self, tenant, status_of.clone());
             let chain = reader.chain().clone();
             let page = if filter.argument.is_some() {
                 self.search(reader, filter.clone(), span, ACTIVITY_SEARCH_MAX_BYTES).await
             } else {
-                self.scan(reader, filter.clone(), span).await
+                self.scan(reader, filter.clone(), span, stretches_max).await
             };
             match page {
                 // Restart if the events were pruned during the scan.
@@ -84,16 +88,18 @@ impl AuditLog {
         }
     }
 
+    /// Scans the whole period for a first page, and at most `stretches_max` after a cursor.
     async fn scan(
         &self,
         reader: CallReader,
         filter: CallFilter,
         span: Span<EventId>,
+        stretches_max: usize,
     ) -> Result<Activity, ActivityError> {
         let tenant = reader.chain().tenant;
         let _memory = self.counting.take(tenant.org, 1).await;
-        let mut scan =
-            self.run(tenant, STEP_COST, move || Scan::new(reader, filter, span)).await??;
+        let start = move || Scan::new(reader, filter, span, stretches_max);
+        let mut scan = self.run(tenant, STEP_COST, start).await??;
 
         loop {
             let log = self.clone();

@@ -98,6 +98,13 @@ impl CallReader {
         Ok(allowed.next(&mut budget)? != Step::End)
     }
 
+    /// Returns the ID of event `seq`, which need not be a call.
+    pub fn id_at(&mut self, seq: u64) -> Result<EventId, AuditError> {
+        let entry = self.events.entry(seq)?;
+        let id = entry.fields().ok().and_then(|fields| fields.id.parse().ok());
+        id.ok_or_else(|| self.chain().damaged(seq, "it has no ID"))
+    }
+
     /// Returns the call that event `seq` records.
     pub fn call_at(&mut self, seq: u64) -> Result<RecordedCall, AuditError> {
         let entry = self.events.entry(seq)?;

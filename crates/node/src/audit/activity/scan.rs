@@ -6,7 +6,8 @@
 //! period.
 //!
 //! A page after a cursor has no totals. Its scan covers only the stretch that holds the cursor, and
-//! then earlier stretches until the page is full.
+//! then earlier stretches until the page is full. If it reaches a limit on stretches first, the next
+//! cursor is the oldest event that it scanned.
 
 use std::{cmp::Reverse, collections::BTreeMap, mem};
 
@@ -127,6 +128,8 @@ pub(super) struct Scan {
     next: u64,
     /// The last position that can matter.
     end: u64,
+    /// How many more stretches a page after a cursor may scan.
+    stretches_left: usize,
     unsettled: BTreeMap<ApprovalId, Unsettled>,
     listing: Listing,
 }
@@ -137,6 +140,7 @@ impl Scan {
         mut reader: CallReader,
         filter: CallFilter,
         span: Span<EventId>,
+        stretches_max: usize,
     ) -> Result<Self, AuditError> {
         let chain = reader.chain().clone();
         let Period { first, last, complete_from } =
@@ -148,7 +152,10 @@ impl Scan {
         let mut to = filter.to.unwrap_or(Millis::MAX);
         let (start, end, results) = if let Some(cursor) = cursor {
             to = to.min(cursor.at + 1);
-            let end = last_seq_before(&chain, to)?;
+            let mut end = last_seq_before(&chain, to)?;
+            if let Source::Event(seq) = cursor.source {
+                end = end.min(seq - 1);
+            }
             let start = stretch_of(end).max(first);
             (start, end, results_of_stretch(&chain, &filter, start)?)
         } else {
@@ -166,6 +173,7 @@ impl Scan {
             start,
             next: start,
             end,
+            stretches_left: stretches_max,
             unsettled: BTreeMap::new(),
             listing: Listing {
                 filter,
@@ -190,9 +198,8 @@ impl Scan {
             return Ok(Progress::Unfinished);
         }
 
-        let head = self.chain().state.head.seq;
         let summary = summaries.get_until(self.chain(), self.next, self.end)?;
-        let rows = summary.rows_in(self.from..Millis::MAX, head);
+        let rows = summary.rows_in(self.from..Millis::MAX, self.end);
         self.scan(&summary, rows);
 
         let reached = rows.last().map_or(0, |row| summary.time(row));
@@ -231,6 +238,11 @@ impl Scan {
         if self.listing.newest.len() >= self.listing.limit || self.start == self.first {
             return Ok(Progress::Done);
         }
+        self.stretches_left -= 1;
+        if self.stretches_left == 0 {
+            return Ok(Progress::Done);
+        }
+
         self.start = stretch_of(self.start - 1).max(self.first);
         self.next = self.start;
         self.listing.results = results_of_stretch(self.chain(), &self.listing.filter, self.start)?;
@@ -312,6 +324,13 @@ impl Scan {
         let unwritten = self.add_unwritten()?;
         self.listing.keep_newest();
 
+        let stop = (self.stretches_left == 0).then(|| self.reader.id_at(self.start)).transpose()?;
+        if let Some(id) = stop {
+            // Unwritten denials from before the scanned stretches belong on a later page.
+            let oldest = Place { at: id.minted_at_ms(), source: Source::Event(self.start) };
+            self.listing.newest.retain(|place| *place >= oldest);
+        }
+
         let mut places = self.listing.newest.iter().skip(self.span.offset);
         let mut calls = Vec::new();
         for place in places.by_ref().take(self.span.limit) {
@@ -322,7 +341,7 @@ impl Scan {
         }
 
         Ok(Activity {
-            next: places.next().and(calls.last()).map(|call| call.event.id),
+            next: places.next().and(calls.last()).map(|call| call.event.id).or(stop),
             calls,
             search: None,
             totals: self.listing.cursor.is_none().then_some(self.listing.totals),

@@ -20,7 +20,7 @@ use super::{
 use crate::{
     audit::{
         query::last_seq_before,
-        source::{AuditError, Chain, EventReader},
+        source::{AuditError, Chain},
         summary::counted::Counted,
     },
     limits::{AUDIT_CHUNK_MAX_RECORDS, AUDIT_WINDOW_RECORDS},
@@ -171,7 +171,7 @@ impl Search {
             }
         }
 
-        let id = self.id_at(first)?;
+        let id = self.reader.id_at(first)?;
         let place = Place { at: id.minted_at_ms(), source: Source::Event(first) };
         self.visit_unwritten(Some(place))?;
         if self.page.next.is_some() {
@@ -295,12 +295,5 @@ impl Search {
         if let Source::Event(seq) = place.source {
             self.last = seq - 1;
         }
-    }
-
-    fn id_at(&self, seq: u64) -> Result<EventId, AuditError> {
-        let chain = self.chain();
-        let entry = EventReader::new(chain.clone()).entry(seq)?;
-        let fields = entry.fields().map_err(|reason| chain.damaged(seq, reason))?;
-        fields.id.parse().map_err(|_| chain.damaged(seq, "it has no ID"))
     }
 }

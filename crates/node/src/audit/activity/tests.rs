@@ -112,7 +112,7 @@ fn log_of(folder: &TempDir, event_at: fn(u64) -> Event) -> AuditLog {
     AuditLog::new(Arc::new(journal), views, [0; 16], folder.path())
 }
 
-/// Returns every page. A search reads only one window per request.
+/// Returns every page. A search reads only one window per request, and a scan one stretch.
 async fn pages(log: &AuditLog, filter: &CallFilter, limit: usize) -> Vec<Activity> {
     let mut span = Span::new(0, limit);
     let mut pages = Vec::new();
@@ -120,7 +120,7 @@ async fn pages(log: &AuditLog, filter: &CallFilter, limit: usize) -> Vec<Activit
         let reader = CallReader::new(log, Tenant::SYSTEM, Arc::new(|_, approval| approval.status));
         let page = match filter.argument {
             Some(_) => log.search(reader, filter.clone(), span, 1).await,
-            None => log.scan(reader, filter.clone(), span).await,
+            None => log.scan(reader, filter.clone(), span, 1).await,
         };
         let page = page.expect("a page");
         span.after = page.next;
@@ -193,6 +193,22 @@ async fn pages_after_a_cursor_walk_back_through_the_stretches_and_have_no_totals
         assert_eq!(seqs(&pages), expected);
         assert_eq!(pages[0].totals.unwrap().listed, expected.len() as u64);
         assert!(pages.len() > 2 && pages[1..].iter().all(|page| page.totals.is_none()));
+    }
+}
+
+#[tokio::test]
+async fn a_page_after_a_cursor_ends_with_its_stretches_even_if_it_is_empty() {
+    let folder = TempDir::new().unwrap();
+    let log = log_of(&folder, |seq| {
+        let is_rare = [PRUNED + 1, LAST - 1, LAST].contains(&seq);
+        ("call.allowed", json!({"tool": if is_rare { "rare" } else { "common" }}), Vec::new())
+    });
+    let filter = CallFilter { tool: Some("rare".into()), ..CallFilter::default() };
+
+    for (limit, lengths) in [(1, vec![1, 1, 1]), (2, vec![2, 0, 1]), (3, vec![3])] {
+        let pages = pages(&log, &filter, limit).await;
+        assert_eq!(seqs(&pages), [LAST, LAST - 1, PRUNED + 1]);
+        assert!(pages.iter().map(|page| page.calls.len()).eq(lengths), "{limit}");
     }
 }
 
