@@ -28,7 +28,7 @@ use authrai_node::machine::AuthMachine;
 use authrai_sys::log_limit::log_limited;
 use axum::{
     Router,
-    body::{Body, Bytes, to_bytes},
+    body::{Body, Bytes},
     extract::{MatchedPath, Request, State},
     http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Uri, header, request::Parts},
     middleware::Next,
@@ -39,6 +39,7 @@ use tokio_util::{either::Either, sync::CancellationToken};
 use tower::ServiceExt;
 
 use super::{
+    forwarding_compression::{pack, unpack},
     forwarding_limits::ForwardingLimits,
     request::{charge_body, unless_aborted},
 };
@@ -302,7 +303,7 @@ async fn query_voter(app: &App, query: Vec<u8>) -> Result<Response, Problem> {
         ),
     })?;
 
-    decode_response(&bytes).ok_or_else(|| {
+    decode_response(&bytes).await.ok_or_else(|| {
         log_limited!(
             error,
             "another version",
@@ -329,12 +330,12 @@ fn decode_request(bytes: &[u8], from: u64) -> Option<Request> {
     Some(request)
 }
 
-fn decode_response(bytes: &[u8]) -> Option<Response> {
+async fn decode_response(bytes: &[u8]) -> Option<Response> {
     let (head, body) = decode(bytes)?;
-    let mut response = Response::new(Body::from(Bytes::copy_from_slice(body)));
+    let mut response = Response::new(Bytes::copy_from_slice(body));
     *response.status_mut() = StatusCode::from_u16(head.status).ok()?;
     *response.headers_mut() = from_fields(head.headers)?;
-    Some(response)
+    unpack(response).await.ok()
 }
 
 /// Waits until this node has applied the write, so that the next request to this node sees it.
@@ -384,19 +385,27 @@ impl ForwardedRequests {
 
         tracing::debug!(node = from, "handling a forwarded request");
         let request = decode_request(&query, from)?;
+        let id = RequestId::from_headers(request.headers());
+        let format = ErrorFormat::of(&request);
         let Ok(response) = self.router.oneshot(request).await;
 
-        let (parts, body) = response.into_parts();
-        let mut head = Head {
+        let packed = match pack(response).await {
+            Ok(packed) => packed,
+            Err(_) => {
+                let problem = Code::INTERNAL_ERROR.problem(
+                    "This node is a learner, and the response is too large to forward. A write may \
+                     have taken effect. Send the request to a voter.",
+                );
+                pack(format.finish(problem, id.as_str())).await.ok()?
+            }
+        };
+
+        let (parts, body) = packed.into_parts();
+        let head = Head {
             method: String::new(),
             target: String::new(),
             status: parts.status.as_u16(),
             headers: to_fields(&parts.headers),
-        };
-        let Ok(body) = to_bytes(body, authrai_node::limits::FORWARDED_RESPONSE_MAX_BYTES).await
-        else {
-            head.status = StatusCode::INTERNAL_SERVER_ERROR.as_u16();
-            return Some(encode(&head, &[]));
         };
         Some(encode(&head, &body))
     }
@@ -410,7 +419,8 @@ impl QueryHandler for ForwardedRequests {
 
 #[cfg(test)]
 mod tests {
-    use axum::routing::post;
+    use authrai_node::limits::{FORWARDED_RESPONSE_MAX_BYTES, FORWARDED_UNCOMPRESSED_MAX_BYTES};
+    use axum::{body::to_bytes, routing::post};
 
     use super::*;
     use authrai_api_base::admission::rate::{AddressRates, limit_address};
@@ -458,9 +468,33 @@ mod tests {
         let mut answered = Vec::new();
         for node in [4, 4, 5] {
             let response = forwarded.respond(node, question.clone()).await.expect("taken");
-            answered.push(decode_response(&response).expect("a response").status().as_u16());
+            answered.push(decode_response(&response).await.expect("a response").status().as_u16());
         }
         assert_eq!(answered, [200, 429, 200]);
+    }
+
+    #[tokio::test]
+    async fn a_response_larger_than_a_message_arrives_whole_or_says_why_not() {
+        let spaces = |length: String| async move { vec![b' '; length.parse().expect("a length")] };
+        let router = Router::new().route("/v1/a", post(spaces));
+        let forwarded = ForwardedRequests::new(router, CancellationToken::new());
+        let fetch = async |length: usize| {
+            let query = posted("/v1/a", &HeaderMap::new(), length.to_string().as_bytes());
+            let message = forwarded.respond(4, query).await.expect("taken");
+            assert!(message.len() < FORWARDED_RESPONSE_MAX_BYTES);
+
+            let response = decode_response(&message).await.expect("a response");
+            assert!(!response.headers().contains_key(header::CONTENT_ENCODING));
+            (response.status(), to_bytes(response.into_body(), usize::MAX).await.expect("a body"))
+        };
+
+        let (status, body) = fetch(FORWARDED_RESPONSE_MAX_BYTES + 1).await;
+        assert_eq!(status, StatusCode::OK);
+        assert!(body == vec![b' '; FORWARDED_RESPONSE_MAX_BYTES + 1]);
+
+        let (status, body) = fetch(FORWARDED_UNCOMPRESSED_MAX_BYTES + 1).await;
+        assert_eq!(status, StatusCode::INTERNAL_SERVER_ERROR);
+        assert!(String::from_utf8_lossy(&body).contains("Send the request to a voter"));
     }
 
     #[tokio::test]
@@ -478,7 +512,7 @@ mod tests {
         }
         let question = posted("/v1/a?b=%20", &headers, b"body");
         let answer = forwarded.respond(4, question.clone()).await.expect("taken");
-        let response = decode_response(&answer).expect("a response");
+        let response = decode_response(&answer).await.expect("a response");
         assert_eq!(response.status(), StatusCode::CREATED);
         assert_eq!(response.headers()["x-seen"], "/v1/a?b=%20 2 false");
         assert_eq!(to_bytes(response.into_body(), 100).await.expect("a body"), "body");

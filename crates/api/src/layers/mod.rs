@@ -4,6 +4,7 @@ pub mod before_routing;
 mod error_format;
 mod fast_path;
 pub mod forwarding;
+mod forwarding_compression;
 mod forwarding_limits;
 mod request;
 mod trace;
