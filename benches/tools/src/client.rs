@@ -103,7 +103,7 @@ impl Lines {
     }
 
     fn write(&self, write: impl FnOnce(&mut BufWriter<File>) -> io::Result<()>) -> io::Result<()> {
-        let file = self.0.as_ref().map(|file| file.lock());
+        let file = self.0.as_ref().map(Mutex::lock);
         file.map_or(Ok(()), |mut file| write(&mut file))
     }
 }
