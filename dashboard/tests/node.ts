@@ -4,7 +4,7 @@
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type APIRequestContext, test as base, expect, type Locator, type Page } from "@playwright/test";
@@ -19,16 +19,29 @@ type Json = any;
 
 export const BINARY = process.env.AUTHRAI ?? "../target/debug/authrai";
 
-/** Starts a node and resolves once the demo data is seeded. */
-function start(directory: string): Promise<[ChildProcess, Node]> {
-  const process = spawn(BINARY, ["dev", "--demo", "--listen", "127.0.0.1:0", "--data-dir", directory]);
+/** How to start a node: its extra arguments and variables, and what it prints once it is ready. */
+type Launch = { args: string[]; variables: Record<string, string>; readyText: string };
+
+/** Runs a node on a new data directory for as long as `use` takes. */
+async function withNode(launch: Launch, use: (node: Node) => Promise<void>) {
+  const directory = mkdtempSync(join(tmpdir(), "authrai-"));
+  const [process, node] = await start(directory, launch);
+  await use(node);
+  process.kill("SIGTERM");
+  await once(process, "exit");
+  rmSync(directory, { recursive: true });
+}
+
+function start(directory: string, { args, variables, readyText }: Launch): Promise<[ChildProcess, Node]> {
+  const env = { ...globalThis.process.env, ...variables };
+  const process = spawn(BINARY, ["dev", ...args, "--listen", "127.0.0.1:0", "--data-dir", directory], { env });
   return new Promise((resolve, reject) => {
     let [output, log] = ["", ""];
     process.on("exit", () => reject(new Error(`the node exited: ${log}`)));
     process.stderr.on("data", (text) => (log += text));
     process.stdout.on("data", (text) => {
       output += text;
-      if (output.includes("The demo is running.")) resolve([process, nodeOf(output, Number(process.pid))]);
+      if (output.includes(readyText)) resolve([process, nodeOf(output, Number(process.pid))]);
     });
   });
 }
@@ -142,14 +155,7 @@ type Fixtures = {
 export const test = base.extend<Fixtures, { node: Node }>({
   node: [
     // biome-ignore lint/correctness/noEmptyPattern: Playwright reads the needed fixtures from this pattern.
-    async ({}, use) => {
-      const directory = mkdtempSync(join(tmpdir(), "authrai-"));
-      const [process, node] = await start(directory);
-      await use(node);
-      process.kill("SIGTERM");
-      await once(process, "exit");
-      rmSync(directory, { recursive: true });
-    },
+    ({}, use) => withNode({ args: ["--demo"], variables: {}, readyText: "The demo is running." }, use),
     { scope: "worker", timeout: 180_000 },
   ],
   api: async ({ node, request }, use) => use(new Api(node, request)),
@@ -175,6 +181,32 @@ export const test = base.extend<Fixtures, { node: Node }>({
     await page.addInitScript("addEventListener('mousedown', () => countClick(), true)");
     await use(() => count);
   },
+});
+
+/** Like `test`, on a node without demo data whose clock `advanceClock` moves by some seconds. */
+export const testWithClock = test.extend<{ advanceClock: (seconds: number) => void }, { clockFile: string }>({
+  clockFile: [
+    // biome-ignore lint/correctness/noEmptyPattern: Playwright reads the needed fixtures from this pattern.
+    async ({}, use) => {
+      const directory = mkdtempSync(join(tmpdir(), "authrai-clock-"));
+      const file = join(directory, "clock");
+      writeFileSync(file, "0");
+      await use(file);
+      rmSync(directory, { recursive: true });
+    },
+    { scope: "worker" },
+  ],
+  node: [
+    ({ clockFile }, use) =>
+      withNode({ args: [], variables: { AUTHRAI_TEST_CLOCK_FILE: clockFile }, readyText: "Register an agent" }, use),
+    { scope: "worker" },
+  ],
+  advanceClock: ({ clockFile }, use) =>
+    use((seconds) => {
+      // The node must never see a partly written file.
+      writeFileSync(`${clockFile}.next`, String(Number(readFileSync(clockFile, "utf8")) + seconds * 1000));
+      renameSync(`${clockFile}.next`, clockFile);
+    }),
 });
 
 export { expect };

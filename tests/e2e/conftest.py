@@ -6,6 +6,7 @@ import threading
 import pytest
 from playwright.sync_api import sync_playwright
 
+from support.clock import VARIABLE, Clock
 from support.harness import CHROMIUM, running_node
 
 
@@ -36,6 +37,22 @@ def dns():
         server.bind(("127.0.0.1", 0))
         threading.Thread(target=serve_nxdomain, args=(server,), daemon=True).start()
         yield f"127.0.0.1:{server.getsockname()[1]}"
+
+
+@pytest.fixture(scope="module")
+def clock(tmp_path_factory):
+    """The clock of every node, gateway and command in a file. An advance lasts for the file's remaining tests."""
+    clock = Clock(tmp_path_factory.mktemp("clock") / "clock")
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv(VARIABLE, str(clock.file))
+        yield clock
+
+
+@pytest.fixture(scope="module", autouse=True)
+def clock_first(request):
+    """Sets up the clock before any process starts, if one of the file's tests needs it."""
+    if any("clock" in test.fixturenames for test in request.session.items if test.path == request.path):
+        request.getfixturevalue("clock")
 
 
 # One node per file, so that key changes do not affect other files.

@@ -1,11 +1,13 @@
-"""Shared fixtures. All tests use the one `authrai` node, even if the package is not installed."""
+"""Shared fixtures. Most tests use the one `authrai` node, even if the package is not installed."""
 
+import time
 from collections.abc import Iterator
 
 import pytest
 from authrai._pytest_plugin import authrai as authrai
 from authrai._reporter import flush_all
 from authrai.testing import DevNode
+from clocked import ClockedNode
 from relay import PATIENCE, SERVICE, Relay, serving
 
 
@@ -13,6 +15,16 @@ from relay import PATIENCE, SERVICE, Relay, serving
 def service(authrai: DevNode) -> None:
     """Registers the shared service before any test gets a token for it, which registering would revoke."""
     authrai.resource(SERVICE, "a b calls.run db.read db.write pay", name="Reports")
+
+
+@pytest.fixture
+def clocked(tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch) -> Iterator[ClockedNode]:
+    """A new node whose clock the test can advance. `time.time` follows it, because agents sign with the time."""
+    node = ClockedNode(tmp_path_factory.mktemp("clock"))
+    system_time = time.time
+    monkeypatch.setattr(time, "time", lambda: system_time() + node.advanced_s)
+    with node:
+        yield node
 
 
 @pytest.fixture

@@ -26,6 +26,7 @@ from authrai import (
     _tokens,
 )
 from authrai.testing import DevNode
+from clocked import ClockedNode
 from cryptography.hazmat.primitives.asymmetric import ec
 from relay import NOBODY, PATIENCE, SERVICE, Relay, Reply, Seen, serving, until
 
@@ -307,12 +308,17 @@ def test_a_denial_ends_the_wait(authrai: DevNode, guarded: str) -> None:
 
 
 def test_an_expired_approval_ends_the_wait_and_its_url_is_logged(
-    authrai: DevNode, caplog: pytest.LogCaptureFixture
+    clocked: ClockedNode, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    rule = {"effect": "require_approval", "scopes": ["wire.soon"], "approval_ttl": 1}
-    authrai.request("POST", "/v1/policies", {"name": "Impatient", "rules": [rule]})
+    def expire(_record: object) -> bool:
+        """Runs when the agent logs that it is waiting."""
+        clocked.advance(3601)
+        return True
+
+    clocked.require_approval("wire")
+    monkeypatch.setattr(_tokens.log, "filters", [expire])
     with pytest.raises(Denied) as raised:
-        authrai.agent("wire.soon").token("wire.soon")
+        clocked.agent("wire").token("wire")
     assert (raised.value.code, caplog.text.count("/approvals/apr_")) == ("approval_expired", 1)
 
 

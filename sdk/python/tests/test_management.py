@@ -24,6 +24,7 @@ from authrai import (
 )
 from authrai.management import AsyncListing, Listing
 from authrai.testing import DevNode
+from clocked import ClockedNode
 from relay import NOBODY, Relay, Reply, Seen, serving, until
 
 DOCUMENT = json.loads((Path(__file__).parents[3] / "docs/reference/openapi.json").read_text("utf-8"))
@@ -247,11 +248,19 @@ def test_a_pending_token_is_an_error_unless_the_caller_waits(
         decided(f"{name}.no", authrai.deny)
 
 
-def test_the_wait_ends_when_the_approval_expires(client: AuthRAI, relayed: AuthRAI, relay: Relay, name: str) -> None:
-    client.policies.create(name=name, rules=[{"effect": "require_approval", "scopes": [name], "approval_ttl": 1}])
-    relay.faults = [lambda request: hurried(relay, request)]
-    with pytest.raises(Denied, match="approval_expired"):
-        relayed.tokens.issue(agent_id=client.agents.create(name=name, owner=name).id, scope=[name], wait=True)
+def test_the_wait_ends_when_the_approval_expires(clocked: ClockedNode) -> None:
+    clocked.require_approval("wire")
+    agent = AuthRAI(clocked.url, clocked.api_key).agents.create(name="waits", owner="tests")
+    relay = Relay(clocked)
+
+    def expire(request: Seen) -> Reply:
+        pending = hurried(relay, request)
+        clocked.advance(3601)
+        return pending
+
+    relay.faults = [expire]
+    with serving(relay) as url, pytest.raises(Denied, match="approval_expired"):
+        AuthRAI(url, clocked.api_key).tokens.issue(agent_id=agent.id, scope=["wire"], wait=True)
 
 
 def test_forward_auth_sends_the_token_instead_of_the_key(client: AuthRAI, name: str) -> None:

@@ -22,6 +22,7 @@ from authrai import Agent, ConfigurationError, HeldCall, Unavailable
 from authrai.langchain import GuardMiddleware
 from authrai.openai_agents import guarded_tool, wake
 from authrai.testing import DevNode
+from clocked import ClockedNode
 from langchain.agents import create_agent
 from langchain.tools import InjectedState, InjectedToolCallId, ToolRuntime
 from langchain_core.runnables import RunnableConfig
@@ -162,20 +163,21 @@ def test_an_agent_that_is_revoked_while_it_waits_tells_the_model(
 
 
 def test_an_expired_approval_and_a_throttle_reach_the_model(
-    tool: str, tmp_path: Path, authrai: DevNode, env: dict[str, str]
+    tool: str, tmp_path: Path, clocked: ClockedNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    own = {"agents": [env["AUTHRAI_CLIENT_ID"]], "resources": ["Bank"], "tools": ["refund"]}
+    clocked.resource(BANK, SCOPE, name="Bank")
+    for name, value in {**clocked.env, **clocked.agent_env(SCOPE)}.items():
+        monkeypatch.setenv(name, value)
+    own = {"resources": ["Bank"], "tools": ["refund"]}
     rules = [
-        {**own, "effect": "require_approval", "approval_ttl": 1, "condition": "call.arguments.order == 9"},
+        {**own, "effect": "require_approval", "approval_ttl": 120, "condition": "call.arguments.order == 9"},
         {**own, "effect": "throttle", "name": "few", "per": "agent", "limit": 1, "window_seconds": 3600},
     ]
-    authrai.request("POST", "/v1/policies", {"name": f"Short and few: {tool}", "rules": rules})
-    run, deadline = Run("langchain", tool, tmp_path), time.monotonic() + 60
-    turn = run.start({"c": {**SMALL, "order": 9}})
-    while turn.pending and time.monotonic() < deadline:
-        time.sleep(0.2)
-        turn = run.resume()
-    assert "has expired" in turn.told["c"]
+    clocked.request("POST", "/v1/policies", {"name": "Short and few", "rules": rules})
+    run = Run("langchain", tool, tmp_path)
+    assert run.start({"c": {**SMALL, "order": 9}}).pending
+    clocked.advance(121)
+    assert "has expired" in run.resume().told["c"]
     turn = run.start({"a": SMALL, "b": SMALL})
     assert "few has 0 left" in turn.told["a"] + turn.told["b"]
     assert paid(tmp_path) == [1]

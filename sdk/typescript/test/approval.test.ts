@@ -4,18 +4,13 @@ import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { ApprovalRequired, Denied } from "@authrai/sdk";
 import { DevNode } from "@authrai/sdk/testing";
+import { clockedNode } from "./clocked.ts";
 import { failureOf, SERVICE, tap, travel, until } from "./wire.ts";
 
 const node = await DevNode.start();
 after(() => node.stop());
 await node.resource(SERVICE, "pay.send");
-await node.api.policies.create({
-  name: "payments",
-  rules: [
-    { effect: "require_approval", scopes: ["pay.send"] },
-    { effect: "require_approval", scopes: ["pay.soon"], approval_ttl: 1 },
-  ],
-});
+await node.requireApproval("pay.send");
 
 /** Shortens the five-second polling interval that a node asks for. */
 async function hurried(send: () => Promise<Response>): Promise<Response> {
@@ -79,7 +74,9 @@ test("a denial ends the wait", async () => {
   assert.ok(error instanceof Denied && error.code === "approval_denied");
 });
 
-test("an expired approval ends the wait without requesting another", async () => {
-  const agent = await node.agent("pay.*", { ...tap(hurried), onApproval: () => {} });
-  await assert.rejects(agent.token("pay.soon"), { name: "Denied", code: "approval_expired" });
+test("an expired approval ends the wait without requesting another", async (t) => {
+  const { node, advance } = await clockedNode(t);
+  await node.requireApproval("pay.send");
+  const agent = await node.agent("pay.*", { ...tap(hurried), onApproval: () => advance(3601) });
+  await assert.rejects(agent.token("pay.send"), { name: "Denied", code: "approval_expired" });
 });

@@ -21,6 +21,7 @@ import {
   verifyWebhook,
 } from "@authrai/sdk";
 import { DevNode } from "@authrai/sdk/testing";
+import { clockedNode } from "./clocked.ts";
 import { DEAD, failureOf, serve, tap, until } from "./wire.ts";
 
 const node = await DevNode.start({ args: ["--set", "webhooks.private_hosts=*"] });
@@ -182,9 +183,22 @@ test("a pending token is an error, unless the caller waits", async (t) => {
     decided("pay.no", (id) => node.deny(id)),
     Denied,
   );
-  const rule = { effect: "require_approval" as const, scopes: ["soon"], approval_ttl: 1 };
-  await api.policies.create({ name: "soon", rules: [rule] });
-  await assert.rejects(waiting("soon"), { name: "Denied", code: "approval_expired" });
+});
+
+test("the wait for a pending token ends when its approval expires", async (t) => {
+  t.mock.method(console, "warn", () => {});
+  const { node, advance } = await clockedNode(t);
+  await node.requireApproval("pay");
+  const [agent_id = ""] = await createAgents(node.api, 1);
+  const { fetch } = tap(async (send, n) => {
+    const { body, status } = await send();
+    if (n === 1) advance(3601);
+    return new Response(body, { status, headers: { "retry-after": "0" } });
+  });
+
+  const { tokens } = new AuthRAI({ url: node.url, apiKey: node.apiKey, fetch });
+  const waiting = tokens.issue({ agent_id, scope: ["pay"] }, { wait: true });
+  await assert.rejects(waiting, { name: "Denied", code: "approval_expired" });
 });
 
 test("forwardAuth sends the token instead of the key", async () => {

@@ -28,10 +28,13 @@ CREDENTIALS = {"AWS_ACCESS_KEY_ID": "archive", "AWS_SECRET_ACCESS_KEY": "secret-
 pytestmark = pytest.mark.skipif(not WEED.exists(), reason="scripts/test extended installs SeaweedFS with micromamba")
 
 
-def until(what, ready):
+def until(what, ready, clock=None):
+    """Polls until `ready` returns a true value, and returns it. `clock` advances by an hour between polls."""
     deadline = time.monotonic() + 3 * TIMEOUT_S
     while not (value := ready()):
         assert time.monotonic() < deadline, f"timed out waiting for {what}"
+        if clock:
+            clock.advance(3600)
         time.sleep(0.1)
     return value
 
@@ -109,8 +112,7 @@ def wire(s3):
 
 
 def settings(endpoint, url, **more):
-    audit = {"AUTHRAI_AUDIT__ARCHIVE_URL": url, "AUTHRAI_AUDIT__ARCHIVE_EVERY": "1s"}
-    return {**CREDENTIALS, "AWS_ENDPOINT_URL": endpoint, **audit, **more}
+    return {**CREDENTIALS, "AWS_ENDPOINT_URL": endpoint, "AUTHRAI_AUDIT__ARCHIVE_URL": url, **more}
 
 
 def authrai(node, *arguments, **env):
@@ -124,8 +126,12 @@ def status(node):
     return node.call("GET", "/v1/cluster", node.operator_key).json()["audit"]
 
 
-def until_archived(node):
-    until("the archive", lambda: (it := status(node))["archive_url"] and not it["backlog_events"] and not it["failure"])
+def until_archived(node, clock):
+    def is_archived():
+        audit = status(node)
+        return audit["archive_url"] and not audit["backlog_events"] and not audit["failure"]
+
+    until("the archive", is_archived, clock)
 
 
 def origin_of(node):
@@ -148,7 +154,7 @@ def shell(script, folder):
 
 
 def test_a_wrong_bucket_wrong_credentials_and_an_unreachable_store_are_reported_immediately(s3, tmp_path):
-    right = settings(s3.meta.endpoint_url, f"s3://{BUCKET}/wrong", AUTHRAI_AUDIT__ARCHIVE_EVERY="1h")
+    right = settings(s3.meta.endpoint_url, f"s3://{BUCKET}/wrong")
     for cause, wrong in {
         "the bucket does not exist": {"AUTHRAI_AUDIT__ARCHIVE_URL": "s3://misspelled"},
         "the store rejected the credentials": {"AWS_SECRET_ACCESS_KEY": "another-secret"},
@@ -165,25 +171,26 @@ def test_a_wrong_bucket_wrong_credentials_and_an_unreachable_store_are_reported_
         assert cause in log and "another-secret" not in log, log
 
 
-def test_an_outage_loses_nothing_and_other_programs_read_the_archive(s3, wire, tmp_path, monkeypatch):
-    env = settings(wire.url, f"s3://{BUCKET}/outage", AUTHRAI_AUDIT__RETENTION="1s")
+def test_an_outage_loses_nothing_and_other_programs_read_the_archive(s3, wire, tmp_path, monkeypatch, clock):
+    env = settings(wire.url, f"s3://{BUCKET}/outage", AUTHRAI_AUDIT__RETENTION="1d")
     with running_node(tmp_path, **env) as node:
         agent = node.agent()["id"]
         tokens = [node.token(agent)["token_id"] for _ in range(5)]
-        until_archived(node)
+        until_archived(node, clock)
         wire.is_down = True
         tokens += [node.token(agent)["token_id"] for _ in range(5)]
-        assert "the store cannot be reached" in until("a failure", lambda: status(node)["failure"])
-        until("the end of the retention", lambda: node.call("GET", "/v1/audit/proof?seq=1").status_code == 410)
+        clock.advance(2 * 86_400)
+        assert "the store cannot be reached" in until("a failure", lambda: status(node)["failure"], clock)
+        until("the end of the retention", lambda: node.call("GET", "/v1/audit/proof?seq=1").status_code == 410, clock)
         assert tokens[-1] in node.call("GET", "/v1/audit/export?format=jsonl").text
         wire.is_down = False
-        until("the pruning", lambda: tokens[-1] not in node.call("GET", "/v1/audit/export?format=jsonl").text)
-        until_archived(node)
+        until("the pruning", lambda: tokens[-1] not in node.call("GET", "/v1/audit/export?format=jsonl").text, clock)
+        until_archived(node, clock)
         origin, key = origin_of(node), node.call("GET", "/.well-known/audit-keys").text.strip()
         # A hung store does not keep the node from stopping.
         wire.swallows = rb"PUT "
         node.token(agent)
-        assert wire.has_swallowed.wait(TIMEOUT_S)
+        until("an upload", wire.has_swallowed.is_set, clock)
 
     keys = [key for key in download(s3, "outage", tmp_path) if origin in key and key.endswith(".zst")]
     page = "audit-siem.md"
@@ -205,21 +212,21 @@ def test_an_outage_loses_nothing_and_other_programs_read_the_archive(s3, wire, t
     assert code != 0 and f"{Path(keys[0]).name} is missing" in shown, shown
 
 
-def test_the_next_leader_completes_a_killed_leaders_object(s3, wire, tmp_path):
+def test_the_next_leader_completes_a_killed_leaders_object(s3, wire, tmp_path, clock):
     cluster = Cluster(tmp_path / "cluster", settings(wire.url, f"s3://{BUCKET}/killed"))
     try:
         cluster.start()
         origin = origin_of(cluster.nodes[0])
-        until_archived(cluster.nodes[0])
+        until_archived(cluster.nodes[0], clock)
         wire.swallows = rf"PUT /{BUCKET}/killed/{origin}/\S+\.tlog-proof".encode()
         agent = cluster.nodes[0].agent()["id"]
-        assert wire.has_swallowed.wait(TIMEOUT_S)
+        until("an upload", wire.has_swallowed.is_set, clock)
         cluster.nodes[0].token(agent)
         leader, other, _ = cluster.leader_first()
         os.kill(cluster.pids[leader], signal.SIGKILL)
         wire.swallows = None
         node = next(node for node in cluster.nodes if node.url == other)
-        until_archived(node)
+        until_archived(node, clock)
         exported = until("an export", lambda: node.call("GET", "/v1/audit/export?format=jsonl")).text
     finally:
         cluster.stop()

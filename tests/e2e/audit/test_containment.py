@@ -8,7 +8,6 @@ import pytest
 import requests
 
 from support.deployment.cluster import Cluster
-from support.gateway.gateways import eventually
 from support.harness import TIMEOUT_S, assert_shows, run_shell
 from support.people import thief as tricks
 from support.people.session import Provider, Session
@@ -36,11 +35,11 @@ def contain(owner, key, **body):
     return owner.post(f"{key.path}/contain", body, 200)
 
 
-def next_second(owner):
-    """Waits for the second after the newest event, and returns it. Tokens record whole seconds."""
+def next_second(owner, clock):
+    """Advances to the second after the newest event, and returns it. Tokens record whole seconds."""
     last = datetime.datetime.fromisoformat(owner.get("/v1/audit", order="desc")["data"][0]["at"])
     since = last.replace(microsecond=0) + datetime.timedelta(seconds=1)
-    eventually(lambda: datetime.datetime.now(datetime.UTC) > since, lambda: "the clock stopped")
+    clock.advance(1)
     return since
 
 
@@ -136,11 +135,11 @@ def test_only_the_stolen_tokens_of_a_shared_agent_are_revoked(owner, leaked):
     assert [bool(probe(owner.url)) for probe in probes] == [True, False, True]
 
 
-def test_since_spares_what_the_key_did_before_the_leak(owner, leaked):
+def test_since_spares_what_the_key_did_before_the_leak(owner, leaked, clock):
     old, changed, shared = leaked.agent(), leaked.agent(), owner.agent()
     spared = [by_secret(owner, old), enabled(owner, new_webhook(leaked)), issued(leaked, shared)]
     redirected = new_webhook(leaked)
-    since = next_second(owner)
+    since = next_second(owner, clock)
     stolen = [by_secret(owner, leaked.agent()), issued(leaked, shared), issued(leaked, old), caller(leaked)]
     stolen += [by_secret(owner, leaked.post(f"/v1/agents/{changed['id']}/rotate-key", {}, 200))]
     leaked.patch(redirected, url="http://127.0.0.1:2/thief")
@@ -198,7 +197,7 @@ def test_a_token_that_the_key_approved_is_revoked(owner, leaked):
     assert [probe(owner.url) for probe in probes] == [False, True]
 
 
-def test_since_does_not_spare_secrets_that_can_be_replayed(owner, leaked):
+def test_since_does_not_spare_secrets_that_can_be_replayed(owner, leaked, clock):
     def replayable(path, body):
         headers = {"Authorization": f"Bearer {leaked.api_key}", "Idempotency-Key": "nightly"}
         return requests.post(owner.url + path, json=body, headers=headers, timeout=TIMEOUT_S).json()
@@ -208,7 +207,7 @@ def test_since_does_not_spare_secrets_that_can_be_replayed(owner, leaked):
     token = tricks.token(replayable("/v1/tokens", {"agent_id": owner.agent()["id"], "scope": ["a"]})["token"])
     assert login(owner.url) and token(owner.url)
 
-    contain(owner, leaked, since=next_second(owner).isoformat())
+    contain(owner, leaked, since=next_second(owner, clock).isoformat())
     assert not login(owner.url) and not token(owner.url)
     assert spared(owner.url)
 

@@ -32,13 +32,15 @@ def force_refresh(notes, connection):
     return notes.release(connection.token, rejected_generation=notes.released(connection.token)["generation"])
 
 
-def test_a_token_is_refreshed_on_demand_near_its_expiry(notes, upstream):
-    upstream.token_fields = {"expires_in": 1}
+def test_a_token_is_refreshed_on_demand_near_its_expiry(notes, upstream, clock):
+    upstream.token_fields = {"expires_in": 600}
     notes.connect("idle")
     ada = notes.connect("ada")
     upstream.token_fields = {}
 
-    released = notes.wait_for_refresh(ada.token, upstream).json()
+    assert notes.released(ada.token)["access_token"] == upstream.issued("access_token")[1]
+    clock.advance(570)
+    released = notes.released(ada.token)
     assert released["access_token"] == upstream.issued("access_token")[2]
     assert 1_800_000 < released["refresh_in_ms"] < 3_600_000
     assert upstream.refreshed() == [upstream.issued("refresh_token")[1]]
@@ -59,7 +61,9 @@ def test_a_refresh_sends_resource_scope_and_accept_with_the_method_that_registra
     [("invalid_request", True), ("invalid_request", False), ("invalid_scope", False)],
     ids=["entra", "salesforce", "invalid_scope"],
 )
-def test_tokens_rotate_whether_a_server_needs_scope_in_a_refresh_or_rejects_it(error, needs_scope, notes, upstream):
+def test_tokens_rotate_whether_a_server_needs_scope_in_a_refresh_or_rejects_it(
+    error, needs_scope, notes, upstream, clock
+):
     def token(request):
         if (b"&scope=" in request.body) != needs_scope:
             return request.reply({"error": error}, 400)
@@ -67,22 +71,24 @@ def test_tokens_rotate_whether_a_server_needs_scope_in_a_refresh_or_rejects_it(e
 
     ada = notes.connect("ada")
     upstream.routes["/token"] = token
-    upstream.token_fields = {"expires_in": 1}
+    upstream.token_fields = {"expires_in": 600}
     assert force_refresh(notes, ada).ok
 
     upstream.token_fields = {}
-    assert notes.wait_for_refresh(ada.token, upstream).json()["access_token"] == upstream.issued("access_token")[2]
+    clock.advance(570)
+    assert notes.released(ada.token)["access_token"] == upstream.issued("access_token")[2]
     assert upstream.refreshed() == upstream.issued("refresh_token")[:2]
 
 
-def test_a_refresh_that_is_rejected_with_and_without_scope_keeps_its_token(notes, upstream):
+def test_a_refresh_that_is_rejected_with_and_without_scope_keeps_its_token(notes, upstream, clock):
     ada = notes.connect("ada")
     upstream.routes["/token"] = lambda request: request.reply({"error": "invalid_request"}, 400)
     assert outcome(force_refresh(notes, ada)) == UNAVAILABLE
     assert [b"&scope=" in request.body for request in upstream.received("/token")[1:]] == [True, False]
 
     upstream.routes["/token"] = upstream.token
-    assert notes.wait_for_refresh(ada.token, upstream).ok
+    clock.advance(60)
+    assert notes.release(ada.token).ok
     assert upstream.refreshed() == upstream.issued("refresh_token")[:1] and ada.is_live()
 
 
@@ -91,12 +97,13 @@ def test_a_token_without_expires_in_gets_no_invented_expiry(notes, upstream):
     assert notes.released(notes.connect("ada").token)["refresh_in_ms"] is None
 
 
-def test_the_old_refresh_token_is_kept_if_no_new_one_arrives(notes, upstream):
+def test_the_old_refresh_token_is_kept_if_no_new_one_arrives(notes, upstream, clock):
     ada = notes.connect("ada")
-    upstream.token_fields = {"expires_in": 1, "refresh_token": None}
+    upstream.token_fields = {"expires_in": 600, "refresh_token": None}
 
     assert force_refresh(notes, ada).ok
-    assert notes.wait_for_refresh(ada.token, upstream).ok
+    clock.advance(570)
+    assert notes.release(ada.token).ok
     assert upstream.refreshed() == upstream.issued("refresh_token") * 2
 
 

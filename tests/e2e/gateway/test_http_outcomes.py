@@ -140,7 +140,7 @@ def test_attempts_at_a_hidden_operation_are_logged_and_audited(deployment, api, 
     assert api.received() == []
 
 
-def test_a_call_outlasts_its_token(deployment):
+def test_a_call_outlasts_its_token(deployment, clock):
     has_expired = threading.Event()
 
     def finish_later(request):
@@ -148,22 +148,34 @@ def test_a_call_outlasts_its_token(deployment):
         has_expired.wait(TIMEOUT_S)
         request.chunk()
 
-    api = deployment.caller(ttl=6)
-    # This token expires later, so the gateway has by then verified the expired one again.
-    clock = deployment.caller(ttl=8)
+    api = deployment.caller()
+    witness = deployment.caller(ttl=3600)
     api.upstream.next(finish_later)
     download = api.send("GET", "/file", stream=True)
-    eventually(lambda: clock.send("GET", "/other").status_code == 401, deployment.process.log)
+    clock.advance(301)
+
+    # The gateway verifies the tokens of all running calls together. Once it notices this
+    # revocation, it has also seen that the first token has expired.
+    def revoke(request):
+        deployment.gateway.node.post("/v1/tokens/revoke", {"token": witness.token}, 200)
+        request.hang()
+
+    api.upstream.next(revoke)
+    problem(witness.send("GET", "/file"), 403, "outcome_unknown")
 
     has_expired.set()
     assert download.text == "start"
     problem(api.send("GET", "/file"), 401, "invalid_token")
 
 
-def test_max_call_seconds_ends_a_call(node, tmp_path):
-    with deployed(node, tmp_path, OPERATIONS, max_call_seconds=1) as deployment:
+def test_max_call_seconds_ends_a_call(node, tmp_path, clock):
+    def take_too_long(request):
+        clock.advance(120)
+        request.hang()
+
+    with deployed(node, tmp_path, OPERATIONS, max_call_seconds=120) as deployment:
         api = deployment.caller()
-        api.upstream.next(lambda request: request.hang())
+        api.upstream.next(take_too_long)
         assert "max_call_seconds" in problem(api.send("GET", "/file"), 504, "outcome_unknown")["detail"]
 
 

@@ -288,10 +288,10 @@ def test_an_answer_does_not_continue_a_call_whose_tool_is_now_hidden(pay, upstre
     assert len(upstream.requests) == 1
 
 
-def test_handles_count_as_requests_until_they_expire(pay, upstream):
+def test_handles_count_as_requests_until_they_expire(pay, upstream, clock):
     def limit(config):
         config["requests_per_caller"] = 2
-        config["upstreams"]["docs"]["max_call_seconds"] = 4
+        config["upstreams"]["docs"]["max_call_seconds"] = 120
 
     def is_full(client):
         upstream.next(asking(q=CONFIRM))
@@ -305,6 +305,7 @@ def test_handles_count_as_requests_until_they_expire(pay, upstream):
 
         client = move(pay.client(MODERN, pay.docs_url))
         handle = ask(client, upstream)
+        clock.advance(120)
         eventually(lambda: not is_full(client), lambda: "the handle has not expired")
         assert "no such question" in tool_text(confirm(client, handle), is_error=True)
 

@@ -6,8 +6,7 @@ from support.gateway.gateways import events, eventually, tool_text
 from support.gateway.payments import notification, protected
 from support.harness import TIMEOUT_S
 
-#: Long enough to send two requests on a busy machine.
-BRIEF_TTL_S = 6
+TOKEN_TTL_S = 300
 #: Longer than a replica keeps a parked stream.
 HANDOVER_TIMEOUT_S = 90
 DONE = {"content": [{"type": "text", "text": "done"}]}
@@ -52,18 +51,19 @@ def assert_ping_is_answered(upstream, source):
 
 
 def expiring_client(pay):
-    """Returns a client in a session whose token is about to expire, and a token that lasts."""
+    """Returns a client in a session whose token lasts for TOKEN_TTL_S, and a token that lasts longer."""
     agent = pay.node.agent()["id"]
-    client = pay.in_session(pay.client(agent_id=agent))
+    client = pay.in_session(pay.client(agent_id=agent, ttl=3600))
     lasting = client.token
-    client.token = pay.gateway.token(pay.url, agent_id=agent, ttl=BRIEF_TTL_S)
+    client.token = pay.gateway.token(pay.url, agent_id=agent, ttl=TOKEN_TTL_S)
     return client, lasting
 
 
-def test_a_call_outlives_its_token(pay, upstream):
+def test_a_call_outlives_its_token(pay, upstream, clock):
     client, _ = expiring_client(pay)
     call, source = open_stream(pay, client, "lookup")
     listener, _ = open_stream(pay, client)
+    clock.advance(TOKEN_TTL_S + 1)
 
     # The stream's end shows that the gateway has noticed the expiry.
     assert list(listener) == []
@@ -73,10 +73,11 @@ def test_a_call_outlives_its_token(pay, upstream):
 
 
 @pytest.mark.parametrize(("method", "action"), [("POST", "/revoke-tokens"), ("DELETE", "")])
-def test_revoking_its_agent_interrupts_a_call_whose_token_has_expired(pay, method, action):
+def test_revoking_its_agent_interrupts_a_call_whose_token_has_expired(pay, method, action, clock):
     client, lasting = expiring_client(pay)
     call, _ = open_stream(pay, client, "lookup")
     listener, _ = open_stream(pay, client)
+    clock.advance(TOKEN_TTL_S + 1)
     assert list(listener) == []
 
     agent = pay.node.verdict(lasting)["agent_id"]
@@ -114,17 +115,25 @@ def test_a_revocation_interrupts_a_call_that_has_no_response_yet(pay, upstream):
     assert text.startswith("The outcome is unknown") and "revoked" in text
 
 
-def test_max_call_seconds_limits_calls_but_not_the_sessions_stream(pay, upstream):
-    with pay.replica(lambda config: config["upstreams"]["pay"].update(max_call_seconds=1)) as move:
+def test_max_call_seconds_limits_calls_but_not_the_sessions_stream(pay, upstream, clock):
+    def take_too_long(request):
+        clock.advance(60)
+        request.hang()
+
+    with pay.replica(lambda config: config["upstreams"]["pay"].update(max_call_seconds=60)) as move:
         client = move(pay.in_session(pay.client()))
         listener, source = open_stream(pay, client)
 
         closed = pay.hold_stream()
-        upstream.next(lambda request: request.hang())
-        for _ in range(2):
-            text = tool_text(client.call("lookup"), is_error=True)
+        streamed = events(client.call("lookup", stream=True))
+        assert next(streamed) == notification()
+        clock.advance(60)
+        (last,) = streamed
+        assert last["result"]["isError"] and closed.wait(TIMEOUT_S)
+
+        upstream.next(take_too_long)
+        for text in (last["result"]["content"][0]["text"], tool_text(client.call("lookup"), is_error=True)):
             assert text.startswith("The outcome is unknown") and "max_call_seconds" in text
-        assert closed.wait(TIMEOUT_S)
 
         source.event(notification("debug"))
         assert next(listener) == notification("debug")
@@ -139,9 +148,10 @@ def test_the_gateway_answers_pings_itself(pay, upstream, tool):
     assert next(stream) == notification("debug")
 
 
-def test_a_stream_is_kept_after_expiry_for_its_owners_next_token(pay, upstream):
+def test_a_stream_is_kept_after_expiry_for_its_owners_next_token(pay, upstream, clock):
     client, lasting = expiring_client(pay)
     stream, source = open_stream(pay, client)
+    clock.advance(TOKEN_TTL_S + 1)
     assert list(stream) == []
 
     source.event(notification("debug"))
@@ -159,9 +169,10 @@ def test_a_stream_is_kept_after_expiry_for_its_owners_next_token(pay, upstream):
     assert list(stream) == []
 
 
-def test_a_caller_is_told_where_its_parked_stream_dropped_notifications(pay, upstream):
+def test_a_caller_is_told_where_its_parked_stream_dropped_notifications(pay, upstream, clock):
     client, lasting = expiring_client(pay)
     stream, source = open_stream(pay, client)
+    clock.advance(TOKEN_TTL_S + 1)
     assert list(stream) == []
 
     large = notification() | {"params": {"level": "info", "data": "x" * 40_000}}
@@ -178,9 +189,10 @@ def test_a_caller_is_told_where_its_parked_stream_dropped_notifications(pay, ups
 
 
 @pytest.mark.nightly
-def test_another_replica_waits_until_a_parked_stream_is_released(pay, upstream, monkeypatch):
+def test_another_replica_waits_until_a_parked_stream_is_released(pay, upstream, monkeypatch, clock):
     client, lasting = expiring_client(pay)
     stream, parked = open_stream(pay, client)
+    clock.advance(TOKEN_TTL_S + 1)
     assert list(stream) == []
 
     def allow_one_stream(request):

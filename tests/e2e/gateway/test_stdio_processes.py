@@ -92,8 +92,8 @@ def test_sigterm_lets_a_call_finish_and_leaves_no_process(gateway):
     wait_until_stopped(*resisting)
 
 
-def test_an_idle_process_stops_and_its_successor_gets_the_handshake_but_no_call(gateway):
-    gateway.configure(idle_seconds=1)
+def test_an_idle_process_stops_and_its_successor_gets_the_handshake_but_no_call(gateway, clock):
+    gateway.configure(idle_seconds=120)
     with gateway.running():
         sessionless = gateway.connect(MODERN)
         client = gateway.caller().connect(clientInfo={"name": "replayed", "version": "7"})
@@ -101,7 +101,9 @@ def test_an_idle_process_stops_and_its_successor_gets_the_handshake_but_no_call(
         # Hosts keep this stream open for as long as they run.
         with client.send("GET", stream=True) as stream:
             assert stream.status_code == 200
-            wait_until_stopped(first, sessionless.pid())
+            pids = [first, sessionless.pid()]
+            clock.advance(120)
+            wait_until_stopped(*pids)
 
         second = client.pid()
         assert gateway.methods(second) == [*HANDSHAKE, "tools/call"]
@@ -109,15 +111,17 @@ def test_an_idle_process_stops_and_its_successor_gets_the_handshake_but_no_call(
         assert "initialize" not in gateway.methods(sessionless.pid())
 
 
-def test_a_process_with_a_call_in_flight_is_not_idle(gateway):
-    gateway.configure(idle_seconds=1)
+def test_a_process_with_a_call_in_flight_is_not_idle(gateway, clock):
+    gateway.configure(idle_seconds=120)
     with ThreadPoolExecutor() as pool, gateway.running():
         client = gateway.connect(MODERN)
         call = pool.submit(client.run, "PENDING")
         (pid,) = eventually(gateway.started, lambda: "no process started")
         gateway.wait_for(pid, "pending")
 
-        wait_until_stopped(gateway.connect().pid())
+        idle = gateway.connect().pid()
+        clock.advance(120)
+        wait_until_stopped(idle)
         client.run("finish(pending_ids.pop(), 'done')")
         assert call.result() == "done"
 
@@ -228,10 +232,14 @@ def test_a_new_session_replaces_its_callers_processes_that_have_no_request_or_st
         assert call.result() == "done"
 
 
-def test_only_max_call_seconds_limits_a_silent_tool(gateway):
-    gateway.configure(max_call_seconds=1)
-    with gateway.running():
-        assert "max_call_seconds" in gateway.connect(MODERN).fail("PENDING")
+def test_only_max_call_seconds_limits_a_silent_tool(gateway, clock):
+    gateway.configure(max_call_seconds=120)
+    with ThreadPoolExecutor() as pool, gateway.running():
+        call = pool.submit(gateway.connect(MODERN).fail, "PENDING")
+        (pid,) = eventually(gateway.started, lambda: "no process started")
+        gateway.wait_for(pid, "pending")
+        clock.advance(120)
+        assert "max_call_seconds" in call.result()
 
     gateway.configure(timeout_seconds=1)
     assert "only for a `url`" in gateway.command("pin", "local", status=78)

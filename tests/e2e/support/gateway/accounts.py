@@ -17,7 +17,7 @@ from urllib.parse import urlencode, urlsplit
 import requests
 import yaml
 
-from support.gateway.gateways import Client, eventually, tool_text
+from support.gateway.gateways import Client, tool_text
 from support.harness import ROOT, TIMEOUT_S, Node, run_shell
 from support.people.session import NO_REDIRECTS, REDIRECT, VERIFIER
 from support.servers.oauth_upstreams import challenge_of, log_in, query_of
@@ -182,17 +182,6 @@ class Resource:
         response = self.release(token, **options)
         assert response.status_code == 200, response.text
         return response.json()
-
-    def wait_for_refresh(self, token, server):
-        """Asks until the node has called the token endpoint of `server` once more. Returns the last response."""
-        before = len(server.received("/token"))
-
-        def attempt():
-            response = self.release(token)
-            # An error response is falsy.
-            return [response] if len(server.received("/token")) > before else None
-
-        return eventually(attempt, lambda: f"no refresh: {self.release(token).text}")[0]
 
 
 def operator_browser(folder):
