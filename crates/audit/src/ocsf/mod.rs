@@ -72,7 +72,7 @@ pub fn convert(tenant: Tenant, event: &str, out: &mut Vec<u8>) -> Result<(), Str
         }
     }
 
-    object.insert_object("unmapped", |event| source.add_event(event)).map_err(not_an_event)?;
+    object.insert_object("unmapped", source.unmapped().map_err(not_an_event)?);
     object.write(out);
     Ok(())
 }
@@ -237,21 +237,23 @@ impl<'a> Source<'a> {
         object.set("uid", scalar_to_string(self.get(&[id])));
     }
 
-    /// Adds the whole event.
-    fn add_event(&self, event: &mut Object<'a>) -> serde_json::Result<()> {
+    /// Returns the whole event.
+    fn unmapped(&self) -> serde_json::Result<Object<'a>> {
+        let mut event = Object::new();
         for &(name, value) in &self.event.0 {
             if name == "data" {
-                event.insert_object(name, |data| self.add_data(data))?;
+                event.insert_object(name, self.unmapped_data()?);
             } else {
                 event.insert(name, value);
             }
         }
-        Ok(())
+        Ok(event)
     }
 
-    /// Adds the event's data as serde_json writes it. That differs from the canonical form in
+    /// Returns the event's data as serde_json writes it. That differs from the canonical form in
     /// some numbers and in the order of some names, but never in strings.
-    fn add_data(&self, data: &mut Object<'a>) -> serde_json::Result<()> {
+    fn unmapped_data(&self) -> serde_json::Result<Object<'a>> {
+        let mut data = Object::new();
         for &(name, value) in &self.data.0 {
             if value.get().starts_with('"') {
                 data.insert(name, value);
@@ -259,7 +261,7 @@ impl<'a> Source<'a> {
                 data.insert(name, serde_json::from_str::<Value>(value.get())?);
             }
         }
-        Ok(())
+        Ok(data)
     }
 }
 
