@@ -182,7 +182,7 @@ def _rows(usual: dict[Case, Cost], large: dict[Case, Cost], uncovered: list[str]
         limited("Large data: operations that fail", Spread([len(failures)], Unit.COUNT), 0, [*failures, coverage]),
         _row("CPU time vs. a tenth of the data, median", growth, statistics.median, Unit.TIMES, GROWTH_MAX),
         goal(_row("one object, page or revocation, slowest", small, max, Unit.MILLISECONDS, SMALL_MAX_MS)),
-        _row("a streaming client's memory, largest", streams, max, Unit.MEBIBYTES, STREAM_MAX_MIB),
+        goal(_row("a streaming client's memory, largest", streams, max, Unit.MEBIBYTES, STREAM_MAX_MIB)),
     ]
 
 
