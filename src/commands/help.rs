@@ -64,8 +64,9 @@ fn with_examples(command: Command, parent: &str) -> Command {
 /// Returns the examples that run `command` itself, not one of its subcommands.
 fn examples(command: &Command, path: &str) -> impl Iterator<Item = &'static str> {
     EXAMPLES.lines().filter(move |line| {
-        let mut words = line.split(' ');
-        path.split(' ').all(|word| words.next() == Some(word))
+        let Some(rest) = line.strip_prefix(path) else { return false };
+        let mut words = rest.split(' ');
+        words.next() == Some("")
             && words.next().is_none_or(|next| command.find_subcommand(next).is_none())
     })
 }

@@ -82,8 +82,8 @@ impl TestResponse {
     }
 
     pub fn json(&self) -> Value {
-        serde_json::from_str(&self.text)
-            .unwrap_or_else(|error| panic!("{error}: {} {:?}", self.status, self.text))
+        // Unlike `from_str`, `parse` runs code that was compiled with optimizations.
+        self.text.parse().unwrap_or_else(|error| panic!("{error}: {} {:?}", self.status, self.text))
     }
 
     /// Asserts the status, and returns the body.
