@@ -160,7 +160,11 @@ impl ProtectedResources {
             return None;
         }
 
-        self.with_identifier(tenant, &normalized(target))
+        let normal = normalized(target);
+        if normal == target {
+            return None;
+        }
+        self.with_identifier(tenant, &normal)
     }
 
     /// Returns the id of the resource [`Self::at`] `target`.
