@@ -67,11 +67,12 @@ impl<Id: Clone> Span<Id> {
         find: impl Fn(&Id) -> Option<T>,
     ) -> Found<Id, T> {
         let is_countable = self.after.is_none() && candidates(None).nth(counted_max).is_none();
-        let total =
-            is_countable.then(|| candidates(None).filter_map(|id| find(&id)).count() as u64);
+        let rest = candidates(self.after.clone()).fuse();
+        let mut matches = rest.filter_map(|id| find(&id).map(|item| (id, item)));
 
-        let rest = candidates(self.after.clone()).filter_map(|id| find(&id).map(|item| (id, item)));
-        self.cut(rest, total)
+        let mut taken = 0;
+        let found = self.cut(matches.by_ref().inspect(|_| taken += 1), None);
+        Found { total: is_countable.then(|| taken + matches.count() as u64), ..found }
     }
 }
 
@@ -98,6 +99,17 @@ mod tests {
             prop_assert_eq!(found.next.is_some(), rest.count() > limit);
             let is_counted = after.is_none() && max >= 60;
             prop_assert_eq!(found.total, is_counted.then_some(wanted.len() as u64));
+        }
+
+        #[test]
+        fn a_counted_page_examines_each_candidate_once(every in 1u32..200, offset in 0usize..8) {
+            let examined = std::cell::Cell::new(0);
+            let found = Span::new(offset, 5).search(|_| 0..100u32, 100, |id| {
+                examined.set(examined.get() + 1);
+                id.is_multiple_of(every).then_some(())
+            });
+            prop_assert_eq!(found.total, Some(100u32.div_ceil(every).into()));
+            prop_assert_eq!(examined.get(), 100);
         }
 
         #[test]
