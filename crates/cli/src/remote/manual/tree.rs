@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet};
 
 use authrai_core::id::{AgentId, TokenId};
 use clap::{Arg, ArgMatches, Command, value_parser};
-use serde_json::{Map, Value, json};
+use serde_json::{Map, Value};
 
 use crate::{
     Failure, flag,
@@ -69,15 +69,18 @@ pub async fn run(flags: &ArgMatches) -> Result<(), Failure> {
             Some(token) => token,
             None => client.send(&Request::get(&format!("/v1/tokens/{root}"))).await?,
         };
-        let derived = client.all(list_request("root_id", root)).await?;
+        let mut derived = client.all(list_request("root_id", root)).await?;
         names.extend(derived["names"].as_object().cloned().unwrap_or_default());
-        tokens.extend_from_slice(items(&derived["data"]));
+        if let Value::Array(rows) = derived["data"].take() {
+            tokens.extend(rows);
+        }
         tokens.push(token.clone());
         root_tokens.push(token);
     }
     names.extend(names::of(&client, &root_tokens.into()).await);
 
-    let page = json!({"data": tokens, "names": names});
+    // `json!` would copy every token.
+    let page = Value::from_iter([("data", Value::Array(tokens)), ("names", Value::Object(names))]);
     match Format::of(flags) {
         Format::Table => styled::show(&draw_tree(&model::parse(&page)?, &id, styled::columns()))?,
         format => render::print_response(&page, true, format)?,
