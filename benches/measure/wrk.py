@@ -17,7 +17,7 @@ from process import pinned
 PATH_MAX_CHARS = 64
 #: `wrk` replaces this with a new string in each request. It must be at the same place in all requests of a file.
 UNIQUE = "#" * 16
-USER_AGENT = "authrai-python/0.1.0"
+USER_AGENT = "authrai-python/0.2.0"
 _SEEDS = itertools.count(1)
 
 

@@ -23,7 +23,7 @@ from support.terminal.programs import DOCS
 pytestmark = [pytest.mark.nightly, needs_kubernetes]
 
 CHART = ROOT / "deploy/helm/authrai"
-UPGRADE = "helm upgrade authrai authrai-0.1.0.tgz --reuse-values"
+UPGRADE = "helm upgrade authrai authrai-0.2.0.tgz --reuse-values"
 VOTERS = {"authrai-1", "authrai-2", "authrai-3"}
 # The CLI does not retry cluster changes, and a busy machine can cost the cluster its leader at any time.
 RETRYING = """
@@ -72,7 +72,7 @@ class Reader:
         # This replaces the guide's tunnel, which needs a real kubelet.
         tunnel = re.search(r"port-forward service/(\S+) 8080:(\d+)", (DOCS / "kubernetes.md").read_text())
         self.address = kubelet.address_of(tunnel[1], int(tunnel[2]))
-        self.run(f"tar --dereference -czf authrai-0.1.0.tgz -C {CHART.parent} authrai")
+        self.run(f"tar --dereference -czf authrai-0.2.0.tgz -C {CHART.parent} authrai")
 
     def attempt(self, script):
         script = RETRYING + script.replace("127.0.0.1:8080", self.address)
@@ -351,7 +351,7 @@ def test_unsafe_scaling_is_rejected_when_helm_only_renders(reader):
         # No machine matches the selector, so no pod starts, and no rollout finishes.
         base = "image.repository=authrai,publicUrl=https://a.test,nodeSelector.pool=none,scalingPolicy.create=false"
         running = "voters.firstId=3,voters.replicas=5,learners.firstId=102,learners.replicas=2"
-        return f"helm template authrai authrai-0.1.0.tgz --set {base},{running},{values} | kubectl apply -f -"
+        return f"helm template authrai authrai-0.2.0.tgz --set {base},{running},{values} | kubectl apply -f -"
 
     reader.follow("The scaling policy", CHART / "README.md")
     reader.run(sync("voters.pending=0"))
@@ -386,7 +386,7 @@ def test_unsafe_scaling_is_rejected_when_helm_only_renders(reader):
 def test_the_api_server_accepts_every_option_under_strict_validation(reader, restore):
     values = Path(__file__).with_name("chart-values.yaml")
     # The longest name that the chart allows, which makes the learners' revision label as long as Kubernetes allows.
-    render = f"helm template {'a' * 36} authrai-0.1.0.tgz -n {reader.kubelet.namespace} -f {values}"
+    render = f"helm template {'a' * 36} authrai-0.2.0.tgz -n {reader.kubelet.namespace} -f {values}"
     created = reader.run(
         f"{render} --set restore.file={restore} | kubectl create --validate=strict --dry-run=server -f -"
     )
