@@ -3,7 +3,10 @@
 use std::path::{Path, PathBuf};
 
 use authrai_cluster::{ClusterId, certificate_names};
-use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair, KeyUsagePurpose};
+use rcgen::{
+    BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair, KeyUsagePurpose,
+    PKCS_ECDSA_P256_SHA256,
+};
 
 /// A CA with its certificate in a file.
 pub struct Ca {
@@ -18,12 +21,17 @@ pub struct Files {
     pub key: PathBuf,
 }
 
+/// Generates a P-256 key. With the default, P-384, handshakes take a third of a test's CPU time.
+fn new_key() -> KeyPair {
+    KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).expect("a key")
+}
+
 impl Ca {
     pub fn new(dir: &Path, name: &str) -> Ca {
         let mut params = CertificateParams::new(Vec::new()).expect("parameters");
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
-        let issuer = CertifiedIssuer::self_signed(params, KeyPair::generate().expect("a key"));
+        let issuer = CertifiedIssuer::self_signed(params, new_key());
         let issuer = issuer.expect("a CA");
         let path = dir.join(format!("{name}.pem"));
         std::fs::write(&path, issuer.pem()).expect("writes");
@@ -52,7 +60,7 @@ impl Ca {
         let names = certificate_names(cluster, node, voter);
         let mut params = CertificateParams::new(names).expect("parameters");
         change(&mut params);
-        let key = KeyPair::generate().expect("a key");
+        let key = new_key();
         let signed = params.signed_by(&key, &self.issuer);
         let name = format!("{}-{node}", cluster[0]);
         let files = Files {
