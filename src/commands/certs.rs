@@ -16,7 +16,10 @@ use authrai_cluster::{ClusterId, certificate_names, is_voter_certificate, parse_
 use authrai_node::config::Config;
 use authrai_secrets::{KeyFile, KeyHash, KeyKind, Secret};
 use clap::Args;
-use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, KeyUsagePurpose};
+use rcgen::{
+    BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, KeyUsagePurpose,
+    PKCS_ECDSA_P256_SHA256, SignatureAlgorithm,
+};
 use zeroize::Zeroizing;
 
 const CLUSTER: &str = "cluster-id";
@@ -25,6 +28,8 @@ const CA_KEY: &str = "ca.key";
 const KEY_FILE: &str = "secrets.key";
 const OPERATOR_KEY: &str = "operator.key";
 const OPERATOR_HASH: &str = "operator.hash";
+/// rcgen's default, P-384, makes every handshake several times as slow.
+const KEY_TYPE: &SignatureAlgorithm = &PKCS_ECDSA_P256_SHA256;
 /// The highest node ID to create a certificate for.
 const NODES_MAX: u64 = 1_000;
 
@@ -81,7 +86,7 @@ pub fn run(certs: &Certs) -> Result<(), Failure> {
         }
 
         let names = certificate_names(&cluster, node, voter);
-        let node_key = KeyPair::generate().map_err(|error| failed(&error))?;
+        let node_key = KeyPair::generate_for(KEY_TYPE).map_err(|error| failed(&error))?;
         let signed = CertificateParams::new(names)
             .and_then(|params| params.signed_by(&node_key, &issuer))
             .map_err(|error| failed(&error))?;
@@ -232,7 +237,7 @@ fn ca_key(dir: &Path) -> Result<KeyPair, Failure> {
         });
     }
 
-    let key = KeyPair::generate().map_err(|error| failed(&error))?;
+    let key = KeyPair::generate_for(KEY_TYPE).map_err(|error| failed(&error))?;
     write(&path, 0o600, key.serialize_pem().as_bytes())?;
     Ok(key)
 }
