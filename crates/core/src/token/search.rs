@@ -4,7 +4,7 @@ use std::str::FromStr;
 
 use authrai_token::{scope, target::is_same};
 
-use super::{EffectiveStatus, TokenDetails, TokenRecord, lists::Dependency};
+use super::{EffectiveStatus, TokenContext, TokenDetails, TokenRecord, lists::Dependency};
 use crate::{
     Seconds, State,
     agent::Agent,
@@ -208,29 +208,27 @@ impl State {
             return false;
         }
 
-        let delegation_chain = record.delegation_chain();
-        let has_subject = match search.subject {
-            None => true,
-            Some(TokenSubject::Person(id)) => {
-                delegation_chain.on_behalf_of.is_some_and(|on_behalf_of| on_behalf_of.person == id)
-            }
-            Some(TokenSubject::Agent(agent)) => {
-                delegation_chain.on_behalf_of.is_none()
-                    && delegation_chain.holders.first() == Some(&agent)
-            }
+        // A rare value makes a page examine every token, so this must not build delegation chains.
+        let context = record.context.as_deref();
+        let on_behalf_of = context.and_then(|context| context.on_behalf_of);
+        let subject = match (on_behalf_of, record.ancestors().first()) {
+            (Some(authority), _) => TokenSubject::Person(authority.person),
+            (None, Some(root)) => TokenSubject::Agent(root.agent),
+            (None, None) => TokenSubject::Agent(record.live.agent),
         };
+        let grant = on_behalf_of.and_then(|authority| authority.grant);
         let has_scope = search
             .scope
             .as_ref()
             .is_none_or(|name| token.scope.iter().any(|held| scope::covers(held, name)));
 
-        has_subject
-            && has_scope
+        has_scope
+            && search.subject.is_none_or(|wanted| wanted == subject)
             && search.target.as_ref().is_none_or(|target| is_same(target, &token.target_service))
-            && search.grant.is_none_or(|grant| delegation_chain.grant() == Some(grant))
+            && search.grant.is_none_or(|wanted| grant == Some(wanted))
             && search.agent.is_none_or(|agent| agent == record.live.agent)
-            && search.parent.is_none_or(|parent| delegation_chain.ancestors.last() == Some(&parent))
-            && search.root.is_none_or(|root| delegation_chain.ancestors.first() == Some(&root))
+            && search.parent.is_none_or(|id| context.and_then(TokenContext::parent) == Some(id))
+            && search.root.is_none_or(|id| context.and_then(TokenContext::root) == Some(id))
     }
 
     /// Counts the token's live descendants, or returns `None` if there are more than `max` or too
