@@ -39,8 +39,8 @@ class AsyncActivity(_Resource):
         Returns the tool calls that match all filters, newest first, with exact totals. A held call is
         listed once: where it was allowed, or else where it was held.
 
-        A search by `argument` reads a part of the log per request. Follow `next_starting_after` until
-        `has_more` is false, even through empty pages.
+        A search by `argument` reads a part of the log per request, as does a later page filtered by
+        `result`. Follow `next_starting_after` until `has_more` is false, even through empty pages.
 
         Args:
             agent_id: Only return this agent's calls.
