@@ -61,7 +61,8 @@ class _Case:
     def delegated(self) -> Counts:
         """Verifies a person's tokens at depth 3."""
         node, tenant = self._node()
-        tokens = people.delegated_tokens(node, tenant, self._session.client, REQUESTS // 4)
+        # More exchanges would make the node update its statistics during the count.
+        tokens = people.delegated_tokens(node, tenant, self._session.client, REQUESTS // 16)
         requests = itertools.cycle(tenant.verifications_of(tokens, "delegated").read())
         with self._restarted(node) as process:
             return self._count(process, node.port, requests, '"valid":true', CLIENTS)
