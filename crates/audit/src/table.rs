@@ -61,8 +61,6 @@ struct FormulaScanner {
 }
 
 impl FormulaScanner {
-    /// Cell separators, and the line breaks that JSON does not escape.
-    const SEPARATORS: [char; 6] = [',', ';', '|', '\u{85}', '\u{2028}', '\u{2029}'];
     /// Characters that start a formula, including their full-width forms.
     const STARTS: [char; 8] = ['=', '+', '-', '@', '\u{ff1d}', '\u{ff0b}', '\u{ff0d}', '\u{ff20}'];
 
@@ -70,8 +68,11 @@ impl FormulaScanner {
     /// spaces.
     fn starts_formula(&mut self, next: char) -> bool {
         let starts_formula = self.at_cell_start && Self::STARTS.contains(&next);
-        let is_ignored = next == '"' || next.is_whitespace();
-        self.at_cell_start = Self::SEPARATORS.contains(&next) || (self.at_cell_start && is_ignored);
+        self.at_cell_start = match next {
+            // Cell separators, and the line breaks that JSON does not escape.
+            ',' | ';' | '|' | '\u{85}' | '\u{2028}' | '\u{2029}' => true,
+            _ => self.at_cell_start && (next == '"' || next.is_whitespace()),
+        };
         starts_formula
     }
 }
