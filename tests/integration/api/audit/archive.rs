@@ -91,7 +91,11 @@ async fn until_pruned(clock: Clock, api: &Caller) {
     clock
         .run_until(DAY, "the pruning", async || {
             let page = api.get("/v1/audit?limit=100").await.expect(200);
-            page["data"].as_array().expect("a list").iter().all(|it| it["event"] == "audit.pruned")
+            page["data"]
+                .as_array()
+                .expect("a list")
+                .iter()
+                .all(|row| row["event"] == "audit.pruned")
         })
         .await;
 }

@@ -117,7 +117,8 @@ async fn every_reader_begins_at_first_seq_and_rejects_an_earlier_position() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_webhook_enabled_after_pruning_reports_what_it_missed() {
     let Some(clock) = Clock::own() else { return };
-    let (node, receiver) = (TestNode::start_with(&RETENTION).await, Receiver::start().await);
+    let node = TestNode::start_with(&RETENTION).await;
+    let receiver = Receiver::start().await;
     let api = &node.api;
     // An endpoint that subscribes to none of the events must not hold them back.
     register(api, &receiver.url(), &["token.denied"]).await;
