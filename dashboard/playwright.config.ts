@@ -14,6 +14,8 @@ export default defineConfig({
   // scripts/test lists the failures in this report.
   reporter: [["line"], ["junit", { outputFile: "../target/playwright.xml" }]],
   use: {
+    // Without it, a click on a missing element waits for the whole test, whose failure does not name the element.
+    actionTimeout: 60_000,
     permissions: ["clipboard-read", "clipboard-write"],
     launchOptions: { executablePath: chromium, args: ["--disable-background-networking"] },
   },

@@ -17,6 +17,17 @@ async function untilLoaded(page: Page) {
   await expect(page.getByRole("status", { name: /^Loading/ })).toHaveCount(0);
 }
 
+/** Follows a link and waits for its page. The link becomes the current one while the previous page still shows. */
+async function follow(page: Page, link: Locator) {
+  if (await link.getAttribute("aria-current")) return;
+  const heading = page.getByRole("heading", { level: 1 });
+  const previous = await heading.innerText();
+  await link.click();
+  await expect(heading).not.toHaveText(previous);
+  await expect(link).toHaveAttribute("aria-current", "page");
+  await untilLoaded(page);
+}
+
 const hrefs = (links: Locator) => links.evaluateAll((all: HTMLAnchorElement[]) => all.map(({ href }) => href));
 
 /** Calls `check` on every page of every section, the detail page of its first row, and all their tabs. */
@@ -133,15 +144,10 @@ for (const [caller, landing] of [
     const rejected: string[] = [];
     page.on("response", (response) => response.status() >= 400 && rejected.push(response.url()));
     for (const link of await sidebar(page).getByRole("link").all()) {
-      await link.click();
-      await expect(link).toHaveAttribute("aria-current", "page");
-      await untilLoaded(page);
-
+      await follow(page, link);
       for (const tab of await sectionTabs(page).all()) {
-        await tab.click();
-        await expect(tab).toHaveAttribute("aria-current", "page");
+        await follow(page, tab);
         await expect(link).toHaveAttribute("aria-current", "page");
-        await untilLoaded(page);
       }
     }
     expect(rejected).toEqual([]);
