@@ -303,6 +303,7 @@ fn commands(world: &World) -> Vec<Command> {
     vec![
         (OPERATOR, Action::CreateOrganization(new_org(9))),
         (OPERATOR, update_org(1, Some("New"))),
+        (OPERATOR, SetDefaultOrganization(DefaultOrganization::Only(org(2))).into()),
         (ALICE, deny_by_default().into()),
         (OPERATOR, restrict_org(1, Some(true))),
         // Also deletes the organization's webhooks and domains, which are at their limits: 5 ms.

@@ -62,7 +62,7 @@ pub(super) fn fill(state: &mut State) {
 }
 
 pub(super) fn commands(world: &World) -> Vec<Command> {
-    let of_alice: [Action; 13] = [
+    let of_alice: [Action; 14] = [
         AdoptApiKey(key(6)).into(),
         new_provider(9).into(),
         update_provider(1, |it| it.enabled = Some(false)),
@@ -72,18 +72,24 @@ pub(super) fn commands(world: &World) -> Vec<Command> {
         new_link(4, 9).into(),
         suspend_person(1, true),
         RevokePersonTokens(usr(1)).into(),
+        ReportLostDevice(usr(1)).into(),
         OffboardPerson(usr(1)).into(),
         ErasePerson(usr(1)).into(),
         UnblockPerson(usr(3)).into(),
         RevokeRefreshToken(grt(1), CODE_HASH).into(),
     ];
     let reuse = ReportReuse(use_of(1, Presented::Code));
+    let end_key_session = EndKeySession {
+        secret_hash: world.state.api_keys[&key(1)].secret_hash,
+        session: KeySession { expires_at: T0 + 9, id: [7; 16] },
+    };
     let others = [
         world.admit(1),
         world.sign_in(1, 9, &["admin", "finance"]),
         world.sign_in(9, 9, &["member"]),
         sign_in_with_link(4, 4, 9),
         by_person(1, EndSession(ses(1))),
+        command(NODE, end_key_session.into()),
         by_person(1, new_consent(9)),
         by_person(2, new_host_consent(9, Some("https://host.example/client"))),
         by_person(1, EndGrant(grt(1))),

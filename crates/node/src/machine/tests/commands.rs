@@ -459,8 +459,9 @@ pub(super) fn step() -> BoxedStrategy<Step> {
         action.prop_flat_map(with_caller).boxed(),
         request_id,
         option::weighted(0.3, plan_commands::claim()),
+        option::weighted(0.02, 0..3_u64),
     )
-        .prop_map(|(jump, (actor, action), request_id, idempotency)| Step {
+        .prop_map(|(jump, (actor, action), request_id, idempotency, revision)| Step {
             jump,
             command: Command {
                 actor,
@@ -469,7 +470,7 @@ pub(super) fn step() -> BoxedStrategy<Step> {
                 idempotency,
                 credential: None,
                 checked_in: None,
-                revision: Default::default(),
+                revision: Since::new(revision),
                 client_address: Some([192, 0, 2, 1].into()),
             },
         })
