@@ -1,8 +1,8 @@
 //! Lists and counts live tokens, optionally by relation.
 
-use std::str::FromStr;
+use std::{borrow::Cow, str::FromStr};
 
-use authrai_token::{scope, target::is_same};
+use authrai_token::{scope, target::normalized};
 
 use super::{EffectiveStatus, TokenContext, TokenDetails, TokenRecord, lists::Dependency};
 use crate::{
@@ -74,10 +74,17 @@ impl State {
 
         let live = |id: &TokenId| self.token(tenant, *id).filter(|token| token.expires_at > now);
         if *search != (TokenSearch { agent, ..TokenSearch::default() }) {
+            // Moving a resource revokes its tokens, so the live ones have its current identifier.
+            let resource = search.resource.and_then(|id| self.resources.get(&id));
+            let targets: Vec<_> = [resource.map(|found| &*found.key), search.target.as_deref()]
+                .into_iter()
+                .flatten()
+                .map(normalized)
+                .collect();
             return span.search(
                 |after| self.candidates(tenant, search, after),
                 max,
-                |id| if self.token_matches_search(id, search) { live(id) } else { None },
+                |id| if self.token_matches_search(id, search, &targets) { live(id) } else { None },
             );
         }
 
@@ -195,16 +202,16 @@ impl State {
         Box::new(self.tokens.relations.newest(relation, after))
     }
 
-    fn token_matches_search(&self, id: &TokenId, search: &TokenSearch) -> bool {
+    /// `targets` are the normal forms of the search's resource and target, as far as it has them.
+    fn token_matches_search(
+        &self,
+        id: &TokenId,
+        search: &TokenSearch,
+        targets: &[Cow<'_, str>],
+    ) -> bool {
         let Some(record) = self.tokens.get(id) else { return false };
         let Some(token) = &record.access else { return false };
-        // Moving a resource revokes its tokens, so the live ones have its current identifier.
-        let has_resource = search.resource.is_none_or(|id| {
-            self.resources
-                .get(&id)
-                .is_some_and(|resource| is_same(&resource.key, &token.target_service))
-        });
-        if !has_resource {
+        if targets.iter().any(|target| *target != normalized(&token.target_service)) {
             return false;
         }
 
@@ -224,7 +231,6 @@ impl State {
 
         has_scope
             && search.subject.is_none_or(|wanted| wanted == subject)
-            && search.target.as_ref().is_none_or(|target| is_same(target, &token.target_service))
             && search.grant.is_none_or(|wanted| grant == Some(wanted))
             && search.agent.is_none_or(|agent| agent == record.live.agent)
             && search.parent.is_none_or(|id| context.and_then(TokenContext::parent) == Some(id))
