@@ -100,6 +100,11 @@ class Reader:
         operator_key = (self.folder / "certs/operator.key").read_text().strip()
         self.node = Node(f"http://{self.address}", re.search(r"rai_pk_live_\S+", shown)[0], operator_key)
 
+    def upgrade(self):
+        """Follows the upgrade section with a chart whose image has the tag `next`."""
+        self.run(f"helm package {CHART} --app-version next")
+        self.follow("Upgrade")
+
     def call(self, method, path, body=None, key=None, url=None):
         """Sends a request until a node is available, asserts that it succeeds, and returns the body."""
         node = Node(url or self.node.url, key or self.node.api_key, self.node.operator_key)
@@ -159,11 +164,10 @@ def test_seven_commands_lead_to_a_working_api_key(reader):
 def test_an_upgrade_restarts_one_voter_at_a_time(reader):
     reader.install(flags="")
     token, old = reader.token(), list(reader.kubelet.pods.values())
-    reader.run(f"helm package {CHART} --version 0.2.0 --app-version 0.2.0")
-    reader.follow("Upgrade")
+    reader.upgrade()
     for pod in old:
         assert (pod.exits, pod.ready_at_stop) == ([0], VOTERS - {pod.name})
-        assert reader.kubelet.pod(pod.name).spec["containers"][0]["image"] == "registry.example.com/authrai:0.2.0"
+        assert reader.kubelet.pod(pod.name).spec["containers"][0]["image"] == "registry.example.com/authrai:next"
     assert reader.verifies(token, VOTERS)
 
 
@@ -171,8 +175,7 @@ def test_backups_go_on_after_an_upgrade(reader):
     reader.install()
     *enable, back_up = steps("Backups")
     reader.run("".join(enable))
-    reader.run(f"helm package {CHART} --version 0.2.0 --app-version 0.2.0")
-    reader.follow("Upgrade")
+    reader.upgrade()
     assert ".backup: a backup of cluster" in reader.run(back_up)
 
 
