@@ -8,7 +8,8 @@ use crate::testkit::{
     cluster::{Script, caller, leader, signal},
     harness::{Caller, TestResponse, text, until},
     tool_caller::{
-        ToolCaller, approval_above, approve, budget, decided, outcomes, policy, send_batch, spent,
+        ToolCaller, approval_above, approve, assert_same_admission, budget, decided, outcomes,
+        policy, send_batch, spent,
     },
 };
 
@@ -53,12 +54,11 @@ async fn three_nodes_share_one_budget_one_attempt_and_one_approval() {
     let path = policy(api, &[approval_above(100), budget(1_000)]).await;
     let caller = ToolCaller::of(api, &api.agent("bot").await).await;
 
-    let mut retries = race(&caller, &nodes, &vec![refunds(&caller, 1, 99).remove(0); 30]).await;
-    for retry in &mut retries {
-        // Each handle expires a day after its own response.
-        assert!(retry["result_handle"].take().is_string());
+    let retries = race(&caller, &nodes, &vec![refunds(&caller, 1, 99).remove(0); 30]).await;
+    assert!(retries[0]["seq"].is_u64(), "{retries:?}");
+    for retry in &retries {
+        assert_same_admission(&retries[0], retry);
     }
-    assert!(retries.iter().all(|it| it["seq"].is_u64() && *it == retries[0]), "{retries:?}");
 
     let pending = race(&caller, &nodes, &refunds(&caller, 30, 200)).await;
     assert!(pending.iter().all(|it| *it == pending[0]), "{pending:?}");

@@ -182,6 +182,15 @@ pub fn decided(decision: &str, body: Value) -> Value {
     body
 }
 
+/// Asserts that two responses allow the same call. Their handles can differ, because each expires a
+/// day after its own response.
+#[track_caller]
+pub fn assert_same_admission(first: &Value, retry: &Value) {
+    let mut expected = decided("allowed", first.clone());
+    expected["result_handle"] = text(retry, "result_handle").into();
+    assert_eq!(*retry, expected);
+}
+
 /// Approves the call or token request that `pending` holds.
 pub async fn approve(reviewer: &Caller, pending: &Value) -> TestResponse {
     let path = format!("/v1/approvals/{}/approve", text(pending, "approval_id"));

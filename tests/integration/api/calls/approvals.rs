@@ -8,7 +8,7 @@ use crate::{
     testkit::{
         browser::Person,
         harness::{assert_fields, text},
-        tool_caller::{PAY, ToolCaller, approval_above, approve, decided},
+        tool_caller::{PAY, ToolCaller, approval_above, approve, assert_same_admission, decided},
     },
 };
 
@@ -34,7 +34,8 @@ async fn repeating_an_approved_call_consumes_the_approval() {
     let renewed = shop.holder(&json!({})).await;
     let body = renewed.body("refund", &json!({"cents": 4_900}));
     let allowed = decided("allowed", renewed.send(&body).await.expect(200));
-    assert_eq!(renewed.send(&body).await.expect(200), allowed, "a retry needs no second approval");
+    // A retry needs no second approval.
+    assert_same_admission(&allowed, &renewed.send(&body).await.expect(200));
     assert_eq!(caller.held(&pending).await.expect(200)["status"], "consumed");
 
     let again = caller.send(&caller.resuming(&pending, 4_900)).await.expect(200);

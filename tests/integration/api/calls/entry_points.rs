@@ -11,7 +11,7 @@ use crate::{
     api::{people::actions::with, tokens::oauth},
     testkit::{
         harness::{Caller, text},
-        tool_caller::{PAY, ToolCaller, budget, decided},
+        tool_caller::{PAY, ToolCaller, assert_same_admission, budget, decided},
     },
 };
 
@@ -144,7 +144,7 @@ async fn a_retried_attempt_is_charged_once_and_rechecks_the_token() {
     let caller = &shop.caller;
     let body = caller.body("refund", &json!({"cents": 100}));
     let first = decided("allowed", caller.send(&body).await.expect(200));
-    assert_eq!(caller.send(&body).await.expect(200), first);
+    assert_same_admission(&first, &caller.send(&body).await.expect(200));
     let renewed = shop.holder(&json!({"scope": ["refund", "read"]})).await;
     assert_eq!(renewed.send(&body).await.expect(200)["seq"], first["seq"]);
 
