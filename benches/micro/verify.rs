@@ -153,7 +153,7 @@ impl Fixture {
 
 /// Links the first tokens into delegation chains.
 fn linked(mut state: State, tokens: &[String]) -> State {
-    for chain in tokens.chunks_exact(CHAIN).take(SAMPLE) {
+    for chain in tokens.as_chunks::<CHAIN>().0.iter().take(SAMPLE) {
         let ids: Vec<TokenId> = chain.iter().map(|token| TokenFingerprint::of(token).id).collect();
         for pair in ids.windows(2) {
             let ancestors = state.tokens.get(&pair[0]).expect("a record").chain().collect();
@@ -304,7 +304,7 @@ fn measure(criterion: &mut Criterion, fixture: &Fixture) -> Figures {
     let all = fixture.tokens.as_slice();
     let some = &all[..REVOKED.min(all.len())];
     let ends: Vec<&String> =
-        all.chunks_exact(CHAIN).take(SAMPLE).filter_map(|chain| chain.last()).collect();
+        all.as_chunks::<CHAIN>().0.iter().take(SAMPLE).filter_map(|chain| chain.last()).collect();
     let forged: Vec<String> = fixture.not_issued.iter().map(|token| resigned(token)).collect();
     let cut: Vec<&str> = fixture.not_issued.iter().map(|token| &token[..token.len() - 9]).collect();
     let signer = Signer::new(&SigningKeyId::from_ulid(1).to_string(), &SEED);
