@@ -24,7 +24,7 @@ impl Version {
     pub const SECOND: Self = Self(2);
 
     /// The newest version that this binary supports.
-    pub const NEWEST: Self = Self(2);
+    pub const NEWEST: Self = Self(3);
 
     /// Returns the version in which something was added.
     ///
