@@ -18,11 +18,11 @@ use std::{
     },
 };
 
+use aws_lc_rs::digest::{SHA256, digest};
 use axum::{Json, Router, extract::State, http::StatusCode, routing::post};
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use clap::{Args, ValueEnum};
 use ed25519_dalek::{Signer, SigningKey};
-use ring::digest::{SHA256, digest};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use authrai_codec::Sha256;
 use authrai_sys::log_limit::log_limited;
 use rustls::client::Resumption;
-use rustls::crypto::{CryptoProvider, ring};
+use rustls::crypto::aws_lc_rs::default_provider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
@@ -160,7 +160,7 @@ impl Credentials {
             Certified::of_file(&config.certificate, &chain)?;
 
         let roots = Arc::new(roots);
-        let provider = Arc::new(crypto_provider());
+        let provider = Arc::new(default_provider());
         let tls_error = |e: rustls::Error| unusable(&config.certificate, &e);
 
         let mut client = ClientConfig::builder_with_provider(provider.clone())
@@ -216,7 +216,7 @@ impl Credentials {
 
     /// Verifies this node's certificate as its peers do, at both ends of a connection.
     fn verify(&self) -> Result<(), webpki::Error> {
-        let algorithms = crypto_provider().signature_verification_algorithms.all;
+        let algorithms = default_provider().signature_verification_algorithms.all;
         let leaf = EndEntityCert::try_from(&self.chain[0])?;
         let roots = &self.roots.roots;
         let now = UnixTime::now();
@@ -285,11 +285,6 @@ fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, StartE
 
 fn unusable(path: &Path, detail: &dyn std::fmt::Display) -> StartError {
     StartError::Certificate { path: path.into(), detail: detail.to_string() }
-}
-
-#[expect(deprecated, reason = "ring has no post-quantum key exchange; see docs/decisions.md")]
-fn crypto_provider() -> CryptoProvider {
-    ring::default_provider()
 }
 
 #[cfg(test)]

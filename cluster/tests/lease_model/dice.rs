@@ -2,7 +2,7 @@
 //! every machine and with every library version.
 
 use rand_xoshiro::Xoshiro256PlusPlus;
-use rand_xoshiro::rand_core::{RngCore, SeedableRng};
+use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
 pub struct SimRng(Xoshiro256PlusPlus);
 

@@ -54,7 +54,7 @@ impl From<authrai_client::Error> for Failure {
         if let Some(cause) = source.and_then(|source| source.downcast_ref::<reqwest::Error>())
             && let Some(url) = cause.url()
         {
-            return no_response(&authrai_net::origin(url), cause);
+            return no_response(&url.origin().ascii_serialization(), cause);
         }
 
         let exit = match error.kind() {
@@ -144,7 +144,7 @@ fn certificates(path: &str) -> Result<Vec<Certificate>, Failure> {
 
 fn uses_proxy(url: &str) -> bool {
     let Ok(url) = Url::parse(url) else { return false };
-    let origin = authrai_net::origin(&url).parse();
+    let origin = url.origin().ascii_serialization().parse();
     origin.is_ok_and(|origin| Matcher::from_env().intercept(&origin).is_some()) && !is_local(&url)
 }
 

@@ -1,9 +1,9 @@
 //! SHA-256 for hashes that are computed per token or per event.
 //!
-//! This wraps `ring` rather than `sha2`. On CPUs without SHA instructions, `sha2` falls back to
-//! portable code, which took a tenth of a busy node's time. `ring` uses assembly on those CPUs too.
+//! This wraps AWS-LC rather than `sha2`. On CPUs without SHA instructions, `sha2` falls back to
+//! portable code, which took a tenth of a busy node's time. AWS-LC uses assembly on those CPUs too.
 
-use ring::digest::{Context, SHA256};
+use aws_lc_rs::digest::{Context, SHA256};
 
 /// An incremental SHA-256 hash (FIPS 180-4).
 #[derive(Clone)]

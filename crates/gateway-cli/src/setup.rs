@@ -351,7 +351,7 @@ impl<'a> Setup<'a> {
         let config = Config::parse(text, self.flags.path()).map_err(invalid)?;
         resource::check_tenant(&config, &self.session)?;
 
-        let origin = self.flags.public_url.as_ref().map(authrai_net::origin);
+        let origin = self.flags.public_url.as_ref().map(|url| url.origin().ascii_serialization());
         if origin.is_some_and(|origin| origin != config.public_url) {
             let why =
                 format!("already has the public URL {}. Omit --public-url", config.public_url);

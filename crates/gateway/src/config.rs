@@ -294,9 +294,9 @@ impl Config {
             return Err(ConfigError::at("public_url", why));
         }
 
-        self.public_url = authrai_net::origin(&public);
+        self.public_url = public.origin().ascii_serialization();
         for origin in &mut self.allowed_origins {
-            *origin = authrai_net::origin(&parse_origin("allowed_origins", origin)?);
+            *origin = parse_origin("allowed_origins", origin)?.origin().ascii_serialization();
         }
 
         let id = self.authrai.organization.strip_prefix("org_");

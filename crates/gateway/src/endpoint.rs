@@ -2,10 +2,7 @@
 
 use std::{error::Error, path::Path, sync::Arc, time::Duration};
 
-use authrai_net::{
-    origin,
-    outbound::{TransportError, fault},
-};
+use authrai_net::outbound::{TransportError, fault};
 use authrai_sys::log_limit::log_limited;
 use axum::{
     body::{Body, Bytes},
@@ -135,7 +132,7 @@ impl Endpoint {
     /// Makes a new endpoint the successor of one that differs only in its keys.
     pub fn succeeding(mut self, previous: &Self) -> Result<Self, ConfigError> {
         match (&mut self.transport, &previous.transport) {
-            (Transport::Http(_), _) if origin(&self.url) != origin(&previous.url) => {
+            (Transport::Http(_), _) if self.url.origin() != previous.url.origin() => {
                 return Err(ConfigError("its url has another host, which needs a reload".into()));
             }
             (Transport::Http(remote), Transport::Http(old)) => {

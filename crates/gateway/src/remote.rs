@@ -245,7 +245,7 @@ fn network_path(url: &Url) -> Result<NetworkPath, ConfigError> {
 
     // The matcher ignores an invalid proxy, so the gateway would connect directly.
     variables::check(variables::PROXIES).map_err(|error| ConfigError(error.to_string()))?;
-    let origin = authrai_net::origin(url);
+    let origin = url.origin().ascii_serialization();
     let origin = origin.parse().map_err(|error| ConfigError::at("url", error))?;
     Ok(match Matcher::from_env().intercept(&origin) {
         None => NetworkPath::Direct,

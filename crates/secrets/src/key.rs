@@ -4,7 +4,7 @@
 //! tag`, using XChaCha20-Poly1305 (draft-irtf-cfrg-xchacha). The first five bytes and the caller's
 //! associated data are authenticated.
 
-use ring::hmac;
+use aws_lc_rs::hmac;
 use zeroize::Zeroizing;
 
 use super::{NONCE_BYTES, decrypt, derive_key, encrypt, random};

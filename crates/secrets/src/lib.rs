@@ -17,11 +17,11 @@ pub use replay::ReplayKey;
 
 use std::sync::LazyLock;
 
+use aws_lc_rs::hkdf::{HKDF_SHA256, Salt};
 use chacha20poly1305::{
     KeyInit, XChaCha20Poly1305, XNonce,
     aead::{Aead, AeadInOut, Payload},
 };
-use ring::hkdf::{HKDF_SHA256, Salt};
 use zeroize::Zeroizing;
 
 const NONCE_BYTES: usize = 24;
@@ -30,7 +30,7 @@ pub const TAG_BYTES: usize = 16;
 
 /// Derives a key for `info` from `secret`, with HKDF-SHA256 (RFC 5869).
 ///
-/// Token requests and calls each need one. Without SHA instructions, `ring` takes half the time of
+/// Token requests and calls each need one. Without SHA instructions, AWS-LC takes half the time of
 /// the `hkdf` crate.
 fn derive_key(secret: &[u8], info: &[&[u8]]) -> Zeroizing<[u8; 32]> {
     static NO_SALT: LazyLock<Salt> = LazyLock::new(|| Salt::new(HKDF_SHA256, &[]));

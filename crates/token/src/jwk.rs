@@ -183,7 +183,7 @@ fn read_rsa(jwk: &Value) -> Result<PublicKey, String> {
         return Err(format!("must be an RSA key of 2048 to 4096 bits; it has {bits}"));
     }
 
-    // `ring` accepts only odd exponents from 3 to 2^33.
+    // AWS-LC accepts only odd exponents from 3 to 2^33.
     let exponent = e.iter().fold(0u64, |sum, byte| sum.saturating_mul(256) | u64::from(*byte));
     if exponent % 2 == 0 || !(3..1 << 33).contains(&exponent) {
         return Err("must have an odd exponent e from 3 to 2^33".into());

@@ -6,9 +6,9 @@
 
 use authrai_codec::Sha256;
 use authrai_json::JSON_INTEGER_MAX;
+use aws_lc_rs::signature::{self, RsaPublicKeyComponents, UnparsedPublicKey};
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use ed25519_dalek::{Signature, VerifyingKey};
-use ring::signature::{self, RsaPublicKeyComponents, UnparsedPublicKey};
 use serde_json::{Map, Value};
 
 use super::key::{Algorithm, Point, PublicKey, RSA_BYTES, RsaKey};

@@ -10,8 +10,6 @@ use std::{
 use http::StatusCode;
 use serde_json::Value;
 
-use crate::origin::origin;
-
 /// The category of an [`Error`], which tells the caller how to handle it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
@@ -126,7 +124,7 @@ impl Error {
     /// Builds the error for a request to `url` that got no complete response.
     pub(crate) fn no_response(url: &url::Url, error: reqwest::Error) -> Self {
         // The rest of the URL may contain a secret.
-        let origin = origin(url);
+        let origin = url.origin().ascii_serialization();
         let error = match origin.parse() {
             Ok(origin) => error.with_url(origin),
             Err(_) => error.without_url(),

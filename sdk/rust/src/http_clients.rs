@@ -5,7 +5,7 @@ use std::{fmt::Display, path::Path, sync::Arc};
 use reqwest::{Client, redirect::Policy};
 use rustls::{
     ClientConfig,
-    crypto::{CryptoProvider, ring},
+    crypto::{CryptoProvider, aws_lc_rs},
     pki_types::{
         CertificateDer,
         pem::{self, PemObject},
@@ -14,7 +14,7 @@ use rustls::{
 use rustls_platform_verifier::Verifier;
 use url::{Host, Url};
 
-use crate::{error::Error, origin::origin, text::decode};
+use crate::{error::Error, text::decode};
 
 /// A transport's HTTP clients.
 #[derive(Clone)]
@@ -56,10 +56,9 @@ impl Clients {
 /// Sets up TLS without installing a process-wide crypto provider, because choosing that provider is
 /// up to the application.
 fn tls(roots: Vec<CertificateDer<'static>>) -> Result<ClientConfig, Error> {
-    #[expect(deprecated, reason = "for post-quantum key exchange, install another provider")]
     let provider = CryptoProvider::get_default()
         .cloned()
-        .unwrap_or_else(|| Arc::new(ring::default_provider()));
+        .unwrap_or_else(|| Arc::new(aws_lc_rs::default_provider()));
     let verifier = Verifier::new_with_extra_roots(roots, provider.clone()).map_err(no_tls)?;
 
     let mut config = ClientConfig::builder_with_provider(provider)
@@ -127,7 +126,7 @@ fn check_url(text: &str, allow_http: bool) -> Result<Url, String> {
 
 /// Returns whether `url` has the same origin as `resource`, and a path at or below it.
 pub(crate) fn belongs_to(url: &Url, resource: &Url) -> bool {
-    if origin(url) != origin(resource) {
+    if url.origin() != resource.origin() {
         return false;
     }
     let Some(rest) = url.path().strip_prefix(resource.path().trim_end_matches('/')) else {

@@ -13,7 +13,6 @@ mod error;
 mod http_clients;
 mod identity;
 mod layer;
-mod origin;
 mod outcome;
 mod reporter;
 mod request;

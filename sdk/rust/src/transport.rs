@@ -22,7 +22,6 @@ use url::Url;
 use crate::{
     error::Error,
     http_clients::{Clients, parse_url},
-    origin::origin,
     request::Request,
     results::ResultQueue,
     schedule::{RetryReason, Schedule},
@@ -124,7 +123,7 @@ impl Transport {
             (None, Some(issuer)) => {
                 // `Self::new` checks the scheme below.
                 let allow_http = true;
-                origin(&parse_url("the issuer", issuer.trim(), allow_http)?)
+                parse_url("the issuer", issuer.trim(), allow_http)?.origin().ascii_serialization()
             }
             (None, None) => {
                 let message = "set AUTHRAI_URL to a comma-separated list of node URLs";

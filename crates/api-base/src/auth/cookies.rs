@@ -164,7 +164,7 @@ pub fn would_leak_to(app: &App, target: &str) -> bool {
         own.host() == target.host() || is_browser_loopback(&own) && is_browser_loopback(&target);
     matches!(target.scheme(), "http" | "https")
         && is_same_host
-        && authrai_net::origin(&own) != authrai_net::origin(&target)
+        && own.origin() != target.origin()
         && (!uses_paths(app) || PERSON_PATHS.iter().any(|path| is_under(target.path(), path)))
 }
 

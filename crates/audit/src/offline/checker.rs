@@ -4,14 +4,16 @@
 
 use authrai_core::{Hash, Head, audit::chain};
 use authrai_tlog::Checkpoint;
-use faster_hex::CheckCase;
+use hex::FromHex;
 
 use super::{BadRow, ExportError, RowError, VerifiedExport, canonical::Canonical};
 use crate::record::EventFields;
 
 /// Parses a hash from 64 lowercase hexadecimal digits.
 pub fn hash_from_hex(text: &str) -> Option<Hash> {
-    faster_hex::hex_decode_array_with_case(text.as_bytes(), CheckCase::Lower).ok()
+    // `any` would stop early, and so could not be vectorized.
+    let has_uppercase = text.bytes().fold(false, |found, digit| found | digit.is_ascii_uppercase());
+    Hash::from_hex(text).ok().filter(|_| !has_uppercase)
 }
 
 /// A full event whose hashes have not been checked yet.

@@ -43,8 +43,7 @@ pub async fn is_asked(flags: &ArgMatches) -> Result<bool, Failure> {
 
     let resource = resource(flags).await?.unwrap_or_default();
     let origins = Url::parse(&resource).ok().zip(Url::parse(&format!("{protocol}://{host}")).ok());
-    Ok(origins
-        .is_some_and(|(ours, asked)| authrai_net::origin(&ours) == authrai_net::origin(&asked)))
+    Ok(origins.is_some_and(|(ours, asked)| ours.origin() == asked.origin()))
 }
 
 /// Prints the token in a token endpoint's response as git's password.

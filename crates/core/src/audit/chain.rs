@@ -168,8 +168,8 @@ pub fn check<'a>(prev: &Hash, record: &'a [u8]) -> Result<(Hash, &'a str), Chain
 /// Returns an event's full JSON: `jcs` plus the two hash fields.
 pub fn full_json(prev: &Hash, hash: &Hash, jcs: &str) -> String {
     let open = jcs.strip_suffix('}').unwrap_or(jcs);
-    let prev = faster_hex::hex_string(prev);
-    let hash = faster_hex::hex_string(hash);
+    let prev = hex::encode(prev);
+    let hash = hex::encode(hash);
     [open, r#","prev_hash":""#, &prev, r#"","hash":""#, &hash, r#""}"#].concat()
 }
 

@@ -70,7 +70,7 @@ impl Call {
     /// Returns the hex SHA-256 of the salt and the digest, which identifies the call in events.
     pub fn hash(&self) -> String {
         let hash = Sha256::new().chain_update(self.salt).chain_update(self.digest).finalize();
-        faster_hex::hex_string(&hash)
+        hex::encode(hash)
     }
 
     /// Checks that every part is within its limit.

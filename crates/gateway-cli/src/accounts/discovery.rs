@@ -432,8 +432,7 @@ async fn first_document(remote: &Remote<'_>, urls: &[Url], member: &str) -> Resu
 fn covers(resource: &str, url: &Url) -> bool {
     Url::parse(resource).is_ok_and(|resource| {
         let folder = format!("{}/", resource.path().trim_end_matches('/'));
-        authrai_net::origin(&resource) == authrai_net::origin(url)
-            && format!("{}/", url.path()).starts_with(&folder)
+        resource.origin() == url.origin() && format!("{}/", url.path()).starts_with(&folder)
     })
 }
 

@@ -95,7 +95,7 @@ pub fn no_response(url: &Url, error: &reqwest::Error) -> Failure {
     failed(format!(
         "no response from {}: {}. Check that this machine can reach it, and trusts its certificate \
          (--upstream-ca-file)",
-        authrai_net::origin(url),
+        url.origin().ascii_serialization(),
         fault::cause(fault::of(error))
     ))
 }

@@ -57,7 +57,7 @@ pub async fn sign_in(
     accounts: Value,
     port: Option<u16>,
 ) -> Result<SecretString, Failure> {
-    remote.endpoint("url", &authrai_net::origin(&remote.url))?;
+    remote.endpoint("url", &remote.url.origin().ascii_serialization())?;
     let pinned = serde_json::from_value(accounts)
         .map_err(|error| failed(format!("upstreams.{}.accounts: {error}", remote.name)))?;
     let callback = Callback::listen(port).await?;

@@ -377,7 +377,7 @@ impl Converter<'_> {
             let _ = url.set_password(None);
         }
 
-        let origin = authrai_net::origin(&url);
+        let origin = url.origin().ascii_serialization();
         let expanded = if has_user {
             let shown = format!("{origin}/***");
             Expanded { text: url.to_string(), shown, variable: None, ..expanded }

@@ -1,7 +1,6 @@
 //! Rewrites an upstream's URLs in `Location` and `Link`, so that clients follow them through the
 //! gateway.
 
-use authrai_net::origin;
 use url::Url;
 
 /// Pagination link relations (RFC 8288).
@@ -21,7 +20,7 @@ impl Links<'_> {
     /// Rewrites a URL. Returns `None` if it is invalid, or on the upstream but outside its base.
     pub fn location(&self, reference: &str) -> Option<String> {
         let url = self.requested.join(reference).ok()?;
-        if origin(&url) != origin(self.base) {
+        if url.origin() != self.base.origin() {
             return Some(url.into());
         }
         Some(self.public_url(self.relative_path(&url)?, &url))
@@ -29,7 +28,7 @@ impl Links<'_> {
 
     /// Returns whether a URL's origin differs from the upstream's.
     pub fn is_foreign(&self, reference: &str) -> bool {
-        self.requested.join(reference).is_ok_and(|url| origin(&url) != origin(self.base))
+        self.requested.join(reference).is_ok_and(|url| url.origin() != self.base.origin())
     }
 
     /// Rewrites a `Link` header, dropping any link that [`Links::location`] rejects.
@@ -54,7 +53,7 @@ impl Links<'_> {
         let is_page = words.any(|word| PAGES.contains(&word.to_ascii_lowercase().as_str()));
 
         let url = self.requested.join(reference).ok()?;
-        let is_same_origin = origin(&url) == origin(self.base);
+        let is_same_origin = url.origin() == self.base.origin();
         let path = if is_same_origin { self.relative_path(&url) } else { None };
         let target = if is_page && !path.is_some_and(is_listed) {
             self.public_url(self.relative_path(self.requested)?, &url)

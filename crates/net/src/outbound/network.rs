@@ -96,7 +96,7 @@ impl Network {
 fn tls(verifier: Option<Verifier>) -> Arc<ClientConfig> {
     let builder = ClientConfig::builder_with_provider(Arc::new(crate::crypto_provider()))
         .with_safe_default_protocol_versions()
-        .expect("ring supports the default versions of TLS");
+        .expect("AWS-LC supports the default versions of TLS");
     let builder = match verifier {
         Some(verifier) => builder.dangerous().with_custom_certificate_verifier(Arc::new(verifier)),
         None => builder.with_root_certificates(RootCertStore::empty()),

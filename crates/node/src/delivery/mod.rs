@@ -211,7 +211,7 @@ impl Deliverer {
         // Check the URL here, because the SSRF guard runs during DNS resolution and never sees a
         // host that is an IP literal.
         let url = check_url(&to.url, &self.private_hosts).map_err(|_| DeliveryError::Forbidden)?;
-        let keep = self.kept.keep(&authrai_net::origin(&url));
+        let keep = self.kept.keep(&url.origin().ascii_serialization());
         let client = keep.as_ref().map_or(&self.unpooled, |keep| &self.lanes[keep.lane.index]);
         let deadline = Instant::now() + self.timeout;
 

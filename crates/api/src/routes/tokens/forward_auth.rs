@@ -312,7 +312,7 @@ fn metadata_url(identifier: &str) -> Option<String> {
 
     let path = if url.path() == "/" { "" } else { url.path() };
     let query = url.query().map_or_default(|query| format!("?{query}"));
-    let origin = authrai_net::origin(&url);
+    let origin = url.origin().ascii_serialization();
     Some(format!("{origin}/.well-known/oauth-protected-resource{path}{query}"))
 }
 
