@@ -3,6 +3,23 @@
 use authrai_core::rfc3339;
 
 const DAY_S: u64 = 86_400;
+const SECOND_NS: u128 = 1_000_000_000;
+const DAY_NS: u128 = DAY_S as u128 * SECOND_NS;
+
+/// Duration units, in nanoseconds. A month is 30.44 days and a year 365.25. There is no `M`, which
+/// could mean a month or a minute.
+const UNITS: [(&[&str], u128); 10] = [
+    (&["ns", "nsec", "nanos"], 1),
+    (&["us", "µs", "usec"], 1_000),
+    (&["ms", "msec", "millis"], 1_000_000),
+    (&["s", "sec", "secs", "second", "seconds"], SECOND_NS),
+    (&["m", "min", "mins", "minute", "minutes"], 60 * SECOND_NS),
+    (&["h", "hr", "hrs", "hour", "hours"], 3_600 * SECOND_NS),
+    (&["d", "day", "days"], DAY_NS),
+    (&["w", "wk", "wks", "week", "weeks"], 7 * DAY_NS),
+    (&["month", "months"], 3_044 * DAY_NS / 100),
+    (&["y", "yr", "yrs", "year", "years"], 36_525 * DAY_NS / 100),
+];
 
 /// Numbers at or above this are Unix timestamps, not durations.
 const UNIX_TIME_MIN_S: u64 = 1_000_000_000;
@@ -38,14 +55,41 @@ pub fn positive_seconds(text: &str) -> Result<u64, &'static str> {
     }
 }
 
+/// Parses a sum of terms that is a whole number of seconds. jiff's parser is too strict for this:
+/// it rejects `1.5d` and `30m 1h`, and gives a month no length.
 fn parse_with_units(text: &str) -> Option<u64> {
-    // `humantime` reads `1M` as a month, but the user may have meant a minute.
-    if text.contains('M') {
+    if text == "0" {
+        return Some(0);
+    }
+
+    let mut rest = text.trim();
+    let mut sum_ns: u128 = 0;
+    loop {
+        let (number, after) = rest.split_at(rest.find(char::is_alphabetic)?);
+        let (unit, after) =
+            after.split_at(after.find(|c: char| !c.is_alphabetic()).unwrap_or(after.len()));
+        let (_, unit_ns) = UNITS.iter().find(|(names, _)| names.contains(&unit))?;
+        sum_ns = sum_ns.checked_add(multiply_exactly(number, *unit_ns)?)?;
+
+        if after.is_empty() {
+            let seconds = u64::try_from(sum_ns / SECOND_NS).ok();
+            return seconds.filter(|_| sum_ns.is_multiple_of(SECOND_NS));
+        }
+        rest = after;
+    }
+}
+
+/// Multiplies a decimal number, which may contain spaces, by `unit`. Fails if that needs rounding.
+fn multiply_exactly(number: &str, unit: u128) -> Option<u128> {
+    let number: String = number.split_whitespace().collect();
+    let (whole, fraction) = number.split_once('.').unwrap_or((&number, "0"));
+    if !whole.starts_with(|c: char| c.is_ascii_digit()) || fraction.is_empty() {
         return None;
     }
 
-    let duration = humantime::parse_duration(text).ok()?;
-    (duration.subsec_nanos() == 0).then_some(duration.as_secs())
+    let product = format!("{whole}{fraction}").parse::<u128>().ok()?.checked_mul(unit)?;
+    let scale = 10_u128.checked_pow(fraction.len().try_into().ok()?)?;
+    product.is_multiple_of(scale).then_some(product / scale)
 }
 
 /// Parses a time into RFC 3339 format. A time without an offset is in UTC.

@@ -20,9 +20,6 @@ impl Version {
     /// The version of the first release.
     pub const FIRST: Self = Self(1);
 
-    /// The version of release 0.2.
-    pub const SECOND: Self = Self(2);
-
     /// The newest version that this binary supports.
     pub const NEWEST: Self = Self(3);
 

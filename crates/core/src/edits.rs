@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Leak, Millis, Since, Version};
+use crate::{Gate, Leak, Millis, Since, Version};
 
 /// The containment that stopped an object, or found it already stopped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,7 +22,7 @@ pub struct Edits {
 impl Edits {
     /// Returns the revision, which starts at 1, or `None` if `active` does not count edits.
     pub fn revision(&self, active: Version) -> Option<u64> {
-        (active >= Version::SECOND).then(|| self.count.saturating_add(1))
+        Gate::Revisions.is_open(active).then(|| self.count.saturating_add(1))
     }
 
     /// Returns the containment, until the object is turned on again.
@@ -46,6 +46,6 @@ impl Edits {
         if self.containment().is_some_and(|old| old.leak == containment.leak) {
             return Since::new(self.clone());
         }
-        Self { containment: Some(Box::new(containment)), ..*self }.next(Version::SECOND)
+        Self { containment: Some(Box::new(containment)), ..*self }.next(Gate::Revisions.since())
     }
 }

@@ -7,7 +7,7 @@ mod schedule;
 
 use authrai_call::is_tool_char;
 use authrai_core::{
-    Version,
+    Gate, Version,
     id::ResourceId,
     limits,
     policy::{
@@ -177,7 +177,7 @@ fn check_each(
         }
 
         if draft.tools.is_some() && draft.scopes.is_some() {
-            version = version.max(Version::SECOND);
+            version = version.max(Gate::CallRuleScopes.since());
         }
 
         check_stage(draft, &mut errors);

@@ -8,7 +8,7 @@
 use std::sync::Arc;
 
 use authrai_core::{
-    Version,
+    Gate,
     agent::Agent,
     policy::{Approvers, Effect},
     token::{ANY_TARGET, TokenAccess},
@@ -45,7 +45,7 @@ impl Denials {
     /// Returns the token rule that denies the call in `input`, if any.
     pub fn find(&self, input: &PolicyInput<'_>, session: &mut Session) -> Option<Match<'_>> {
         let call = input.call?;
-        if self.denials.is_empty() || input.version < Version::SECOND {
+        if self.denials.is_empty() || !Gate::TokenRulesDenyCalls.is_open(input.version) {
             return None;
         }
 

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, iter, sync::Arc};
 
 use authrai_core::{
-    Version,
+    Gate,
     id::{AgentId, ResourceId},
     policy::{Amount, Effect},
     protected_resource::Unit,
@@ -254,5 +254,5 @@ pub fn match_selected<'a>(
 /// so it has no use for one.
 fn unit_of_cost<'a>(rule: &CompiledRule, input: &PolicyInput<'a>) -> Option<&'a Unit> {
     let unit = input.call?.listed?.units.get(rule.charged_argument.as_ref()?);
-    unit.filter(|_| input.version >= Version::SECOND)
+    unit.filter(|_| Gate::FractionalCosts.is_open(input.version))
 }

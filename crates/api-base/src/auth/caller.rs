@@ -7,7 +7,7 @@
 use std::{fmt::Display, marker::PhantomData, sync::Arc};
 
 use authrai_core::{
-    Action, Decide, Permission, Permissions, ResourceKind, State, Version,
+    Action, Decide, Gate, Permission, Permissions, ResourceKind, State, Version,
     agent::Agent,
     cluster::ClusterOperation,
     collections::{Found, Span},
@@ -81,7 +81,7 @@ impl<K> Caller<(), K> {
 
         let mut context = principal.context(credential.hash, &parts.extensions);
         if let Some(session) = credential.key_session
-            && app.views.without_lease().state.version >= Version::SECOND
+            && Gate::KeySessions.is_open(app.views.without_lease().state.version)
         {
             context.credential =
                 Some(authrai_core::Credential::KeySession((credential.hash, session)));

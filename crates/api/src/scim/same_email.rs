@@ -8,7 +8,7 @@ use authrai_api_base::{
     problem::{ApiResult, internal_error},
     request::client::Client,
 };
-use authrai_core::{Since, Version, id::PersonId, limits::SAME_EMAIL_MAX, person::PersonStatus};
+use authrai_core::{Gate, Since, id::PersonId, limits::SAME_EMAIL_MAX, person::PersonStatus};
 use authrai_scheduling::Lane;
 use serde_json::Value;
 
@@ -23,7 +23,7 @@ pub async fn find(
 ) -> ApiResult<Since<2, BTreeSet<PersonId>>> {
     let Provider { id, org, .. } = *provider;
     let view = provider.view();
-    if view.state.version < Version::SECOND {
+    if !Gate::ScimEmailMatching.is_open(view.state.version) {
         return Ok(Since::default());
     }
 

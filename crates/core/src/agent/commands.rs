@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{Agent, AgentEvent, AgentStatus, ClientSettings};
 use crate::{
-    Decide, Decided, Decision, Fact, Hash, Millis, Permission, Rejection, ResourceKind,
-    SecretHolders, Since, State, Version,
+    Decide, Decided, Decision, Fact, Gate, Hash, Millis, Permission, Rejection, ResourceKind,
+    SecretHolders, Since, State,
     audited::set,
     authority::caller::Caller,
     billing::{self, Quota},
@@ -506,7 +506,7 @@ impl Decide for RevokeAgentTokens {
 fn may_have_running_calls(state: &State, agent: &Agent, at: Millis) -> bool {
     let revoked_at = *agent.tokens_revoked_at;
     let last_token_at = state.agents.last_token_at(agent.id);
-    state.version >= Version::SECOND
+    Gate::RevocationOfRunningCalls.is_open(state.version)
         && revoked_at < at / 1000
         && last_token_at.is_some_and(|issued| issued + limits::ISSUED_AT_SKEW_MAX_S >= revoked_at)
 }

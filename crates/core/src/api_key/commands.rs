@@ -5,8 +5,8 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Decide, Decided, Decision, Hash, Millis, Party, Permissions, Rejection, ResourceKind, State,
-    Version,
+    Decide, Decided, Decision, Gate, Hash, Millis, Party, Permissions, Rejection, ResourceKind,
+    State, Version,
     api_key::{ApiKey, ApiKeyEvent, PreviousSecret},
     audited::{marked, set},
     authority::{caller::Caller, secret_holders::outlives},
@@ -332,7 +332,8 @@ fn check_takeover(state: &State, caller: Caller<'_>, key: &ApiKey) -> Result<(),
     }
 
     if key.is_adopted && caller.is_administrator() {
-        if state.version < Version::SECOND || caller.holds(key.permissions) {
+        if !Gate::RotationWithinPermissions.is_open(state.version) || caller.holds(key.permissions)
+        {
             return Ok(());
         }
         return Err(Rejection::forbidden(

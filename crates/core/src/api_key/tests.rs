@@ -198,10 +198,10 @@ fn rotating_an_adopted_key_gives_no_permission_that_the_caller_lacks() {
     let listed = Permissions::from_iter(Permission::ALL);
     let no_billing = Permissions::all().without(Permission::BillingWrite);
     for (version, held, adopted, is_allowed) in [
-        (Version::SECOND, listed, Permissions::all(), false),
-        (Version::SECOND, no_billing, listed, false),
-        (Version::SECOND, listed, listed, true),
-        (Version::SECOND, Permissions::all(), Permissions::all(), true),
+        (Version(2), listed, Permissions::all(), false),
+        (Version(2), no_billing, listed, false),
+        (Version(2), listed, listed, true),
+        (Version(2), Permissions::all(), Permissions::all(), true),
         (Version::FIRST, listed, Permissions::all(), true),
     ] {
         let mut world = World::with_people();

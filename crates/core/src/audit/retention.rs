@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{AuditEvent, Head, Retention};
 use crate::{
-    Decide, Decided, Decision, Millis, Rejection, ResourceKind, State, Version,
+    Decide, Decided, Decision, Gate, Millis, Rejection, ResourceKind, State,
     authority::caller::Caller,
     id::{OrgId, Tenant},
     limits,
@@ -123,7 +123,7 @@ impl Decide for SetRetention {
         let old = state.retention(self.org);
         let event = AuditEvent::RetentionChanged(self.org, self.retention, effective, old);
         let mut facts = vec![event.into()];
-        if state.version >= Version::SECOND {
+        if Gate::Revisions.is_open(state.version) {
             let edits = org.edits.next(state.version);
             let edited = Arc::new(Organization { edits, ..Organization::clone(org) });
             facts.push(OrganizationEvent::Edited(edited).into());

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, value::RawValue};
 
 use crate::{
-    Data, Version, audited::Canonical, codec::stored_tags, fields::Fields, limits,
+    Data, Gate, Version, audited::Canonical, codec::stored_tags, fields::Fields, limits,
     protected_resource::PATH_SEPARATOR, without_secrets,
 };
 
@@ -168,7 +168,7 @@ impl AuditedArgument {
 }
 
 fn max_bytes(version: Version) -> usize {
-    if version >= Version::SECOND {
+    if Gate::LongAuditedArguments.is_open(version) {
         limits::AUDITED_ARGUMENT_V2_MAX_BYTES
     } else {
         limits::AUDITED_ARGUMENT_MAX_BYTES
@@ -240,7 +240,7 @@ mod tests {
         let long = "€".repeat(683);
         let arguments = json!({"n": -5, "s": "5", "f": 1.5, "l": [1], "long": long, "iban": "x"});
         let names = ["n", "s", "f", "l", "long", "absent"];
-        let data = data_of(&AuditedArgument::pick(&arguments.to_string(), &names, Version::SECOND));
+        let data = data_of(&AuditedArgument::pick(&arguments.to_string(), &names, Version(2)));
         let expected = json!({
             "arguments": {"n": -5, "s": "5", "f": "1.5", "l": "[1]", "long": "€".repeat(682) + "…"},
             "encoded_arguments": ["f", "l"],
@@ -254,9 +254,9 @@ mod tests {
     fn long_values_share_what_the_short_ones_leave() {
         for (version, lengths, expected) in [
             (Version::FIRST, vec![128, 129], vec![128, 128]),
-            (Version::SECOND, vec![2_048, 2_048], vec![2_048, 2_048]),
-            (Version::SECOND, vec![9_000, 96, 9_000], vec![2_000, 96, 2_000]),
-            (Version::SECOND, vec![9_000; 8], vec![512; 8]),
+            (Version(2), vec![2_048, 2_048], vec![2_048, 2_048]),
+            (Version(2), vec![9_000, 96, 9_000], vec![2_000, 96, 2_000]),
+            (Version(2), vec![9_000; 8], vec![512; 8]),
         ] {
             let names = &["a", "b", "c", "d", "e", "f", "g", "h"][..lengths.len()];
             let values = lengths.iter().map(|length| "x".repeat(*length));
@@ -290,13 +290,13 @@ mod tests {
     #[test]
     fn a_path_picks_a_nested_argument_and_never_a_name_with_a_dot() {
         let arguments = r#"{"Body":{"amount":5,"iban":"x"},"body.amount":1,"to":3}"#;
-        let picked = AuditedArgument::pick(arguments, &["body.amount", "to.name"], Version::SECOND);
+        let picked = AuditedArgument::pick(arguments, &["body.amount", "to.name"], Version(2));
         assert_eq!(picked, [AuditedArgument::new("Body.amount", "5")]);
     }
 
     #[test]
     fn an_argument_in_another_case_is_recorded_as_it_was_spelled() {
-        let picked = AuditedArgument::pick(r#"{"CENTſ":5}"#, &["cents", "Cents"], Version::SECOND);
+        let picked = AuditedArgument::pick(r#"{"CENTſ":5}"#, &["cents", "Cents"], Version(2));
         assert_eq!(picked, [AuditedArgument::new("CENTſ", "5")]);
     }
 

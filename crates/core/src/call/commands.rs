@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Admission, AdmittedCall, Attempt, AttemptId, CallEvent, CallRequest};
 use crate::{
-    Decide, Decided, Decision, Fact, Millis, Rejection, State, Version, approval,
+    Decide, Decided, Decision, Fact, Gate, Millis, Rejection, State, approval,
     authority::caller::Caller,
     billing::{self, Allowance, Quota},
     capacity::Writer,
@@ -51,7 +51,7 @@ impl Decide for DecideCall {
         }
 
         // Remember a denial by its attempt, so that a retry at another node is not counted again.
-        if state.version >= Version::SECOND {
+        if Gate::DenialsByAttempt.is_open(state.version) {
             granting.denial_id = short_digest(&(attempt, digest));
         }
         if let Some(reply) = state.denials.reply_to(&granting.denial_id) {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::{Attempt, AttemptId, PageId, ReportedResults};
 use crate::{
-    State, Subject, Version,
+    Gate, State, Subject,
     audited::{events, without_secrets},
     billing::TokenCount,
     capacity::stored::Size,
@@ -51,7 +51,7 @@ impl AdmittedCall {
 
     /// Updates the grant's last use, at most once a second.
     fn mark_grant_used(&self, state: &mut State) {
-        if state.version >= Version::SECOND
+        if Gate::CallsUseGrants.is_open(state.version)
             && let Some(id) = self.provenance.delegation_chain.grant()
             && let Some(grant) = state.grants.get(&id)
             && grant.last_used_at / 1000 < state.clock / 1000

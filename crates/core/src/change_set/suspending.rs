@@ -7,8 +7,8 @@ use super::{
     draft::{administrator, check_count},
 };
 use crate::{
-    Action, Containment, Decide, Decided, Decision, Event, Leak, Millis, Party, Rejection,
-    ResourceKind, State, Version,
+    Action, Containment, Decide, Decided, Decision, Event, Gate, Leak, Millis, Party, Rejection,
+    ResourceKind, State,
     agent::{RevokeAgentTokens, UpdateAgent},
     api_key::{DeleteApiKey, UpdateApiKey},
     approval,
@@ -75,7 +75,7 @@ impl Decide for Contain {
 
             if let Some(leak) = self.leak()
                 && suspension.stops_an_object()
-                && state.version >= Version::SECOND
+                && Gate::ContainmentRecords.is_open(state.version)
             {
                 let contained = OrganizationEvent::Contained(suspension, Containment { leak, at });
                 all_events.push(Event::new(tenant, contained));

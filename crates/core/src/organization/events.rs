@@ -6,7 +6,7 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use serde_json::json;
 
 use crate::{
-    Containment, Data, Head, Millis, State, Version,
+    Containment, Data, Gate, Head, Millis, State,
     audited::{change, events, object, only},
     capacity::stored::Size,
     change_set::Suspension,
@@ -157,7 +157,7 @@ impl OrganizationEvent {
 impl State {
     /// Makes the cluster's only organization its default, unless it has one.
     pub(crate) fn default_to_only_organization(&mut self) {
-        if self.version >= Version::SECOND && self.organizations.default.is_none() {
+        if Gate::DefaultOrganization.is_open(self.version) && self.organizations.default.is_none() {
             self.organizations.default = self.organizations.only().map(DefaultOrganization::Only);
         }
     }

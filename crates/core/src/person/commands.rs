@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{Person, PersonEvent, PersonStatus, SignInLink};
 use crate::{
-    Decide, Decided, Decision, Fact, Hash, Millis, Party, Permissions, PersonRejection, Rejection,
-    ResourceKind, Roles, Since, Sponsor, State, Version,
+    Decide, Decided, Decision, Fact, Gate, Hash, Millis, Party, Permissions, PersonRejection,
+    Rejection, ResourceKind, Roles, Since, Sponsor, State,
     authority::caller::Caller,
     id::{Environment, OrgId, PersonId, ScimUserId},
     limits,
@@ -286,7 +286,7 @@ impl Decide for RevokePersonTokens {
         let old = find(state, caller, self.0)?;
         let mut person = Person { updated_at: at, ..state.renewed(old) };
         person.revoke_all_access();
-        if old.is_offboarded() && state.version >= Version::SECOND {
+        if old.is_offboarded() && Gate::LastingOffboarding.is_open(state.version) {
             person.offboarded_epoch = person.epoch;
         }
         Ok(Decision::storing(person.chain(), person, PersonEvent::TokensRevoked))

@@ -14,7 +14,7 @@ use authrai_token::{PersonClaims, SubjectId};
 
 use super::{OnBehalfOf, Person, PersonFacts, PersonStatus, UnknownGroups};
 use crate::{
-    Millis, Party, Permissions, Roles, Sponsor, State, Version,
+    Gate, Millis, Party, Permissions, Roles, Sponsor, State,
     cluster::TrustAnchor,
     id::{Environment, PersonId, ProviderId, Tenant},
     identity_provider::IdentityProvider,
@@ -78,7 +78,7 @@ impl State {
 
         let age = self.clock.saturating_sub(person.last_sign_in_at.unwrap_or(self.clock));
         let is_outdated = age > limits::ASSERTED_GROUPS_MAX_AGE_S * 1000;
-        if self.version >= Version::SECOND && authority.grant.is_none() && is_outdated {
+        if Gate::OutdatedGroups.is_open(self.version) && authority.grant.is_none() && is_outdated {
             facts.groups = facts.groups.and(Err(UnknownGroups::Outdated));
         }
         Some(facts)

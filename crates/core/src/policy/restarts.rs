@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use super::{Policy, PolicyEvent, Rule, RuleRef, charged_argument};
 use crate::{
-    Event, Since, State, Version,
+    Event, Gate, Since, State,
     protected_resource::{ProtectedResource, Tool},
 };
 
@@ -44,7 +44,9 @@ pub(crate) fn after_resource_update(
     let replaces_unit = |tool: &Tool| {
         !tool.units.is_empty() && new.tool(&tool.name).is_none_or(|new| new.units != tool.units)
     };
-    if state.version < Version::SECOND || !old.tools.iter().flatten().any(replaces_unit) {
+    if !Gate::BudgetRestarts.is_open(state.version)
+        || !old.tools.iter().flatten().any(replaces_unit)
+    {
         return Vec::new();
     }
 

@@ -161,7 +161,7 @@ fn link_is_revoked_when_its_creator_is_no_longer_an_administrator() {
 #[test]
 fn a_key_forgets_no_sign_out_however_many_there_are() {
     let mut world = World::new();
-    world.state.version = Version::SECOND;
+    world.state.version = Version(2);
     let secret_hash = world.state.api_keys[&key(1)].secret_hash;
     let session = |n: u64| KeySession { expires_at: T0 + n, id: [7; 16] };
     let write = |n| Command {

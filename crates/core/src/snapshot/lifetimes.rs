@@ -182,7 +182,7 @@ fn world_with_everything() -> World {
     add_requests(&mut world);
     world.events(NODE, new_results([1]).into());
     let state = &mut world.state;
-    state.version = crate::Version::SECOND;
+    state.version = crate::Version(2);
     state.organizations.default = Some(crate::organization::DefaultOrganization::Only(org(1)));
     state.restored = Some(Arc::new(a_restoration()));
     state.api_keys.suspended.insert(key(2));

@@ -11,7 +11,7 @@ use super::{
     OpenRetry, Outbox, QueuedCheckpoint, Webhook, WebhookEvent, commands::find,
 };
 use crate::{
-    Decide, Decided, Decision, Event, Millis, Rejection, ResourceKind, State, Version,
+    Decide, Decided, Decision, Event, Gate, Millis, Rejection, ResourceKind, State,
     authority::caller::Caller,
     codec::stored_enum,
     id::{DeliveryId, EventId, WebhookId},
@@ -236,7 +236,7 @@ fn disable(
 
     let is_gone = attempts.iter().any(|attempt| attempt.says_gone(webhook));
     let failing_max_ms = limits::WEBHOOK_FAILING_MAX_S * 1000;
-    let reason = if is_gone && state.version >= Version::SECOND {
+    let reason = if is_gone && Gate::GoneWebhooks.is_open(state.version) {
         DisabledReason::Gone
     } else if at >= outbox.progress.failing_since?.saturating_add(failing_max_ms) {
         DisabledReason::Failing

@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use authrai_core::{
-    Actor, Permissions, Role, Version,
+    Actor, Gate, Permissions, Role,
     audit::SetAuditSettings,
     billing::{ChangePlan, Plan, SetPlans},
     id::{Environment, OperatorKeyId, OrgId},
@@ -126,7 +126,9 @@ pub async fn development(requests: &Requests, setup: DevSetup<'_>) -> Result<Org
     };
 
     let view = requests.views().load_full();
-    if view.state.version >= Version::SECOND && view.state.organizations.needs_default() {
+    if Gate::DefaultOrganization.is_open(view.state.version)
+        && view.state.organizations.needs_default()
+    {
         let choose = SetDefaultOrganization(DefaultOrganization::Only(organization.id));
         when_ready(requests.propose(context(), choose)).await?;
     }

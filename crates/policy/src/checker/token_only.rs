@@ -1,7 +1,7 @@
 //! Points out a rule that restricts tokens where its author probably means calls.
 
 use authrai_core::{
-    Version,
+    Gate,
     limits::PATTERNS_MAX,
     policy::{Effect, Policy, Rule, Throttle, rule_data, rule_number},
     protected_resource::ProtectedResource,
@@ -26,7 +26,7 @@ pub fn check(
 ) -> Result<Option<Issue<'static>>, OverBudget> {
     let rule = task.rule;
     let is_new = matches!(task.duty, Duty::Written | Duty::Stored);
-    if is_new && rule.denies_calls() && catalog.state.version < Version::SECOND {
+    if is_new && rule.denies_calls() && !Gate::TokenRulesDenyCalls.is_open(catalog.state.version) {
         let message = "Until the cluster's version is raised, this rule denies only new tokens.";
         return Ok(Some(Issue::new(Level::Note, "", message)));
     }

@@ -6,7 +6,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use authrai_core::{Version, limits};
+use authrai_core::{Gate, Version, limits};
 use cel::common::ast::{CallExpr, Expr, IdedExpr, LiteralValue, SelectExpr, operators};
 
 use super::{
@@ -18,7 +18,7 @@ use super::{
     re2,
     shape::Shape,
     signatures::Function,
-    tool,
+    time, tool,
     tree::{Binding, Form, Literal, Macro, Term},
     urls,
     variables::{self, ARGUMENTS, Stage, fields_of},
@@ -93,7 +93,7 @@ pub fn check(
             return error(at, format!("has type {shape}; a condition must be a bool"));
         }
         Some(Stage::Cost) if shape == Shape::Double && syntax.is_one_argument() => {
-            checker.version = checker.version.max(Version::SECOND);
+            checker.version = checker.version.max(Gate::FractionalCosts.since());
         }
         Some(Stage::Cost) if !shape.same_type(&Shape::Int) => {
             return error(
@@ -530,7 +530,7 @@ fn guard_steps(function: Function, operands: &[Part]) -> u64 {
 /// reported when the policy is written.
 fn check_literals(at: u64, function: Function, operands: &[Part]) -> Result<(), PartError> {
     if let (Function::Accessor(_), [_, zone]) = (function, operands)
-        && !zone.term.string().is_some_and(functions::is_time_zone)
+        && zone.term.string().and_then(time::zone).is_none()
     {
         let message = "use a literal time zone, such as \"Europe/Berlin\" or \"+02:00\"";
         return error(zone.term.id.into(), message);

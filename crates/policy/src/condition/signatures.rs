@@ -3,7 +3,7 @@
 //!
 //! All others are rejected.
 
-use authrai_core::Version;
+use authrai_core::{Gate, Version};
 use cel::common::ast::operators as op;
 
 use super::{
@@ -172,7 +172,9 @@ impl Function {
     /// Returns the version that must be active before a policy can use the function.
     pub(super) const fn added_in(self) -> Version {
         match self {
-            Self::Within(_) | Self::LowerAscii | Self::Trim | Self::Split => Version::SECOND,
+            Self::Within(_) | Self::LowerAscii | Self::Trim | Self::Split => {
+                Gate::TextFunctions.since()
+            }
             _ => Version::FIRST,
         }
     }

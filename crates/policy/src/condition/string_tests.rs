@@ -60,7 +60,7 @@ fn the_error_names_the_argument_and_what_to_send_but_not_the_value() {
 #[test]
 fn the_new_functions_are_checked_and_need_version_2() {
     for call in ["isUnder('/a')", "hasHost('a.b')", "hasDomain('a.b')", "trim() == ''"] {
-        assert_eq!(compile(&format!("$.x.{call}")).version, Version::SECOND, "{call}");
+        assert_eq!(compile(&format!("$.x.{call}")).version, Version(2), "{call}");
     }
     for text in [
         "$.x.isUnder('/a/../b')",

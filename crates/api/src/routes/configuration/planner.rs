@@ -17,7 +17,7 @@ use authrai_api_types::configuration::plan::{
     PlannedChange,
 };
 use authrai_core::{
-    Millis, Permission, Permissions, State, Version,
+    Gate, Millis, Permission, Permissions, State,
     agent::{CreateAgent, UpdateAgent},
     change_set::{ApplyChanges, Change, Draft},
     codec,
@@ -115,7 +115,7 @@ impl Planner {
             draft: Draft::for_apply(state, at),
             at,
             prune,
-            is_by_hand: caller.is_in_session() && state.version >= Version::SECOND,
+            is_by_hand: caller.is_in_session() && Gate::ApplyByHand.is_open(state.version),
             overwrite,
             permissions: caller.permissions(),
             ..Self::offline(state, caller.tenant(), caller.issuer())

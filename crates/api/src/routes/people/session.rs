@@ -30,7 +30,7 @@ use authrai_api_base::{
 };
 use authrai_api_types::{Deleted, person::session::Identity};
 use authrai_core::{
-    Hash, Rejection, Version,
+    Gate, Hash, Rejection,
     id::{Environment, OrgId, Tenant},
     session::{EndKeySession, EndSession, KeySession},
 };
@@ -153,7 +153,7 @@ async fn end_key_session(app: &App, parts: &Parts, cookie: &str) -> ApiResult<()
     cookies::check_proof(&parts.method, &parts.headers)?;
 
     catch_up(app, Client::anonymous(&parts.extensions)).await?;
-    if app.views.without_lease().state.version < Version::SECOND {
+    if !Gate::KeySessions.is_open(app.views.without_lease().state.version) {
         return Ok(());
     }
 

@@ -22,7 +22,7 @@ use authrai_api_types::{
     token::verdict::ValidToken,
 };
 use authrai_core::{
-    Rejection, Since, State, Version,
+    Gate, Rejection, Since, State,
     approval::{Approval, ApprovalStatus},
     call::{Call, CallRequest},
     id::ApprovalId,
@@ -128,7 +128,7 @@ impl<'a> CheckedCall<'a> {
     pub(super) fn new(view: &'a View, token: AccessToken, body: CallBody) -> ApiResult<Self> {
         let valid = token.recheck(view, &body.conditions())?;
         let (request, problem) = attempt_of(&view.state, &valid, body)?;
-        if view.state.version < Version::SECOND
+        if !Gate::RejectedCalls.is_open(view.state.version)
             && let Some(problem) = problem
         {
             return Err(problem);
@@ -184,7 +184,7 @@ impl<'a> CheckedCall<'a> {
 
 fn result_handle(app: &App, token: &AccessToken, seq: u64) -> Option<String> {
     let state = &token.view(app).state;
-    if state.version < Version::SECOND {
+    if !Gate::CallResults.is_open(state.version) {
         return None;
     }
     ResultHandle::issue(&app.key_file, state, token.tenant, seq, now_ms(app, state))
@@ -277,7 +277,8 @@ async fn handle_rejection<'a>(
 
     let is_retry = is_reviewers_denial
         || request.approval.is_some_and(|id| view.state.is_approval_of(&request, id));
-    let is_counted_as_held = is_closed_unused && is_retry && view.state.version >= Version::SECOND;
+    let is_counted_as_held =
+        is_closed_unused && is_retry && Gate::ClosedApprovalRetries.is_open(view.state.version);
     let part = if is_counted_as_held { Rejected::ClosedApproval } else { Rejected::Approval };
     drop(view);
 

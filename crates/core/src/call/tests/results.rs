@@ -4,7 +4,7 @@ use super::*;
 
 fn node(rules: Vec<Rule>) -> Node {
     let mut node = Node::new(rules);
-    node.world.state.version = Version::SECOND;
+    node.world.state.version = Version(2);
     node
 }
 
@@ -26,7 +26,7 @@ fn only_the_first_result_of_a_call_is_recorded_while_its_handle_lasts() {
     assert_eq!(node.events, [("call.results", data)]);
 
     node.restart();
-    node.world.state.version = Version::SECOND;
+    node.world.state.version = Version(2);
     node.world.tick_until(T0 + (limits::RESULT_HANDLE_TTL_S + 60) * 1000);
     assert_eq!(node.report([2]), Ok(vec![false]));
     assert!(node.events.is_empty());
@@ -91,7 +91,7 @@ fn a_denied_attempt_counts_once_however_many_nodes_it_reaches() {
 
 #[test]
 fn a_call_is_a_use_of_its_grant_from_version_2() {
-    for (version, last_used_at) in [(Version::FIRST, T0), (Version::SECOND, T0 + 5_000)] {
+    for (version, last_used_at) in [(Version::FIRST, T0), (Version(2), T0 + 5_000)] {
         let mut node = node(Vec::new());
         node.world.state.version = version;
         node.world.state.clock = T0 + 5_000;

@@ -163,9 +163,9 @@ fn an_endpoint_whose_every_attempt_fails_for_five_days_is_disabled() {
 #[test]
 fn a_410_disables_an_endpoint_from_version_2_unless_it_predates_an_update() {
     for (version, status, sent_at, expected) in [
-        (Version::SECOND, 410, T0, Some((DisabledReason::Gone, T0))),
-        (Version::SECOND, 410, T0 - 1, None),
-        (Version::SECOND, 404, T0, None),
+        (Version(2), 410, T0, Some((DisabledReason::Gone, T0))),
+        (Version(2), 410, T0 - 1, None),
+        (Version(2), 404, T0, None),
         (Version::FIRST, 410, T0, None),
     ] {
         let (mut world, first) = with_events();

@@ -162,7 +162,7 @@ fn a_call_rule_can_select_by_scopes_from_version_2() {
     let writes = |scope| RuleDraft { tools: list(&["*"]), ..on("require_approval", scope) };
     assert_eq!(decision(&[writes("pay")]), held_by(0));
     assert_eq!(decision(&[writes("read")]), ALLOWED);
-    assert_eq!(check(&[writes("pay")]).unwrap().version, Version::SECOND);
+    assert_eq!(check(&[writes("pay")]).unwrap().version, Version(2));
 }
 
 fn token_rule() -> impl Strategy<Value = RuleDraft> {
