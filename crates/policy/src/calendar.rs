@@ -1,4 +1,4 @@
-//! Computes the periods of calendar budgets, using the bundled time zone database.
+//! Computes the periods of calendar budgets.
 //!
 //! A period starts at the first instant of its first local day. If a clock change makes midnight
 //! occur twice, the period starts at the first one. If it skips midnight, the period starts as soon
@@ -11,8 +11,13 @@ use authrai_core::{
     policy::{Calendar, Period, Periods, PolicyResult},
 };
 use authrai_text::spelling::nearest;
-use chrono::{DateTime, Datelike, Days, Months, NaiveDate, NaiveTime, TimeZone, Weekday};
-use chrono_tz::{GapInfo, TZ_VARIANTS, Tz};
+use jiff::{
+    Timestamp, ToSpan,
+    civil::{Date, DateTime, Time},
+    tz::{AmbiguousOffset, TimeZone},
+};
+
+use crate::time_zones;
 
 /// The time zone used when a budget does not specify one.
 pub const DEFAULT_TIME_ZONE: &str = "UTC";
@@ -20,7 +25,7 @@ pub const DEFAULT_TIME_ZONE: &str = "UTC";
 /// Returns the periods that may contain the commit time of a request evaluated at `at`, or `None`
 /// if this release does not know the time zone.
 pub fn periods_at(calendar: &Calendar, at: Millis) -> Option<Periods> {
-    let zone: Tz = calendar.time_zone.parse().ok()?;
+    let zone = time_zones::get(&calendar.time_zone)?;
 
     // Start a little earlier than `at`, since the leader's clock may be behind this node's.
     let earliest = at.saturating_sub(limits::EVALUATION_AGE_MAX_MS);
@@ -41,12 +46,12 @@ pub fn add_periods(state: &State, result: &mut PolicyResult, at: Millis) {
 
 /// Formats `at` as `2026-07-01 00:00 (Europe/Berlin)`.
 pub fn local_time(calendar: &Calendar, at: Millis) -> Option<String> {
-    let time = in_zone(calendar.time_zone.parse().ok()?, at)?;
-    Some(format!("{} ({})", time.format("%Y-%m-%d %H:%M"), calendar.time_zone))
+    let time = in_zone(time_zones::get(&calendar.time_zone)?, at)?;
+    Some(format!("{} ({})", time.strftime("%Y-%m-%d %H:%M"), calendar.time_zone))
 }
 
 pub(crate) fn is_unknown_zone(name: &str) -> bool {
-    name.parse::<Tz>().is_err()
+    time_zones::get(name).is_none()
 }
 
 /// Checks that `name` is exactly the name of a time zone.
@@ -77,7 +82,7 @@ pub(crate) fn check_time_zone(name: &str) -> Result<(), String> {
 /// Returns the zone whose city is most like the one in `name`.
 fn nearest_zone(name: &str) -> Option<&'static str> {
     let name = name.trim().replace(' ', "_");
-    let zones = TZ_VARIANTS.iter().map(|zone| zone.name());
+    let zones = time_zones::names();
     let nearest_city = nearest(city(&name), zones.clone().map(city))?;
 
     // The full name breaks ties between zones with the same city.
@@ -90,22 +95,23 @@ fn city(zone: &str) -> &str {
 }
 
 /// Returns the period that contains `at`.
-fn period_at(period: Period, zone: Tz, at: Millis) -> Option<Range<Millis>> {
-    let today = in_zone(zone, at)?.date_naive();
+fn period_at(period: Period, zone: &TimeZone, at: Millis) -> Option<Range<Millis>> {
+    let today = in_zone(zone, at)?.date();
     let mut first_day = match period {
         Period::Day => today,
-        Period::Week => today.week(Weekday::Mon).checked_first_day()?,
-        Period::Month => today.with_day(1)?,
+        Period::Week => today.checked_sub(today.weekday().to_monday_zero_offset().days()).ok()?,
+        Period::Month => today.first_of_month(),
+    };
+
+    let length = match period {
+        Period::Day => 1.day(),
+        Period::Week => 1.week(),
+        Period::Month => 1.month(),
     };
 
     // If clocks go back across midnight, the local date's period may already have ended.
     loop {
-        let next = match period {
-            Period::Day => first_day.checked_add_days(Days::new(1)),
-            Period::Week => first_day.checked_add_days(Days::new(7)),
-            Period::Month => first_day.checked_add_months(Months::new(1)),
-        }?;
-
+        let next = first_day.checked_add(length).ok()?;
         let end = start_of(next, zone)?;
         if at < end {
             return Some(start_of(first_day, zone)?..end);
@@ -115,17 +121,18 @@ fn period_at(period: Period, zone: Tz, at: Millis) -> Option<Range<Millis>> {
 }
 
 /// Returns the first instant of `day`, or 0 if that is before 1970.
-fn start_of(day: NaiveDate, zone: Tz) -> Option<Millis> {
-    let midnight = day.and_time(NaiveTime::MIN);
-    let start = match zone.from_local_datetime(&midnight).earliest() {
-        Some(start) => start,
-        None => GapInfo::new(&midnight, &zone)?.end?,
-    };
-    Some(Millis::try_from(start.timestamp_millis()).unwrap_or(0))
+fn start_of(day: Date, zone: &TimeZone) -> Option<Millis> {
+    let midnight = zone.to_ambiguous_timestamp(day.to_datetime(Time::MIN));
+    let mut start = midnight.earlier().ok()?;
+    if matches!(midnight.offset(), AmbiguousOffset::Gap { .. }) {
+        // A gap may begin before midnight, so find the clock change itself.
+        start = zone.following(start).next()?.timestamp();
+    }
+    Some(Millis::try_from(start.as_millisecond()).unwrap_or(0))
 }
 
-fn in_zone(zone: Tz, at: Millis) -> Option<DateTime<Tz>> {
-    Some(DateTime::from_timestamp_millis(at.try_into().ok()?)?.with_timezone(&zone))
+fn in_zone(zone: &TimeZone, at: Millis) -> Option<DateTime> {
+    Some(zone.to_datetime(Timestamp::from_millisecond(at.try_into().ok()?).ok()?))
 }
 
 #[cfg(test)]
@@ -163,7 +170,7 @@ mod tests {
             (Month, "America/New_York", "2027-01-01T04:59", "2026-12-01T05:00", "2027-01-01T05:00"),
             (Week, "UTC", "1970-01-01T00:00", "1970-01-01T00:00", "1970-01-05T00:00"),
         ] {
-            let found = period_at(period, zone.parse().expect("a zone"), time(at));
+            let found = period_at(period, time_zones::get(zone).expect("a zone"), time(at));
             assert_eq!(found, Some(time(start)..time(end)), "{period:?} in {zone} at {at}");
         }
     }
@@ -171,16 +178,17 @@ mod tests {
     #[test]
     fn in_every_zone_the_periods_cover_each_stamp_that_the_core_accepts() {
         let skew = limits::EVALUATION_AGE_MAX_MS;
-        for zone in TZ_VARIANTS {
+        for name in time_zones::names() {
+            let zone = time_zones::get(name).expect("a zone");
             for period in Period::ALL {
-                let calendar = Calendar { period, time_zone: zone.name().to_owned() };
+                let calendar = Calendar { period, time_zone: name.to_owned() };
                 let midnight =
                     period_at(period, zone, time("2026-10-25T00:00")).expect("known").end;
 
                 for at in [midnight - 1, midnight + skew - 1, midnight + skew] {
                     let periods = periods_at(&calendar, at).expect("known");
                     assert!(periods.starts_at <= at - skew && at + skew < periods.next_ends_at);
-                    assert!(periods.ends_at - periods.starts_at <= period.max_ms(), "{zone}");
+                    assert!(periods.ends_at - periods.starts_at <= period.max_ms(), "{name}");
                 }
             }
         }

@@ -23,6 +23,7 @@ mod matching;
 mod rule;
 mod selector_cost;
 mod target_pattern;
+pub mod time_zones;
 
 pub use agents::rules_for;
 pub use budgets::{BudgetMatcher, Calls};

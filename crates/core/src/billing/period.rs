@@ -1,7 +1,7 @@
 //! Billing periods: calendar months in UTC.
 
+use jiff::civil::DateTime;
 use serde::{Deserialize, Serialize};
-use time::{Date, Month, OffsetDateTime};
 
 use crate::{Millis, rfc3339};
 
@@ -12,24 +12,19 @@ pub struct Period(u32);
 impl Period {
     /// Returns the month containing `at`, clamped to December 9999.
     pub fn of(at: Millis) -> Self {
-        let nanos = i128::from(at.min(rfc3339::LAST_MS)) * 1_000_000;
-        let Ok(time) = OffsetDateTime::from_unix_timestamp_nanos(nanos) else { return Self(0) };
-
-        let year = time.year().unsigned_abs();
-        let month = u32::from(u8::from(time.month()));
+        let time = rfc3339::to_utc(at);
+        let year = u32::from(time.year().unsigned_abs());
+        let month = u32::from(time.month().unsigned_abs());
         Self(year * 12 + month - 1)
     }
 
     /// Returns the first millisecond of the month.
     pub fn starts_at(self) -> Millis {
-        let month = Month::try_from((self.0 % 12) as u8 + 1).unwrap_or(Month::January);
-        let year = i32::try_from(self.0 / 12).unwrap_or(i32::MAX);
-        let Ok(first_day) = Date::from_calendar_date(year, month, 1) else {
-            return rfc3339::LAST_MS;
-        };
+        let year = i16::try_from(self.0 / 12).unwrap_or(i16::MAX);
+        let month = (self.0 % 12) as i8 + 1;
+        let Ok(start) = DateTime::new(year, month, 1, 0, 0, 0, 0) else { return rfc3339::LAST_MS };
 
-        let seconds = first_day.midnight().assume_utc().unix_timestamp();
-        u64::try_from(seconds).map_or(0, |seconds| seconds * 1000)
+        Millis::try_from(start.duration_since(rfc3339::EPOCH).as_millis()).unwrap_or(0)
     }
 
     /// Returns the first millisecond of the next month.

@@ -30,6 +30,7 @@ mod shape;
 mod signatures;
 mod spelling;
 mod strings;
+mod time;
 mod tool;
 mod tree;
 mod urls;

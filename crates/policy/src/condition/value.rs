@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, ops::Deref, rc::Rc};
 use authrai_call::visible::Visible;
 use authrai_core::protected_resource::Property;
 use authrai_json::is_in_exact_range;
-use chrono::{DateTime, FixedOffset, TimeDelta};
+use jiff::{SignedDuration, civil::DateTime};
 use serde_json::{Map, Number, Value as Json};
 
 /// A value. Cloning one takes constant time.
@@ -21,8 +21,9 @@ pub enum Value<'a> {
     /// An argument beyond 2^53, which the tool may round. Only its presence can be tested.
     LargeNumber,
     Text(Text<'a>),
-    Timestamp(DateTime<FixedOffset>),
-    Duration(TimeDelta),
+    /// In UTC. `jiff::Timestamp` ends a day before CEL's timestamps do.
+    Timestamp(DateTime),
+    Duration(SignedDuration),
     List(List<'a>),
     /// An object in a call's arguments.
     Object(Object<'a>),

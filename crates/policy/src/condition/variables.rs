@@ -3,8 +3,7 @@
 use std::fmt;
 
 use authrai_call::TOOL_MAX_BYTES;
-use authrai_core::{Role, Version, limits, policy::Rule};
-use chrono::DateTime;
+use authrai_core::{Role, Version, limits, policy::Rule, rfc3339};
 
 use super::{
     arguments,
@@ -186,8 +185,7 @@ fn text(value: Option<&str>) -> Value<'_> {
 }
 
 fn now<'a>(input: &PolicyInput<'a>) -> Value<'a> {
-    let ms = i64::try_from(input.now_ms).unwrap_or(i64::MAX);
-    Value::Timestamp(DateTime::from_timestamp_millis(ms).unwrap_or(DateTime::UNIX_EPOCH).into())
+    Value::Timestamp(rfc3339::to_utc(input.now_ms))
 }
 
 fn agent_id<'a>(input: &PolicyInput<'a>, meter: &mut Meter) -> Result<Value<'a>, Cause> {

@@ -1,6 +1,6 @@
 //! `authrai cluster doctor`: checks a node and this machine, and suggests a fix for each problem.
 
-use std::fmt::Display;
+use std::{fmt::Display, time::UNIX_EPOCH};
 
 use authrai_core::rfc3339;
 use authrai_sys::clock::now_ms;
@@ -148,11 +148,8 @@ async fn check_clock(client: &Client) -> Result<Check, Failure> {
     let response = client.open(&Request::get("/healthz")).await?;
     let date =
         response.headers().get("date").and_then(|date| date.to_str().ok()).unwrap_or_default();
-    let format = time::macros::format_description!(
-        "[weekday repr:short], [day] [month repr:short] [year] [hour]:[minute]:[second] GMT"
-    );
-    let node_s = time::PrimitiveDateTime::parse(date, format)
-        .map_or(0, |time| time.assume_utc().unix_timestamp().unsigned_abs());
+    let node_s = httpdate::parse_http_date(date)
+        .map_or(0, |time| time.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs());
 
     let skew_s = (now_ms() / 1000).abs_diff(node_s);
     let remedy = "Synchronize both machines' clocks with NTP.";
