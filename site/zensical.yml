@@ -104,6 +104,7 @@ nav:
           - Lost quorum: runbooks/lost-quorum.md
           - Out of space: runbooks/out-of-space.md
           - Damaged store: runbooks/damaged-store.md
+          - Version alerts: runbooks/versions.md
       - Security model: security.md
   - Reference:
       - Rules and conditions: rules.md

@@ -1,93 +1,18 @@
 """Loads the alert rules and the Grafana dashboard into a real Prometheus, which scrapes a real node."""
 
-import json
-import os
 import re
 import subprocess
 import threading
 import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from pathlib import Path
 
 import pytest
 import requests
 import yaml
 
 from support.deployment.founders import Site, authrai, eventually
-from support.harness import ROOT, TIMEOUT_S, free_port
-
-ALERTS = ROOT / "deploy/prometheus/alerts.yaml"
-DASHBOARD = json.loads((ROOT / "deploy/grafana/authrai.json").read_text())
-PROGRAMS = Path(os.environ["SERVERS"]) / "usr/bin"
-
-# A series for which each alert fires, with its values for an hour.
-FIRING = {
-    "AuthraiNodeDown": ('up{job="authrai"}', "0x60"),
-    "AuthraiVoterMissing": ('authrai_voter{member="3"}', "1x60"),
-    "AuthraiAbsent": ('authrai_may_serve{node="1"}', "1x9 stale"),
-    "AuthraiNoLeader": ("authrai_leads", "0x60"),
-    "AuthraiCannotVerify": ("authrai_may_serve", "0x60"),
-    "AuthraiNotReady": ('authrai_not_ready{reason="no_leader"}', "1x60"),
-    "AuthraiVerificationsRejected": ("authrai_verification_unavailable_total", "0+1x60"),
-    "AuthraiRevokesWait": ('authrai_revoke_wait_seconds_bucket{le="+Inf"}', "0+9x60"),
-    "AuthraiServerErrors": ('authrai_http_requests_total{status="500"}', "0+9x60"),
-    "AuthraiNodeBehind": ('authrai_applied_index{instance="behind"}', "1x60"),
-    "AuthraiAuditGap": ("authrai_audit_lost_events", "40x60"),
-    "AuthraiSnapshotRejected": ("authrai_snapshots_rejected_total", "0+1x60"),
-    "AuthraiDiskAlmostFull": ("authrai_disk_free_bytes", "1x60"),
-    "AuthraiDiskFillsUp": ("authrai_disk_free_bytes", "5000-1x60"),
-    "AuthraiCapacityLow": ('authrai_limit_used_ratio{limit="memory"}', "0.81x60"),
-    "AuthraiShareExhausted": ('authrai_capacity_rejections_total{limit="agent"}', "0+1x60"),
-    "AuthraiClusterFull": ('authrai_capacity_rejections_total{limit="cluster"}', "0+1x60"),
-    "AuthraiArchiveFails": ("authrai_archive_failing", "1x60"),
-    "AuthraiRetentionHeld": ("authrai_retention_held_age_seconds", "86400x60"),
-    "AuthraiCertificateEnds": ('authrai_certificate_expiry_timestamp_seconds{of="api"}', "86400x60"),
-    "AuthraiConnectionsRejected": ('authrai_connections_shed_total{reason="total"}', "0+1x60"),
-    "AuthraiWebhooksFail": ("authrai_webhook_open_retries", "1000x60"),
-}
-# Additional series that some of these alerts need.
-CONTEXT = {
-    "AuthraiRevokesWait": [
-        ('authrai_revoke_wait_seconds_bucket{le="0.5"}', "0x60"),
-        ('authrai_revoke_wait_seconds_bucket{le="5"}', "0+9x60"),
-    ],
-    "AuthraiNodeBehind": [('authrai_applied_index{instance="ahead"}', "20000x60")],
-    "AuthraiDiskAlmostFull": [("authrai_disk_total_bytes", "100x60")],
-    "AuthraiDiskFillsUp": [("authrai_disk_total_bytes", "10000x60")],
-}
-
-
-def rules():
-    groups = yaml.safe_load(ALERTS.read_text())["groups"]
-    return [rule for group in groups for rule in group["rules"]]
-
-
-def expressions():
-    """Returns the dashboard's expressions, with its variables substituted."""
-    targets = [target for panel in DASHBOARD["panels"] for target in panel.get("targets", [])]
-    for target in targets:
-        yield target["expr"].replace("$instance", ".*").replace("$__rate_interval", "30s")
-
-
-def test_every_alert_fires(tmp_path):
-    tests = []
-    for rule in rules():
-        name = rule["alert"]
-        series = [FIRING[name], *CONTEXT.get(name, [])]
-        tests.append(
-            {
-                "interval": "1m",
-                "input_series": [{"series": series, "values": values} for series, values in series],
-                "promql_expr_test": [
-                    {
-                        "expr": f'count(ALERTS{{alertname="{name}",alertstate="firing"}})',
-                        "eval_time": "50m",
-                        "exp_samples": [{"labels": "{}", "value": 1}],
-                    }
-                ],
-            }
-        )
-    run_rule_tests(tests, tmp_path)
+from support.deployment.monitoring import ALERTS, DASHBOARD, PROGRAMS, RULES, panel_queries, rules_of, run_rule_test
+from support.harness import TIMEOUT_S, free_port
 
 
 def test_a_filling_disk_alerts_only_within_two_weeks_and_names_the_days(tmp_path):
@@ -99,18 +24,18 @@ def test_a_filling_disk_alerts_only_within_two_weeks_and_names_the_days(tmp_path
         "briefly": "30000x40 9x20",
         "new": "99000-100x60",
     }
-    series = []
+    series = {}
     for name, values in free.items():
-        series.append({"series": f'authrai_disk_free_bytes{{instance="{name}"}}', "values": values})
-        series.append({"series": f'authrai_disk_total_bytes{{instance="{name}"}}', "values": "100000x60"})
+        series[f'authrai_disk_free_bytes{{instance="{name}"}}'] = values
+        series[f'authrai_disk_total_bytes{{instance="{name}"}}'] = "100000x60"
 
-    rule = next(rule for rule in rules() if rule["alert"] == "AuthraiDiskFillsUp")
+    rule = next(rule for rule in rules_of(RULES) if rule["alert"] == "AuthraiDiskFillsUp")
     alert = {
         "exp_labels": {"instance": "soon", **rule["labels"]},
         "exp_annotations": {**rule["annotations"], "summary": "The disk of soon will be full in 2.5 days"},
     }
     expected = {"eval_time": "50m", "alertname": rule["alert"], "exp_alerts": [alert]}
-    run_rule_tests([{"interval": "1m", "input_series": series, "alert_rule_test": [expected]}], tmp_path)
+    run_rule_test(tmp_path, series, expected)
 
 
 def assert_firing(expected, series, at, folder):
@@ -120,8 +45,7 @@ def assert_firing(expected, series, at, folder):
         "eval_time": at,
         "exp_samples": [{"labels": f"{{{labels}}}", "value": 1} for labels in expected],
     }
-    inputs = [{"series": name, "values": values} for name, values in series.items()]
-    run_rule_tests([{"interval": "1m", "input_series": inputs, "promql_expr_test": [check]}], folder)
+    run_rule_test(folder, series, check)
 
 
 def scrape(url):
@@ -254,13 +178,6 @@ class HealthyEndpoint(BaseHTTPRequestHandler):
         self.end_headers()
 
 
-def run_rule_tests(tests, folder):
-    file = folder / "tests.yaml"
-    file.write_text(yaml.safe_dump({"rule_files": [str(ALERTS)], "tests": tests}))
-    done = subprocess.run([PROGRAMS / "promtool", "test", "rules", file], capture_output=True, text=True)
-    assert done.returncode == 0, done.stdout + done.stderr
-
-
 @pytest.fixture(scope="module")
 def prometheus(node, tmp_path_factory):
     folder, port = tmp_path_factory.mktemp("prometheus"), free_port()
@@ -304,7 +221,7 @@ def prometheus(node, tmp_path_factory):
 
 
 def test_every_dashboard_panel_shows_data(prometheus):
-    for expression in expressions():
+    for expression in panel_queries(DASHBOARD, cluster=""):
         result = prometheus("query", query=expression)["result"]
         # This node has no certificate and no peers.
         absent = "certificate" in expression or "peer_messages" in expression
@@ -313,8 +230,9 @@ def test_every_dashboard_panel_shows_data(prometheus):
 
 def test_every_rule_evaluates_and_names_existing_metrics(prometheus):
     names = set(prometheus("label/__name__/values"))
-    names.add("authrai_certificate_expiry_timestamp_seconds")
-    for rule in rules():
+    # This node has no certificate, and the other name is a label.
+    names |= {"authrai_certificate_expiry_timestamp_seconds", "authrai_cluster"}
+    for rule in rules_of(RULES):
         assert set(re.findall(r"authrai_\w+", rule["expr"])) <= names, rule["alert"]
     deadline = time.monotonic() + TIMEOUT_S
     while True:
@@ -323,6 +241,6 @@ def test_every_rule_evaluates_and_names_existing_metrics(prometheus):
         if all(rule["health"] != "unknown" for rule in loaded) or time.monotonic() > deadline:
             break
         time.sleep(0.1)
-    assert len(loaded) == len(rules())
+    assert len(loaded) == len(rules_of(RULES))
     for rule in loaded:
         assert rule["health"] == "ok", rule

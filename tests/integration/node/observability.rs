@@ -32,7 +32,8 @@ async fn every_series_exists_from_the_start() {
     let documented = include_str!("../../../docs/observability.md");
     // This node has no peers and no certificate.
     let without = ["authrai_peer_messages_total", "authrai_certificate_expiry_timestamp_seconds"];
-    let names = documented.split('`').filter(|word| word.starts_with("authrai_"));
+    let rows = documented.lines().filter(|line| line.starts_with('|'));
+    let names = rows.flat_map(|row| row.split('`')).filter(|word| word.starts_with("authrai_"));
     for name in names.filter(|name| !without.contains(name)) {
         assert!(page.contains(&format!("# TYPE {name} ")), "{name} has no series");
     }
