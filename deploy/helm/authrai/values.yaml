@@ -201,6 +201,9 @@ monitoring:
   grafanaDashboard: false
   # Labels for all three, if your Prometheus selects by label. For example, `release: kube-prometheus-stack`.
   labels: {}
+  # The `authrai_cluster` label of this release's metrics and alerts. Defaults to NAMESPACE/FULLNAME. Set a unique one if
+  # several Kubernetes clusters share a metrics store or a Grafana.
+  clusterName: ""
 
 networkPolicy:
   enabled: true

@@ -159,6 +159,7 @@ def test_the_chart_is_valid_for_the_oldest_supported_kubernetes():
         ("backup.claim=", "Set backup.claim"),
         ("networkPolicy.enabled=false,config.server.trusted_proxies=10.244.0.0/16", "forge client addresses"),
         ("gateway.ingress.host=", "gateway.ingress needs"),
+        ("monitoring.clusterName=$1", "does not match pattern"),
         ("gateway.claim=homes", "gateway.replicas=1"),
     ],
 )

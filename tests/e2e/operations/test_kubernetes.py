@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 import requests
-import yaml
 
 from support.deployment.control_plane import DEADLINE_S, PROGRAMS, ControlPlane, needs_kubernetes, until
 from support.deployment.kubelet import ASSIGNED_IDS, MACHINES, Kubelet
+from support.deployment.monitoring import release
 from support.gateway.gateways import SECRET, Client, Gateway, tool_text
 from support.harness import ROOT, TIMEOUT_S, Node
 from support.servers.recording_upstream import RecordingUpstream, tool
@@ -328,11 +328,10 @@ def test_the_ingress_and_the_monitors_select_the_nodes(reader):
     assert {it["metadata"]["name"] for it in reader.get(f"pods -l '{','.join(selector)}'")["items"]} == VOTERS
     metrics = reader.kubelet.pod("authrai-1").url(monitor["podMetricsEndpoints"][0]["port"]) + "/metrics"
     assert "authrai_may_serve" in requests.get(metrics, timeout=TIMEOUT_S).text
-    assert reader.get("prometheusrule authrai")["spec"] == yaml.safe_load(
-        (ROOT / "deploy/prometheus/alerts.yaml").read_text()
-    )
-    dashboard = reader.get("configmap authrai-dashboard")["data"]["authrai.json"]
-    assert json.loads(dashboard) == json.loads((ROOT / "deploy/grafana/authrai.json").read_text())
+    rendered = release("authrai", reader.kubelet.namespace, "gateway.enabled=false")
+    assert reader.get("prometheusrule authrai")["spec"] == rendered.rules
+    (dashboard,) = reader.get("configmap authrai-dashboard")["data"].values()
+    assert json.loads(dashboard) == rendered.dashboard
 
 
 def test_a_renamed_release_runs_and_backs_up_as_openshifts_arbitrary_user(reader):
