@@ -185,17 +185,16 @@ jobs:
         with:
           node-version: 26.15.1
           registry-url: https://registry.npmjs.org
+          package-manager-cache: false
+      # npm authenticates with this job's OIDC token, and adds provenance.
       # The launcher follows its binaries. A rerun skips what is already published.
       - run: |
           version="${GITHUB_REF_NAME#v}"
           [[ "$version" == *-* ]] && tag=next || tag=latest
           for name in sdk cli-{linux-x64,linux-arm64,darwin-arm64} cli; do
             [[ "$(npm view "@authrai/$name@$version" version 2>/dev/null)" == "$version" ]] ||
-              npm publish "./authrai-$name-$version.tgz" --access public --provenance --tag "$tag"
+              npm publish "./authrai-$name-$version.tgz" --access public --tag "$tag"
           done
-        env:
-          # Only for the first release: a package must exist before it can have a trusted publisher.
-          NODE_AUTH_TOKEN: ${{ secrets.FIRST_NPM_TOKEN }}
 
   crates:
     needs: github
@@ -206,7 +205,7 @@ jobs:
       contents: read
       id-token: write
     env:
-      # As with npm, only for the first release.
+      # Only for the first release: a crate must exist before it can have a trusted publisher.
       HAS_FIRST_TOKEN: ${{ secrets.FIRST_CRATES_TOKEN != '' }}
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
