@@ -209,7 +209,7 @@ impl Transport {
         let request = Request::new(Method::POST, path);
         let response = self
             .send_with_retries(&request, |node| {
-                let url = format!("{}{path}", origin(node));
+                let url = format!("{}{path}", node.origin().ascii_serialization());
                 let builder = self
                     .after_own_writes(self.client_for(node).post(url))
                     .header(header::CONTENT_TYPE, "application/x-www-form-urlencoded");
@@ -329,7 +329,7 @@ impl Transport {
         prepared: reqwest::Request,
         end: Instant,
     ) -> Outcome {
-        let origin = origin(prepared.url());
+        let origin = prepared.url().origin().ascii_serialization();
         let work = async {
             let mut response = self.execute(prepared).await?;
             if let Some(index) = parse_header(response.headers(), "authrai-log-index") {
