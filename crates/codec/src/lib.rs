@@ -163,23 +163,23 @@ pub fn version_of<T: Serialize>(value: &T) -> Version {
 }
 
 fn serialize<T: Serialize>(value: &T) -> Result<Vec<u8>, bincode::error::EncodeError> {
-    let (encoded, _) = version::in_oldest_layout(|layout| {
-        let mut bytes = Vec::with_capacity(TYPICAL_BYTES);
+    let mut bytes = Vec::with_capacity(TYPICAL_BYTES);
+    let (written, _) = version::in_oldest_layout(|layout| {
+        bytes.clear();
         bytes.push(layout.to_byte());
-        bincode::serde::encode_into_std_write(value, &mut bytes, bincode::config::standard())?;
-        Ok(bytes)
+        bincode::serde::encode_into_std_write(value, &mut bytes, bincode::config::standard())
     });
-    encoded
+    written.map(|_| bytes)
 }
 
 /// Returns the length of `value` without its version byte, and its version.
 fn measure<T: Serialize>(value: &T) -> (usize, Version) {
-    version::in_oldest_layout(|_| {
+    let (bytes, version) = version::in_oldest_layout(|_| {
         let mut body = SizeWriter::default();
         bincode::serde::encode_into_writer(value, &mut body, bincode::config::standard())
-            .expect("plain values serialize");
-        body.bytes_written
-    })
+            .map(|()| body.bytes_written)
+    });
+    (bytes.expect("plain values serialize"), version)
 }
 
 /// Converts a field of a [`stored_record`] to the type `T` that a variant declares for it.

@@ -2,7 +2,7 @@
 
 use std::ops::Deref;
 
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, ser::Error};
 
 use crate::version::{Version, layout};
 
@@ -51,10 +51,11 @@ impl<const VERSION: u32, T: Serialize + Default + PartialEq> Serialize for Since
             return self.0.serialize(serializer);
         }
 
-        // This layout has no place for the field. If it is used, the codec starts over in one that
-        // does.
+        // This layout has no place for the field. If it is used, this pass ends, and the codec starts
+        // over in a layout that does.
         if self.0 != T::default() {
             Self::ADDED_IN.require();
+            return Err(S::Error::custom(""));
         }
         serializer.serialize_unit()
     }

@@ -106,7 +106,7 @@ pub(crate) fn in_layout<R>(layout: Version, pass: impl FnOnce() -> R) -> (R, Ver
 }
 
 /// Runs `encode` in the oldest layout that can represent its item, and returns that layout too.
-pub(crate) fn in_oldest_layout<R>(encode: impl Fn(Version) -> R) -> (R, Version) {
+pub(crate) fn in_oldest_layout<R>(mut encode: impl FnMut(Version) -> R) -> (R, Version) {
     let mut layout = Version::FIRST;
     loop {
         let (result, required) = in_layout(layout, || encode(layout));
