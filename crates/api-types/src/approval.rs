@@ -115,7 +115,7 @@ impl ApprovalRequest {
         Self {
             scope: approval.scope.clone(),
             ttl: approval.ttl_s.map(schema::TtlSeconds),
-            target_service: approval.target_service.clone(),
+            target_service: approval.target_service.to_string(),
             resource_id: approval.resource.map(|id| schema::ResourceId(id.to_string())),
             intent: approval.intent.clone(),
             subject_name: subject.as_ref().and_then(|id| reader.name_of(state, id)),
@@ -151,7 +151,7 @@ pub fn names_of(viewer: &Viewer<'_>, approval: &authrai_core::approval::Approval
     }
     // The agent chooses the target, and could pass any object's ID to reveal that object's name.
     if let Some(id) = approval.resource {
-        keys.extend([id.to_string(), approval.target_service.clone()]);
+        keys.extend([id.to_string(), approval.target_service.to_string()]);
     }
 
     Names::revealed(viewer.state, approval.tenant, viewer.party, keys)

@@ -387,7 +387,7 @@ impl HeldCall {
             tool,
             arguments,
             call_id,
-            target_service: approval.target_service.clone(),
+            target_service: approval.target_service.to_string(),
             required_scope: approval.scope.clone(),
             reason: if status == ApprovalStatus::Denied { approval.reason.clone() } else { None },
             approval_url: approval.url.clone(),

@@ -8,7 +8,9 @@
 //! Each resource kind has a module with its records, commands, events and tests. `commands` and
 //! `events` hold the full tables. Two modules build on the state: [`verify`] verifies tokens, and
 //! [`snapshot`] streams the state. To stay deterministic, this crate must not use clocks,
-//! randomness, floats, hash map order, files, locks, threads, `async`, HTTP or the Raft log.
+//! randomness, floats, hash map order, files, locks, threads, `async`, HTTP or the Raft log, and its
+//! decisions must not read [Unicode's tables](spelling).
+#![cfg_attr(test, allow(clippy::disallowed_methods, reason = "tests also stand in for a node"))]
 
 pub mod agent;
 pub mod api_key;
@@ -21,6 +23,7 @@ pub mod call;
 pub mod capacity;
 pub mod catalog;
 pub mod change_set;
+mod characters;
 pub mod cluster;
 pub mod codec;
 pub mod collections;
@@ -57,6 +60,7 @@ pub mod session;
 mod short_text;
 pub mod signing_key;
 pub mod snapshot;
+pub mod spelling;
 mod state;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
@@ -90,6 +94,7 @@ pub use gate::Gate;
 pub use issuer::RootOrganization;
 pub use search_terms::SearchTerms;
 pub use short_text::ShortText;
+pub use spelling::{MatchKey, Target};
 pub use state::State;
 pub use units::{Hash, Millis, Seconds};
 

@@ -1,4 +1,5 @@
 //! Text search in lists.
+#![expect(clippy::disallowed_methods, reason = "a search decides nothing")]
 
 /// The words of a query, in lowercase.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -6,7 +6,11 @@
 //! repeated here so that the state stays valid no matter who proposes a command.
 
 use super::Rejection;
-use crate::limits;
+use crate::{
+    Target,
+    characters::{is_control, trim},
+    limits,
+};
 
 /// Builds a validation error for `field`. The message continues a sentence that starts with the
 /// field name.
@@ -20,12 +24,12 @@ pub(super) fn invalid_scope(field: &str, scope: &str, problem: &str) -> Rejectio
 }
 
 fn check(field: &str, text: &str, max_chars: usize) -> Result<(), Rejection> {
-    check_with(field, text, max_chars, char::is_control)
+    check_with(field, text, max_chars, is_control)
 }
 
 /// Validates multi-line text.
 fn check_multiline(field: &str, text: &str, max_chars: usize) -> Result<(), Rejection> {
-    check_with(field, text, max_chars, |c| c.is_control() && !matches!(c, '\n' | '\r'))
+    check_with(field, text, max_chars, |c| is_control(c) && !matches!(c, '\n' | '\r'))
 }
 
 fn check_with(
@@ -49,7 +53,7 @@ fn check_with(
 
 /// Validates a non-blank single line of up to `max_chars` characters.
 pub(super) fn filled(field: &str, text: &str, max_chars: usize) -> Result<(), Rejection> {
-    if text.trim().is_empty() {
+    if trim(text).is_empty() {
         return Err(invalid(field, "must not be empty"));
     }
     check(field, text, max_chars)
@@ -89,8 +93,12 @@ pub(super) fn comment(text: Option<&str>) -> Result<(), Rejection> {
 }
 
 /// Validates a token's target: 1 to [`limits::TARGET_SERVICE_MAX_CHARS`] characters.
-pub(super) fn target_service(text: &str) -> Result<(), Rejection> {
-    filled("target_service", text, limits::TARGET_SERVICE_MAX_CHARS)
+pub(super) fn target_service(target: &Target) -> Result<(), Rejection> {
+    filled("target_service", target, limits::TARGET_SERVICE_MAX_CHARS)?;
+    if !target.has_bounded_key() {
+        return Err(invalid("target_service", "is too long when percent-encoded"));
+    }
+    Ok(())
 }
 
 /// Validates an agent metadata entry.
@@ -154,7 +162,7 @@ pub(super) fn grace(seconds: u64) -> Result<(), Rejection> {
 /// Checks a request id: up to [`limits::REQUEST_ID_MAX_BYTES`] bytes.
 pub(super) fn request_id(text: &str) -> Result<(), Rejection> {
     let max = limits::REQUEST_ID_MAX_BYTES;
-    if text.len() > max || text.chars().any(char::is_control) {
+    if text.len() > max || text.chars().any(is_control) {
         let message = format!("must be at most {max} bytes without control characters");
         return Err(invalid("request_id", message));
     }
@@ -193,9 +201,9 @@ mod tests {
         assert!(intent(Some(&long(limits::INTENT_MAX_CHARS + 1))).is_err());
         assert!(model("m", Some(&long(limits::DESCRIPTION_MAX_CHARS))).is_ok());
         assert!(model("m", Some(&long(limits::DESCRIPTION_MAX_CHARS + 1))).is_err());
-        assert!(target_service(&long(limits::TARGET_SERVICE_MAX_CHARS)).is_ok());
-        assert!(target_service(&long(limits::TARGET_SERVICE_MAX_CHARS + 1)).is_err());
-        assert!(target_service("").is_err());
+        assert!(target_service(&long(limits::TARGET_SERVICE_MAX_CHARS).into()).is_ok());
+        assert!(target_service(&long(limits::TARGET_SERVICE_MAX_CHARS + 1).into()).is_err());
+        assert!(target_service(&"".into()).is_err());
         assert!(metadata_entry(&long(limits::METADATA_KEY_MAX_CHARS), "").is_ok());
         assert!(metadata_entry(&long(limits::METADATA_KEY_MAX_CHARS + 1), "").is_err());
         assert!(metadata_entry("", "v").is_err());

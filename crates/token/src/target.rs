@@ -3,6 +3,9 @@
 //! A token keeps the spelling its resource expects. Two spellings refer to the same resource if
 //! their normal forms are equal (RFC 3986, sections 6.2.2 and 6.2.3). A non-URL name is its own
 //! normal form.
+//!
+//! Resources, revocations, budgets and the audit log's index store normal forms. So the form of a
+//! URL must stay the same even when the URL Standard changes, which `tests/vectors/keys.txt` checks.
 
 use std::{borrow::Cow, fmt::Write};
 
@@ -18,7 +21,11 @@ pub fn normalized(target: &str) -> Cow<'_, str> {
     if !target.contains(':') || is_plain_url(target) {
         return target.into();
     }
-    Url::parse(target).map_or(target.into(), |url| normal_form(&url).into())
+
+    // The parser escapes `^` in a path as `%5E`, but a normal form tells the two apart. It leaves
+    // existing escapes alone, so lowercase ones are the target's own.
+    let marked = if target.contains("%5E") { &target.replace("%5E", "%5e") } else { target };
+    Url::parse(marked).map_or(target.into(), |url| normal_form(&url).into())
 }
 
 /// Recognizes simple URLs that are already in normal form. This fast path skips the URL parser,
@@ -100,14 +107,15 @@ fn normal_form(url: &Url) -> String {
         }
 
         // The parser only decodes and lowercases the host for web schemes.
-        let host = with_normal_escapes(url.host_str().unwrap_or_default()).to_ascii_lowercase();
+        let host = url.host_str().filter(|_| !is_on_drive(url)).unwrap_or_default();
+        let host = with_normal_escapes(host).to_ascii_lowercase();
         form += host.trim_end_matches('.');
         if let Some(port) = url.port() {
             let _ = write!(form, ":{port}");
         }
     }
 
-    let mut rest = url.path().to_owned();
+    let mut rest = url.path().replace("%5E", "^");
     if url.scheme() == "urn" {
         // A URN's namespace is case-insensitive (RFC 8141, section 3.1).
         let namespace = rest.find(':').unwrap_or(0);
@@ -124,6 +132,12 @@ fn normal_form(url: &Url) -> String {
         form += &with_normal_escapes(&rest);
     }
     form
+}
+
+/// Whether the URL names a file on a Windows drive, which has no host.
+fn is_on_drive(url: &Url) -> bool {
+    url.scheme() == "file"
+        && matches!(url.path().as_bytes(), [b'/', drive, b':'] | [b'/', drive, b':', b'/', ..] if drive.is_ascii_alphabetic())
 }
 
 /// Decodes unreserved characters and uppercases all other escapes. A stray `%` is itself escaped,
@@ -171,6 +185,8 @@ mod tests {
             ("https://bank.example/", "https://bank.example"),
             ("https://bank.example.", "https://bank.example"),
             ("https://0x7f.1", "https://127.0.0.1"),
+            ("HTTPS://bank.example/a^b%5e%5E?^%5e", "https://bank.example/a^b%5E%5E?^%5E"),
+            ("file://host/C:/a", "file:///C:/a"),
             ("Payments", "Payments"),
         ] {
             assert_eq!(normalized(spelling), form, "{spelling}");

@@ -1,9 +1,7 @@
 //! Rejects a call whose target is not a registered resource, and suggests the nearest one.
 
 use authrai_core::{
-    State,
-    id::Tenant,
-    protected_resource::{ProtectedResource, folded_name},
+    State, id::Tenant, protected_resource::ProtectedResource, spelling::current::folded_name,
 };
 use authrai_text::{spelling::nearest, untrusted::quoted};
 use authrai_token::target::normalized;

@@ -104,6 +104,7 @@ fn has_terms(state: &State, approval: &Approval, terms: &SearchTerms) -> bool {
         .chain(approval.call.as_ref().map(|call| &call.tool))
         .chain(&approval.scope)
         .chain(resource.map(|resource| &resource.name))
-        .chain([&approval.target_service]);
+        .map(String::as_str)
+        .chain([approval.target_service.as_str()]);
     terms.are_in(texts)
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use authrai_core::{
     State,
     id::{ResourceId, Tenant},
-    protected_resource::folded_name,
+    spelling::current::folded_name,
 };
 use authrai_text::{spelling::nearest, untrusted::quoted};
 use authrai_token::target::normalized;

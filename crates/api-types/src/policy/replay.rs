@@ -340,7 +340,7 @@ impl ReplayGroup {
                 at: precise_time(*at),
                 tool: change.tool.clone(),
                 ttl: request.to_ref().ttl_s(),
-                target_service: request.to_ref().target_service().to_owned(),
+                target_service: request.to_ref().target_service().to_string(),
                 intent: request.to_ref().intent().map(str::to_owned),
             });
 

@@ -205,7 +205,7 @@ fn match_resource(request: &mut TokenRequest, parties: &Parties) {
     if parties.person.is_some()
         && let Some(key) = resource_key(&request.target_service)
     {
-        request.target_service = key;
+        request.target_service = key.into();
     }
 }
 

@@ -30,7 +30,7 @@ impl ResourceFilter {
         let id = given
             .parse()
             .ok()
-            .or_else(|| state.resources.id_at(reader.tenant, given))
+            .or_else(|| Some(state.resources.at(reader.tenant, given)?.id))
             .or_else(|| Some(state.resources.by_name(reader.tenant, given)?.id));
         if id.is_some() {
             return Ok(id);

@@ -17,6 +17,7 @@ use authrai_core::{
         AllowedPeople as StoredPeople, Identifier, PersonClaim, ProtectedResource, TokenFormat,
         UpdateResource,
     },
+    spelling::current::resource_name_key,
     upstream::Upstream as StoredUpstream,
 };
 use authrai_protocol::oauth::resource_key;
@@ -138,12 +139,14 @@ impl CreateResource {
         self,
         id: authrai_core::id::ResourceId,
         upstream: Option<Arc<StoredUpstream>>,
+        active: Version,
     ) -> authrai_core::protected_resource::CreateResource {
         authrai_core::protected_resource::CreateResource {
             id,
             // The body was validated, so the URL has a key.
             key: resource_key(&self.identifier).unwrap_or_default(),
             identifier: self.identifier,
+            name_key: resource_name_key(&self.name, active),
             name: self.name,
             scopes: self.scopes,
             default_scope: self.default_scope,
@@ -205,6 +208,7 @@ impl PatchResource {
         self,
         id: authrai_core::id::ResourceId,
         upstream: Option<Arc<StoredUpstream>>,
+        active: Version,
     ) -> UpdateResource {
         UpdateResource {
             id,
@@ -212,6 +216,7 @@ impl PatchResource {
             identifier: self
                 .identifier
                 .map(|url| Identifier { key: resource_key(&url).unwrap_or_default(), url }),
+            name_key: self.name.as_ref().map_or_default(|name| resource_name_key(name, active)),
             name: self.name,
             scopes: self.scopes,
             default_scope: self.default_scope,

@@ -59,7 +59,7 @@ impl IssueToken {
             agent: self.agent_id,
             scope: self.scope,
             ttl_s: self.ttl.unwrap_or(limits::TTL_DEFAULT_S),
-            target_service: self.target_service.unwrap_or_else(|| ANY_TARGET.to_owned()),
+            target_service: self.target_service.as_deref().unwrap_or(ANY_TARGET).into(),
             intent: self.intent,
             approval: self.approval_id,
             signed,

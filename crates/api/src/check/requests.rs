@@ -187,7 +187,7 @@ impl Requests {
             agent,
             scope: step.scope.clone(),
             ttl_s: step.ttl_s.unwrap_or(TTL_DEFAULT_S),
-            target_service: step.target_service.clone(),
+            target_service: step.target_service.as_str().into(),
             intent: step.intent.clone(),
             approval: None,
             signed,

@@ -83,7 +83,7 @@ async fn create(
     caller.check_unread_responses()?;
     let id = ResourceId::from_ulid(mint::ulid());
     let upstream = body.upstream.as_ref().map(|new| upstream_settings::seal(&caller.app, id, new));
-    let create = body.into_command(id, upstream.transpose()?);
+    let create = body.into_command(id, upstream.transpose()?, caller.view().state.version);
     check_identifier(&caller.view().state, caller.org(), &create.key)?;
 
     let completed = CheckedWrite::once(&caller).propose(create).await?;
@@ -170,7 +170,7 @@ async fn update(
         Some(None) | None => None,
     };
     let caller = caller.at_revision(body.revision);
-    let update = body.into_update(id, upstream);
+    let update = body.into_update(id, upstream, caller.view().state.version);
     if let Some(identifier) = &update.identifier {
         check_identifier(&caller.view().state, caller.org(), &identifier.key)?;
     }

@@ -17,6 +17,7 @@ use authrai_core::{
     Rejection, Since,
     id::ScimUserId,
     scim_user::{EndScimSubject, EndScimUser, PutScimUser, ScimKey, ScimStatus, ScimUser},
+    spelling::current::user_name_key,
 };
 use authrai_node::actors::CommandError;
 use authrai_protocol::scim::{Changes, Stored, User};
@@ -172,6 +173,7 @@ fn command_for(
     Ok(PutScimUser {
         id: old.map_or_else(|| ScimUserId::from_ulid(mint::ulid()), |old| old.id),
         replaces: old.map(|old| old.version),
+        user_name_key: user_name_key(&user_name, provider.view().state.version),
         user_name,
         external_id,
         active,
@@ -183,7 +185,7 @@ fn command_for(
 /// Returns the error for an attribute that another user already has.
 fn conflict(provider: &Provider, command: &PutScimUser) -> Problem {
     let users = &provider.view().state.scim_users;
-    let namesake = users.with(provider.id, ScimKey::user_name(&command.user_name));
+    let namesake = users.with(provider.id, ScimKey::UserName(&command.user_name));
     let attribute =
         if namesake.is_some_and(|user| user.id != command.id) { "userName" } else { "externalId" };
 

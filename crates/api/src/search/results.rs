@@ -116,7 +116,7 @@ impl<'a> CallerView<'a> {
 
         let detail = record.access.as_ref().map(|access| {
             // After a revocation of the target, another resource may have its URL.
-            let resource = self.state.resources.id_at(self.reader.tenant, &access.target_service);
+            let resource = self.state.resources.id_of(self.reader.tenant, &access.target_service);
             let resource = resource.filter(|_| !self.state.is_target_revoked(record));
             self.access(&access.scope, &access.target_service, resource)
         });

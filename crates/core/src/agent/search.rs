@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, fmt, str::FromStr, sync::Arc};
 
 use super::{Agent, AgentStatus, Agents};
 use crate::{
-    SearchTerms,
+    SearchTerms, characters,
     codec::stored_tags,
     collections::{Found, Span},
     id::{AgentId, Tenant},
@@ -38,11 +38,13 @@ impl AgentConditions {
             .collect()
     }
 
+    #[expect(clippy::disallowed_methods, reason = "a search decides nothing")]
     fn matcher(&self) -> impl Fn(&Agent) -> bool {
         let owner = self.owner.as_deref().map(str::to_lowercase);
         let prefix = self.name.as_deref().map(str::to_lowercase);
         let terms = self.text.as_deref().map(SearchTerms::new);
-        let id: Option<AgentId> = self.text.as_deref().and_then(|text| text.trim().parse().ok());
+        let id: Option<AgentId> =
+            self.text.as_deref().and_then(|text| characters::trim(text).parse().ok());
 
         move |agent| {
             let has_terms =
@@ -173,6 +175,7 @@ impl Agents {
         Some(span.cut(rest, Some(total)))
     }
 
+    #[expect(clippy::disallowed_methods, reason = "a search decides nothing")]
     fn sort_key(&self, sort: AgentSort, agent: &Agent) -> SortKey {
         let (text, rank) = match sort {
             AgentSort::CreatedAt => ("", None),

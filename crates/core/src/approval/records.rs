@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{ApprovalStatus, Requester};
 use crate::{
-    Hash, Millis, Party, Rejection, Seconds, SecretHolders, Since, Sponsor,
+    Hash, Millis, Party, Rejection, Seconds, SecretHolders, Since, Sponsor, Target,
     call::Call,
     codec,
     collections::{Counts, Record, Table, deref_to_table},
@@ -79,7 +79,7 @@ pub struct Approval {
     /// The requested lifetime, or `None` for a call.
     pub ttl_s: Option<Seconds>,
     /// The requested target.
-    pub target_service: String,
+    pub target_service: Target,
     /// The tenant's policy epoch when the request was made. See
     /// [`crate::protected_resource::RevokedTargets`].
     pub policy_epoch: u64,
@@ -213,7 +213,7 @@ impl Approval {
         } = self;
 
         let call_digest = call.as_ref().map(|call| call.digest);
-        (agent, scope, ttl_s, target_service, intent, source, call_digest)
+        (agent, scope, ttl_s, target_service.as_str(), intent, source, call_digest)
     }
 
     /// Hashes the request, rules and context. Identical requests have the same digest.

@@ -6,7 +6,7 @@ use authrai_codec::Sha256;
 
 use super::{Approval, ApprovalEvent, ApprovalStatus, room::make_room};
 use crate::{
-    Decided, Decision, Event, Hash, Millis, Rejection, ResourceKind, State,
+    Decided, Decision, Event, Hash, Millis, Rejection, ResourceKind, State, Target,
     agent::Agent,
     call::Call,
     codec,
@@ -157,7 +157,12 @@ impl State {
     /// Including the credentials stops the holder of a new credential from collecting a token that
     /// was approved for someone else. The hash also covers the called tool's signature and units,
     /// which define what the arguments mean.
-    pub(crate) fn approval_digest(&self, agent: &Agent, target: &str, call: Option<&Call>) -> Hash {
+    pub(crate) fn approval_digest(
+        &self,
+        agent: &Agent,
+        target: &Target,
+        call: Option<&Call>,
+    ) -> Hash {
         let credentials = (agent.public_key, agent.require_signature, &agent.client.keys);
         let digest: Hash =
             Sha256::digest(codec::encode(&(self.agents.policy_digest_of(agent), credentials)));
@@ -172,7 +177,7 @@ impl State {
             })
             .collect();
 
-        let tool = call.and_then(|call| self.resources.at(agent.tenant, target)?.tool(&call.tool));
+        let tool = call.and_then(|call| self.resources.of(agent.tenant, target)?.tool(&call.tool));
         let declaration = tool.map(|tool| (&tool.signature, &tool.units));
         Sha256::digest(codec::encode(&(digest, identities, declaration)))
     }

@@ -10,18 +10,17 @@
 use std::collections::BTreeMap;
 
 use authrai_codec::Sha256;
-use authrai_token::{scope, target};
+use authrai_token::scope;
 use serde_json::value::RawValue;
 
 use crate::{
-    Actor, Fact,
+    Actor, Fact, Target,
     approval::ApprovalEvent,
     call::CallEvent,
     grant::GrantEvent,
     id::{AgentId, GrantId, PersonId, ProviderId, ResourceId},
     limits,
     token::{Provenance, TokenEvent},
-    without_secrets,
 };
 
 /// The fields of event data that hold an object's id. The event is tagged with each such id, so
@@ -80,9 +79,9 @@ pub fn request_tag(id: &str) -> Vec<u8> {
     tag(b'q', id)
 }
 
-/// Returns the tag for this `target_service`, after normalization.
-pub fn target_tag(target: &str) -> Vec<u8> {
-    tag(b'r', &target::normalized(&without_secrets(target)))
+/// Returns the tag of the events whose `target_service` has this normal form.
+pub(crate) fn normal_target_tag(normal: &str) -> Vec<u8> {
+    tag(b'r', normal)
 }
 
 /// Returns the tag of all events about a call to this tool.
@@ -187,7 +186,7 @@ fn access(fact: &Fact) -> Vec<Vec<u8>> {
     let mut tags = if let Fact::Token(event) = fact {
         token_access(event)
     } else if let Fact::Call(CallEvent::Allowed(call)) = fact {
-        access_tags(&call.target_service, &call.scope)
+        access_tags(Some(&call.target_service), &call.scope)
     } else if let Fact::Approval(event) = fact {
         approval_access(event)
     } else if let Fact::Grant(event) = fact {
@@ -206,13 +205,16 @@ fn access(fact: &Fact) -> Vec<Vec<u8>> {
 
 fn token_access(event: &TokenEvent) -> Vec<Vec<u8>> {
     match event {
-        TokenEvent::Issued(token, ..) => access_tags(&token.target_service, &token.scope),
+        TokenEvent::Issued(token, ..) => access_tags(Some(&token.target_service), &token.scope),
         TokenEvent::Denied(denial, _) | TokenEvent::CallDenied(denial, _) => {
-            access_tags(&denial.target_service, &denial.scope)
+            access_tags(Some(&denial.target_service), &denial.scope)
         }
         TokenEvent::DenialsCoalesced(series) | TokenEvent::CallDenialsCoalesced(series) => {
             let (target, scopes, tool) = series.access();
-            access_tags(&target, &scopes).into_iter().chain(tool.as_deref().map(tool_tag)).collect()
+            access_tags(Some(&target), &scopes)
+                .into_iter()
+                .chain(tool.as_deref().map(tool_tag))
+                .collect()
         }
         TokenEvent::Revoked(..)
         | TokenEvent::NonceUsed(..)
@@ -235,7 +237,10 @@ fn approval_access(event: &ApprovalEvent) -> Vec<Vec<u8>> {
         | ApprovalEvent::Canceled(approval)
         | ApprovalEvent::Consumed(approval) => {
             let tool = approval.call.as_ref().map(|call| tool_tag(&call.tool));
-            access_tags(&approval.target_service, &approval.scope).into_iter().chain(tool).collect()
+            access_tags(Some(&approval.target_service), &approval.scope)
+                .into_iter()
+                .chain(tool)
+                .collect()
         }
         ApprovalEvent::Joined(_) | ApprovalEvent::Expired(_) | ApprovalEvent::Forgotten(_) => {
             Vec::new()
@@ -245,15 +250,15 @@ fn approval_access(event: &ApprovalEvent) -> Vec<Vec<u8>> {
 
 fn grant_access(event: &GrantEvent) -> Vec<Vec<u8>> {
     let Some(grant) = event.audited() else { return Vec::new() };
-    access_tags("", &[grant.scope.as_slice(), grant.on_approval.as_slice()].concat())
+    access_tags(None, &[grant.scope.as_slice(), grant.on_approval.as_slice()].concat())
 }
 
 /// Returns the tags for a target and its scopes. A scope gets no tag if a wildcard in the same list
 /// covers it. A query for that scope finds the wildcard's tag, and so counts the event only once.
-fn access_tags(target: &str, scopes: &[String]) -> Vec<Vec<u8>> {
+fn access_tags(target: Option<&Target>, scopes: &[String]) -> Vec<Vec<u8>> {
     let mut tags = Vec::new();
-    if !target.is_empty() {
-        tags.push(target_tag(target));
+    if let Some(target) = target.filter(|target| !target.is_empty()) {
+        tags.push(normal_target_tag(&target.recorded().normal()));
     }
 
     if scopes.len() > limits::SCOPES_MAX {
@@ -327,7 +332,7 @@ mod tests {
             wanted in some_scope(),
         ) {
             let granted = Vec::from_iter(granted);
-            let tags = access_tags("", &granted);
+            let tags = access_tags(None, &granted);
             prop_assert!(tags.iter().all(|tag| tag.len() <= limits::EVENT_TAG_MAX_BYTES));
             let found = scope_tags(&wanted).iter().filter(|tag| tags.contains(tag)).count();
             let is_covered = granted.iter().any(|it| scope::covers(it, &wanted));
@@ -353,7 +358,7 @@ mod tests {
     #[test]
     fn an_overlong_scope_list_matches_every_scope() {
         let scopes = Vec::from_iter((0..=limits::SCOPES_MAX).map(|n| format!("s{n}")));
-        assert_eq!(access_tags("", &scopes), [scope_tag("*")]);
-        assert_eq!(access_tags("", &scopes[1..]).len(), limits::SCOPES_MAX);
+        assert_eq!(access_tags(None, &scopes), [scope_tag("*")]);
+        assert_eq!(access_tags(None, &scopes[1..]).len(), limits::SCOPES_MAX);
     }
 }

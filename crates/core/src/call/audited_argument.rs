@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, value::RawValue};
 
 use crate::{
-    Data, Gate, Version, audited::Canonical, codec::stored_tags, fields::Fields, limits,
-    protected_resource::PATH_SEPARATOR, without_secrets,
+    Data, Gate, Version, audited::Canonical, characters, codec::stored_tags, fields::Fields,
+    limits, protected_resource::PATH_SEPARATOR, without_secrets,
 };
 
 /// Stands for the part of a value that was cut.
@@ -189,7 +189,7 @@ fn without_url_secrets(json: &str) -> Option<Value> {
 fn cut_urls(value: &mut Value) -> bool {
     match value {
         Value::String(text) => {
-            let is_url = text.trim_start().split_once("://").is_some_and(|(scheme, _)| {
+            let is_url = characters::trim(text).split_once("://").is_some_and(|(scheme, _)| {
                 scheme.chars().all(|c| c.is_ascii_alphanumeric() || "+-.:".contains(c))
             });
             if !is_url {

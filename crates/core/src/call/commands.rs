@@ -105,8 +105,14 @@ impl DecideCall {
     fn identify_attempt(&self, tenant: Tenant, checked: &Checked<'_>) -> (AttemptId, [u8; 20]) {
         let CallRequest { agent, scope, target_service, call, approval, attempt, .. } =
             &self.request;
-        let request =
-            (agent, checked.approval_source(), scope, target_service, call.digest, approval);
+        let request = (
+            agent,
+            checked.approval_source(),
+            scope,
+            target_service.as_str(),
+            call.digest,
+            approval,
+        );
         (short_digest(&(tenant, attempt)), short_digest(&request))
     }
 

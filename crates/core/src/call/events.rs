@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::{Attempt, AttemptId, PageId, ReportedResults};
 use crate::{
-    Gate, State, Subject,
+    Gate, State, Subject, Target,
     audited::{events, without_secrets},
     billing::TokenCount,
     capacity::stored::Size,
@@ -20,7 +20,7 @@ pub struct AdmittedCall {
     pub agent: AgentId,
     /// The scopes that the call needs.
     pub scope: Vec<String>,
-    pub target_service: String,
+    pub target_service: Target,
     pub provenance: Arc<Provenance>,
     pub attempt: (AttemptId, Attempt),
     /// The organization's monthly count of tokens and calls, including this call.

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Call;
 use crate::{
-    Hash, Since,
+    Hash, Since, Target,
     id::{AgentId, ApprovalId, TokenId},
     token::Rejected,
 };
@@ -19,7 +19,7 @@ pub struct CallRequest {
     /// The token's holder.
     pub agent: AgentId,
     /// The token's target, which must be a registered resource.
-    pub target_service: String,
+    pub target_service: Target,
     /// The scopes that the call needs. Empty only if the resource does not list the tool or hides
     /// it, or if the call is `rejected`.
     pub scope: Vec<String>,

@@ -4,6 +4,7 @@
 mod counts;
 mod expiring;
 mod merge;
+mod name_index;
 mod span;
 mod table;
 mod tree;
@@ -11,6 +12,7 @@ mod tree;
 pub use counts::{Counts, Estimate};
 pub use expiring::{Expires, Expiring};
 pub(crate) use merge::merge;
+pub(crate) use name_index::NameIndex;
 pub use span::{Found, Span};
 pub(crate) use table::deref_to_table;
 pub use table::{Record, Table};

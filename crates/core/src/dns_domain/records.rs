@@ -7,7 +7,7 @@ use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Millis,
+    Millis, characters,
     codec::{self, stored_enum, stored_tags},
     collections::{Record, Table, deref_to_table},
     id::{DomainId, OrgId, Tenant},
@@ -65,7 +65,7 @@ impl TxtLookup {
         texts.len() <= limits::DOMAIN_SEEN_MAX
             && texts.iter().all(|text| {
                 text.chars().count() <= limits::DOMAIN_SEEN_MAX_CHARS
-                    && !text.chars().any(char::is_control)
+                    && !text.chars().any(characters::is_control)
             })
     }
 }

@@ -2,12 +2,8 @@
 
 use super::records::{Digest, Mark, MarkKey, MarkTarget, Marks, ObjectKind, digest};
 use crate::{
-    agent::Agent,
-    id::Tenant,
-    policy::Policy,
-    protected_resource::{ProtectedResource, folded_name},
-    trust::TrustedIssuer,
-    webhook::Webhook,
+    agent::Agent, id::Tenant, policy::Policy, protected_resource::ProtectedResource,
+    trust::TrustedIssuer, webhook::Webhook,
 };
 
 /// An object that configuration files can describe.
@@ -38,7 +34,7 @@ impl ConfigObject {
 
     pub fn resource(resource: &ProtectedResource) -> Self {
         let name = &resource.name;
-        Self::new(ObjectKind::Resource, resource.id.to_string(), name, &folded_name(name))
+        Self::new(ObjectKind::Resource, resource.id.to_string(), name, &resource.folded_name())
     }
 
     pub fn policy(policy: &Policy) -> Self {

@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use super::{Policy, PolicyEvent, Rule, RuleRef, charged_argument};
 use crate::{
-    Event, Gate, Since, State,
+    Event, Gate, Since, State, characters,
     protected_resource::{ProtectedResource, Tool},
 };
 
@@ -88,7 +88,7 @@ fn counts_the_same(old: &Rule, new: &Rule) -> bool {
 /// Returns a budget's cost without what leaves its unit unchanged: spaces, and the conversion of an
 /// argument to a number.
 fn counted(rule: &Rule) -> Option<String> {
-    let cost = rule.throttle()?.cost.as_ref()?.replace(char::is_whitespace, "");
+    let cost = rule.throttle()?.cost.as_ref()?.replace(characters::is_space, "");
     let unrounded = cost.strip_prefix("int(").and_then(|rest| rest.strip_suffix(')'));
     let path = charged_argument(unrounded.unwrap_or(&cost));
     Some(path.unwrap_or(&cost).to_owned())

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize, Serializer};
 
 use super::Schedule;
 use crate::{
-    Hash, Seconds, Version,
+    Hash, Seconds, Version, characters,
     codec::{self, stored_enum, stored_tags},
     id::{PolicyId, ResourceId},
     limits,
@@ -358,9 +358,9 @@ impl Rule {
 /// Returns the path within `call.arguments` if `cost` is just one argument, such as
 /// `call.arguments.body.amount`, or that in `double(…)`. The budget then counts in its unit.
 pub fn charged_argument(cost: &str) -> Option<&str> {
-    let cost = cost.trim();
+    let cost = characters::trim(cost);
     let converted = cost.strip_prefix("double(").and_then(|rest| rest.strip_suffix(')'));
-    let path = converted.unwrap_or(cost).trim().strip_prefix("call.arguments.")?;
+    let path = characters::trim(converted.unwrap_or(cost)).strip_prefix("call.arguments.")?;
     path.chars().all(|c| c.is_ascii_alphanumeric() || c == '_' || c == '.').then_some(path)
 }
 

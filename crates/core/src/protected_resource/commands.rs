@@ -7,13 +7,14 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     AllowedPeople, PersonClaim, ProtectedResource, ProtectedResourceEvent, ResourceScope,
-    TokenFormat, Tool, folded_name, tools,
+    TokenFormat, Tool, tools,
 };
 use crate::{
-    Decide, Decided, Decision, Millis, Permission, Rejection, ResourceKind, Seconds, SecretHolders,
-    State, agent,
+    Decide, Decided, Decision, MatchKey, Millis, Permission, Rejection, ResourceKind, Seconds,
+    SecretHolders, Since, State, agent,
     audited::{set, without_secrets},
     authority::caller::Caller,
+    characters,
     id::{AgentId, ResourceId},
     limits, policy,
     reply::Deleted,
@@ -34,6 +35,8 @@ pub struct CreateResource {
     pub key: String,
     /// 1 to 100 characters.
     pub name: String,
+    /// From [`crate::spelling::current::resource_name_key`].
+    pub name_key: Since<3, MatchKey>,
     /// 1 to 100 scopes.
     pub scopes: Vec<ResourceScope>,
     /// The scopes used when a request specifies none.
@@ -69,6 +72,7 @@ impl Decide for CreateResource {
             identifier: self.identifier.as_str().into(),
             key: self.key.as_str().into(),
             name: self.name.clone(),
+            name_key: self.name_key.clone(),
             scopes: self.scopes.clone(),
             default_scope: self.default_scope.clone(),
             token_format: self.token_format,
@@ -139,7 +143,8 @@ fn check(state: &State, caller: Caller<'_>, resource: &ProtectedResource) -> Res
         return Err(invalid("token_ttl", format!("must be between 1 and {}", limits::TTL_MAX_S)));
     }
 
-    tools::check(resource.tools.as_deref().unwrap_or_default(), |name| has_scope(resource, name))?;
+    let tools = resource.tools.as_deref().unwrap_or_default();
+    tools::check(tools, state.version, |name| has_scope(resource, name))?;
     if let AllowedPeople::Groups(patterns) = &resource.allowed_people {
         check_group_patterns(patterns)?;
     }
@@ -191,8 +196,8 @@ fn has_scope(resource: &ProtectedResource, name: &str) -> bool {
 fn check_name(state: &State, resource: &ProtectedResource) -> Result<(), Rejection> {
     text::name("name", &resource.name)?;
 
-    let name = resource.name.trim();
-    let folded = folded_name(name);
+    let name = characters::trim(&resource.name);
+    let folded = resource.folded_name();
     let is_url = folded.contains("://") || folded.starts_with("urn:");
     let is_id = name.parse::<ResourceId>().is_ok() || name.parse::<AgentId>().is_ok();
     if folded == ANY_TARGET || folded.contains('*') || is_url || is_id {
@@ -202,7 +207,7 @@ fn check_name(state: &State, resource: &ProtectedResource) -> Result<(), Rejecti
         ));
     }
 
-    match state.resources.by_name(resource.tenant, name) {
+    match state.resources.with_name(resource.tenant, &resource.name, &folded) {
         Some(other) if other.id != resource.id => Err(invalid(
             "name",
             format!(
@@ -246,6 +251,8 @@ pub struct UpdateResource {
     /// the old and the new URL.
     pub identifier: Option<Identifier>,
     pub name: Option<String>,
+    /// The key of `name`, if that is set.
+    pub name_key: Since<3, MatchKey>,
     /// Replaces all scopes.
     pub scopes: Option<Vec<ResourceScope>>,
     /// The scopes used when a request specifies none.
@@ -271,6 +278,7 @@ impl UpdateResource {
     pub(crate) fn only_sets_limits(&self) -> bool {
         let Self {
             id: _,
+            name_key: _,
             scopes: _,
             default_scope: _,
             agent: _,
@@ -312,6 +320,9 @@ impl Decide for UpdateResource {
         }
 
         set(&mut new.name, &self.name, "name", &mut changed);
+        if new.name != old.name {
+            new.name_key = self.name_key.clone();
+        }
         set(&mut new.scopes, &self.scopes, "scopes", &mut changed);
         set(&mut new.default_scope, &self.default_scope, "default_scope", &mut changed);
         set(&mut new.token_format, &self.token_format, "token_format", &mut changed);

@@ -24,9 +24,7 @@ pub use allowed_people::{AllowedPeople, Exclusion};
 pub use commands::{CreateResource, DeleteResource, Identifier, UpdateResource};
 pub use events::ProtectedResourceEvent;
 pub use path::{PATH_SEPARATOR, argument_at};
-pub use records::{
-    PersonClaim, ProtectedResource, ProtectedResources, ResourceScope, TokenFormat, folded_name,
-};
+pub use records::{PersonClaim, ProtectedResource, ProtectedResources, ResourceScope, TokenFormat};
 pub use revoked_targets::{RevokedTargets, TargetRevocation};
 pub use signature::{
     AssumedDefault, DeclaredDefault, ObjectType, Property, SchemaError, Signature, Type,

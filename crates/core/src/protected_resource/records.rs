@@ -1,19 +1,19 @@
 //! Protected resource records.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{borrow::Cow, collections::BTreeSet, sync::Arc};
 
-use authrai_token::target::normalized;
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
 use super::{AllowedPeople, Exclusion, Tool};
 use crate::{
-    Edits, Hash, Millis, Seconds, SecretHolders, Since,
+    Edits, Hash, MatchKey, Millis, Seconds, SecretHolders, Since, Target,
     codec::{self, stored_tags},
-    collections::{Counts, Record, Table, deref_to_table},
+    collections::{Counts, NameIndex, Record, Table, deref_to_table},
     id::{AgentId, OrgId, ResourceId, Tenant},
     limits,
     person::PersonFacts,
+    spelling::Raw,
     upstream::{GatewaySecret, Upstream},
 };
 
@@ -57,6 +57,8 @@ pub struct ProtectedResource {
     pub key: Arc<str>,
     /// The name by which rules and people refer to it. Unique in its tenant, ignoring case.
     pub name: String,
+    /// See [`ProtectedResource::folded_name`].
+    pub name_key: Since<3, MatchKey>,
     pub scopes: Vec<ResourceScope>,
     /// The scopes used when a request specifies none.
     pub default_scope: Option<Vec<String>>,
@@ -99,11 +101,11 @@ impl ProtectedResource {
     pub fn callable_tool(&self, name: &str) -> Option<&Tool> {
         self.tool(name).filter(|tool| !tool.hidden)
     }
-}
 
-/// Normalizes a resource name for comparison.
-pub fn folded_name(name: &str) -> String {
-    name.trim().to_lowercase()
+    /// Returns the name in lowercase, without surrounding spaces.
+    pub fn folded_name(&self) -> Cow<'_, str> {
+        self.name_key.of(Raw::ResourceName(&self.name))
+    }
 }
 
 impl Record for ProtectedResource {
@@ -128,8 +130,7 @@ pub struct ProtectedResources {
     table: Table<ProtectedResource>,
     /// By [`ProtectedResource::key`] and [`ProtectedResource::identifier`].
     by_identifier: OrdMap<(Arc<str>, Tenant), ResourceId>,
-    /// By [`folded_name`].
-    by_name: OrdMap<(Tenant, String), ResourceId>,
+    by_name: NameIndex<Tenant, ResourceId>,
     /// How many resources refer to each agent.
     pub(crate) of_agent: Counts<AgentId>,
 }
@@ -146,13 +147,28 @@ impl ProtectedResources {
         self.get(self.by_identifier.get(&(url.into(), tenant))?)
     }
 
-    /// Returns the resource of `tenant` with this name, ignoring case.
-    pub fn by_name(&self, tenant: Tenant, name: &str) -> Option<&Arc<ProtectedResource>> {
-        self.get(self.by_name.get(&(tenant, folded_name(name)))?)
+    /// Returns the resource of `tenant` with this name, whose key is `key`.
+    pub(crate) fn with_name(
+        &self,
+        tenant: Tenant,
+        name: &str,
+        key: &str,
+    ) -> Option<&Arc<ProtectedResource>> {
+        self.get(&self.by_name.find(tenant, name, key)?)
     }
 
-    /// Returns the resource of `tenant` that `target` refers to, however it is spelled.
-    pub fn at(&self, tenant: Tenant, target: &str) -> Option<&Arc<ProtectedResource>> {
+    /// Returns the resource of `tenant` that `target` refers to.
+    pub fn of(&self, tenant: Tenant, target: &Target) -> Option<&Arc<ProtectedResource>> {
+        self.with_spelling(tenant, target, || target.normal())
+    }
+
+    /// Returns the resource of `tenant` at `target`, or else at its `normal` form.
+    pub(crate) fn with_spelling<'a>(
+        &self,
+        tenant: Tenant,
+        target: &str,
+        normal: impl FnOnce() -> Cow<'a, str>,
+    ) -> Option<&Arc<ProtectedResource>> {
         if let Some(resource) = self.with_identifier(tenant, target) {
             return Some(resource);
         }
@@ -160,16 +176,16 @@ impl ProtectedResources {
             return None;
         }
 
-        let normal = normalized(target);
+        let normal = normal();
         if normal == target {
             return None;
         }
         self.with_identifier(tenant, &normal)
     }
 
-    /// Returns the id of the resource [`Self::at`] `target`.
-    pub fn id_at(&self, tenant: Tenant, target: &str) -> Option<ResourceId> {
-        self.at(tenant, target).map(|resource| resource.id)
+    /// Returns the id of the resource [`Self::of`] `target`.
+    pub fn id_of(&self, tenant: Tenant, target: &Target) -> Option<ResourceId> {
+        self.of(tenant, target).map(|resource| resource.id)
     }
 
     /// Returns why a token for `target` cannot act on behalf of `person`, or `None` if it can.
@@ -192,7 +208,7 @@ impl ProtectedResources {
         for url in [&resource.key, &resource.identifier] {
             self.by_identifier.insert((Arc::clone(url), resource.tenant), resource.id);
         }
-        self.by_name.insert((resource.tenant, folded_name(&resource.name)), resource.id);
+        self.by_name.insert(resource.tenant, &resource.name, &resource.folded_name(), resource.id);
         if let Some(agent) = resource.agent {
             self.of_agent.add(agent, 1);
         }
@@ -206,7 +222,7 @@ impl ProtectedResources {
         for url in [&old.key, &old.identifier] {
             self.by_identifier.remove(&(Arc::clone(url), old.tenant));
         }
-        self.by_name.remove(&(old.tenant, folded_name(&old.name)));
+        self.by_name.remove(old.tenant, &old.name, &old.folded_name(), id);
         if let Some(agent) = old.agent {
             self.of_agent.subtract(&agent, 1);
         }

@@ -6,12 +6,11 @@
 
 use std::sync::Arc;
 
-use authrai_token::target::normalized;
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Millis,
+    Millis, Target,
     collections::{Counts, Expires, Expiring},
     id::Tenant,
     limits,
@@ -46,12 +45,12 @@ pub struct RevokedTargets {
 impl RevokedTargets {
     /// Whether the tokens and approvals that `tenant` issued for `target` during `policy_epoch`
     /// have been revoked.
-    pub fn revokes(&self, tenant: Tenant, target: &str, policy_epoch: u64) -> bool {
+    pub fn revokes(&self, tenant: Tenant, target: &Target, policy_epoch: u64) -> bool {
         if self.latest(tenant).is_none_or(|latest| policy_epoch >= latest.policy_epoch) {
             return false;
         }
 
-        let revocation = self.all.get(&(tenant, normalized(target).as_ref().into()));
+        let revocation = self.all.get(&(tenant, target.normal().as_ref().into()));
         revocation.is_some_and(|revocation| policy_epoch < revocation.policy_epoch)
     }
 

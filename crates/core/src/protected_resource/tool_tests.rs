@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::*;
-use crate::{Rejection, codec, limits};
+use crate::{Rejection, Version, codec, limits};
 
 fn refund() -> Tool {
     let body = json!({"properties": {"amount": {"type": "integer"}, "note": {"type": "string"}}});
@@ -32,7 +32,7 @@ fn a_path_must_be_one_that_the_signature_admits() {
         Tool { hidden: true, ..with_audited("gone") },
         Tool { signature: None, ..with_audited("gone") },
     ] {
-        assert_eq!(tools::check(&[valid], |_| true), Ok(()));
+        assert_eq!(tools::check(&[valid], Version::NEWEST, |_| true), Ok(()));
     }
 
     for (tool, field, expected) in [
@@ -44,7 +44,9 @@ fn a_path_must_be_one_that_the_signature_admits() {
         (with_audited("body..note"), "audit_arguments", "is not a path"),
         (with_audited("a.b"), "audit_arguments", "dot within a name"),
     ] {
-        let Err(Rejection::Invalid((blamed, message))) = tools::check(&[tool], |_| true) else {
+        let Err(Rejection::Invalid((blamed, message))) =
+            tools::check(&[tool], Version::NEWEST, |_| true)
+        else {
             panic!("accepted: {expected}");
         };
         assert_eq!(blamed, format!("tools[0].{field}"));
@@ -68,10 +70,10 @@ fn a_list_that_is_too_large_loses_the_deepest_levels_of_its_largest_signatures()
             ..Tool::new(format!("tool_{index}"), "pay")
         });
     }
-    assert!(tools::check(&list, |_| true).is_err());
+    assert!(tools::check(&list, Version::NEWEST, |_| true).is_err());
 
     fit_signatures(&mut list);
-    assert_eq!(tools::check(&list, |_| true), Ok(()));
+    assert_eq!(tools::check(&list, Version::NEWEST, |_| true), Ok(()));
     assert_eq!(codec::decode_proposed(&codec::encode(&list)).as_ref(), Ok(&list));
     assert_eq!(list[0], refund());
     for signature in list[1..].iter().flat_map(|tool| &tool.signature) {

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::{Signature, Type, Unit, UnitError, path};
 use crate::{
-    Rejection, codec, limits,
+    Rejection, Version, characters, codec, limits,
     text::{self, invalid},
 };
 
@@ -78,7 +78,12 @@ impl Tool {
         })
     }
 
-    fn check(&self, field: &str, is_scope: impl Fn(&String) -> bool) -> Result<(), Rejection> {
+    fn check(
+        &self,
+        field: &str,
+        active: Version,
+        is_scope: impl Fn(&String) -> bool,
+    ) -> Result<(), Rejection> {
         check_tool_name(&self.name).map_err(|rule| invalid(&format!("{field}.name"), rule))?;
         if !is_scope(&self.scope) {
             let scope = scope::shown(&self.scope);
@@ -93,15 +98,15 @@ impl Tool {
             return Err(invalid(&format!("{field}.input_schema"), "is not a valid signature"));
         }
 
-        self.check_units(&format!("{field}.units"))?;
+        self.check_units(&format!("{field}.units"), active)?;
         self.check_summary(&format!("{field}.summary"))?;
         self.check_audit_arguments(&format!("{field}.audit_arguments"))
     }
 
-    fn check_units(&self, field: &str) -> Result<(), Rejection> {
+    fn check_units(&self, field: &str, active: Version) -> Result<(), Rejection> {
         check_lengths(field, self.units.keys(), limits::UNITS_MAX)?;
         for (path, unit) in &self.units {
-            if !unit.is_well_formed() {
+            if !unit.is_well_formed(active) {
                 return Err(invalid(field, UnitError.to_string()));
             }
 
@@ -173,7 +178,7 @@ fn check_braces(field: &str, summary: &str) -> Result<(), Rejection> {
     let braces: String = summary.matches(BRACES).collect();
     let mut names = summary.split(BRACES).skip(1).step_by(2);
     let is_valid = braces == "{}".repeat(braces.len() / 2)
-        && names.all(|name| !name.is_empty() && name.trim() == name);
+        && names.all(|name| !name.is_empty() && characters::trim(name) == name);
     let rule = "must use braces only around the path of an argument, as in {cents}";
     if is_valid { Ok(()) } else { Err(invalid(field, rule)) }
 }
@@ -204,7 +209,11 @@ pub fn fit_signatures(tools: &mut [Tool]) {
 }
 
 /// Validates a list of tools. `is_scope` returns whether the resource defines a given scope.
-pub(super) fn check(tools: &[Tool], is_scope: impl Fn(&String) -> bool) -> Result<(), Rejection> {
+pub(super) fn check(
+    tools: &[Tool],
+    active: Version,
+    is_scope: impl Fn(&String) -> bool,
+) -> Result<(), Rejection> {
     if tools.len() > limits::TOOLS_MAX {
         return Err(invalid("tools", format!("must have at most {} tools", limits::TOOLS_MAX)));
     }
@@ -221,7 +230,7 @@ pub(super) fn check(tools: &[Tool], is_scope: impl Fn(&String) -> bool) -> Resul
 
     let mut names = BTreeSet::new();
     for (index, tool) in tools.iter().enumerate() {
-        tool.check(&format!("tools[{index}]"), &is_scope)?;
+        tool.check(&format!("tools[{index}]"), active, &is_scope)?;
         if !names.insert(&tool.name) {
             return Err(invalid(&format!("tools[{index}].name"), "is the name of an earlier tool"));
         }

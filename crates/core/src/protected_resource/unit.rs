@@ -5,7 +5,7 @@ use std::{fmt, str::FromStr};
 use iso_currency::Currency;
 use serde::{Deserialize, Serialize};
 
-use crate::limits;
+use crate::{Gate, MatchKey, Version, characters, limits, spelling::Raw};
 
 /// A label with an optional power-of-ten divisor. `EUR/100` shows 14900 as `149.00 EUR`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -59,8 +59,10 @@ impl Unit {
 
     /// Whether parsing could have produced this unit. A unit decoded from a command bypasses the
     /// parser, so it could contain anything.
-    pub(super) fn is_well_formed(&self) -> bool {
-        self.to_string().parse::<Self>().as_ref() == Ok(self)
+    pub(super) fn is_well_formed(&self, active: Version) -> bool {
+        let starts_with_numeral = !Gate::CarriedKeys.is_open(active)
+            && MatchKey::Legacy.of(Raw::UnitLabel(&self.label)) != self.label;
+        !starts_with_numeral && self.to_string().parse::<Self>().as_ref() == Ok(self)
     }
 }
 
@@ -75,9 +77,9 @@ impl FromStr for Unit {
 
         // A leading digit would read as part of the amount.
         let is_label = (1..=limits::UNIT_LABEL_MAX_CHARS).contains(&label.chars().count())
-            && label.trim() == label
-            && !label.starts_with(char::is_numeric)
-            && !label.contains(char::is_control);
+            && characters::trim(label) == label
+            && !label.starts_with(|c: char| c.is_ascii_digit())
+            && !label.contains(characters::is_control);
         if is_label { Ok(Self { label: label.to_owned(), decimals }) } else { Err(UnitError) }
     }
 }

@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{ScimStatus, ScimUser, ScimUserEvent};
 use crate::{
-    Decide, Decided, Decision, Fact, Hash, Millis, PersonRejection, Rejection, ResourceKind, Roles,
-    Since, State,
+    Decide, Decided, Decision, Fact, Hash, MatchKey, Millis, PersonRejection, Rejection,
+    ResourceKind, Roles, Since, State,
     authority::caller::{Caller, check_organization},
     cluster::TrustAnchor,
     id::{PersonId, ProviderId, ScimUserId, Tenant},
@@ -30,6 +30,8 @@ pub struct PutScimUser {
     /// The version the new attributes are based on. `None` creates the user.
     pub replaces: Option<u64>,
     pub user_name: String,
+    /// From [`crate::spelling::current::user_name_key`].
+    pub user_name_key: Since<3, MatchKey>,
     /// The `externalId`, and the provider link MAC for a person with that subject.
     pub external_id: Option<(String, Hash)>,
     pub active: bool,
@@ -129,12 +131,18 @@ impl PutScimUser {
         // Keep the old link if `externalId` is removed, so that the user can still block that
         // account.
         let link = link.or(old.and_then(|old| old.link));
+        // An unchanged name keeps its key, so that a repeated sync changes nothing.
+        let user_name_key = match old {
+            Some(old) if old.user_name == self.user_name => &old.user_name_key,
+            Some(_) | None => &self.user_name_key,
+        };
 
         ScimUser {
             id: self.id,
             org: provider.org,
             provider: provider.id,
             user_name: self.user_name.clone(),
+            user_name_key: user_name_key.clone(),
             external_id,
             link,
             has_reactivated: old.is_some_and(|old| old.has_reactivated && old.link == link),
@@ -216,8 +224,7 @@ fn make_room(state: &State, user: &ScimUser) -> Result<Option<Fact>, Rejection> 
         .filter(|old| old.status == ScimStatus::Inactive && !users.contains(&user.id));
 
     let own_id = replaced.map_or(user.id, |old| old.id);
-    if user.keys().filter_map(|key| users.with(user.provider, key)).any(|other| other.id != own_id)
-    {
+    if users.namesakes(user).any(|other| other.id != own_id) {
         return Err(Rejection::Exists(KIND));
     }
     if let Some(old) = replaced {
@@ -456,6 +463,7 @@ fn block(
         org: provider.org,
         provider: provider.id,
         user_name: String::new(),
+        user_name_key: Since::default(),
         external_id: None,
         link: Some(link),
         status: ScimStatus::Deleted,
@@ -474,6 +482,7 @@ fn block(
 fn build_tombstone(state: &State, user: &ScimUser) -> ScimUser {
     ScimUser {
         user_name: String::new(),
+        user_name_key: Since::default(),
         external_id: None,
         link: user.link.filter(|link| state.people.linked(user.provider, link).is_none()),
         status: ScimStatus::Deleted,

@@ -1,16 +1,17 @@
 //! SCIM user records.
 
-use std::sync::Arc;
+use std::{borrow::Cow, sync::Arc};
 
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Hash, Millis,
+    Hash, MatchKey, Millis, Since,
     codec::{self, stored_tags},
-    collections::{Record, Table, deref_to_table},
+    collections::{NameIndex, Record, Table, deref_to_table},
     id::{OrgId, ProviderId, ScimUserId},
     limits,
+    spelling::Raw,
 };
 
 stored_tags! {
@@ -29,6 +30,7 @@ pub struct ScimUser {
     pub org: OrgId,
     pub provider: ProviderId,
     pub user_name: String,
+    pub user_name_key: Since<3, MatchKey>,
     pub external_id: Option<String>,
     /// The [`crate::person::ProviderLink::mac`] of its person, who need not exist yet.
     pub link: Option<Hash>,
@@ -44,26 +46,18 @@ pub struct ScimUser {
 }
 
 /// An attribute that uniquely identifies a user within a provider.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum ScimKey {
-    /// Lowercased, because it is case-insensitive (RFC 7643, section 4.1.1).
-    UserName(String),
-    ExternalId(String),
-}
-
-impl ScimKey {
-    /// Returns the case-insensitive key for a `userName`.
-    pub fn user_name(name: &str) -> Self {
-        Self::UserName(name.to_lowercase())
-    }
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ScimKey<'a> {
+    /// In any case.
+    UserName(&'a str),
+    ExternalId(&'a str),
 }
 
 impl ScimUser {
-    /// Returns the user's lookup keys.
-    pub(crate) fn keys(&self) -> impl Iterator<Item = ScimKey> + use<> {
-        let name =
-            (self.status != ScimStatus::Deleted).then(|| ScimKey::user_name(&self.user_name));
-        name.into_iter().chain(self.external_id.clone().map(ScimKey::ExternalId))
+    /// Returns the `userName` in lowercase, unless the user is deleted.
+    fn folded_name(&self) -> Option<Cow<'_, str>> {
+        let is_named = self.status != ScimStatus::Deleted;
+        is_named.then(|| self.user_name_key.of(Raw::UserName(&self.user_name)))
     }
 }
 
@@ -87,7 +81,8 @@ impl Record for ScimUser {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ScimUsers {
     table: Table<ScimUser>,
-    by_key: OrdMap<(ProviderId, ScimKey), ScimUserId>,
+    by_name: NameIndex<ProviderId, ScimUserId>,
+    by_external_id: OrdMap<(ProviderId, String), ScimUserId>,
     /// Deleted providers that still have users. Later ticks remove those users.
     orphaned: OrdSet<ProviderId>,
 }
@@ -100,9 +95,31 @@ impl ScimUsers {
         self.get(&id).filter(|user| user.provider == provider && user.status != ScimStatus::Deleted)
     }
 
-    /// Returns the user of `provider` with this attribute.
-    pub fn with(&self, provider: ProviderId, key: ScimKey) -> Option<&Arc<ScimUser>> {
-        self.get(self.by_key.get(&(provider, key))?)
+    /// Returns the user of `provider` with this `userName`, whose key is `key`.
+    pub(crate) fn with_name(
+        &self,
+        provider: ProviderId,
+        name: &str,
+        key: &str,
+    ) -> Option<&Arc<ScimUser>> {
+        self.get(&self.by_name.find(provider, name, key)?)
+    }
+
+    pub(crate) fn with_external_id(
+        &self,
+        provider: ProviderId,
+        id: &str,
+    ) -> Option<&Arc<ScimUser>> {
+        self.get(self.by_external_id.get(&(provider, id.to_owned()))?)
+    }
+
+    /// Returns the stored users with the `userName` or the `externalId` of `user`.
+    pub(crate) fn namesakes(&self, user: &ScimUser) -> impl Iterator<Item = &Arc<ScimUser>> {
+        let provider = user.provider;
+        let by_name =
+            user.folded_name().and_then(|key| self.with_name(provider, &user.user_name, &key));
+        let by_id = user.external_id.as_ref().and_then(|id| self.with_external_id(provider, id));
+        by_name.into_iter().chain(by_id)
     }
 
     /// Returns the user of `provider` with this link, deleted or not.
@@ -135,14 +152,24 @@ impl ScimUsers {
 
     pub(crate) fn insert(&mut self, user: Arc<ScimUser>) {
         self.remove(user.id);
-        self.by_key.extend(user.keys().map(|key| ((user.provider, key), user.id)));
+
+        if let Some(key) = user.folded_name() {
+            self.by_name.insert(user.provider, &user.user_name, &key, user.id);
+        }
+        if let Some(external_id) = &user.external_id {
+            self.by_external_id.insert((user.provider, external_id.clone()), user.id);
+        }
         self.table.insert(user);
     }
 
     pub(super) fn remove(&mut self, id: ScimUserId) {
         let Some(old) = self.table.remove(&id) else { return };
-        for key in old.keys() {
-            self.by_key.remove(&(old.provider, key));
+
+        if let Some(key) = old.folded_name() {
+            self.by_name.remove(old.provider, &old.user_name, &key, id);
+        }
+        if let Some(external_id) = &old.external_id {
+            self.by_external_id.remove(&(old.provider, external_id.clone()));
         }
         if self.count_all(old.provider) == 0 {
             self.orphaned.remove(&old.provider);

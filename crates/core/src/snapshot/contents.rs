@@ -357,8 +357,12 @@ contents! { state, no_other;
             }
         },
         needs state.organizations.contains(&user.org), "a SCIM user of an unknown organization",
+        // Names that share a key can both be stored: see `NameIndex`.
         unique user.link.iter().map(|link| state.scim_users.by_secret(link))
-            .chain(user.keys().map(|key| state.scim_users.with(user.provider, key)))
+            .chain(state.scim_users.namesakes(user).map(Some).filter(|other| other.is_some_and(|other| {
+                other.user_name.eq_ignore_ascii_case(&user.user_name)
+                    || other.external_id.is_some() && other.external_id == user.external_id
+            })))
             .all(|other| no_other(other.map(|other| other.id == user.id))),
         "two SCIM users with the same name or link";
     190 SuspendedAnchor(anchor => TrustAnchor): state.suspended_anchors.iter().copied(),

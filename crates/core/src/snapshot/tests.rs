@@ -222,6 +222,7 @@ fn denial_series_budget_and_attempt_encodings_are_stable() {
         policy: None,
         is_of_calls: true,
         data: "{}".into(),
+        target_key: Default::default(),
         first_seq: Some(4),
         opened_at: 5,
         count: 6,

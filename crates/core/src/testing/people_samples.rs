@@ -151,6 +151,7 @@ pub fn new_scim_user(n: u128) -> PutScimUser {
         id: scim(n),
         replaces: None,
         user_name: format!("private-user-{n}"),
+        user_name_key: Default::default(),
         external_id: Some((subject, mac)),
         active: true,
         attributes: r#"{"displayName":"private"}"#.into(),

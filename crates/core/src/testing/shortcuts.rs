@@ -50,7 +50,7 @@ impl TokenDetails {
         policy_epoch: u64,
     ) -> TokenAccess {
         TokenAccess {
-            target_service: Arc::clone(&self.target_service),
+            target_service: self.target_service.clone(),
             scope: Arc::clone(&self.scope),
             requesters,
             is_replayable,

@@ -107,7 +107,7 @@ impl World {
     /// Returns token `n` for resource 8, which redeems the grant's code.
     pub fn account_token(&self, n: u128, grant: u128) -> IssueToken {
         self.grant_token(n, grant, Presented::Code)
-            .with(|request| request.target_service = new_resource(8).identifier)
+            .with(|request| request.target_service = new_resource(8).identifier.into())
     }
 
     /// Returns the gateway's request for the holder of token `n`.

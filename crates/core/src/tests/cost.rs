@@ -95,7 +95,8 @@ fn small() -> World {
 
 /// Adds a pending approval for agent 1 as it is now.
 fn add_current_approval(world: &mut World) {
-    let context_digest = world.state.approval_digest(&world.state.agents[&agent(1)], "any", None);
+    let context_digest =
+        world.state.approval_digest(&world.state.agents[&agent(1)], &"any".into(), None);
     let approval = Approval { context_digest, ..Approval::clone(&pending(1, agent(1))) };
     world.state.approvals.insert(Arc::new(approval));
 }

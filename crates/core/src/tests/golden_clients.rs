@@ -44,6 +44,7 @@ pub(crate) fn a_resource() -> ProtectedResource {
         identifier: "a".into(),
         key: "b".into(),
         name: "c".into(),
+        name_key: Default::default(),
         scopes: vec![ResourceScope { name: "d".into(), description: Some("e".into()) }],
         default_scope: Some(vec!["d".into()]),
         token_format: TokenFormat::Prefixed,

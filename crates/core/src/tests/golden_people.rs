@@ -150,6 +150,7 @@ pub(crate) fn a_scim_user() -> ScimUser {
         org: org(1),
         provider: idp(2),
         user_name: "a".into(),
+        user_name_key: Default::default(),
         external_id: Some("b".into()),
         link: Some(hash(3)),
         status: ScimStatus::Inactive,

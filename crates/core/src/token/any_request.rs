@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use super::TokenRequest;
 use crate::{
-    Seconds,
+    Seconds, Target,
     audited::without_secrets,
     call::{Call, CallRequest},
     codec::stored_enum,
@@ -82,7 +82,7 @@ impl<'a> RequestRef<'a> {
     }
 
     /// Returns where the token would be valid, or the call would run.
-    pub fn target_service(self) -> &'a str {
+    pub fn target_service(self) -> &'a Target {
         match self {
             Self::Token(request) => &request.target_service,
             Self::Call(request) => &request.target_service,
@@ -133,7 +133,7 @@ impl<'a> RequestRef<'a> {
 
     /// See [`super::RequestAttributes::is_target_shortened`].
     pub(super) fn is_target_shortened(self) -> bool {
-        let target = self.target_service();
+        let target = self.target_service().as_str();
         without_secrets(target) != target
     }
 }

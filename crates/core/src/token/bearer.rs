@@ -36,8 +36,8 @@ impl CallRequest {
             .presented(at / 1000, agent.tenant, &self.bearer)
             .ok_or(Rejection::CallerUnknown)?;
         let can_call = bearer.token.live.agent == agent.id
-            && *bearer.access.target_service == self.target_service
-            && self.target_service != ANY_TARGET;
+            && *bearer.access.target_service == *self.target_service
+            && self.target_service.as_str() != ANY_TARGET;
         if !can_call {
             return Err(Rejection::CallerUnknown);
         }
@@ -72,7 +72,7 @@ impl CallRequest {
             grant: None,
             nonces: Vec::new(),
             provenance: Arc::new(Provenance {
-                resource: state.resources.id_at(agent.tenant, &self.target_service),
+                resource: state.resources.id_of(agent.tenant, &self.target_service),
                 call: Some(Box::new(self.facts(state, chain, evaluation)?)),
                 requesters: bearer.access.requesters.clone(),
                 attributes,
@@ -114,7 +114,7 @@ impl State {
             !approval.is_for_token()
                 && approval.agent == token.live.agent
                 && approval.source == caller
-                && approval.target_service == *bearer.access.target_service
+                && *approval.target_service == *bearer.access.target_service
                 && bearer.check_call_scope(&approval.scope).is_ok()
         })
     }

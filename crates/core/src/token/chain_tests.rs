@@ -96,7 +96,8 @@ fn deleting_the_target_of_any_token_in_a_chain_revokes_its_descendants() {
             world.events(ALICE, CreateResource { agent: service, ..new_resource(n as u8) }.into());
 
             let target = format!("https://R{n}.example/");
-            let token = new_token(n, n, S0, 300).with(|request| request.target_service = target);
+            let token =
+                new_token(n, n, S0, 300).with(|request| request.target_service = target.into());
             let token = world.current(hashed(token));
             let token = if n > 4 { exchanged(token, tok(n - 1)) } else { token };
             world.events(ALICE, token.into());

@@ -91,7 +91,7 @@ impl TokenRequest {
             provider,
             may_act: source.may_act,
             attributes: self.attributes(state, exchange.as_ref()),
-            resource: state.resources.id_at(agent.tenant, &self.target_service),
+            resource: state.resources.id_of(agent.tenant, &self.target_service),
             requesters: requesters.bounded()?,
             is_replayable: caller.can_replay(),
             ..Provenance::new(source, delegation_chain)
@@ -167,7 +167,7 @@ impl TokenRequest {
 
         let used =
             grant.used(&used, at, state.key_versions.active).map_err(Rejection::GrantRejected)?;
-        if self.target_service != *resource.identifier {
+        if *self.target_service != *resource.identifier {
             return Err(invalid("target_service", "must be the grant's resource"));
         }
         if let Some(scope) = self.scope.iter().find(|scope| !grant.scope.contains(scope)) {

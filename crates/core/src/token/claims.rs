@@ -97,7 +97,7 @@ mod tests {
         let longest = |chars| "\u{10348}".repeat(chars);
         let mut request = TokenRequest {
             scope: vec!["x".repeat(limits::SCOPE_MAX_BYTES)],
-            target_service: longest(limits::TARGET_SERVICE_MAX_CHARS),
+            target_service: longest(limits::TARGET_SERVICE_MAX_CHARS).into(),
             intent: Some(longest(limits::INTENT_MAX_CHARS)),
             ..new_request(1, limits::TTL_MAX_S)
         };

@@ -104,7 +104,7 @@ impl IssueToken {
             hash: self.hash,
             signing_key: self.signing_key,
             scope: self.request.scope.as_slice().into(),
-            target_service: self.request.target_service.as_str().into(),
+            target_service: self.request.target_service.clone(),
             intent: self.request.intent.as_deref().map(Into::into),
             issued_at: self.issued_at,
             expires_at: self.expires_at,

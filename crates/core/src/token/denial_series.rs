@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use crate::{
-    Data, Hash, Millis, Subject,
+    Data, Hash, MatchKey, Millis, Since, Subject, Target,
     audited::object,
     collections::Expires,
     id::{AgentId, PersonId, PolicyId, Tenant},
@@ -32,6 +32,8 @@ pub struct DenialSeries {
     pub is_of_calls: bool,
     /// The event data that the denials share, as a JSON object.
     pub data: Arc<str>,
+    /// The key of the target in `data`.
+    pub target_key: Since<3, MatchKey>,
     /// The sequence number of the first denial's event; `None` for a summary.
     pub first_seq: Option<u64>,
     pub opened_at: Millis,
@@ -67,7 +69,7 @@ impl DenialSeries {
     }
 
     /// Returns the requested target, scopes and tool. All are empty for a summary.
-    pub(crate) fn access(&self) -> (String, Vec<String>, Option<String>) {
+    pub(crate) fn access(&self) -> (Target, Vec<String>, Option<String>) {
         #[derive(Default, Deserialize)]
         struct Access {
             target_service: String,
@@ -77,7 +79,7 @@ impl DenialSeries {
 
         let Access { target_service, scope, tool } =
             serde_json::from_str(&self.data).unwrap_or_default();
-        (target_service, scope, tool)
+        (Target::with_key(&target_service, self.target_key.clone()), scope, tool)
     }
 
     /// Returns the data of the event that will carry the count.

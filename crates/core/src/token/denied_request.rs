@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::{DenialReason, Provenance, RequestId};
 use crate::{
-    Millis, Party, Seconds,
+    Millis, Party, Seconds, Target,
     audited::without_secrets,
     capacity::Writer,
     fields::Fields,
@@ -25,7 +25,7 @@ pub struct Denial {
     /// The requested lifetime, or `None` for a call made with an access token.
     pub ttl_s: Option<Seconds>,
     /// The requested target.
-    pub target_service: String,
+    pub target_service: Target,
     /// The stated purpose.
     pub intent: Option<String>,
     /// How the token was requested.

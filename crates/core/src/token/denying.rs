@@ -8,7 +8,7 @@ use authrai_codec::Sha256;
 use serde_json::{Value, json};
 
 use super::{Denial, DenialSeries, TokenEvent, denial_budget};
-use crate::{Event, Millis, State, audited::object, codec};
+use crate::{Event, Millis, Since, State, audited::object, codec};
 
 /// Returns the event that records `denial`. It must be the first audited event of its command.
 pub(super) fn record(state: &State, denial: Denial) -> TokenEvent {
@@ -51,6 +51,7 @@ fn series_of(denial: &Denial, seq: u64) -> DenialSeries {
         policy,
         is_of_calls: provenance.bearer().is_some(),
         data: data.into(),
+        target_key: denial.target_service.recorded().into_key(),
         first_seq: Some(seq),
         opened_at: at,
         count: 0,
@@ -74,7 +75,14 @@ fn summary_for(series: &DenialSeries) -> DenialSeries {
 
     let key = Sha256::digest(codec::encode(&(series.agent, series.is_of_calls)));
     let data = Value::Object(data).to_string().into();
-    DenialSeries { key, policy: None, data, first_seq: None, ..*series }
+    DenialSeries {
+        key,
+        policy: None,
+        data,
+        target_key: Since::default(),
+        first_seq: None,
+        ..*series
+    }
 }
 
 impl State {

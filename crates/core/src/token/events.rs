@@ -216,7 +216,7 @@ impl State {
         self.agents.note_token(details.agent, details.issued_at);
 
         let access = TokenAccess {
-            target_service: Arc::clone(&details.target_service),
+            target_service: details.target_service.clone(),
             scope: Arc::clone(&details.scope),
             requesters: provenance.requesters.clone(),
             is_replayable: provenance.is_replayable,

@@ -6,7 +6,7 @@ use authrai_token::scope;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Hash, Seconds, SecretHolders,
+    Hash, Seconds, SecretHolders, Target,
     collections::Keyed,
     id::{AgentId, PersonId, SigningKeyId, TokenId},
     person::OnBehalfOf,
@@ -52,7 +52,7 @@ pub struct LiveToken {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct TokenAccess {
     /// Where the token is valid. `any` means everywhere.
-    pub target_service: Arc<str>,
+    pub target_service: Target,
     /// The granted scopes.
     pub scope: Arc<[String]>,
     /// The secret holders who requested the token or any of its ancestors. They cannot approve
@@ -153,7 +153,7 @@ pub struct TokenDetails {
     /// The granted scopes.
     pub scope: Arc<[String]>,
     /// Where the token is valid. `any` means everywhere.
-    pub target_service: Arc<str>,
+    pub target_service: Target,
     /// The intent stated in the request.
     pub intent: Option<Arc<str>>,
     /// The `iat` claim.
@@ -192,7 +192,7 @@ impl TokenRecord {
             hash: self.hash,
             signing_key,
             scope: Arc::clone(&access.scope),
-            target_service: Arc::clone(&access.target_service),
+            target_service: access.target_service.clone(),
             intent: self.intent.clone(),
             issued_at: self.issued_at.into(),
             expires_at: self.live.expires_at.into(),

@@ -69,7 +69,7 @@ impl Decide for RecordRejection {
             caller: caller.party(),
             scope: request.scope().to_vec(),
             ttl_s: request.ttl_s(),
-            target_service: request.target_service().to_owned(),
+            target_service: request.target_service().clone(),
             intent: request.intent().map(str::to_owned),
             provenance,
             reason: self.reason,
@@ -108,6 +108,6 @@ fn build_provenance(
     }
 
     let attributes = request.attributes(state, exchange.as_ref());
-    let resource = state.resources.id_at(agent.tenant, &request.target_service);
+    let resource = state.resources.id_of(agent.tenant, &request.target_service);
     Provenance { attributes, resource, ..Provenance::new(&request.source, delegation_chain) }
 }

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Basis, SignedRequest, TokenSource};
 use crate::{
-    Seconds, State,
+    Seconds, State, Target,
     id::{AgentId, ApprovalId},
     person::OnBehalfOf,
 };
@@ -19,7 +19,7 @@ pub struct TokenRequest {
     /// The requested lifetime. The actual lifetime is shorter if the parent token expires earlier.
     pub ttl_s: Seconds,
     /// Where the token is valid, or `any`.
-    pub target_service: String,
+    pub target_service: Target,
     /// The stated purpose.
     pub intent: Option<String>,
     /// The approval granted to an earlier, identical request.

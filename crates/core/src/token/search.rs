@@ -2,7 +2,7 @@
 
 use std::{borrow::Cow, str::FromStr};
 
-use authrai_token::{scope, target::normalized};
+use authrai_token::scope;
 
 use super::{EffectiveStatus, TokenContext, TokenDetails, TokenRecord, lists::Dependency};
 use crate::{
@@ -76,11 +76,10 @@ impl State {
         if *search != (TokenSearch { agent, ..TokenSearch::default() }) {
             // Moving a resource revokes its tokens, so the live ones have its current identifier.
             let resource = search.resource.and_then(|id| self.resources.get(&id));
-            let targets: Vec<_> = [resource.map(|found| &*found.key), search.target.as_deref()]
-                .into_iter()
-                .flatten()
-                .map(normalized)
-                .collect();
+            #[expect(clippy::disallowed_methods, reason = "a search decides nothing")]
+            let target = search.target.as_deref().map(authrai_token::target::normalized);
+            let key = resource.map(|resource| Cow::Borrowed(&*resource.key));
+            let targets: Vec<_> = key.into_iter().chain(target).collect();
             return span.search(
                 |after| self.candidates(tenant, search, after),
                 max,
@@ -211,7 +210,7 @@ impl State {
     ) -> bool {
         let Some(record) = self.tokens.get(id) else { return false };
         let Some(token) = &record.access else { return false };
-        if targets.iter().any(|target| *target != normalized(&token.target_service)) {
+        if targets.iter().any(|target| *target != token.target_service.normal()) {
             return false;
         }
 

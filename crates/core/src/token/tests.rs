@@ -79,8 +79,8 @@ fn invalid_tokens_are_rejected() {
         ("scope", issue(|new| new.request.scope = vec!["a b".into()])),
         ("scope", issue(|new| new.request.scope = vec!["*.a".into()])),
         ("scope", issue(|new| new.request.scope = vec!["a".into(), "b".into(), "a".into()])),
-        ("target_service", issue(|new| new.request.target_service.clear())),
-        ("target_service", issue(|new| new.request.target_service = "x".repeat(201))),
+        ("target_service", issue(|new| new.request.target_service = "".into())),
+        ("target_service", issue(|new| new.request.target_service = "x".repeat(201).into())),
         ("intent", issue(|new| new.request.intent = Some("x".repeat(501)))),
         ("intent", issue(|new| new.request.intent = Some("\u{7}".into()))),
     ] {

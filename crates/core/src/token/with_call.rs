@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use authrai_call::visible::Visible;
 use authrai_codec::Sha256;
 
-use super::{ANY_TARGET, DelegationChain, Rejected, Request, RequestRef};
+use super::{ANY_TARGET, DelegationChain, Rejected, Request, RequestRef, TokenRequest};
 use crate::{
     Hash, Rejection, State,
     agent::Agent,
@@ -25,7 +25,7 @@ impl CallRequest {
     ///
     /// [`Rejection::Invalid`] on `target_service` or `scope`.
     pub fn check_is_specific(&self) -> Result<(), Rejection> {
-        if self.target_service == ANY_TARGET {
+        if self.target_service.as_str() == ANY_TARGET {
             return Err(invalid("target_service", "must name the resource that runs the call"));
         }
         if let Some(wildcard) = self.scope.iter().find(|scope| scope.contains('*')) {
@@ -63,7 +63,7 @@ impl RequestRef<'_> {
     /// Checks the call against its resource's tool list, and returns the rejected part, if any.
     pub fn rejected_by_resource(self, state: &State, tenant: Tenant) -> Option<Rejected> {
         let call = self.call()?;
-        let resource = state.resources.at(tenant, self.target_service())?;
+        let resource = state.resources.of(tenant, self.target_service())?;
         // A resource without a list accepts any tool.
         resource.tools.as_ref()?;
 
@@ -79,7 +79,7 @@ impl RequestRef<'_> {
     /// have the arguments.
     pub fn unlisted_name(self, state: &State, tenant: Tenant) -> Option<UnlistedName> {
         let call = self.call()?;
-        let resource = state.resources.at(tenant, self.target_service())?;
+        let resource = state.resources.of(tenant, self.target_service())?;
         let signature = resource.tool(&call.tool)?.signature.as_ref()?;
 
         match call.visible.as_deref()? {
@@ -92,15 +92,20 @@ impl RequestRef<'_> {
         }
     }
 
-    /// Returns the request as it enters the log. See [`crate::call::Call::for_log`].
+    /// Returns the request as it enters the log, with its target's normal form. See also
+    /// [`crate::call::Call::for_log`].
     #[must_use]
+    #[expect(clippy::disallowed_methods, reason = "this runs before the log")]
     pub fn for_log(self, state: &State, tenant: Tenant, opens_approval: bool) -> Request {
+        let target_service = self.target_service().for_log(state, tenant);
         let request = match self {
-            Self::Token(request) => return request.clone().into(),
+            Self::Token(request) => {
+                return TokenRequest { target_service, ..request.clone() }.into();
+            }
             Self::Call(request) => request,
         };
 
-        let resource = state.resources.at(tenant, &request.target_service);
+        let resource = state.resources.of(tenant, &target_service);
         let tool = resource.and_then(|resource| resource.tool(&request.call.tool));
         let paths = match (*request.rejected, tool) {
             // Without these, the event would not say what was tried.
@@ -110,7 +115,7 @@ impl RequestRef<'_> {
             (_, None) => Vec::new(),
         };
         let call = request.call.for_log(&paths, state.version, opens_approval);
-        CallRequest { call: Arc::new(call), ..request.clone() }.into()
+        CallRequest { target_service, call: Arc::new(call), ..request.clone() }.into()
     }
 }
 

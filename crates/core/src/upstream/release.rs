@@ -59,7 +59,7 @@ impl ReleaseRequest {
             .presented(at / 1000, resource.tenant, &self.token.id)
             .filter(|bearer| bearer.token.hash == self.token.hash)
             .ok_or(UpstreamRejection::Disconnected)?;
-        if bearer.access.target_service != resource.identifier {
+        if *bearer.access.target_service != *resource.identifier {
             return Err(UpstreamRejection::NotConnected.into());
         }
 

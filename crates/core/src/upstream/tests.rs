@@ -119,7 +119,7 @@ fn only_the_resources_gateway_gets_the_account_of_an_undelegated_token() {
     let mut world = connected();
     let own = world
         .service_token(2, 1)
-        .with(|request| request.target_service = new_resource(8).identifier);
+        .with(|request| request.target_service = new_resource(8).identifier.into());
     world.accepts(&by_holder(own));
 
     let derived = exchanged(world.account_token(3, CONNECTED), tok(CONNECTED));

@@ -14,11 +14,11 @@
 
 use std::sync::Arc;
 
-use authrai_token::{Claims, ParsedToken, scope, target::is_same};
+use authrai_token::{Claims, ParsedToken, scope};
 
 use super::{Reason, View};
 use crate::{
-    State,
+    State, Target,
     agent::{Agent, AgentStatus},
     id::{AgentId, Environment, OrgId, PersonId, SigningKeyId, Tenant, TokenId},
     limits::{TOKEN_MAX_BYTES, TTL_MAX_S},
@@ -237,10 +237,11 @@ fn check_conditions<'a>(
 
     // `access` is only missing for tokens revoked before the state was loaded from a snapshot.
     let access = issued.access.as_ref().ok_or(Reason::Revoked)?;
-    let target = &*access.target_service;
-    if target != ANY_TARGET {
+    let target = &access.target_service;
+    if target.as_str() != ANY_TARGET {
         let is_expected = match request.target_service {
-            Some(expected) => is_same(target, expected),
+            #[expect(clippy::disallowed_methods, reason = "a verification is not in the log")]
+            Some(expected) => target.is_spelled(expected),
             None => request.skips_omitted || !must_be_named(state, agent.tenant, target),
         };
         if !is_expected {
@@ -257,9 +258,9 @@ fn check_conditions<'a>(
 }
 
 /// Whether a token for `target` is valid only for a request that names it.
-fn must_be_named(state: &State, tenant: Tenant, target: &str) -> bool {
+fn must_be_named(state: &State, tenant: Tenant, target: &Target) -> bool {
     state.organizations.settings(tenant).verify_requires_target
-        || state.resources.at(tenant, target).is_some()
+        || state.resources.of(tenant, target).is_some()
 }
 
 /// Checks the token epoch, which advances when an agent's tokens are all revoked or the agent

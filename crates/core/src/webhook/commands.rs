@@ -13,6 +13,7 @@ use crate::{
     audited::set,
     authority::caller::Caller,
     billing::{self, Quota},
+    characters,
     cluster::TrustAnchor,
     id::{ResourceId, WebhookId},
     limits, origin_only,
@@ -103,7 +104,7 @@ fn check(webhook: &Webhook) -> Result<(), Rejection> {
         let max = limits::WEBHOOK_URL_MAX_BYTES;
         return Err(invalid("url", format!("must be 1 to {max} bytes")));
     }
-    if url.chars().any(char::is_control) {
+    if url.chars().any(characters::is_control) {
         return Err(invalid("url", "contains a control character"));
     }
 

@@ -94,7 +94,7 @@ pub(super) struct ResolvedRequest {
 
 impl ResolvedRequest {
     fn new(view: Arc<View>, request: Request, parties: Parties) -> Self {
-        let target = request.to_ref().target_service();
+        let target = request.to_ref().target_service().as_str();
         let baseline = Baseline::of(&view.state, request.to_ref(), &parties);
         let origin = RequestOrigin::new(request.to_ref(), &parties);
 
@@ -115,7 +115,7 @@ impl ResolvedRequest {
     /// Rejects the request if its normalized target is too long. The cost estimates for conditions
     /// assume a maximum target length.
     fn check_target_length(self) -> Result<Self, CommandError> {
-        let max_bytes = size_of::<char>() * authrai_core::limits::TARGET_SERVICE_MAX_CHARS;
+        let max_bytes = authrai_core::Target::NORMAL_MAX_BYTES;
         if self.normal_target.as_ref().is_some_and(|normal| normal.len() > max_bytes) {
             let message = "is too long when percent-encoded; use a shorter URL".into();
             let rejection = Rejection::Invalid(("target_service".into(), message));
@@ -168,7 +168,7 @@ impl ResolvedRequest {
             agent: &parties.agent,
             scope: request.scope(),
             ttl_s: request.ttl_s().unwrap_or(0),
-            target_service: normal_target.as_deref().unwrap_or(request.target_service()),
+            target_service: normal_target.as_deref().unwrap_or(request.target_service().as_str()),
             intent: request.intent(),
             signed: token.is_some_and(|token| token.signed.is_some()),
             origin,

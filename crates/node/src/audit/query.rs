@@ -14,13 +14,12 @@
 
 use authrai_audit::record::Entry;
 use authrai_core::{
-    audit::tags::{
-        about_tags, actor_tag, agent_tag, name_tag, request_tag, scope_tags, target_tag, tool_tag,
-    },
+    audit::tags::{about_tags, actor_tag, agent_tag, name_tag, request_tag, scope_tags, tool_tag},
     collections::Span,
     id::{AgentId, ResourceId, TokenId},
     limits::TTL_MAX_S,
     rfc3339,
+    spelling::current::target_tag,
 };
 
 use super::{

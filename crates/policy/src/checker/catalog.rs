@@ -135,7 +135,7 @@ impl<'a> Catalog<'a> {
             }
         }
 
-        let was_registered = self.state.revoked_targets.revokes(self.tenant, target, 0);
+        let was_registered = self.state.revoked_targets.revokes(self.tenant, &target.into(), 0);
         Ok(was_registered || target.contains('*'))
     }
 

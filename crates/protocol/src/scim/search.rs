@@ -65,9 +65,9 @@ impl Search {
     }
 
     /// Returns the indexed attribute that the filter requires.
-    pub fn key(&self) -> Option<ScimKey> {
-        let external_id = self.required_value(EXTERNAL_ID).map(|id| ScimKey::ExternalId(id.into()));
-        external_id.or_else(|| self.required_value(USER_NAME).map(ScimKey::user_name))
+    pub fn key(&self) -> Option<ScimKey<'_>> {
+        let external_id = self.required_value(EXTERNAL_ID).map(ScimKey::ExternalId);
+        external_id.or_else(|| self.required_value(USER_NAME).map(ScimKey::UserName))
     }
 
     /// Returns whether there is a filter.

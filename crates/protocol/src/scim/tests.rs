@@ -15,6 +15,7 @@ fn record(stored: Stored) -> ScimUser {
         org: OrgId::from_ulid(1),
         provider: ProviderId::from_ulid(1),
         user_name: stored.user_name,
+        user_name_key: Default::default(),
         external_id: stored.external_id,
         link: None,
         has_reactivated: false,
@@ -163,10 +164,10 @@ fn invalid_write_reports_its_error_type() {
 
 #[test]
 fn a_filter_compares_the_user_name_in_any_case_or_the_exact_external_id() {
-    let name = |text: &str| Ok(Some(ScimKey::UserName(text.into())));
-    let external = |text: &str| Ok(Some(ScimKey::ExternalId(text.into())));
+    let name = |text| Ok(Some(ScimKey::UserName(text)));
+    let external = |text| Ok(Some(ScimKey::ExternalId(text)));
     for (filter, expected) in [
-        ("userName eq \"Ada@Acme.example\"", name("ada@acme.example")),
+        ("userName eq \"Ada@Acme.example\"", name("Ada@Acme.example")),
         ("  USERNAME  EQ  \"a \\\"b\\\" or c\" ", name("a \"b\" or c")),
         (&format!("{USER}:userName eq \"ada\""), name("ada")),
         ("externalId eq \"A1\"", external("A1")),
@@ -179,7 +180,8 @@ fn a_filter_compares_the_user_name_in_any_case_or_the_exact_external_id() {
         (&"(".repeat(4_000), Err("invalidFilter")),
     ] {
         let search = Search::read(&json!({ "filter": filter }));
-        assert_eq!(search.map(|it| it.key()).map_err(|error| error.kind), expected, "{filter}");
+        let key = search.as_ref().map(Search::key);
+        assert_eq!(key.map_err(|error| error.kind), expected, "{filter}");
     }
 }
 

@@ -200,7 +200,7 @@ fn first_token(
         agent: agent.id,
         scope,
         ttl_s: resource.token_ttl_s,
-        target_service: resource.identifier.as_ref().to_owned(),
+        target_service: resource.identifier.as_ref().into(),
         intent: None,
         approval: None,
         signed: (auth == ClientAuth::Key).then_some(SignedRequest::ANY),

@@ -50,7 +50,7 @@ pub(super) fn read(
         has_prefix: target
             .resource
             .is_some_and(|resource| resource.token_format == TokenFormat::Prefixed),
-        target_service: target.name,
+        target_service: target.name.into(),
     };
 
     token.check_size(state)?;

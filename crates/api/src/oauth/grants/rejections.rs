@@ -140,7 +140,7 @@ fn build_attempt(
         agent: client.agent.id,
         scope,
         ttl_s: read_ttl(form.get("ttl")).unwrap_or(limits::TTL_DEFAULT_S),
-        target_service: target.unwrap_or(ANY_TARGET).to_owned(),
+        target_service: target.unwrap_or(ANY_TARGET).into(),
         intent: form.get("intent").and_then(|text| read_intent(text).ok()),
         approval: None,
         signed: client.signed,

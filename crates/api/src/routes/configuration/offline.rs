@@ -19,7 +19,7 @@ use authrai_core::{
     State,
     agent::CreateAgent,
     id::{AgentId, PolicyId, ResourceId},
-    protected_resource::folded_name,
+    spelling::current::folded_name,
 };
 use authrai_node::actors::Sandbox;
 use authrai_policy::{Known, Subject};

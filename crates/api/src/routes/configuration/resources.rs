@@ -13,7 +13,8 @@ use authrai_core::{
     change_set::Change,
     id::{AgentId, ResourceId, Tenant},
     mark::ConfigObject,
-    protected_resource::{self, DeleteResource, Identifier, UpdateResource, folded_name},
+    protected_resource::{self, DeleteResource, Identifier, UpdateResource},
+    spelling::current::folded_name,
 };
 use authrai_protocol::oauth::resource_key;
 use authrai_sys::mint;
@@ -158,7 +159,8 @@ fn plan_entry(
     let sets_secret = upstream.as_ref().is_some_and(|upstream| upstream.client_secret.is_some());
     let replaces_secret = sets_secret && planner.before.resources.contains(&id);
 
-    let new = CreateResource { agent_id, ..entry }.into_command(id, upstream);
+    let new =
+        CreateResource { agent_id, ..entry }.into_command(id, upstream, planner.before.version);
     let subject = Subject::new(ConfiguredKind::Resource, &new.name, id, path);
     if old.as_ref().is_none_or(|old| *old.key != new.key) {
         check_identifier(planner.state(), planner.tenant.org, &new.key)?;
@@ -194,6 +196,7 @@ fn build_full_update(new: protected_resource::CreateResource) -> UpdateResource 
         id: new.id,
         identifier: Some(Identifier { url: new.identifier, key: new.key }),
         name: Some(new.name),
+        name_key: new.name_key,
         scopes: Some(new.scopes),
         default_scope: Some(new.default_scope),
         token_format: Some(new.token_format),

@@ -10,7 +10,6 @@ use authrai_core::{
     id::{ResourceId, Tenant},
     limits,
 };
-use authrai_token::target::normalized;
 
 /// Fills in `revokes` for the `changes` that turn `before` into `after`. `at` is the time of the
 /// plan.
@@ -39,7 +38,7 @@ pub(super) fn count(
     let mut tokens = before.live_tokens(tenant, at / 1000);
     let examined = tokens.by_ref().take(limits::SEARCHED_MAX_ITEMS);
     for access in examined.filter_map(|token| token.access.as_ref()) {
-        if let Some(id) = by_target.get(&*normalized(&access.target_service)) {
+        if let Some(id) = by_target.get(&*access.target_service.normal()) {
             by_resource.entry(*id).or_default().tokens += 1;
         }
     }
@@ -53,7 +52,7 @@ pub(super) fn count(
 
     for status in [ApprovalStatus::Pending, ApprovalStatus::Approved] {
         for approval in before.approvals.list(&(tenant, status)) {
-            if let Some(id) = by_target.get(&*normalized(&approval.target_service)) {
+            if let Some(id) = by_target.get(&*approval.target_service.normal()) {
                 by_resource.entry(*id).or_default().approvals +=
                     u64::from(at < approval.expires_at);
             }

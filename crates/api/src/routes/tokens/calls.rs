@@ -233,7 +233,7 @@ pub(crate) fn attempt_of(
     let request = CallRequest {
         bearer: token.token_id,
         agent: token.agent.id,
-        target_service: target.to_owned(),
+        target_service: token.access.target_service.clone(),
         scope,
         call: Arc::new(Call::new(body.call, mint::salt())),
         approval: body.approval,

@@ -17,7 +17,7 @@ use super::{
     shape::{Openness, Shape, Source, Types},
     unread::DefaultFinder,
 };
-use crate::limits;
+use crate::{characters, limits};
 
 /// The base step budget per schema. Kept small because one request can contain thousands of
 /// schemas.
@@ -239,7 +239,7 @@ fn read_default(schema: &Value) -> Option<DeclaredDefault> {
 }
 
 fn is_listable(name: &str) -> bool {
-    name.len() <= limits::PROPERTY_NAME_MAX_BYTES && !name.contains(char::is_control)
+    name.len() <= limits::PROPERTY_NAME_MAX_BYTES && !name.contains(characters::is_control)
 }
 
 /// Returns the declared types, or those that the other keywords imply.

@@ -119,7 +119,7 @@ fn describe_approval(
     }
     // Flag an unregistered target, because the agent could make it look like a registered
     // resource's name.
-    if approval.target_service != ANY_TARGET && approval.resource.is_none() {
+    if approval.target_service.as_str() != ANY_TARGET && approval.resource.is_none() {
         facts.push("Not a registered resource".to_owned());
     }
     if let Some(agent) = state.agents.get(&approval.agent) {

@@ -78,5 +78,5 @@ pub(super) fn fit_call(state: &State, request: &mut CallRequest) {
     };
     request.bearer = live.id;
     request.agent = live.agent;
-    request.target_service = access.target_service.to_string();
+    request.target_service = access.target_service.clone();
 }

@@ -30,7 +30,7 @@ pub(super) fn fit_issue(state: &State, at: Millis, new: &mut IssueToken) {
             may_act.filter(|_| new.id.0[15].is_multiple_of(2)).unwrap_or(live.agent);
         if let Some(access) = access {
             new.request.scope = access.scope.to_vec();
-            new.request.target_service = access.target_service.to_string();
+            new.request.target_service = access.target_service.clone();
         }
         new.expires_at = new.expires_at.min(live.expires_at.into());
     }

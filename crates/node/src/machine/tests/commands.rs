@@ -196,7 +196,7 @@ fn issue() -> impl Strategy<Value = Action> {
                 evaluation: evaluation(of.into(), S0, decision),
                 ..new.with(|it| {
                     it.scope = scope;
-                    it.target_service = target_service;
+                    it.target_service = target_service.into();
                     it.intent = intent;
                     it.approval = approval;
                     it.signed = epoch.map(|key_epoch| SignedRequest { key_epoch, ..signed(1, S0) });

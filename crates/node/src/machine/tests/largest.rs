@@ -76,9 +76,9 @@ impl Fill {
         *scope = (0..limits::SCOPES_MAX).map(|n| format!("{n:03}{long}")).collect();
     }
 
-    fn request(self, scope: &mut Vec<String>, target: &mut String, intent: &mut Option<String>) {
+    fn request(self, scope: &mut Vec<String>, target: &mut Target, intent: &mut Option<String>) {
         self.scope(scope);
-        *target = self.text(limits::TARGET_SERVICE_MAX_CHARS);
+        *target = self.text(limits::TARGET_SERVICE_MAX_CHARS).into();
         *intent = Some(self.text(limits::INTENT_MAX_CHARS));
     }
 

@@ -151,7 +151,7 @@ impl PastRequest {
                 agent,
                 scope,
                 ttl_s: attributes.ttl.unwrap_or(ttl),
-                target_service,
+                target_service: target_service.into(),
                 intent,
                 approval: None,
                 signed: attributes.signed.then_some(SignedRequest::ANY),
@@ -163,7 +163,7 @@ impl PastRequest {
             None => CallRequest {
                 bearer: TokenId::default(),
                 agent,
-                target_service,
+                target_service: target_service.into(),
                 scope,
                 call: call.ok_or("it has neither a client nor a tool")?,
                 approval: None,
@@ -231,7 +231,7 @@ impl PastRequest {
             Request::Call(request) => &mut Arc::make_mut(request).target_service,
         };
         if resource.moves > 0 {
-            *target = resource.identifier.to_string();
+            *target = resource.identifier.as_ref().into();
         }
         Ok(())
     }
