@@ -151,12 +151,37 @@ mod tests {
 
     #[test]
     fn a_duration_has_known_units_or_is_seconds() {
-        for (text, expected) in
-            [("90", 90), ("1h30m", 5_400), ("1.5h", 5_400), ("2 days", 172_800), ("15min", 900)]
-        {
+        for (text, expected) in [
+            ("90", 90),
+            ("1h30m", 5_400),
+            ("1.5h", 5_400),
+            ("2 days", 172_800),
+            ("15min", 900),
+            ("1.5d", 129_600),
+            ("30m 1h", 5_400),
+            ("1month", 2_630_016),
+            ("1y", 31_557_600),
+            ("2000ms", 2),
+        ] {
             assert_eq!(seconds(text), Ok(expected), "{text}");
         }
-        for text in ["", "h", "1h30", "-5", "1M", "5ms", "1..2h", "soon"] {
+        for text in [
+            "",
+            "h",
+            "1h30",
+            "-5",
+            "1M",
+            "5ms",
+            "1..2h",
+            "soon",
+            "+1h",
+            ".5h",
+            "1.h",
+            "1H",
+            "PT1H",
+            "1:30:00",
+            "999999999999999y",
+        ] {
             assert!(seconds(text).is_err(), "{text}");
         }
     }

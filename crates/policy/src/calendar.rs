@@ -160,6 +160,10 @@ mod tests {
             (Day, "America/Havana", "2024-11-03T05:30", "2024-11-03T04:00", "2024-11-04T05:00"),
             // At 00:01, clocks went back to 23:01 of the day before.
             (Day, "America/St_Johns", "2010-11-07T03:00", "2010-11-07T02:30", "2010-11-08T03:30"),
+            // Clocks jumped from 23:00 to midnight.
+            (Day, "America/Nuuk", "2024-03-31T01:00", "2024-03-31T01:00", "2024-04-01T01:00"),
+            // British Columbia no longer changes its clocks.
+            (Day, "America/Vancouver", "2027-01-11T07:30", "2027-01-11T07:00", "2027-01-12T07:00"),
             // December 30 was skipped.
             (Day, "Pacific/Apia", "2011-12-30T09:59", "2011-12-29T10:00", "2011-12-30T10:00"),
             (Day, "Pacific/Apia", "2011-12-30T10:00", "2011-12-30T10:00", "2011-12-31T10:00"),

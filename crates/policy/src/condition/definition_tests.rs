@@ -33,6 +33,38 @@ fn functions_have_the_values_of_the_language_definition() {
 }
 
 #[test]
+fn timestamps_span_the_years_1_to_9999_in_every_zone() {
+    const FIRST: &str = "timestamp('0001-01-01T00:00:00Z')";
+    const LAST: &str = "timestamp('9999-12-31T23:59:59.999999999Z')";
+
+    for text in [
+        format!("string({FIRST}) == '0001-01-01T00:00:00Z' && int({FIRST}) == -62135596800"),
+        format!("string({LAST}) == '9999-12-31T23:59:59.999999999Z'"),
+        format!("{FIRST}.getFullYear('-00:01') == 0 && {LAST}.getFullYear('Asia/Tokyo') == 10000"),
+        format!("{LAST}.getDayOfWeek() == 5 && {LAST}.getDayOfYear('+23:59') == 0"),
+        format!("string({FIRST} - {LAST}) == '-315537897599.999999999s'"),
+        format!("duration('1s') + {FIRST} == timestamp('0000-12-31t23:00:01-01:00')"),
+        "int(timestamp('1969-12-31T23:59:59.5Z')) == -1".to_owned(),
+        "string(duration('10s')) == '10s' && string(duration('-500ms')) == '-0.5s'".to_owned(),
+    ] {
+        assert_eq!(evaluate(&compile(&text).expect(&text)), Ok(true), "{text}");
+    }
+    for text in [
+        format!("{LAST} + duration('1ns') > now"),
+        format!("{FIRST} - duration('1ns') < now"),
+        format!("({LAST} - {FIRST}) + duration('20000h') > duration('0')"),
+    ] {
+        assert!(evaluate(&compile(&text).expect(&text)).is_err(), "{text}");
+    }
+}
+
+#[test]
+fn working_hours_follow_the_current_rules_of_a_zone() {
+    let text = "timestamp('2027-01-11T18:30:00-07:00').getHours('America/Vancouver') == 18";
+    assert_eq!(evaluate(&compile(text).expect(text)), Ok(true));
+}
+
+#[test]
 fn invalid_string_is_rejected_as_a_literal_and_fails_at_runtime_otherwise() {
     let durations = [
         "1h30", "2months", "5min", "1h ", "1h 30m", "1d", "", "-", "h", ".s", "1..s", "1e3s",
@@ -41,7 +73,9 @@ fn invalid_string_is_rejected_as_a_literal_and_fails_at_runtime_otherwise() {
     let timestamps = [
         "2026-01-01 00:00:00Z",
         "2026-01-01T00:00:00",
+        "2026-01-01_00:00:00Z",
         "2016-12-31T23:59:60Z",
+        "9999-12-31T23:59:59-00:01",
         "2026-01-01T00:00:00\u{2212}02:00",
         "0001-01-01T00:00:00+01:00",
     ];
@@ -55,7 +89,7 @@ fn invalid_string_is_rejected_as_a_literal_and_fails_at_runtime_otherwise() {
             assert!(evaluate(&computed.expect(text)).is_err(), "{text}");
         }
     }
-    for zone in ["", "+2:0", "+02:+0", "+002:00"] {
+    for zone in ["", "+2:0", "+02:+0", "+002:00", "+24:00", "02:60", "Z", "utc"] {
         compile(&format!("now.getHours('{zone}') == 1")).expect_err(zone);
     }
 }
