@@ -112,7 +112,6 @@ FAILURES = {
     "two audiences": ({"audience": ["a", "b"]}, (400, "invalid_target")),
     "target of the other API": ({"target_service": "a"}, (400, "invalid_request")),
     "detailed access": ({"authorization_details": "[]"}, (400, "invalid_authorization_details")),
-    "single use": ({"single_use": "true"}, (400, "invalid_request")),
     "no lifetime": ({"ttl": "0"}, (400, "invalid_request")),
     "unknown actor": ({"may_act": "agent_01j1qz4zk8e6m2v7x9c3b5n0ah"}, (400, "invalid_request")),
     "two ways to authenticate": ({"client_secret": "x", "client_assertion": "y"}, (400, "invalid_request")),

@@ -87,7 +87,6 @@ const PARAMETERS: &[&str] = &[
     "actor_token_type",
     "requested_token_type",
     "authorization_details",
-    "single_use",
     "target_service",
     "token",
     "client_id",
@@ -96,7 +95,7 @@ const PARAMETERS: &[&str] = &[
     "client_assertion_type",
 ];
 
-/// Why `authorization_details` (RFC 9396) and `single_use` are rejected.
+/// Why `authorization_details` (RFC 9396) is rejected.
 pub(super) const NOT_SUPPORTED: &str = "is not supported, because a token works for any number of \
     calls. Omit it, and have the resource decide each call with POST /v1/calls";
 

@@ -151,7 +151,11 @@ mod tests {
         let header = json!({"alg": "EdDSA"});
         assert_eq!(outcome(&header, &claims()), Ok(NOW + 300));
         for (member, value, expected) in [
-            ("single_use", json!(true), Err(AssertionError::Restriction("single_use"))),
+            (
+                "authorization_details",
+                json!([]),
+                Err(AssertionError::Restriction("authorization_details")),
+            ),
             ("aud", json!(["I", "I/token"]), Ok(NOW + 300)),
             ("aud", json!(["I", "https://other.example"]), Err(AssertionError::Audience)),
             ("aud", json!([]), Err(AssertionError::Audience)),

@@ -380,7 +380,6 @@ mod tests {
             ("scope", json!(["a"])),
             ("resource", json!(["https://mcp.example", 1])),
             ("authorization_details", json!([])),
-            ("single_use", json!(true)),
         ] {
             let mut claims = good.clone();
             claims[member] = value;

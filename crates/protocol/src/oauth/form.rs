@@ -4,10 +4,10 @@ use std::{borrow::Cow, collections::BTreeMap};
 
 use percent_encoding::percent_decode_str;
 
-/// Returns the first restriction that a request `carries` and that tokens cannot express, such as
-/// those of RFC 9396. Ignoring it would grant more access than was asked for.
+/// Returns `authorization_details` (RFC 9396) if a request `carries` it. Tokens cannot express this
+/// restriction, and ignoring it would grant more access than was asked for.
 pub fn unsupported_restriction(carries: impl Fn(&str) -> bool) -> Option<&'static str> {
-    ["authorization_details", "single_use"].into_iter().find(|&name| carries(name))
+    carries("authorization_details").then_some("authorization_details")
 }
 
 /// A request's parameters. Empty parameters count as absent, and unknown ones are ignored (RFC

@@ -182,47 +182,42 @@ async fn a_request_to_limit_a_token_to_one_call_is_rejected_and_never_ignored() 
     let shop = Shop::with(&[budget(100)]).await;
     let token = shop.caller.token();
     let request = json!({"agent_id": shop.bot.id, "scope": ["refund"], "target_service": PAY});
-    let details = json!([{"type": "refund", "arguments": {"cents": 1}}]);
+    let name = "authorization_details";
+    let value = json!([{"type": "refund", "arguments": {"cents": 1}}]);
 
-    for (name, value, error) in [
-        ("authorization_details", details, "invalid_authorization_details"),
-        ("single_use", json!(true), "invalid_request"),
+    let limit = json!({name: value});
+    for (path, body) in [
+        ("/v1/tokens", &request),
+        ("/v1/policies/simulate", &request),
+        ("/v1/tokens/verify", &json!({"token": token})),
     ] {
-        let limit = json!({name: value});
-        for (path, body) in [
-            ("/v1/tokens", &request),
-            ("/v1/policies/simulate", &request),
-            ("/v1/tokens/verify", &json!({"token": token})),
-        ] {
-            invalid(&shop.api.post(path, &with(body, &limit)).await, name);
-        }
-        let verification = json!({"token": token, name: value});
-        let anonymous = shop.api.with_key(None);
-        invalid(&anonymous.post("/v1/tokens/verify", &verification).await, name);
-        let batch =
-            anonymous.post("/v1/tokens/verify/batch", &json!({"tokens": [verification]})).await;
-        invalid(&batch, &format!("tokens[0].{name}"));
-
-        let rules = json!({"rules": [{"effect": "require_approval", name: value}]});
-        invalid(&shop.api.patch(&shop.policy, &rules).await, &format!("rules[0].{name}"));
-
-        let value = value.to_string();
-        let parameter = (name, value.as_str());
-        let client = Some((shop.bot.id.as_str(), shop.bot.secret.as_str()));
-        let form = [("token", token), parameter];
-        for rejected in [
-            shop.bot.ask(&[parameter]).await,
-            shop.bot.exchange(token, &[parameter]).await,
-            oauth::post(&anonymous, "/oauth/introspect", &form, client).await.json(),
-            oauth::post(&anonymous, "/oauth/revoke", &form, client).await.json(),
-        ] {
-            assert_eq!(rejected["error"], error, "{rejected}");
-            assert_mentions(&rejected, "error_description", "POST /v1/calls");
-        }
-
-        let form = [("grant_type", "client_credentials"), ("scope", "refund")];
-        oauth::post(&anonymous, &format!("/oauth/token?{name}=x"), &form, client).await.expect(400);
+        invalid(&shop.api.post(path, &with(body, &limit)).await, name);
     }
+    let verification = json!({"token": token, name: value});
+    let anonymous = shop.api.with_key(None);
+    invalid(&anonymous.post("/v1/tokens/verify", &verification).await, name);
+    let batch = anonymous.post("/v1/tokens/verify/batch", &json!({"tokens": [verification]})).await;
+    invalid(&batch, &format!("tokens[0].{name}"));
+
+    let rules = json!({"rules": [{"effect": "require_approval", name: value}]});
+    invalid(&shop.api.patch(&shop.policy, &rules).await, &format!("rules[0].{name}"));
+
+    let value = value.to_string();
+    let parameter = (name, value.as_str());
+    let client = Some((shop.bot.id.as_str(), shop.bot.secret.as_str()));
+    let form = [("token", token), parameter];
+    for rejected in [
+        shop.bot.ask(&[parameter]).await,
+        shop.bot.exchange(token, &[parameter]).await,
+        oauth::post(&anonymous, "/oauth/introspect", &form, client).await.json(),
+        oauth::post(&anonymous, "/oauth/revoke", &form, client).await.json(),
+    ] {
+        assert_eq!(rejected["error"], "invalid_authorization_details", "{rejected}");
+        assert_mentions(&rejected, "error_description", "POST /v1/calls");
+    }
+
+    let form = [("grant_type", "client_credentials"), ("scope", "refund")];
+    oauth::post(&anonymous, &format!("/oauth/token?{name}=x"), &form, client).await.expect(400);
     assert_eq!(shop.api.count("token.issued").await, 1);
     shop.stop().await;
 }

@@ -218,7 +218,6 @@ async fn a_registration_writes_nothing_and_the_settings_apply_at_each_consent() 
             json!({"redirect_uris": [REDIRECT], "authorization_details": []}),
             "invalid_client_metadata",
         ),
-        (json!({"redirect_uris": [REDIRECT], "single_use": true}), "invalid_client_metadata"),
     ] {
         assert_eq!(host.registration(&wrong).await.expect(400)["error"], error);
     }

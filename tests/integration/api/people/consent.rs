@@ -169,21 +169,20 @@ async fn an_error_before_the_decision_is_a_page_and_never_a_redirect() {
         ("scope", "openid", "invalid_scope"),
         ("state", &long, "2048 bytes"),
         ("authorization_details", "[]", "authorization_details is not supported"),
-        ("single_use", "true", "single_use is not supported"),
         ("request_uri", "http://127.0.0.1:1/", "Request objects"),
     ] {
         let response = browser.get(&host.authorize_url(&[(name, value)])).await;
         assert_error_page(&response, 400, words);
         assert!(!response.text.contains("<script"));
     }
-    for name in ["authorization_details", "single_use"] {
-        let posted = browser.post_form(&host.authorize_url(&[]), &[(name, "x")]).await;
-        assert_error_page(&posted, 422, &format!("{name} is not supported"));
 
-        let request = browser.request(reqwest::Method::POST, &format!("/oauth/register?{name}=x"));
-        let registered = browser.send(request.json(&json!({"redirect_uris": [REDIRECT]}))).await;
-        assert_eq!(registered.expect(400)["error"], "invalid_client_metadata");
-    }
+    let posted =
+        browser.post_form(&host.authorize_url(&[]), &[("authorization_details", "x")]).await;
+    assert_error_page(&posted, 422, "authorization_details is not supported");
+    let request = browser.request(reqwest::Method::POST, "/oauth/register?authorization_details=x");
+    let registered = browser.send(request.json(&json!({"redirect_uris": [REDIRECT]}))).await;
+    assert_eq!(registered.expect(400)["error"], "invalid_client_metadata");
+
     let twice = format!("{}&redirect_uri={REDIRECT}", host.authorize_url(&[]));
     assert_error_page(&browser.get(&twice).await, 400, "more than once");
 

@@ -103,9 +103,6 @@ fn check_nothing_is_ignored(form: &Form) -> Result<(), ConsentError> {
         let cause = html! { "The parameter authorization_details " (NOT_SUPPORTED) "." };
         return Err(ConsentError::invalid("invalid_authorization_details", cause));
     }
-    if form.get("single_use").is_some() {
-        return Err(invalid(&format!("The parameter single_use {NOT_SUPPORTED}.")));
-    }
 
     if form.get("request").or(form.get("request_uri")).is_some() {
         return Err(invalid("Request objects are not supported. Send each parameter in the URL."));
