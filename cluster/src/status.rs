@@ -10,7 +10,7 @@ use crate::base::machine::Machine;
 use crate::handle::Handle;
 use crate::lease::Reason;
 use crate::node::state::not_ready::NotReady;
-use crate::peer::link::{ConnectionKind, Links, Target};
+use crate::peer::link::{Links, Target};
 use crate::peer::wire::members::{CertificateExpiries, Role, StatusResponse};
 use crate::store::damage::Damage;
 use crate::store::journal::scrub::ScrubReport;
@@ -136,7 +136,7 @@ impl<M: Machine> Handle<M> {
                 let status = if id == core.identity.node {
                     Some(core.own_status())
                 } else {
-                    core.ask_status_over(ConnectionKind::Report, &target).await.ok()
+                    core.ask_full_status(&target).await.ok()
                 };
                 MemberStatus { id, address: target.address, voter, status }
             });
@@ -153,6 +153,11 @@ impl<M: Machine> Handle<M> {
     /// Sets the expiry times that this node's status reports to the other members.
     pub fn report_certificate_expiries(&self, expiries: CertificateExpiries) {
         self.core.certificate_expiries.send_replace(expiries);
+    }
+
+    /// Sets the release of time zone data that this node's status reports. The first call wins.
+    pub fn report_time_zone_release(&self, release: &str) {
+        self.core.time_zone_release.get_or_init(|| release.to_owned());
     }
 
     /// Returns the number of messages that this node has sent to peers, by message type.

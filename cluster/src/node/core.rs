@@ -117,6 +117,7 @@ pub(crate) struct Core<M: Machine> {
     /// Members that have lost log entries that they acknowledged to this leader.
     pub rolled_back: watch::Sender<BTreeSet<u64>>,
     pub certificate_expiries: watch::Sender<CertificateExpiries>,
+    pub time_zone_release: OnceLock<String>,
 }
 
 impl<M: Machine> Core<M> {

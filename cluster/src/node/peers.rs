@@ -67,15 +67,34 @@ impl<M: Machine> Core<M> {
 
     /// Requests the status of `target` for the cluster's own use.
     pub(crate) async fn ask_status(&self, target: &Target) -> Result<StatusResponse, CallError> {
-        self.ask_status_over(ConnectionKind::Heartbeat, target).await
+        self.ask_status_over(ConnectionKind::Heartbeat, target, StatusRequest::default()).await
     }
 
-    pub(crate) async fn ask_status_over(
+    /// Requests the status of `target` for an operator, with every field that both nodes know.
+    pub(crate) async fn ask_full_status(
+        &self,
+        target: &Target,
+    ) -> Result<StatusResponse, CallError> {
+        let request_in =
+            |version| StatusRequest { wants_time_zones: Since::if_active(Version(version), true) };
+        let first = request_in(self.members.state().version);
+        let status = self.ask_status_over(ConnectionKind::Report, target, first).await?;
+
+        // Until the version is raised, only a response tells us what the node can decode.
+        let second = request_in(status.newest_version);
+        if second == first {
+            return Ok(status);
+        }
+        self.ask_status_over(ConnectionKind::Report, target, second).await
+    }
+
+    async fn ask_status_over(
         &self,
         kind: ConnectionKind,
         target: &Target,
+        request: StatusRequest,
     ) -> Result<StatusResponse, CallError> {
-        self.links()?.ask(target, kind, Rpc::Status, &StatusRequest {}, STATUS_TIMEOUT).await
+        self.links()?.ask(target, kind, Rpc::Status, &request, STATUS_TIMEOUT).await
     }
 
     fn links(&self) -> Result<&Links, CallError> {
@@ -100,6 +119,7 @@ impl<M: Machine> Core<M> {
                 Version(self.members.state().version),
                 *self.certificate_expiries.borrow(),
             ),
+            time_zone_release: Since::new(self.time_zone_release.get().cloned()),
         }
     }
 }

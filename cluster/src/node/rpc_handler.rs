@@ -173,8 +173,12 @@ impl<M: Machine> Service for Arc<Core<M>> {
                 encode(&ListWaitingResponse { nodes: self.waiting.list() })
             }
             Rpc::Status => {
-                let StatusRequest {} = decode(from, &message)?;
-                encode(&self.own_status())
+                let StatusRequest { wants_time_zones } = decode(from, &message)?;
+                let mut status = self.own_status();
+                if !*wants_time_zones {
+                    *status.time_zone_release.get_mut() = None;
+                }
+                encode(&status)
             }
             Rpc::Records => {
                 let request = decode(from, &message)?;

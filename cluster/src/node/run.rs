@@ -251,6 +251,7 @@ impl<M: Machine> Node<M> {
             rebuilding: watch::Sender::new(rebuilding),
             rolled_back: watch::Sender::default(),
             certificate_expiries: watch::Sender::default(),
+            time_zone_release: OnceLock::new(),
         });
 
         let leasing =

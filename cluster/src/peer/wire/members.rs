@@ -242,8 +242,12 @@ pub(crate) struct VotersResponse {
 }
 
 /// Requests a node's status.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct StatusRequest {}
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct StatusRequest {
+    /// Whether the response may have [`StatusResponse::time_zone_release`], which older nodes
+    /// cannot decode. Asking for it lets an operator compare nodes before raising the version.
+    pub wants_time_zones: Since<3, bool>,
+}
 
 /// When the certificates that a node presents to clients and to peers expire, in seconds since the
 /// Unix epoch.
@@ -270,6 +274,8 @@ pub struct StatusResponse {
     pub round_trips_us: BTreeMap<u64, u64>,
     /// When the node's certificates expire, as its application reports it.
     pub certificate_expiries: Since<2, CertificateExpiries>,
+    /// The release of the node's time zone data, as its application reports it.
+    pub time_zone_release: Since<3, Option<String>>,
 }
 
 stored_tags! {

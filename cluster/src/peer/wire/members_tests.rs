@@ -13,7 +13,8 @@ fn membership_message_encoding_is_stable() {
     golden(&Change::Remove(3), &[1, 1, 3]);
     golden(&Change::Transfer(3), &[1, 2, 3]);
     golden(&Change::ActivateVersion, &[1, 3, 0]);
-    golden(&StatusRequest {}, &[1]);
+    golden(&StatusRequest::default(), &[1]);
+    golden(&StatusRequest { wants_time_zones: Since::new(true) }, &[3, 1]);
     golden(&VotersRequest { after: Some(7) }, &[1, 1, 7]);
     let voters = [(3, Member::new("a:1".into(), 5))].into();
     golden(&VotersResponse { voters }, &[1, 1, 3, 3, b'a', b':', b'1', 5, 0, 0]);
@@ -57,6 +58,7 @@ fn membership_message_encoding_is_stable() {
                 round_trip_max_ms: 200,
                 round_trips_us: [(3, 90)].into(),
                 certificate_expiries: Default::default(),
+                time_zone_release: Default::default(),
             };
             golden(&response, &[&[1, tag, 2, 9, 8, 7], why, &[6, 200, 1, 3, 90]].concat());
         }

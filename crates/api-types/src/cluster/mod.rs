@@ -119,6 +119,10 @@ pub struct ClusterMember {
     /// until version 2 is active.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub certificates: Vec<NodeCertificate>,
+    /// The release of IANA's time zone database that the member uses. Omitted if it is unknown.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, examples("2026f"))]
+    pub time_zone_release: Option<String>,
 }
 
 /// The shortest of a member's last five round trips to a voter.
@@ -161,6 +165,7 @@ impl ClusterMember {
                 .map(|(&to, &microseconds)| RoundTrip { to, microseconds })
                 .collect(),
             certificates: certificates.collect(),
+            time_zone_release: status.and_then(|status| (*status.time_zone_release).clone()),
         }
     }
 }

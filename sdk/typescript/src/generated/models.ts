@@ -2405,6 +2405,8 @@ export interface components {
             round_trips: components["schemas"]["RoundTrip"][];
             /** @description The member's current Raft term. */
             term: number | null;
+            /** @description The release of IANA's time zone database that the member uses. Omitted if it is unknown. */
+            time_zone_release?: string;
             /** @description Whether the member is a voter. If false, it is a learner. */
             voter: boolean;
         };

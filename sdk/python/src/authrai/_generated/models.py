@@ -4400,6 +4400,8 @@ class ClusterMember(Model):
     """Round-trip times from the member to each voter that responds."""
     term: int | None
     """The member's current Raft term."""
+    time_zone_release: str | None = None
+    """The release of IANA's time zone database that the member uses. Omitted if it is unknown."""
     voter: bool
     """Whether the member is a voter. If false, it is a learner."""
 
