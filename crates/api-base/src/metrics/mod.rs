@@ -13,6 +13,7 @@ use authrai_cluster::{
     SNAPSHOTS_REJECTED_METRIC,
 };
 use authrai_core::{
+    Version,
     capacity::{LimitUsage, ShareOwner},
     webhook::DisabledReason,
 };
@@ -25,6 +26,7 @@ use authrai_node::{
     host::{CAPACITY_REJECTIONS_METRIC, HostStatus},
     machine::AuthMachine,
 };
+use authrai_policy::time_zones;
 use authrai_sys::clock;
 use axum::{
     Router,
@@ -60,6 +62,9 @@ const LEADS: &str = "authrai_leads";
 const VOTER: &str = "authrai_voter";
 const APPLIED: &str = "authrai_applied_index";
 const LOG_END: &str = "authrai_last_log_index";
+const ACTIVE_VERSION: &str = "authrai_active_version";
+const SUPPORTED_VERSION: &str = "authrai_supported_version";
+const TIME_ZONES: &str = "authrai_time_zones_info";
 const MESSAGES: &str = "authrai_peer_messages_total";
 const DISK_FREE: &str = "authrai_disk_free_bytes";
 const DISK_TOTAL: &str = "authrai_disk_total_bytes";
@@ -99,6 +104,9 @@ const DESCRIPTIONS: &[(&str, &str)] = &[
     (VOTER, "1 for each member that this node knows as a voter, and 0 once it is removed."),
     (APPLIED, "Index of the last log entry that this node has applied."),
     (LOG_END, "Index of the last entry in this node's log."),
+    (ACTIVE_VERSION, "The state machine version in effect."),
+    (SUPPORTED_VERSION, "The newest state machine version that this node supports."),
+    (TIME_ZONES, "1 for the release of the time zone database that this node uses."),
     (MESSAGES, "Messages sent to other nodes, by kind."),
     (DISK_FREE, "Free space on the data directory's disk, in bytes."),
     (DISK_TOTAL, "Size of the data directory's disk, in bytes."),
@@ -214,6 +222,9 @@ fn measure(handle: &Handle<AuthMachine>) {
     set(LEADS, f64::from(u8::from(status.role == Role::Leader)));
     set(APPLIED, status.applied_index as f64);
     set(LOG_END, status.last_log_index as f64);
+    set(ACTIVE_VERSION, status.version.into());
+    set(SUPPORTED_VERSION, Version::NEWEST.0.into());
+    gauge!(TIME_ZONES, "release" => time_zones::release()).set(1);
 
     for member in handle.voter_ids() {
         gauge!(VOTER, "member" => member.to_string()).set(1);

@@ -1,6 +1,6 @@
 //! `authrai cluster doctor`: checks a node and this machine, and suggests a fix for each problem.
 
-use std::{fmt::Display, time::UNIX_EPOCH};
+use std::{collections::BTreeSet, fmt::Display, time::UNIX_EPOCH};
 
 use authrai_core::rfc3339;
 use authrai_sys::clock::now_ms;
@@ -96,6 +96,8 @@ pub async fn run(flags: &ArgMatches) -> Result<(), Failure> {
     match client.fetch::<Cluster>(&Request::get("/v1/cluster")).await {
         Ok(cluster) => {
             checks.extend(check_members(&cluster.members));
+            checks.push(check_raise(&cluster));
+            checks.push(check_time_zones(&cluster.members));
             checks.extend(check_machine(&cluster.node));
             for member in cluster.members.iter().filter(|member| member.id != cluster.node.id) {
                 let certificates = member.certificates.iter().flatten();
@@ -282,6 +284,49 @@ fn check_members(members: &[ClusterMember]) -> Vec<Check> {
     checks.extend(members.iter().map(check_member));
     checks.extend(members.iter().filter_map(check_round_trips));
     checks
+}
+
+/// Safety fixes wait for their version, which a restore of an older backup also deactivates.
+fn check_raise(cluster: &Cluster) -> Check {
+    const SUBJECT: &str = "state machine";
+    let active = cluster.version;
+
+    if let Some(available) = cluster.version_available {
+        let remedy = format!(
+            "The safety fixes of version {available} are off. Once you are sure that you won't roll \
+             back, run `authrai cluster raise-version`."
+        );
+        let result = format!("version {active}, and a raise to {available} is pending");
+        return Check::new(SUBJECT, result, Some(remedy));
+    }
+
+    let newest = cluster.members.iter().filter_map(|member| member.newest_version).max();
+    if let Some(newest) = newest.filter(|newest| *newest > active) {
+        let remedy = "Upgrade and start every node, then run `authrai cluster raise-version`.";
+        let result = format!("version {active}, and only some nodes report support for {newest}");
+        return Check::new(SUBJECT, result, Some(remedy.to_owned()));
+    }
+    Check::new(SUBJECT, format!("version {active}"), None)
+}
+
+/// Passes only if every member reports the same release.
+fn check_time_zones(members: &[ClusterMember]) -> Check {
+    let releases: BTreeSet<_> = members.iter().map(|member| &member.time_zone_release).collect();
+    if let (1, Some(Some(release))) = (releases.len(), releases.first()) {
+        return Check::new("time zones", format!("release {}", word(release)), None);
+    }
+
+    let by_node: Vec<_> = members
+        .iter()
+        .map(|member| {
+            let release = member.time_zone_release.as_deref().map_or("unknown".into(), word);
+            format!("{release} on node {}", member.id)
+        })
+        .collect();
+    let remedy = "If nodes differ, so can their decisions, and a budget can reset twice. Run the \
+                  same AuthRAI version and time_zones_dir on all of them. A release is unknown if \
+                  a node is down, or if it or the node that you asked is older than 0.3.0.";
+    Check::new("time zones", by_node.join(", "), Some(remedy.to_owned()))
 }
 
 fn check_member(member: &ClusterMember) -> Check {
