@@ -56,6 +56,7 @@ use authrai_node::{
     machine::AuthMachine,
     requests::Requests,
 };
+use authrai_policy::time_zones;
 use authrai_scheduling::{Lane, Scheduler};
 use authrai_secrets::{KeyFile, KeyHash};
 use authrai_sys::{descriptors, variables};
@@ -105,6 +106,11 @@ impl Server {
         skip_entries: Vec<SkipEntry>,
     ) -> Result<Self, StartError> {
         variables::check(variables::CERTIFICATES)?;
+        if let Some(directory) = &config.time_zones_dir
+            && let Some(warning) = time_zones::load(directory).map_err(StartError::Config)?
+        {
+            warn!("{warning}");
+        }
 
         authrai_api_base::metrics::install();
         descriptors::raise_limit();
@@ -284,6 +290,7 @@ fn node_context(
     let log_signer = Signer::new(cluster, Arc::clone(&key_file));
     let audit = AuditLog::new(Arc::new(handle.journal()), views.clone(), cluster, &config.data_dir);
 
+    handle.report_time_zone_release(time_zones::release());
     let node = handle.clone();
     let certificates = move || {
         let in_use = [tls.as_ref().map(Tls::certificate), node.peer_certificate()];

@@ -34,7 +34,8 @@ pub enum StartError {
         /// The underlying I/O error.
         source: io::Error,
     },
-    /// The peer configuration is invalid, or other users can access the data directory.
+    /// The peer configuration or the time zones are invalid, or other users can access the data
+    /// directory.
     #[error("{0}")]
     Config(String),
     /// A TLS file of the API listener is missing or unusable.

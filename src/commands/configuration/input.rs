@@ -1,7 +1,9 @@
 //! Reads the files of `plan`, `apply` and `check`.
 
+use std::path::Path;
+
 use authrai_cli::{
-    Exit, Failure,
+    Exit, Failure, output,
     remote::{
         Client,
         configuration::{Files, read_sources},
@@ -10,6 +12,7 @@ use authrai_cli::{
 };
 use authrai_gateway::config::{Config, MAY_BE_EMPTY};
 use authrai_gateway_cli::resource;
+use authrai_policy::time_zones;
 use clap::ArgMatches;
 use serde_json::Value;
 
@@ -28,6 +31,8 @@ pub struct Input {
 impl Input {
     /// Reads the files. Needs neither secrets nor network access.
     pub fn read(flags: &ArgMatches) -> Result<Self, Failure> {
+        load_time_zones(flags)?;
+
         let mut files = Files::default();
         let mut gateway_files = Vec::new();
         let mut tools_files = Vec::new();
@@ -78,4 +83,16 @@ impl Input {
 
         self.gateways.iter().try_for_each(|config| resource::check_tenant(config, &session))
     }
+}
+
+fn load_time_zones(flags: &ArgMatches) -> Result<(), Failure> {
+    // As for a node, an empty variable means unset.
+    let directory = flags.get_one::<String>("time-zones-dir").filter(|path| !path.is_empty());
+    let Some(directory) = directory else { return Ok(()) };
+
+    let loaded = time_zones::load(Path::new(directory));
+    if let Some(warning) = loaded.map_err(|message| Failure::new(Exit::Config, message))? {
+        output::note(&warning);
+    }
+    Ok(())
 }

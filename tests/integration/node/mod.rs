@@ -11,6 +11,7 @@ mod platform;
 mod private_files;
 mod shutdown;
 mod startup;
+mod time_zones;
 mod tls;
 mod traces;
 mod wrong_clock;

@@ -42,6 +42,12 @@ settings! {
 
             /// This node's id within its cluster. The id of a removed node is never reused.
             node_id: u64, in (1..=1_000_000) = "1";
+
+            /// A directory of TZif files with newer time zones than the bundled ones, such as
+            /// `/usr/share/zoneinfo`. It is read at startup, and its `tzdata.zi` names the release.
+            /// If that is older than the bundled release, the node logs a warning and uses the
+            /// bundled one. Supply the same release to all nodes, and to `authrai check`.
+            time_zones_dir: Option<PathBuf> = "";
         }
 
         /// TLS 1.2 and 1.3 for the API, with HTTP/2 and HTTP/1.1. Without `tls.certificate_file`,

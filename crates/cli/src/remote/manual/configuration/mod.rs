@@ -71,7 +71,9 @@ pub fn with_files(command: Command) -> Command {
     let path = "YAML or JSON file, a folder of them, or - for standard input. Can be repeated";
     let file = flag::with_value("file", "PATH", path).short('f').action(ArgAction::Append);
     let strict = flag::switch("strict", "Treat warnings as errors, which exit with 65");
-    command.after_help(FILE_FORMAT).arg(file.required(true)).arg(strict)
+    let zones = "Directory of newer time zones for the tests, like a node's time_zones_dir";
+    let zones = flag::with_value("time-zones-dir", "DIR", zones).env("AUTHRAI__TIME_ZONES_DIR");
+    command.after_help(FILE_FORMAT).arg(file.required(true)).arg(strict).arg(zones)
 }
 
 fn plan_flags() -> [clap::Arg; 2] {
