@@ -310,4 +310,54 @@ mod tests {
         assert_eq!(id(r#"{"b":{"x":1},"a":[1,2.5]}"#), None);
         assert_ne!(id(r#"{"a":1.10,"b":1.1}"#), id(r#"{"a":1.1,"b":1.10}"#));
     }
+
+    /// Approvals store digests of these forms. JavaScript's `JSON.stringify` computed them.
+    #[test]
+    fn the_canonical_form_of_a_number_never_changes() {
+        for (literal, expected) in [
+            ("-0", "0"),
+            ("0.0", "0"),
+            ("1.0", "1"),
+            ("1E2", "100"),
+            ("4.50", "4.5"),
+            ("-1.5e-3", "-0.0015"),
+            ("0.000001", "0.000001"),
+            ("0.0000009999999999999997", "9.999999999999997e-7"),
+            ("1e-7", "1e-7"),
+            ("5e-324", "5e-324"),
+            ("2.2250738585072014e-308", "2.2250738585072014e-308"),
+            ("0.10000000000000001", "0.1"),
+            ("0.30000000000000004", "0.30000000000000004"),
+            ("333333333.33333329", "333333333.3333333"),
+            ("1424953923781206.3", "1424953923781206.2"),
+            ("9.007199254740991e15", "9007199254740991"),
+        ] {
+            assert_eq!(canonical_number(literal), expected, "{literal}");
+        }
+    }
+
+    /// Approvals store this ID. Python's `hashlib` and `base64` computed it.
+    #[test]
+    fn the_order_id_of_given_arguments_never_changes() {
+        let arguments = Arguments::parse(r#"{"sort":{"é":2,"a":1.0}}"#).unwrap();
+        let expected = "member-order:M4R0feh8CmG7U1yp0inSrj_ukd5f6JCv-TiyKe4qEoU";
+        assert_eq!(arguments.order_id().as_deref(), Some(expected));
+    }
+
+    /// Folding selects the arguments that events record. Python's `str.casefold` computed these.
+    #[test]
+    fn the_folded_form_of_a_name_never_changes() {
+        for (name, expected) in [
+            ("Amount_1", "amount_1"),
+            ("ſ\u{212a}", "sk"),
+            ("Straßeẞ", "strassess"),
+            ("ΣΑΣς", "σασσ"),
+            ("İIı", "i\u{307}iı"),
+            ("ﬁǅ", "fiǆ"),
+            ("\u{ab70}\u{13a0}", "\u{13a0}\u{13a0}"),
+        ] {
+            assert_eq!(folded(name), expected, "{name}");
+            assert!(folds_to(name, expected), "{name}");
+        }
+    }
 }

@@ -145,4 +145,15 @@ mod tests {
         let error = ToolCall::new("find".into(), r#"{"sort":{"a":1,"b":1.0}}"#, id).unwrap_err();
         assert_eq!(error.field, "call_id");
     }
+
+    /// Approvals store digests. JavaScript's `JSON.stringify` wrote the text that this one hashes.
+    #[test]
+    fn the_escapes_in_a_digest_never_change() {
+        let arguments = r#"{"s":"\u0000\b\t\n\u000B\f\r\u001F\"\\\/\u007f\u2028","\n":1.50}"#;
+        let canonical = concat!(
+            r#"["refund",null,{"\n":1.5,"s":"\u0000\b\t\n\u000b\f\r\u001f\"\\/"#,
+            "\u{7f}\u{2028}\"}]",
+        );
+        assert_eq!(call(arguments).unwrap().digest, Sha256::digest(canonical));
+    }
 }

@@ -268,4 +268,24 @@ mod tests {
         let outer = Map::from_iter([("inner".into(), object.into())]);
         assert_eq!(outer.canonical(), text.as_bytes());
     }
+
+    /// The chain hashes this text. Python's `json.dumps` writes the same.
+    #[test]
+    fn the_escapes_in_event_data_never_change() {
+        for (text, escaped) in [
+            ("\0\u{1}\u{b}\u{1f}", r"\u0000\u0001\u000b\u001f"),
+            ("\u{8}\t\n\u{c}\r", r"\b\t\n\f\r"),
+            ("\"\\", r#"\"\\"#),
+            ("/<>&'", "/<>&'"),
+            ("\u{7f}\u{80}é\u{2028}\u{feff}😀", "\u{7f}\u{80}é\u{2028}\u{feff}😀"),
+        ] {
+            // The name selects the library.
+            for name in ["a", "é"] {
+                let data =
+                    Map::from_iter([(name.to_owned(), json!([text, -9_007_199_254_740_991_i64]))]);
+                let expected = format!(r#"{{"{name}":["{escaped}",-9007199254740991]}}"#);
+                assert_eq!(String::from_utf8(data.canonical()).unwrap(), expected);
+            }
+        }
+    }
 }

@@ -304,4 +304,26 @@ mod tests {
         assert_eq!(OrgId::SYSTEM.to_string(), "org_system");
         assert_eq!("org_system".parse(), Ok(OrgId::SYSTEM));
     }
+
+    /// Events hold the text, and records the bytes. Python decoded these as Crockford's base 32.
+    #[test]
+    fn the_bytes_and_time_of_an_id_never_change() {
+        for (text, value, minted_at_ms) in [
+            (
+                "agent_0123456789abcdefghjkmnpqrs",
+                0x0110_c853_1d09_52d8_d73e_1194_e95b_5f19,
+                1_171_591_994_633,
+            ),
+            (
+                "agent_7zyxwvtsrqpnmkjhgfedcba987",
+                0xfff7_79bd_6717_b569_3946_0f73_58b5_2507,
+                281_438_364_460_823,
+            ),
+        ] {
+            let id = AgentId::from_ulid(value);
+            assert_eq!(id.to_string(), text);
+            assert_eq!(text.parse(), Ok(id));
+            assert_eq!(id.minted_at_ms(), minted_at_ms);
+        }
+    }
 }

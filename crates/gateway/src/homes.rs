@@ -95,3 +95,22 @@ fn file_name(id: &str) -> String {
     // Without a name, this would be the folder of all upstreams.
     if id.is_empty() { "%".to_owned() } else { utf8_percent_encode(id, ESCAPED).to_string() }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Another name would hide an existing home. These are the percent-encoded UTF-8 bytes.
+    #[test]
+    fn the_folder_name_of_an_id_never_changes() {
+        for (id, expected) in [
+            ("agent_01-Z", "agent_01-Z"),
+            ("../a.b~", "%2E%2E%2Fa%2Eb%7E"),
+            ("Acme CRM/100%", "Acme%20CRM%2F100%25"),
+            ("É😀", "%C3%89%F0%9F%98%80"),
+            ("", "%"),
+        ] {
+            assert_eq!(file_name(id), expected);
+        }
+    }
+}

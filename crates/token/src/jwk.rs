@@ -271,4 +271,19 @@ mod tests {
         let expected = "kPrK_qmxVWaYVA9wwBF6Iuo3vVzz7TxHCTwXBygrS4k";
         assert_eq!(thumbprint(&key.try_into().unwrap()), expected);
     }
+
+    /// Events hold thumbprints. Python's `json`, `hashlib` and `base64` computed these.
+    #[test]
+    fn the_thumbprint_of_a_given_key_never_changes() {
+        let p256 = Point { x: [0xfb; 32], y: [0; 32] };
+        let p384 = Point { x: vec![0xfb; P384_BYTES], y: vec![0; P384_BYTES] };
+        let rsa = RsaKey { n: vec![0xfb; 256], e: vec![1, 0, 1] };
+        for (key, expected) in [
+            (PublicKey::P256(p256), "0ljyUpHBr9mKQtapbDsF9iEKrA6T92iBcrf087eW0hU"),
+            (PublicKey::P384(p384), "qkdC7SOUAraialuOQsRXDyZoXZd8dYJcxaL884iu_Kg"),
+            (PublicKey::Rsa(rsa), "ZTxmVlQcKTbDLxa65JoR2gWQhFhQ6rmurZG_oyCCYlo"),
+        ] {
+            assert_eq!(key.thumbprint(), expected);
+        }
+    }
 }

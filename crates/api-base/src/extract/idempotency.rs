@@ -173,4 +173,27 @@ mod tests {
         assert_ne!(first, digest(b"{}", false));
         assert_ne!(digest(b"[9007199254740992]", false), digest(b"[9007199254740993]", false));
     }
+
+    /// A retry must match the stored digest, also after an upgrade. Release 0.2.0 computed these.
+    #[test]
+    fn the_digest_of_a_given_body_never_changes() {
+        for (body, expected) in [
+            (
+                r#"{"é":"\u001F\/\u007f\u2028","Z":[true,null],"\n":{}}"#,
+                "fb4e0061a015b65c5b37048fd5bb5529be2d3c850ace02eef31cff96561acd6f",
+            ),
+            (
+                "[1,1.0,-0,1E2,0.000001,1e-7,1.5e15]",
+                "fa06301382691cdbbb37b9903e434e28cd681629bfc76e0418c52144fcdccaa6",
+            ),
+            // Without its `float_roundtrip` feature, `serde_json` parses these differently.
+            (
+                "[0.9999999999999999,2.2250738585072011e-308,123456.78901234567]",
+                "0162a5576ddbcd5c4ab7c64fae7be3c88ecf6df4ae734be2e5b9333cf6e6162f",
+            ),
+        ] {
+            let value: Value = serde_json::from_str(body).unwrap();
+            assert_eq!(hex::encode(digest(&value, body.as_bytes(), false)), expected, "{body}");
+        }
+    }
 }

@@ -48,3 +48,30 @@ fn uuid(mut hash: [u8; 32]) -> HeaderValue {
     let groups = [0..4, 4..6, 6..8, 8..10, 10..16].map(|group| hex::encode(&hash[group]));
     groups.join("-").try_into().expect("hexadecimal digits are valid in a header")
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Upstreams store these keys, so a retry through a newer gateway would otherwise run again.
+    /// Python's `json`, `hashlib` and `uuid` computed them.
+    #[test]
+    fn the_scoped_key_of_a_given_caller_never_changes() {
+        for (subject, expected) in [
+            (None, "23c688d0-c1f1-4b67-ad22-a7904c43415a"),
+            (Some("usr_1"), "51df127a-0a43-4a5d-aed0-6c6b8d9e497d"),
+        ] {
+            let caller = json!({
+                "organization_id": "org_1", "agent_id": "agent_1", "subject": subject,
+                "owner": "team", "environment": "live", "token_id": "tok_1", "scope": [],
+                "target_service": "any", "expires_at": "2027-01-01T00:00:00Z",
+            });
+            let caller: Caller = serde_json::from_value(caller).unwrap();
+            let mut headers = HeaderMap::new();
+            headers.insert("idempotency-key", HeaderValue::from_static("order-1"));
+
+            scope_to(&caller, &mut headers);
+            assert_eq!(headers["idempotency-key"], expected);
+        }
+    }
+}

@@ -331,3 +331,17 @@ fn the_reference_in_docs_is_current() {
         "run: authrai config reference > docs/configuration.md"
     );
 }
+
+/// Tokens hold the issuer, and verifiers compare it. Release 0.2.0 computed these.
+#[test]
+fn the_normal_form_of_an_issuer_never_changes() {
+    for (text, expected) in [
+        ("HTTPS://Auth.Example:443/a/../T%7e/", "https://auth.example/T%7e"),
+        ("https://a.example/é {x}`|[]'", "https://a.example/%C3%A9%20%7Bx%7D%60|[]'"),
+        ("https://Bücher.example:8443", "https://xn--bcher-kva.example:8443"),
+        ("http://[0:0::1]:80", "http://[::1]"),
+    ] {
+        let config = resolve("", &[("AUTHRAI_TOKENS__ISSUER", text)]).unwrap().config;
+        assert_eq!(config.tokens.issuer.0, expected);
+    }
+}

@@ -298,3 +298,20 @@ proptest! {
         }
     }
 }
+
+/// Signatures store this text, and events hash it. JavaScript's `JSON.stringify` computed it.
+#[test]
+fn the_text_of_a_default_never_changes() {
+    for (json, expected) in [
+        ("1.0", "1"),
+        ("-0.0", "0"),
+        ("0.0000010", "0.000001"),
+        ("1e-7", "1e-7"),
+        ("0.10000000000000001", "0.1"),
+        (r#""\u001F\/\u00e9""#, r#""\u001f/é""#),
+        (r#"{"ﬁ": 1, "😀": [2.50]}"#, r#"{"😀":[2.5],"ﬁ":1}"#),
+    ] {
+        let value: Value = serde_json::from_str(json).unwrap();
+        assert_eq!(literal::text(&value, 100).as_deref(), Some(expected), "{json}");
+    }
+}

@@ -289,3 +289,21 @@ fn frames(mut bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
         Some(frame)
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// These bytes follow the Roaring format specification's 64-bit extension.
+    #[test]
+    fn the_stored_form_of_a_bitmap_never_changes() {
+        let stored = concat!(
+            "0200000000000000 ",
+            "00000000 3a300000 01000000 0000 0100 10000000 0100 ffff ",
+            "01000000 3a300000 01000000 0100 0000 10000000 0700",
+        );
+        let stored = hex::decode(stored.replace(' ', "")).unwrap();
+        let calls = RoaringTreemap::deserialize_from(stored.as_slice()).unwrap();
+        assert_eq!(calls.iter().collect::<Vec<_>>(), [1, 0xffff, 0x1_0001_0007]);
+    }
+}

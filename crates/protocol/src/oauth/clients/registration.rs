@@ -122,6 +122,8 @@ pub(super) fn texts(list: &Value) -> impl Iterator<Item = &str> {
 
 #[cfg(test)]
 mod tests {
+    use std::io::Write;
+
     use serde_json::json;
 
     use super::{super::allow_list::KNOWN_REDIRECTS, *};
@@ -168,5 +170,23 @@ mod tests {
         ] {
             assert_eq!(read(name, &["http://localhost/"]).unwrap().name, expected);
         }
+    }
+
+    /// Clients and grants store the ID. Python's `hmac` and `base64` computed it and the secret.
+    #[test]
+    fn the_id_and_secret_of_a_given_client_never_change() {
+        let mut file = tempfile::NamedTempFile::new().unwrap();
+        writeln!(file, "authrai key file 1\n1 {} 631eaf5e", "1".repeat(64)).unwrap();
+        let key_file = KeyFile::load(file.path()).unwrap();
+        let client =
+            read("Zoë\u{a0}???", &["http://localhost:80/%7e", "http://[::1]:9/b"]).unwrap();
+
+        let id = client.id(&key_file, "https://auth.example").unwrap();
+        let expected = "dcr_Wm_DqyA_Pz8KaHR0cDovL1s6OjFdL2IKaHR0cDovL2xvY2FsaG9zdC8lN2U.\
+                        qr7-9RySkCKQqK4SZJ0IKNA0-P3_XeFpNoY1MKQJ_Tg";
+        assert_eq!(id, expected);
+
+        let secret = "66bd0fb3bd17cf99103f9645c15df18cbd9f0f8116a77f34ac14ac778e5cc839";
+        assert_eq!(Registration::secret(&key_file, &id), secret);
     }
 }
