@@ -17,8 +17,9 @@ from langchain.agents import create_agent
 from langchain.tools import ToolRuntime
 from langchain_core.callbacks import CallbackManagerForToolRun
 from langchain_core.runnables import RunnableConfig
-from langchain_core.tools import BaseTool, StructuredTool, Tool
+from langchain_core.tools import BaseTool, InjectedToolArg, StructuredTool, Tool
 from pydantic import BaseModel, Field
+from pydantic_ai.ext.langchain import LangChainToolset
 from pydantic_ai.models.function import FunctionModel
 from tool_runs import scripted_chat_model, turn_of
 
@@ -144,6 +145,16 @@ def test_a_json_schema_tool_receives_the_defaults_that_rules_saw(guard: Guard) -
         in_pydantic(GuardedToolset(toolset, guard), {"cents": 5}),
     ]
     assert [json.loads(text) for text in received] == [{"cents": 5, "token": "EUR"}] * 4
+
+
+def test_a_langchain_tool_with_an_injected_argument_is_checked_in_pydantic_ai(guard: Guard) -> None:
+    def pay(cents: int, token: str = "EUR", user: Annotated[str, InjectedToolArg] = "") -> str:
+        """Refunds an amount."""
+        return refund(cents)
+
+    toolset = GuardedToolset(LangChainToolset([StructuredTool.from_function(pay, name="refund")]), guard)
+    assert in_pydantic(toolset, {"cents": 5}) == "Paid 5."
+    assert "has no argument 'currency'" in in_pydantic(toolset, {"cents": 5, "currency": "BTC"})
 
 
 def aliased(amount: Annotated[int, Field(alias="cents")] = 5) -> str:

@@ -9,6 +9,7 @@ This only wakes the run: the guard checks with AuthRAI, and keeps deferring the 
 
 from __future__ import annotations
 
+import re
 from collections.abc import Awaitable, Callable, Collection
 from dataclasses import dataclass, field, replace
 from typing import Any
@@ -146,8 +147,10 @@ class GuardedToolset(WrapperToolset[Any]):
 
 
 def _is_raw(validator: object) -> bool:
-    """MCP tools and those from `Tool.from_schema` accept anything. All others apply their own defaults."""
-    return getattr(validator, "title", None) in ("any", "dict[str,any]")
+    """Tools from MCP, LangChain and `Tool.from_schema` accept any values. All others apply their own defaults."""
+    title = getattr(validator, "title", "")
+    # The LangChain adapter may add a check of the arguments' names.
+    return bool(re.fullmatch(r"(function-after\[\w+\(\), )?(any|dict\[(any|str),any\])\]?", title))
 
 
 def _received_schema(tool: Tool[Any]) -> dict[str, Any]:
