@@ -20,7 +20,7 @@ from support.terminal.programs import DOCS, blocks
 #: The packages that the tutorial downloads, and their installed programs.
 INSTALLED = {
     "npx -y @modelcontextprotocol/server-filesystem@2026.8.31": "mcp-server-filesystem",
-    "npx -y @modelcontextprotocol/inspector@2.19.0": "mcp-inspector",
+    "npx -y @modelcontextprotocol/inspector@2.21.0": "mcp-inspector",
     '"npx", "args": ["-y", "@modelcontextprotocol/server-everything@2026.8.31"]': '"mcp-server-everything"',
 }
 #: How many blocks at the end of the tutorial import a host's file.
