@@ -3,13 +3,14 @@
 #   docker build -t authrai .                               compiles this checkout
 #   docker build -t authrai --build-context binary=DIR .    packages DIR/authrai instead, as scripts/release does
 
-FROM docker.io/library/node:26.15.1-bookworm AS dashboard
+FROM docker.io/library/node:26.15.1-trixie AS dashboard
 WORKDIR /src
 COPY dashboard dashboard
 COPY docs/reference docs/reference
 COPY scripts/dashboard scripts/dashboard
 RUN scripts/dashboard
 
+# Debian 12, because the tests also run this binary outside the image, on that release.
 FROM docker.io/library/rust:1.100.1-bookworm AS build
 WORKDIR /src
 COPY Cargo.toml Cargo.lock ./
@@ -28,21 +29,28 @@ RUN cargo build --locked --profile dist --bin authrai
 FROM scratch AS binary
 COPY --from=build /src/target/dist/authrai /authrai
 
-# Unpacks the C runtime and the public CA certificates into /image. Vulnerability scanners read status.d and os-release.
+FROM docker.io/library/python:3.15.3-slim-trixie AS certificates
+COPY deploy/image/requirements.txt .
+RUN pip install --quiet --no-compile --require-hashes --target /packages --requirement requirements.txt
+
+# Puts the C runtime and the public CA certificates into /image. Vulnerability scanners read status.d and os-release.
 # This stage is not pinned, so that every build has Debian's latest security fixes.
-FROM docker.io/library/debian:bookworm-slim AS runtime
+FROM docker.io/library/debian:trixie-slim AS runtime
 WORKDIR /tmp
-RUN apt-get update -qq && apt-get download -qq libc6 libgcc-s1 gcc-12-base ca-certificates
+RUN apt-get update -qq && apt-get download -qq libc6 libgcc-s1 gcc-14-base
 WORKDIR /image
+COPY --from=certificates /packages /tmp/packages
 RUN set -e; \
     mkdir -p etc/ssl/certs var/lib/dpkg/status.d; \
     for package in /tmp/*.deb; do \
       dpkg-deb --extract "$package" .; \
       dpkg-deb --field "$package" >"var/lib/dpkg/status.d/$(dpkg-deb --field "$package" Package)"; \
     done; \
-    awk 1 usr/share/ca-certificates/mozilla/*.crt >etc/ssl/certs/ca-certificates.crt; \
-    rm -r usr/sbin usr/lib/*/gconv usr/share/ca-certificates usr/share/doc/*/examples usr/share/lintian usr/share/man; \
+    ln -s usr/lib* .; \
+    rm -r usr/lib/*/gconv usr/share/lintian; \
     find usr/share/doc -type f ! -name copyright -delete; \
+    cp /tmp/packages/certifi/cacert.pem etc/ssl/certs/ca-certificates.crt; \
+    cp -r /tmp/packages/certifi-*.dist-info usr/share/doc; \
     find . -type d -empty -delete; \
     cp /etc/os-release /etc/debian_version etc; \
     printf 'root:x:0:0::/:/sbin/nologin\nauthrai:x:10001:10001::/var/lib/authrai:/sbin/nologin\n' >etc/passwd; \

@@ -1,6 +1,8 @@
 """Tests the image in IMAGE_ARCHIVE, and a Debian package of the binary in it. Run with tests/release/image/run."""
 
+import base64
 import contextlib
+import hashlib
 import json
 import os
 import re
@@ -83,6 +85,11 @@ class Image(unittest.TestCase):
     def test_the_image_trusts_the_public_certificate_authorities(self):
         bundle = self.root / "etc/ssl/certs/ca-certificates.crt"
         self.assertIn("ISRG Root X1", run("openssl", "storeutl", "-noout", "-text", "-certs", bundle))
+
+        version = re.search(r"certifi==(\S+)", (ROOT / "deploy/image/requirements.txt").read_text())[1]
+        record = (self.root / f"usr/share/doc/certifi-{version}.dist-info/RECORD").read_text()
+        digest = base64.urlsafe_b64encode(hashlib.sha256(bundle.read_bytes()).digest()).decode().rstrip("=")
+        self.assertIn(f"certifi/cacert.pem,sha256={digest},", record)
 
     def test_a_single_node_is_healthy_and_keeps_audit_events_forever(self):
         (self.folder / "compose.yaml").write_text(SINGLE_NODE)
