@@ -36,7 +36,8 @@ pytestmark = pytest.mark.nightly
 
 SEED = os.environ.get("DIFFERENTIAL_SEED", "1")
 CALLS_PER_TOOL = 10
-COLLECTION = {"database": "shop", "collection": "tickets"}
+# MongoDB's server gives this ID to the connection in its environment.
+COLLECTION = {"connectionId": "preconfigured", "database": "shop", "collection": "tickets"}
 TICKETS = [
     {"_id": "oldest", "priority": 1, "created": 1, "size": {"w": 2, "h": 1}},
     {"_id": "urgent", "priority": 9, "created": 2, "size": {"w": 5, "h": 5}},

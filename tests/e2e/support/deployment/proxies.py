@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import socket
 import subprocess
 import time
 from pathlib import Path
@@ -18,15 +19,18 @@ SERVERS = Path(os.environ["SERVERS"])
 
 
 @contextlib.contextmanager
-def running(command, address, folder, not_yet=None):
-    """Runs a server, and returns its URL once it responds with a status other than `not_yet`."""
+def running(command, address, folder, not_yet=None, speaks_http=True):
+    """Runs a server, and returns its URL once it listens, and any HTTP status is not `not_yet`."""
     url = f"http://{address}"
     with (folder / "log").open("w") as log:
         process = subprocess.Popen(command, stdout=log, stderr=log, env={**os.environ, "HOME": str(folder)})
     deadline = time.monotonic() + TIMEOUT_S
     try:
         while True:
-            with contextlib.suppress(requests.ConnectionError):
+            with contextlib.suppress(ConnectionError, requests.ConnectionError):
+                if not speaks_http:
+                    socket.create_connection(address.split(":"), TIMEOUT_S).close()
+                    break
                 if requests.get(url, timeout=TIMEOUT_S).status_code != not_yet:
                     break
             assert process.poll() is None and time.monotonic() < deadline, (folder / "log").read_text()

@@ -66,8 +66,9 @@ def mongodb(folder):
     port = str(free_port())
     env = [f"HOME={folder}", f"MDB_MCP_CONNECTION_STRING=mongodb://127.0.0.1:{port}"]
     flags = ["--transport", "http", "--httpPort", "{port}", "--telemetry", "disabled"]
+    command = [program, "--dbpath", data, "--port", port, "--nounixsocket"]
     with (
-        running([program, "--dbpath", data, "--port", port, "--nounixsocket"], f"127.0.0.1:{port}", data),
+        running(command, f"127.0.0.1:{port}", data, speaks_http=False),
         serving(folder, *env, NIGHTLY_MODULES / ".bin/mongodb-mcp-server", *flags) as url,
     ):
         yield url
