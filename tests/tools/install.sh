@@ -84,6 +84,7 @@ install_traefik() {
   if [[ -x "$servers/traefik/bin/traefik" ]]; then
     return
   elif command -v micromamba >/dev/null; then
+    # renovate: datasource=conda depName=conda-forge/traefik
     from_conda_forge "$servers/traefik" traefik=3.7.1
   else
     skip "the tests with Traefik: install micromamba, or put the program at $servers/traefik/bin/traefik"
@@ -95,6 +96,7 @@ install_seaweedfs() {
   if [[ -x "$servers/seaweedfs/bin/weed" ]]; then
     return
   elif command -v micromamba >/dev/null; then
+    # renovate: datasource=conda depName=conda-forge/seaweedfs
     from_conda_forge "$servers/seaweedfs" seaweedfs=4.18
   else
     skip "the tests with S3: install micromamba, or put SeaweedFS at $servers/seaweedfs/bin/weed"
@@ -106,7 +108,8 @@ install_vault() {
   if [[ -x "$servers/vault/bin/vault" ]]; then
     return
   elif command -v micromamba >/dev/null; then
-    from_conda_forge "$servers/vault" vault=1.21.4
+    # renovate: datasource=conda depName=conda-forge/vault
+    from_conda_forge "$servers/vault" vault=2.0.1
   else
     skip "the tests with Vault: install micromamba, or put the program at $servers/vault/bin/vault"
   fi
@@ -117,7 +120,8 @@ install_mongodb() {
   if [[ -x "$servers/mongodb/bin/mongod" ]]; then
     return
   elif command -v micromamba >/dev/null; then
-    from_conda_forge "$servers/mongodb" mongodb=8.0.23
+    # renovate: datasource=conda depName=conda-forge/mongodb
+    from_conda_forge "$servers/mongodb" mongodb=8.3.7
   else
     skip "the tests with MongoDB: install micromamba, or put the program at $servers/mongodb/bin/mongod"
   fi
@@ -128,6 +132,7 @@ install_gitea() {
   if [[ -x "$servers/gitea/bin/gitea" ]]; then
     return
   elif command -v micromamba >/dev/null; then
+    # renovate: datasource=conda depName=conda-forge/gitea
     from_conda_forge "$servers/gitea" gitea=1.25.5
   else
     skip "the tests with Gitea: install micromamba, or put the program at $servers/gitea/bin/gitea"
@@ -136,10 +141,16 @@ install_gitea() {
 
 # Helm and a Kubernetes control plane, for the chart's tests. Debian has neither.
 install_kubernetes() {
+  # renovate: datasource=conda depName=conda-forge/kubernetes-helm
+  local helm=4.2.0
+  # renovate: datasource=conda depName=conda-forge/kubernetes-server
+  local kubernetes=1.34.3
+  # renovate: datasource=conda depName=conda-forge/etcd
+  local etcd=3.4.16
   if [[ -x "$servers/kubernetes/bin/kube-apiserver" ]]; then
     return
   elif command -v micromamba >/dev/null; then
-    from_conda_forge "$servers/kubernetes" kubernetes-helm=4.2.0 kubernetes-{server,client}=1.34.3 etcd=3.4.16
+    from_conda_forge "$servers/kubernetes" "kubernetes-helm=$helm" kubernetes-{server,client}"=$kubernetes" "etcd=$etcd"
   else
     skip "the tests of the Helm chart: install micromamba"
   fi
@@ -180,7 +191,7 @@ install_nightly_packages() {
   install_node_packages tests/tools/interop/js/nightly "$target/js-nightly"
 }
 
-# Versions 1 and 2 of the MCP Python SDK cannot share an environment.
+# Many clients still use version 1 of the MCP Python SDK, which cannot share an environment with version 2.
 install_mcp_1() {
   PYTHON="$python" scripts/sdk python "$target/mcp-1" mcp==1.30.0
 }
@@ -191,6 +202,7 @@ build_rmcp_client() {
 
 # Puts cargo-deny on the path. Without micromamba, it is compiled, which takes minutes.
 install_cargo_deny() {
+  # renovate: datasource=conda depName=conda-forge/cargo-deny
   local version=0.19.0 tools="$target/cargo-deny"
   PATH="$tools/bin:$PATH"
   if [[ "$(cargo-deny --version 2>/dev/null)" == "cargo-deny $version" ]]; then
@@ -205,7 +217,20 @@ install_cargo_deny() {
 
 # Installs Ruff, mypy, Biome, tsc, and with micromamba also ShellCheck and actionlint, as $linters/bin/NAME.
 install_linters() {
-  local ruff=0.17.9 mypy=2.5.0 biome=2.6.13 typescript=7.1.2 node_types=26.6.13 shellcheck=0.11.0 actionlint=1.7.12
+  # renovate: datasource=pypi depName=ruff
+  local ruff=0.17.9
+  # renovate: datasource=pypi depName=mypy
+  local mypy=2.5.0
+  # renovate: datasource=npm depName=@biomejs/biome
+  local biome=2.6.13
+  # renovate: datasource=npm depName=typescript
+  local typescript=7.1.2
+  # renovate: datasource=npm depName=@types/node
+  local node_types=26.6.13
+  # renovate: datasource=conda depName=conda-forge/shellcheck
+  local shellcheck=0.11.0
+  # renovate: datasource=conda depName=conda-forge/actionlint
+  local actionlint=1.7.12
   local stamp="$ruff $mypy $biome $typescript $node_types $shellcheck $actionlint"
   if [[ "$(cat "$linters/stamp" 2>/dev/null)" != "$stamp" ]]; then
     echo "Installing Ruff, mypy, Biome and tsc into $linters"
@@ -227,6 +252,7 @@ install_linters() {
 
 # With micromamba, installs the link checker as $lychee/bin/lychee.
 install_lychee() {
+  # renovate: datasource=conda depName=conda-forge/lychee
   local version=0.23.0
   if [[ "$(cat "$lychee/stamp" 2>/dev/null)" != "$version" ]] && command -v micromamba >/dev/null; then
     from_conda_forge "$lychee" "lychee=$version"
@@ -242,6 +268,7 @@ install_image_tools() {
   need buildah debootstrap iproute2
   if [[ ! -x "$target/compose/bin/docker-compose" ]]; then
     command -v micromamba >/dev/null || fail "start a Docker engine, or install micromamba" 69
+    # renovate: datasource=conda depName=conda-forge/docker-compose
     from_conda_forge "$target/compose" docker-compose=5.5.1
   fi
   PATH="$target/compose/bin:$PATH"
