@@ -17,7 +17,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [advisories, rust, randomized, release, counts, python, dashboard, chaos]
+        part: [advisories, outdated, rust, randomized, release, counts, python, dashboard, chaos]
     runs-on: ubuntu-24.04
     container: rust:1.100.1-bookworm
     timeout-minutes: 90
