@@ -176,7 +176,7 @@ fn format_amount(amount: Amount, unit: Option<&Unit>) -> String {
 
 /// Returns the denial message if `request` calls a tool that its resource hides.
 pub fn hidden_tool(state: &State, tenant: Tenant, request: RequestRef<'_>) -> Option<String> {
-    let resource = state.resources.at(tenant, request.target_service())?;
+    let resource = state.resources.of(tenant, request.target_service())?;
     let tool = resource.tool(&request.call()?.tool).filter(|tool| tool.hidden)?;
     Some(format!(
         "The tool {} is hidden, so it cannot be called. An administrator can unhide it in the resource.",

@@ -37,9 +37,10 @@ pub fn target_tag(target: &str) -> Vec<u8> {
 }
 
 impl Target {
-    /// Returns the target with the normal form that a command of `tenant` carries.
+    /// Returns the target with the normal form that a command of `tenant` carries. A call keeps
+    /// the form of its token, which is the one that revocations are compared with.
     pub fn for_log(&self, state: &State, tenant: Tenant) -> Self {
-        if !Gate::CarriedKeys.is_open(state.version) {
+        if !Gate::CarriedKeys.is_open(state.version) || *self.normal != MatchKey::Legacy {
             return self.clone();
         }
 

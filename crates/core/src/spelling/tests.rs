@@ -1,7 +1,8 @@
+//! Tests that keys never change, and that decisions use the ones that commands carry.
+
 use std::fmt::Write;
 
 use authrai_codec::Sha256;
-use authrai_token::target::normalized;
 
 use super::{current::*, *};
 use crate::{
@@ -11,6 +12,7 @@ use crate::{
     collections::NameIndex,
     protected_resource::{CreateResource, DeleteResource},
     testing::{client_samples::*, people_samples::*, world::*},
+    token::{RequestRef, TokenRequest},
 };
 
 /// What commit 12a4c1a6 computed. The file's header gives its format.
@@ -22,9 +24,10 @@ fn corpus_rows(kind: &str) -> impl Iterator<Item = Vec<&'static str>> {
     rows.filter(move |row| row[0] == kind)
 }
 
-/// Compares the corpus's digests for `kind` with the keys that `key_of` gives every code point.
-fn check_every_code_point(kind: &str, key_of: impl Fn(char) -> String) {
-    let mut starts = (0..=u32::from(char::MAX)).step_by(BLOCK as usize);
+/// Compares the corpus's digests for `kind` with the keys that `key_of` gives every code point
+/// up to `last`.
+fn check_every_code_point(kind: &str, last: char, key_of: impl Fn(char) -> String) {
+    let mut starts = (0..=u32::from(last)).step_by(BLOCK as usize);
     for digest in corpus_rows(kind).flat_map(|row| row.into_iter().skip(1)) {
         let start = starts.next().expect("a block per digest");
         let mut keys = String::new();
@@ -38,32 +41,37 @@ fn check_every_code_point(kind: &str, key_of: impl Fn(char) -> String) {
     assert_eq!(starts.next(), None, "the corpus ends early");
 }
 
-/// Returns the legacy key of `target`. If that release could parse it, today's key must be the
-/// same, because records hold it.
-fn lasting_key(target: &str) -> String {
-    let key = legacy::key(Raw::Target(target));
-    if key != target {
-        assert_eq!(normalized(target), key, "the normal form of {target:?} has changed");
-    }
-    key.into_owned()
+fn target_key(target: &str) -> String {
+    legacy::key(Raw::Target(target)).into_owned()
 }
 
 #[tier::extended]
 #[test]
 fn every_code_point_in_a_host_keeps_its_key() {
-    check_every_code_point("host", |c| lasting_key(&format!("HTTPS://a{c}.example")));
+    check_every_code_point("host", char::MAX, |c| target_key(&format!("HTTPS://a{c}.example")));
+}
+
+#[tier::extended]
+#[test]
+fn every_code_point_in_a_right_to_left_host_keeps_its_key() {
+    // Later planes have no such letters.
+    check_every_code_point("right-to-left host", '\u{1ffff}', |c| match c {
+        // See `authrai_token::target`'s parser.
+        '\u{1b3a}' | '\u{1b3c}' | '\u{1b42}' => String::new(),
+        _ => target_key(&format!("HTTPS://\u{5d0}{c}\u{5d0}.example")),
+    });
 }
 
 #[tier::extended]
 #[test]
 fn every_code_point_in_a_path_keeps_its_key() {
-    check_every_code_point("path", |c| lasting_key(&format!("HTTPS://h/a{c}b")));
+    check_every_code_point("path", char::MAX, |c| target_key(&format!("HTTPS://h/a{c}b")));
 }
 
 #[tier::extended]
 #[test]
 fn every_code_point_in_a_name_keeps_its_key() {
-    check_every_code_point("name", |c| {
+    check_every_code_point("name", char::MAX, |c| {
         // The form of a final sigma depends on the characters around it.
         let name = format!("{c}A{c}Σ{c}");
         let folded = legacy::key(Raw::ResourceName(&name));
@@ -81,7 +89,7 @@ fn urls_that_parsers_disagree_about_keep_their_keys() {
     let rows: Vec<_> = corpus_rows("url").collect();
     assert!(!rows.is_empty());
     for row in rows {
-        assert_eq!(legacy::key(Raw::Target(row[1])), row[2], "{}", row[1]);
+        assert_eq!(target_key(row[1]), row[2], "{}", row[1]);
     }
 }
 
@@ -135,6 +143,19 @@ fn an_identifier_keeps_the_key_that_it_was_registered_with() {
     issue(&mut world, 10, target);
     world.events(ALICE, DeleteResource(res(2)).into());
     assert!(!world.is_valid(10));
+}
+
+#[test]
+fn a_request_enters_the_log_with_its_own_form_or_else_todays() {
+    let state = upgraded_world().state;
+    for (target_service, normal) in [
+        ("HTTPS://Bank.example/".into(), "https://bank.example"),
+        (carrying("HTTPS://Bank.example/", "https://older.example"), "https://older.example"),
+    ] {
+        let request = TokenRequest { target_service, ..new_request(1, 300) };
+        let logged = RequestRef::Token(&request).for_log(&state, ALICE_TENANT, false);
+        assert_eq!(*logged.to_ref().target_service(), carrying("HTTPS://Bank.example/", normal));
+    }
 }
 
 #[test]

@@ -39,7 +39,6 @@ use authrai_policy::{
 };
 use authrai_scheduling::{CpuMeter, Lane, Limiter, Permit, Scheduler};
 use authrai_sys::clock;
-use authrai_token::target;
 use imbl::OrdMap;
 use parking_lot::Mutex;
 use ractor::{Actor, ActorProcessingErr, ActorRef};
@@ -94,15 +93,15 @@ pub(super) struct ResolvedRequest {
 
 impl ResolvedRequest {
     fn new(view: Arc<View>, request: Request, parties: Parties) -> Self {
-        let target = request.to_ref().target_service().as_str();
+        let target = request.to_ref().target_service();
         let baseline = Baseline::of(&view.state, request.to_ref(), &parties);
         let origin = RequestOrigin::new(request.to_ref(), &parties);
 
         let tenant = parties.agent.tenant;
-        let resource = view.state.resources.at(tenant, target).cloned();
+        let resource = view.state.resources.of(tenant, target).cloned();
         let key = resource.as_ref().map(|resource| Cow::Borrowed(&*resource.key));
-        let normal = key.unwrap_or_else(|| target::normalized(target));
-        let normal_target = (normal != target).then(|| normal.into_owned());
+        let normal = key.unwrap_or_else(|| target.normal());
+        let normal_target = (normal != target.as_str()).then(|| normal.into_owned());
         Self { request, tenant, view, parties, origin, at: None, normal_target, resource, baseline }
     }
 

@@ -197,14 +197,14 @@ pub(crate) fn attempt_of(
     token: &Valid<'_>,
     body: CallBody,
 ) -> ApiResult<(CallRequest, Option<Problem>)> {
-    let target = &*token.access.target_service;
-    if target == ANY_TARGET {
+    let target = &token.access.target_service;
+    if target.as_str() == ANY_TARGET {
         return Err(invalid_token("it is for any resource, but a call needs a token for this one"));
     }
     unknown_resource::check(state, token.agent.tenant, target)?;
 
     let resource =
-        state.resources.at(token.agent.tenant, target).filter(|resource| resource.tools.is_some());
+        state.resources.of(token.agent.tenant, target).filter(|resource| resource.tools.is_some());
     let tool = resource.and_then(|resource| resource.callable_tool(&body.call.tool));
     let is_unlisted = resource.is_some() && tool.is_none();
     let is_denied = is_unlisted || body.rejected.is_some();
@@ -233,7 +233,7 @@ pub(crate) fn attempt_of(
     let request = CallRequest {
         bearer: token.token_id,
         agent: token.agent.id,
-        target_service: token.access.target_service.clone(),
+        target_service: target.clone(),
         scope,
         call: Arc::new(Call::new(body.call, mint::salt())),
         approval: body.approval,
