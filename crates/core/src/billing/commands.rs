@@ -99,8 +99,8 @@ fn check_plan_name(text: &str) -> Result<(), Rejection> {
     Err(invalid(
         "plans",
         format!(
-            "{text:?} is not a valid plan name: use 1 to {max} lowercase letters, digits, - \
-                 and _"
+            "\"{}\" is not a valid plan name: use 1 to {max} lowercase letters, digits, - and _",
+            text.escape_default()
         ),
     ))
 }

@@ -62,14 +62,11 @@ impl Unit {
     pub(super) fn is_well_formed(&self, active: Version) -> bool {
         let starts_with_numeral = !Gate::CarriedKeys.is_open(active)
             && MatchKey::Legacy.of(Raw::UnitLabel(&self.label)) != self.label;
-        !starts_with_numeral && self.to_string().parse::<Self>().as_ref() == Ok(self)
+        !starts_with_numeral && Self::parse(&self.to_string()).as_ref() == Ok(self)
     }
-}
 
-impl FromStr for Unit {
-    type Err = UnitError;
-
-    fn from_str(text: &str) -> Result<Self, UnitError> {
+    /// Like [`FromStr`], but knows only ASCII digits.
+    fn parse(text: &str) -> Result<Self, UnitError> {
         let (label, decimals) = match text.split_once('/') {
             Some((label, divisor)) => (label, count_zeros(divisor).ok_or(UnitError)?),
             None => (text, 0),
@@ -81,6 +78,15 @@ impl FromStr for Unit {
             && !label.starts_with(|c: char| c.is_ascii_digit())
             && !label.contains(characters::is_control);
         if is_label { Ok(Self { label: label.to_owned(), decimals }) } else { Err(UnitError) }
+    }
+}
+
+impl FromStr for Unit {
+    type Err = UnitError;
+
+    #[expect(clippy::disallowed_methods, reason = "this runs before the log")]
+    fn from_str(text: &str) -> Result<Self, UnitError> {
+        if text.starts_with(char::is_numeric) { Err(UnitError) } else { Self::parse(text) }
     }
 }
 
@@ -161,8 +167,18 @@ mod tests {
         let long = "x".repeat(limits::UNIT_LABEL_MAX_CHARS + 1);
         let huge = format!("EUR/1{}", "0".repeat(limits::UNIT_DECIMALS_MAX + 1));
         for invalid in [
-            "", "/100", "EUR/", "EUR/60", "EUR/101", "km/h", "EUR /10", "000 EUR", "a\nb", &long,
+            "",
+            "/100",
+            "EUR/",
+            "EUR/60",
+            "EUR/101",
+            "km/h",
+            "EUR /10",
+            "000 EUR",
+            "a\nb",
+            &long,
             &huge,
+            "\u{ff10} EUR",
         ] {
             assert_eq!(invalid.parse::<Unit>(), Err(UnitError), "{invalid}");
         }

@@ -25,6 +25,11 @@ fn normal_form(url: &Url) -> Option<String> {
     (!has_user).then(|| url.as_str().trim_end_matches('/').to_owned())
 }
 
+/// Undoes the parser's escape of `^`, for a setting whose text others store and compare.
+pub(super) fn with_carets_of(text: &str, url: String) -> String {
+    if text.contains('^') { url.replace("%5E", "^") } else { url }
+}
+
 fn has_path(url: &Url) -> bool {
     url.path().bytes().any(|byte| byte != b'/')
 }
@@ -61,7 +66,7 @@ impl Setting for Issuer {
 
     fn parse(text: &str) -> Option<Self> {
         let issuer = if text.contains("://") {
-            normal_form(&http_url(text)?)?
+            with_carets_of(text, normal_form(&http_url(text)?)?)
         } else {
             text.trim_end_matches('/').to_owned()
         };

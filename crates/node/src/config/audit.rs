@@ -4,7 +4,7 @@ use authrai_audit::period;
 use authrai_core::{Seconds, audit::Retention, limits};
 use url::Url;
 
-use super::setting::Setting;
+use super::{addresses::with_carets_of, setting::Setting};
 
 /// The archive URL without a trailing slash, or `None` to disable the archive.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -31,9 +31,9 @@ impl Setting for ArchiveUrl {
         let is_plain =
             url.query().is_none() && url.fragment().is_none() && !url.path().contains("//");
 
-        let url = url.as_str().trim_end_matches('/');
+        let url = with_carets_of(text, url.as_str().trim_end_matches('/').to_owned());
         (is_location && is_plain && url.len() <= limits::ARCHIVE_URL_MAX_CHARS)
-            .then(|| Self(Some(url.to_owned())))
+            .then_some(Self(Some(url)))
     }
 }
 
@@ -76,6 +76,7 @@ mod tests {
             ("none", None),
             ("s3://audit", Some("s3://audit")),
             ("s3://audit.eu/a/b/", Some("s3://audit.eu/a/b")),
+            ("file:///mnt/a^b", Some("file:///mnt/a^b")),
             ("file:///mnt/an archive", Some("file:///mnt/an%20archive")),
         ] {
             assert_eq!(ArchiveUrl::parse(text), Some(ArchiveUrl(url.map(str::to_owned))));

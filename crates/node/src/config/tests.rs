@@ -340,6 +340,8 @@ fn the_normal_form_of_an_issuer_never_changes() {
         ("https://a.example/é {x}`|[]'", "https://a.example/%C3%A9%20%7Bx%7D%60|[]'"),
         ("https://Bücher.example:8443", "https://xn--bcher-kva.example:8443"),
         ("http://[0:0::1]:80", "http://[::1]"),
+        ("https://a.example/x^y", "https://a.example/x^y"),
+        ("https://a.example/x%5Ey", "https://a.example/x%5Ey"),
     ] {
         let config = resolve("", &[("AUTHRAI_TOKENS__ISSUER", text)]).unwrap().config;
         assert_eq!(config.tokens.issuer.0, expected);
