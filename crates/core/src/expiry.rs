@@ -17,7 +17,7 @@ use super::{
     call::CallEvent,
     id::Tenant,
     idempotency::IdempotencyEvent,
-    policy::PolicyEvent,
+    policy::{PolicyEvent, zone_slack},
     protected_resource::ProtectedResourceEvent,
     scim_user::ScimUserEvent,
     session::SessionEvent,
@@ -74,7 +74,10 @@ impl State {
             .copied()
             .map(ApiKeyEvent::RetiredSecretForgotten);
 
-        let windows = self.policies.windows.open.expired(at).chain(self.policies.windows.orphans());
+        // A window outlasts its end, which new time zone data may postpone.
+        let ended_by = at.saturating_sub(zone_slack(self.version));
+        let windows =
+            self.policies.windows.open.expired(ended_by).chain(self.policies.windows.orphans());
         let nonces = self
             .nonces
             .used

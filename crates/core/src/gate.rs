@@ -59,6 +59,8 @@ pub enum Gate {
 
     /// Commands carry the keys of their targets and names, so that no decision needs a library.
     CarriedKeys,
+    /// A budget resets only once when new time zone data moves the end of its period.
+    MovedPeriods,
 }
 
 impl Gate {
@@ -87,7 +89,7 @@ impl Gate {
             | Self::ContainmentRecords
             | Self::DefaultOrganization
             | Self::GoneWebhooks => Version::since(2),
-            Self::CarriedKeys => Version::since(3),
+            Self::CarriedKeys | Self::MovedPeriods => Version::since(3),
         }
     }
 

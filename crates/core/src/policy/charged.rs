@@ -52,7 +52,7 @@ impl State {
             let Some(agent) = self.agents.get(&charge.agent) else { continue };
 
             let key = key(charge.rule, digest, throttle.per, agent, person);
-            let bounds = display_bounds(&throttle.schedule, at, charge.periods);
+            let bounds = display_bounds(&throttle.schedule, self.version, at, charge.periods);
             let stored = self.policies.windows.open.get(&key);
             let window = stored.and_then(|window| window.if_open_at(bounds, at));
 

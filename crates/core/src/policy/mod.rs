@@ -40,6 +40,7 @@ pub use rules::{
     Allow, Approvers, CheckedRules, Effect, Per, RequireApproval, Reviewers, Rule, RuleRef, Rules,
     Throttle, charged_argument,
 };
+pub(crate) use schedule::zone_slack;
 pub use schedule::{Calendar, Period, Periods, Schedule};
 pub(crate) use throttles::{ThrottleCheck, check as check_throttles};
 pub use windows::{Counted, ThrottleKey, Window};

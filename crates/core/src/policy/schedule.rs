@@ -8,12 +8,17 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Millis, Rejection, Seconds,
+    Gate, Millis, Rejection, Seconds, Version,
     codec::{stored_enum, stored_tags},
     text::invalid,
 };
 
 const DAY_MS: Millis = 86_400_000;
+
+/// Returns how far new time zone data may move a midnight that still counts as the same one.
+pub(crate) const fn zone_slack(version: Version) -> Millis {
+    if Gate::MovedPeriods.is_open(version) { 2 * 3_600_000 } else { 0 }
+}
 
 stored_tags! {
     /// A unit of the calendar. Each starts at local midnight.
@@ -81,7 +86,12 @@ impl Schedule {
     ///
     /// [`Rejection::Stale`] if `at` is in neither period. [`Rejection::Invalid`] if `periods` is
     /// missing or the current period is too long.
-    pub(super) fn at(&self, at: Millis, periods: Option<Periods>) -> Result<Bounds, Rejection> {
+    pub(super) fn at(
+        &self,
+        version: Version,
+        at: Millis,
+        periods: Option<Periods>,
+    ) -> Result<Bounds, Rejection> {
         let calendar = match self {
             Self::FromFirstCharge(window_s) => {
                 return Ok(Bounds::Length(window_s.saturating_mul(1000)));
@@ -107,7 +117,7 @@ impl Schedule {
                 "has a budget window that is longer than its period",
             ));
         }
-        Ok(Bounds::Period { starts_at, ends_at })
+        Ok(Bounds::Period { starts_at, ends_at, slack: zone_slack(version) })
     }
 }
 
@@ -127,5 +137,5 @@ pub(super) enum Bounds {
     /// The length of a window that starts with its first charge.
     Length(Millis),
     /// The current period.
-    Period { starts_at: Millis, ends_at: Millis },
+    Period { starts_at: Millis, ends_at: Millis, slack: Millis },
 }

@@ -10,7 +10,7 @@ use super::{
     Window, schedule::Bounds,
 };
 use crate::{
-    Hash, Millis, Rejection, State,
+    Hash, Millis, Rejection, State, Version,
     agent::Agent,
     id::{PersonId, Tenant},
     limits,
@@ -57,7 +57,7 @@ pub(crate) fn check(
             .ok_or(Rejection::Stale)?;
         let key = key(place, digest, throttle.per, agent, person);
 
-        let bounds = throttle.schedule.at(at, periods)?;
+        let bounds = throttle.schedule.at(state.version, at, periods)?;
         let stored = state.policies.windows.open.get(&key);
         let open = stored.and_then(|window| window.if_open_at(bounds, at));
         let window = Window::for_charge(open, bounds, at);
@@ -100,8 +100,13 @@ pub(super) fn key(
 
 /// Returns the bounds to use when displaying a budget's windows. If the schedule cannot be
 /// resolved, the bounds are unlimited, so the windows are shown as they were stored.
-pub(super) fn display_bounds(schedule: &Schedule, at: Millis, periods: Option<Periods>) -> Bounds {
-    schedule.at(at, periods).unwrap_or(Bounds::Length(Millis::MAX))
+pub(super) fn display_bounds(
+    schedule: &Schedule,
+    version: Version,
+    at: Millis,
+    periods: Option<Periods>,
+) -> Bounds {
+    schedule.at(version, at, periods).unwrap_or(Bounds::Length(Millis::MAX))
 }
 
 impl State {
@@ -118,7 +123,7 @@ impl State {
         let Some(throttle) = rule.throttle() else { return Vec::new() };
 
         let periods = throttle.schedule.calendar().and_then(|calendar| periods_at(calendar, at));
-        let bounds = display_bounds(&throttle.schedule, at, periods);
+        let bounds = display_bounds(&throttle.schedule, self.version, at, periods);
 
         self.policies
             .windows

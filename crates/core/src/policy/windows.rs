@@ -69,6 +69,10 @@ impl Window {
         let latest_end = match bounds {
             Bounds::Length(length) => self.charged_at.saturating_add(length),
             Bounds::Period { starts_at, .. } if self.charged_at < starts_at => return None,
+            // New time zone data has moved this midnight, which must not reset the budget twice.
+            Bounds::Period { ends_at, slack, .. } if ends_at.abs_diff(self.ends_at) <= slack => {
+                return Some(Self { ends_at, ..self });
+            }
             Bounds::Period { ends_at, .. } => ends_at,
         };
         let ends_at = self.ends_at.min(latest_end);

@@ -135,3 +135,33 @@ fn a_new_schedule_keeps_what_was_spent_but_not_past_its_own_end() {
         assert_eq!(kind(node.call_at(end, end, 100)), ALLOWED);
     }
 }
+
+#[test]
+fn a_budget_resets_once_when_new_zone_data_postpones_midnight() {
+    const HOUR: Millis = DAY / 24;
+
+    /// Calls at `at`, through a node whose zone data has a midnight at `midnight`.
+    fn call(node: &mut Node, midnight: Millis, at: Millis, cents: u64) -> Answered {
+        node.world.tick_until(at);
+        node.world.state.clock = at;
+        node.last += 1;
+        let bearer = node.last;
+        node.issue(bearer, 1, |_| {});
+
+        let mut call = node.propose(bearer, cents, |_| {});
+        call.evaluation.result.throttles[0].periods = Some(Periods {
+            starts_at: midnight - DAY,
+            ends_at: midnight,
+            next_ends_at: midnight + DAY,
+        });
+        node.run(&by_caller(call))
+    }
+
+    let old = MIDNIGHT + DAY;
+
+    let mut node = Node::new(rules(every(Period::Day)));
+    node.world.state.version = crate::Gate::MovedPeriods.since();
+    assert_eq!(kind(call(&mut node, old, old - 12 * HOUR, 100)), ALLOWED);
+    assert_eq!(kind(call(&mut node, old + HOUR, old + HOUR / 2, 100)), THROTTLED);
+    assert_eq!(kind(call(&mut node, old + HOUR, old + HOUR, 100)), ALLOWED);
+}
