@@ -71,7 +71,6 @@ enum Command {
 async fn main() -> ExitCode {
     let arguments = Arguments::parse();
     // The HTTP client requires a TLS provider, although no connection uses TLS.
-    #[expect(deprecated, reason = "the provider is never used")]
     let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     let passed = match arguments.command {
         Some(Command::Check { history }) => run::check(&history),

@@ -13,7 +13,7 @@ mod tenant;
 use std::{fs, io, path::Path};
 
 use reqwest::Method;
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::{process::Command, time::Instant};
 
 use self::{
@@ -109,11 +109,7 @@ impl Rehearsal<'_> {
                 "node {id} has unexpectedly activated version {version}"
             );
 
-            if version >= additions::VERSION {
-                additions::check_active(&self.tenant, &admin).await?;
-            } else if node.release == Release::New {
-                additions::check_inactive(&self.tenant, &admin).await?;
-            }
+            additions::check(&self.tenant, &admin).await?;
         }
         agreement::check(self.cluster, &self.tenant).await
     }
@@ -226,9 +222,7 @@ impl Rehearsal<'_> {
         for id in ids {
             self.elect(leader).await?;
             let operator = Session::operator(self.cluster, leader);
-            // The old release knows nothing of the choices.
-            let body = if id == leader { json!({}) } else { self.choices() };
-            let response = operator.post("/cluster/version", &body).await?;
+            let response = operator.post("/cluster/version", &json!({})).await?;
             let is_as_expected = if id == leader {
                 response.body["version"] == self.old_version || response.status == 409
             } else {
@@ -255,15 +249,10 @@ impl Rehearsal<'_> {
     }
 
     async fn raise_as(&self, operator: &Session) -> io::Result<()> {
-        let response = operator.post("/cluster/version", &self.choices()).await?;
+        let response = operator.post("/cluster/version", &json!({})).await?;
         let version = self.version;
         ensure!(response.body["version"] == version, "expected version {version}, but {response}");
         Ok(())
-    }
-
-    /// Returns the body of a request to raise the version.
-    fn choices(&self) -> Value {
-        json!({"default_organization": self.cluster.world.api().organization})
     }
 
     /// Checks that the old binary exits with an explanation, and leaves the data usable.
@@ -314,7 +303,7 @@ impl Rehearsal<'_> {
 
         self.raise_as(&operator).await?;
         self.tenant.check(&admin).await?;
-        additions::check_active(&self.tenant, &admin).await?;
+        additions::check(&self.tenant, &admin).await?;
 
         let main = admin.with_key(&self.cluster.world.api().api_key);
         let audit = main.get("/audit/verify").await?;

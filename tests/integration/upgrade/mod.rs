@@ -5,6 +5,7 @@ mod files;
 mod raising;
 mod recording;
 mod script;
+mod spellings;
 
 use std::{collections::BTreeMap, fs, path::Path};
 
@@ -16,7 +17,7 @@ use serde_json::{Value, json};
 
 use crate::testkit::{
     fixtures,
-    harness::{Caller, text, until_true},
+    harness::{Caller, free_address, text, until_true},
     process::{Node, authrai, operate, output_of, word_in},
     receiver::Receiver,
 };
@@ -62,11 +63,12 @@ async fn run_as(operator: &Caller, arguments: &[&str]) -> String {
 
 /// Starts a node, even if this machine's clock is earlier than the recorded log.
 async fn serve(data_dir: &Path, operator_key: &str) -> Node {
-    let mut command = authrai(&["serve"]);
+    let address = free_address().to_string();
+    let mut command = authrai(&["serve", "--listen", &address]);
     command.arg("--data-dir").arg(data_dir);
     for setting in [
         "public_url=https://authrai.example",
-        "metrics.listen=127.0.0.1:0",
+        &format!("metrics.listen={address}"),
         "server.drain_ms=0",
         "storage.snapshot_every_entries=100",
         "webhooks.private_hosts=*",
@@ -74,7 +76,7 @@ async fn serve(data_dir: &Path, operator_key: &str) -> Node {
         command.args(["--set", setting]);
     }
 
-    let node = Node::spawn(command);
+    let node = Node::spawn_as_configured(command, &address);
     let operator = node.caller(operator_key);
     let confirm_clock = async {
         until_true("readiness", async || {
@@ -181,12 +183,17 @@ async fn start_on_data_directory(fixture: &Path, data_dir: &Path) {
     node.stop();
 }
 
-async fn restore_backup(fixture: &Path, data_dir: &Path) {
+/// Restores the fixture's backup, and returns the new operator key.
+async fn restore(fixture: &Path, data_dir: &Path) -> String {
     let key_file = fs::read(fixture.join("data/secrets.key")).expect("a key file");
     files::write_private(&data_dir.join("secrets.key"), &key_file);
 
     let backup = fixture.join("backup").display().to_string();
-    let operator_key = create_cluster(&["backup", "restore", &backup], data_dir).await;
+    create_cluster(&["backup", "restore", &backup], data_dir).await
+}
+
+async fn restore_backup(fixture: &Path, data_dir: &Path) {
+    let operator_key = restore(fixture, data_dir).await;
     let mut node = serve(data_dir, &operator_key).await;
     let operator = node.caller(&operator_key);
     run_as(&operator, &["backup", "lift", "--all"]).await;

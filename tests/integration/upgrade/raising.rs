@@ -1,8 +1,9 @@
 //! What changes when a cluster that 0.1.0 created raises its version.
 
+use authrai_core::Version;
 use serde_json::json;
 
-use super::{Expected, files, run_as, serve};
+use super::{Expected, activate_newest_version, files, restore, run_as, serve};
 use crate::testkit::{
     fixtures,
     harness::{Caller, text},
@@ -40,6 +41,30 @@ async fn a_cluster_with_several_organizations_must_choose_its_default_to_raise_t
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn doctor_and_the_metrics_show_a_pending_raise_after_a_restore() {
+    let fixture = fixtures::directory(2);
+    let folder = tempfile::tempdir().expect("a folder");
+    let data = folder.path().join("data");
+    let operator_key = restore(&fixture, &data).await;
+    let mut node = serve(&data, &operator_key).await;
+    let operator = node.caller(&operator_key);
+
+    let newest = Version::NEWEST.0;
+    for (active, status) in [(2, "FAULT"), (newest, "ok   ")] {
+        let report = operate(&operator, &["cluster", "doctor"]).await.stdout;
+        let report = String::from_utf8_lossy(&report);
+        assert!(report.contains(&format!("{status}  state machine: version {active}")), "{report}");
+
+        let metrics = operator.get("/metrics").await.text;
+        assert!(metrics.contains(&format!("authrai_active_version{{node=\"1\"}} {active}")));
+        assert!(metrics.contains(&format!("authrai_supported_version{{node=\"1\"}} {newest}")));
+
+        activate_newest_version(&operator).await;
+    }
+    node.stop();
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_development_node_raises_its_own_version() {
     let (fixture, folder) = (fixtures::directory(1), tempfile::tempdir().expect("a folder"));
     let expected = Expected::read(&fixture);
@@ -49,7 +74,7 @@ async fn a_development_node_raises_its_own_version() {
 
     let mut node = Node::dev(&folder.path().join("data"), &[]).ready().await;
     let operator = node.caller(&expected.test_only_operator_key);
-    assert_eq!(operator.get("/v1/cluster").await.expect(200)["version"], 2);
+    assert_eq!(operator.get("/v1/cluster").await.expect(200)["version"], Version::NEWEST.0);
     let settings = operator.get("/v1/cluster/settings").await.expect(200);
     assert!(text(&settings, "default_organization").starts_with("org_"));
     node.stop();

@@ -1,56 +1,33 @@
-//! Tests what state machine version 2 adds, before and after it is activated.
+//! Tests what state machine version 3 changes: commands carry the keys of targets and names. No
+//! client may notice that, on either release, before or after the raise.
 
 use std::io;
 
 use serde_json::json;
 
 use super::{
-    session::{Response, Session, ensure, until},
+    session::{Session, ensure, new_idempotency_key},
     tenant::Tenant,
 };
 
-/// The version that these checks are about.
-pub const VERSION: u64 = 2;
+/// Checks that other spellings of a resource's name and URL refer to it.
+pub async fn check(tenant: &Tenant, admin: &Session) -> io::Result<()> {
+    let unique = new_idempotency_key();
+    let resource = |name: &str, path: &str| {
+        let identifier = format!("https://xn--bnk-qla.example/{unique}/{path}");
+        json!({"name": format!("{name} {unique}"), "identifier": identifier, "scopes": [{"name": "a.b"}]})
+    };
 
-/// Checks that a new node rejects an addition and says how to activate it, and that it still
-/// accepts every organization's tokens.
-pub async fn check_inactive(tenant: &Tenant, admin: &Session) -> io::Result<()> {
-    let response = report_lost_device(admin).await?;
-    ensure!(response.needs_raise(), "expected an error naming raise-version, but {response}");
+    let mut request = tenant.token_request();
+    request["target_service"] = format!("HTTPS://Bänk.example/{unique}/^/../a").into();
+    let token = admin.create("/tokens", &request, "token").await?;
 
-    expect_verdict(tenant, admin, None, "valid").await
-}
+    admin.create("/resources", &resource("Bänk", "a"), "id").await?;
+    let duplicate = admin.post("/resources", &resource("BÄNK", "b")).await?;
+    duplicate.expect_problem("validation_failed")?;
 
-/// Checks that the additions work. The tenant must not be the default organization.
-pub async fn check_active(tenant: &Tenant, admin: &Session) -> io::Result<()> {
-    report_lost_device(admin).await?.expect(200)?;
-
-    expect_verdict(tenant, admin, None, "wrong_organization").await?;
-    expect_verdict(tenant, admin, Some(&tenant.organization), "valid").await
-}
-
-/// Verifies a new token. The load revokes signing keys, so this may take several.
-async fn expect_verdict(
-    tenant: &Tenant,
-    admin: &Session,
-    organization: Option<&str>,
-    expected: &str,
-) -> io::Result<()> {
-    let verdict = until("a token that is not revoked", async || {
-        let token = admin.create("/tokens", &tenant.token_request(), "token").await?;
-        let request = json!({"token": token, "organization_id": organization});
-        let verdict = admin.post("/tokens/verify", &request).await?.expect(200)?;
-        Ok((verdict["reason"] != "revoked").then_some(verdict))
-    })
-    .await?;
-
-    let reason = verdict["reason"].as_str().unwrap_or("valid");
-    ensure!(reason == expected, "expected {expected} for {organization:?}, but got {verdict}");
+    let request = json!({"token": token, "organization_id": tenant.organization});
+    let verdict = admin.post("/tokens/verify", &request).await?.expect(200)?;
+    ensure!(verdict["reason"] == "revoked", "a new resource left an earlier token: {verdict}");
     Ok(())
-}
-
-async fn report_lost_device(admin: &Session) -> io::Result<Response> {
-    let person = json!({"name": "Careless", "roles": ["member"]});
-    let id = admin.create("/people", &person, "id").await?;
-    admin.post(&format!("/people/{id}/lost-device"), &json!({})).await
 }

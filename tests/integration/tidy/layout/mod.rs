@@ -138,12 +138,14 @@ fn lock(files: &[&Source], version: u32) -> String {
 fn changes(lock: &str, files: &[&Source], version: u32) -> Vec<String> {
     let mut items = scan(files, version);
     unwrap_new_wrappers(&mut items, lock);
-    let mut unmatched: Vec<_> = items.into_iter().map(|item| (item.layout(), item)).collect();
+    let mut unmatched: Vec<_> =
+        items.into_iter().map(|item| (as_encoded(&item.layout()), item)).collect();
 
     let mut changed = Vec::new();
     for paragraph in lock.split("\n\n").skip(1) {
         let locked = format!("{}\n", paragraph.trim_end());
-        if let Some(index) = unmatched.iter().position(|(layout, _)| *layout == locked) {
+        if let Some(index) = unmatched.iter().position(|(layout, _)| *layout == as_encoded(&locked))
+        {
             unmatched.swap_remove(index);
         } else {
             changed.push(locked);
@@ -152,6 +154,11 @@ fn changes(lock: &str, files: &[&Source], version: u32) -> Vec<String> {
 
     let candidates: Vec<_> = unmatched.into_iter().map(|(_, item)| item).collect();
     changed.iter().map(|locked| describe_change(locked, &candidates)).collect()
+}
+
+/// Gives one name to the string types, which have the same encoding.
+fn as_encoded(layout: &str) -> String {
+    layout.replace("Arc<str>", "String")
 }
 
 /// Bincode encodes a struct of one field as that field. So wherever a field has such a struct that
@@ -216,7 +223,7 @@ Keep the existing members and their order, and mark each new one (docs/adding-a-
     a variant            27 (since {next}) => TeamsWrite = "teams:write",
     a command or record  25 (since {next}) ArchivePolicy: ...;
     a policy attribute   plain("agent.team", ...).since({next}),
-    a limit              a second constant, chosen by `state.version`
+    a limit              a second constant, chosen by a `Gate`
 
 If you only renamed something, rename it in tests/upgrade/v{version}/layout.txt too.
 If version {version} has not been released, you can run scripts/fixtures instead."#

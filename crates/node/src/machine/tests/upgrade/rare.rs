@@ -46,6 +46,7 @@ pub(super) fn record(recorder: &mut Recorder, plain: &Rc<Trial>, populated: &Rc<
     by_email_address(recorder, populated);
     budget_in_euros(recorder, plain);
     results(recorder, plain);
+    carried_keys(recorder, plain);
 
     // Person 1 created key 20.
     recorder.keep(&populated.then(command(ALICE, AdoptApiKey(key(20)).into())));
@@ -65,6 +66,34 @@ fn by_email_address(recorder: &mut Recorder, populated: &Rc<Trial>) {
 
     let confirm = suspend_person(u128::from_be_bytes(person.0), true);
     recorder.keep(&matched.then(command(ALICE, confirm)));
+}
+
+/// Stores every kind of record that has the key of a target or a name.
+fn carried_keys(recorder: &mut Recorder, plain: &Rc<Trial>) {
+    let ready = plain.then_all(people_commands::setup());
+    let version = ready.state().version;
+    let target = Target::from("HTTPS://R1.example/?é").for_log(ready.state(), ALICE_TENANT);
+    let token = ready.world().service_token(30, 1).with(|request| request.target_service = target);
+    let denial = token::RecordRejection {
+        id: [3; 16],
+        request: token.request.clone().into(),
+        reason: token::DenialReason::NotAllowed(token::Rejected::Scope),
+    };
+
+    let name = "Bänk".to_owned();
+    let name_key = spelling::current::resource_name_key(&name, version);
+    let user_name_key = spelling::current::user_name_key(&name, version);
+    let user =
+        scim_user::PutScimUser { user_name: name.clone(), user_name_key, ..new_scim_user(78) };
+    let rename = UpdateResource { name: Some(name), name_key, ..update_resource(1) };
+
+    let stored = ready.then_all([
+        by_holder(token),
+        command(ALICE, denial.into()),
+        command(ALICE, rename.into()),
+        by_provider(user),
+    ]);
+    recorder.keep(&stored.then_tick(1));
 }
 
 /// Charges a fraction to a budget, and restarts its count with a new unit and with a new cost.
