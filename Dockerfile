@@ -13,6 +13,7 @@ RUN scripts/dashboard
 # Debian 12, because the tests also run this binary outside the image, on that release.
 FROM docker.io/library/rust:1.100.1-bookworm AS build
 WORKDIR /src
+COPY .cargo .cargo
 COPY Cargo.toml Cargo.lock ./
 COPY cluster cluster
 COPY crates crates

@@ -18,7 +18,7 @@ JOURNAL = "journal"
 REST = "runtime and the rest"
 #: Patterns for function names. The first match wins.
 PATTERNS = {
-    CRYPTOGRAPHY: r"25519|sha2::|ring_core|\bring::|chacha20|poly1305|hkdf::|hmac::",
+    CRYPTOGRAPHY: r"25519|sha2::|aws_lc|chacha20|poly1305|hkdf::|hmac::",
     "HTTP client": r"reqwest::|hyper(_util)?::client|role::Client|dispatch::Client",
     "HTTP server": r"hyper(_util)?::server|authrai_net::server|axum::serve",
     "routing and handlers": r"axum::|authrai_(api|gateway|client|bench)",
