@@ -343,8 +343,11 @@ mod tests {
     #[test]
     fn the_documentation_lists_every_metric() {
         let page = include_str!("../../../../docs/observability.md");
-        let named: std::collections::BTreeSet<_> =
-            page.split('`').filter(|word| word.starts_with("authrai_")).collect();
+        let rows = page.lines().filter(|line| line.starts_with('|'));
+        let named: std::collections::BTreeSet<_> = rows
+            .flat_map(|row| row.split('`'))
+            .filter(|word| word.starts_with("authrai_"))
+            .collect();
         let per_request = [requests::REQUESTS, requests::REQUEST_SECONDS, requests::VERDICTS];
         assert_eq!(named, DESCRIPTIONS.iter().map(|(name, _)| *name).chain(per_request).collect());
     }
