@@ -5,6 +5,10 @@ use std::{fs, path::Path};
 use authrai::server::Server;
 use rcgen::{CertificateParams, CertifiedKey, KeyPair, generate_simple_self_signed};
 use reqwest::{Certificate, Client, ClientBuilder, Identity, Version, tls};
+use rustls::{
+    ClientConfig, NamedGroup, RootCertStore,
+    pki_types::{CertificateDer, pem::PemObject},
+};
 
 use crate::testkit::{
     harness::{TIMEOUT, open, until, until_true},
@@ -54,6 +58,27 @@ fn renew(folder: &Path) {
         generate_simple_self_signed(["127.0.0.1".to_owned()]).expect("a certificate");
     fs::write(folder.join("key.pem"), signing_key.serialize_pem()).expect("written");
     fs::write(folder.join("certificate.pem"), cert.pem()).expect("written");
+}
+
+#[tokio::test]
+async fn a_client_that_requires_post_quantum_key_exchange_connects() {
+    let node = TlsNode::start(&[]).await;
+    let certificate = CertificateDer::from_pem_file(node.folder.path().join("certificate.pem"));
+    let mut roots = RootCertStore::empty();
+    roots.add(certificate.expect("a certificate")).expect("a root");
+
+    // Our own clients offer it first, so it needs no second round trip.
+    let mut provider = authrai_net::crypto_provider();
+    provider.kx_groups.truncate(1);
+    assert_eq!(provider.kx_groups[0].name(), NamedGroup::X25519MLKEM768);
+    let config = ClientConfig::builder_with_provider(provider.into())
+        .with_protocol_versions(&[&rustls::version::TLS13])
+        .expect("a supported version")
+        .with_root_certificates(roots)
+        .with_no_client_auth();
+
+    assert!(node.answer(Client::builder().tls_backend_preconfigured(config)).await.is_some());
+    node.server.stop().await.expect("stopped");
 }
 
 #[tokio::test]
