@@ -20,7 +20,7 @@ pub use sha256::Sha256;
 pub use since::Since;
 pub use version::Version;
 
-use bincode::enc::write::SizeWriter;
+use bincode::{enc::write::SizeWriter, error::EncodeError};
 use serde::{Serialize, de::DeserializeOwned};
 
 /// The encode buffer's initial capacity. Most values fit without reallocating.
@@ -142,6 +142,20 @@ pub fn encode<T: Serialize>(value: &T) -> Vec<u8> {
     serialize(value).expect("plain values serialize into memory")
 }
 
+/// Like [`encode`], but without spare capacity, for bytes that stay in memory. Measuring first is
+/// also faster if `value` needs a newer layout.
+///
+/// # Panics
+///
+/// See [`encode`].
+pub fn encode_exact<T: Serialize>(value: &T) -> Vec<u8> {
+    let (body_bytes, layout) = measure(value);
+    let mut bytes = Vec::with_capacity(1 + body_bytes);
+    let (written, _) = version::in_layout(layout, || write(value, layout, &mut bytes));
+    written.expect("plain values serialize into memory");
+    bytes
+}
+
 /// Returns the encoded length of `value` without allocating.
 ///
 /// # Panics
@@ -162,14 +176,22 @@ pub fn version_of<T: Serialize>(value: &T) -> Version {
     version
 }
 
-fn serialize<T: Serialize>(value: &T) -> Result<Vec<u8>, bincode::error::EncodeError> {
+fn serialize<T: Serialize>(value: &T) -> Result<Vec<u8>, EncodeError> {
     let mut bytes = Vec::with_capacity(TYPICAL_BYTES);
     let (written, _) = version::in_oldest_layout(|layout| {
         bytes.clear();
-        bytes.push(layout.to_byte());
-        bincode::serde::encode_into_std_write(value, &mut bytes, bincode::config::standard())
+        write(value, layout, &mut bytes)
     });
     written.map(|_| bytes)
+}
+
+fn write<T: Serialize>(
+    value: &T,
+    layout: Version,
+    out: &mut Vec<u8>,
+) -> Result<usize, EncodeError> {
+    out.push(layout.to_byte());
+    bincode::serde::encode_into_std_write(value, out, bincode::config::standard())
 }
 
 /// Returns the length of `value` without its version byte, and its version.

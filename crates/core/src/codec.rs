@@ -8,7 +8,9 @@ use serde::de::DeserializeOwned;
 
 use crate::limits::{PROPOSED_MAX_BYTES, STORED_ITEM_MAX_BYTES};
 
-pub use authrai_codec::{CodecError, encode, encoded_len, stored_enum, stored_tags, version_of};
+pub use authrai_codec::{
+    CodecError, encode, encode_exact, encoded_len, stored_enum, stored_tags, version_of,
+};
 
 /// The codec for stored items. Anything that encodes to at most [`STORED_ITEM_MAX_BYTES`] can be
 /// decoded.

@@ -51,8 +51,7 @@ pub(crate) fn decide_once(
         }
         None => ReplyCharge::Objects,
     };
-    let mut encoded = codec::encode(outcome);
-    encoded.shrink_to_fit();
+    let encoded = codec::encode_exact(outcome);
     let record = IdempotencyRecord {
         id: claim.record,
         org: tenant.org,
