@@ -119,7 +119,10 @@ impl<M: Machine> Core<M> {
                 Version(self.members.state().version),
                 *self.certificate_expiries.borrow(),
             ),
-            time_zone_release: Since::new(self.time_zone_release.get().cloned()),
+            time_zone_release: Since::if_active(
+                Version::NEWEST,
+                self.time_zone_release.get().cloned(),
+            ),
         }
     }
 }

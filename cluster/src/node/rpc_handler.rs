@@ -176,7 +176,7 @@ impl<M: Machine> Service for Arc<Core<M>> {
                 let StatusRequest { wants_time_zones } = decode(from, &message)?;
                 let mut status = self.own_status();
                 if !*wants_time_zones {
-                    *status.time_zone_release.get_mut() = None;
+                    status.time_zone_release = Default::default();
                 }
                 encode(&status)
             }

@@ -14,7 +14,10 @@ fn membership_message_encoding_is_stable() {
     golden(&Change::Transfer(3), &[1, 2, 3]);
     golden(&Change::ActivateVersion, &[1, 3, 0]);
     golden(&StatusRequest::default(), &[1]);
-    golden(&StatusRequest { wants_time_zones: Since::new(true) }, &[3, 1]);
+    golden(
+        &StatusRequest { wants_time_zones: Since::if_active(authrai_codec::Version::NEWEST, true) },
+        &[3, 1],
+    );
     golden(&VotersRequest { after: Some(7) }, &[1, 1, 7]);
     let voters = [(3, Member::new("a:1".into(), 5))].into();
     golden(&VotersResponse { voters }, &[1, 1, 3, 3, b'a', b':', b'1', 5, 0, 0]);

@@ -105,7 +105,7 @@ fn carrying(text: &str, normal: &str) -> Target {
 }
 
 fn issue(world: &mut World, n: u128, target: Target) {
-    let token = world.service_token(n, 1).with(|request| request.target_service = target.clone());
+    let token = world.service_token(n, 1).with(|request| request.target_service = target);
     world.accepts(&by_holder(token));
 }
 
