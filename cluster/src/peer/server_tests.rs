@@ -317,6 +317,7 @@ async fn peer_that_stops_reading_is_limited_and_disconnected() {
     let of_learner = own(4).borrow().clone();
     let mut learner =
         connect(&of_learner, &target, ConnectionKind::Request).await.expect("connects");
+    let begun = std::time::Instant::now();
     let mut unread = JoinSet::new();
     for _ in 0..500 {
         let directories = Directories { from: directory(4), to: target.directory };
@@ -327,15 +328,20 @@ async fn peer_that_stops_reading_is_limited_and_disconnected() {
         unread.spawn(learner.send_request(request.expect("valid")));
     }
     let voter = Links::new(Transport::Tls(own(2)), directory(2), Tasks::default());
-    let begun = std::time::Instant::now();
+    let mut held = 0;
     while !learner.is_closed() {
+        // The disconnection frees the budget, which lets waiting requests make more responses.
+        let so_far = made.load(Ordering::SeqCst) * LONG_BYTES;
+        if begun.elapsed() < PEER_STALL_MAX {
+            held = so_far;
+        }
+
         let response = answer_of(&voter, &target, 2, Rpc::Records).await;
         let length = response.map(|response| response.len());
         assert_eq!(length, Some(LONG_BYTES), "another node gets its response");
         assert!(begun.elapsed() < 3 * PEER_STALL_MAX, "it is disconnected in time");
         sleep(Duration::from_millis(50)).await;
     }
-    let held = made.load(Ordering::SeqCst) * LONG_BYTES;
     // The bytes in the client's buffers no longer count here.
     let taken = PEER_WINDOW_BYTES as usize;
     assert!(held > taken && held <= PEER_IN_PROGRESS_MAX_BYTES + taken, "{held} bytes");
