@@ -30,8 +30,8 @@ pub const TAG_BYTES: usize = 16;
 
 /// Derives a key for `info` from `secret`, with HKDF-SHA256 (RFC 5869).
 ///
-/// Token requests and calls each need one. Without SHA instructions, AWS-LC takes half the time of
-/// the `hkdf` crate.
+/// Token requests and calls each need one. Unlike the `hkdf` crate, AWS-LC uses assembly even
+/// without SHA instructions.
 fn derive_key(secret: &[u8], info: &[&[u8]]) -> Zeroizing<[u8; 32]> {
     static NO_SALT: LazyLock<Salt> = LazyLock::new(|| Salt::new(HKDF_SHA256, &[]));
 
